@@ -18,15 +18,15 @@ using etcdserverpb::AlarmType;
 namespace {
 
 // What the engine holds of each cause.
-constexpr std::string_view kForSpace = "q";
+constexpr std::string_view kForQuota = "q";
 constexpr std::string_view kForDivergence = "d";
 
 std::string_view TextOf(AlarmCause cause) {
   switch (cause) {
     case AlarmCause::kRequest:
       return "";
-    case AlarmCause::kSpace:
-      return kForSpace;
+    case AlarmCause::kQuota:
+      return kForQuota;
     case AlarmCause::kDivergence:
       return kForDivergence;
   }
@@ -34,7 +34,7 @@ std::string_view TextOf(AlarmCause cause) {
 }
 
 AlarmCause CauseOf(std::string_view text) {
-  if (text == kForSpace) return AlarmCause::kSpace;
+  if (text == kForQuota) return AlarmCause::kQuota;
   return text == kForDivergence ? AlarmCause::kDivergence : AlarmCause::kRequest;
 }
 

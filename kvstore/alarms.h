@@ -16,7 +16,7 @@ namespace conclave::kv {
 // Why one was raised, and so who lifts it. Numbers are on disk: never change or reuse one.
 enum class AlarmCause : uint8_t {
   kRequest = 0,     // somebody asked for it: people lift it
-  kSpace = 1,       // of NOSPACE, a disk or the quota: its member does once there is room
+  kQuota = 1,       // NOSPACE for the quota or a full disk: its member lifts it given room
   kDivergence = 2,  // of CORRUPT: the leader does when the member's state is right again
 };
 
@@ -33,8 +33,8 @@ class Alarms {
   // True if any member has raised the alarm.
   bool IsOn(etcdserverpb::AlarmType type) const;
   // True if that member's NOSPACE is on, and was raised by itself.
-  bool IsOnForSpace(uint64_t member) const {
-    return IsOnFor({member, etcdserverpb::NOSPACE}, AlarmCause::kSpace);
+  bool IsOnForQuota(uint64_t member) const {
+    return IsOnFor({member, etcdserverpb::NOSPACE}, AlarmCause::kQuota);
   }
   // True if that member's CORRUPT is on, and was raised because its state differs.
   bool IsOnForDivergence(uint64_t member) const {

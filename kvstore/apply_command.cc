@@ -65,8 +65,8 @@ ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) 
       return ApplyMemberAttributes(command.request);
     case CommandKind::kAlarm:
       return ApplyAlarm(command.request, AlarmCause::kRequest);
-    case CommandKind::kSpaceAlarm:
-      return ApplyAlarm(command.request, AlarmCause::kSpace);
+    case CommandKind::kQuotaAlarm:
+      return ApplyAlarm(command.request, AlarmCause::kQuota);
     case CommandKind::kDivergenceAlarm:
       return ApplyAlarm(command.request, AlarmCause::kDivergence);
     case CommandKind::kMemberAdd:

@@ -47,7 +47,7 @@ bool IsKnown(CommandKind kind) {
     case CommandKind::kMemberPromote:
     case CommandKind::kMemberUpdate:
     case CommandKind::kLeaseCheckpoint:
-    case CommandKind::kSpaceAlarm:
+    case CommandKind::kQuotaAlarm:
     case CommandKind::kDivergenceAlarm:
     case CommandKind::kAuth:
       return true;

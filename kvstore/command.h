@@ -38,7 +38,7 @@ enum class CommandKind : uint8_t {
   kMemberPromote = 11,    // etcdserverpb.MemberPromoteRequest
   kMemberUpdate = 12,     // etcdserverpb.MemberUpdateRequest
   kLeaseCheckpoint = 13,  // etcdserverpb.LeaseCheckpointRequest, from the leader itself
-  kSpaceAlarm = 14,       // etcdserverpb.AlarmRequest, ACTIVATE; its member will lift it
+  kQuotaAlarm = 14,       // etcdserverpb.AlarmRequest, ACTIVATE; its member will lift it
   kDivergenceAlarm =
       15,  // etcdserverpb.AlarmRequest of CORRUPT, from the leader (docs/integrity.md)
   // Only once every member understands it: one that does not ends when it applies it.

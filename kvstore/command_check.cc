@@ -108,7 +108,7 @@ bool ParsesAsIts(CommandKind kind, std::string_view request) {
     case CommandKind::kMemberAdd:
       return ParsesAs<etcdserverpb::Member>(request);
     case CommandKind::kAlarm:
-    case CommandKind::kSpaceAlarm:
+    case CommandKind::kQuotaAlarm:
     case CommandKind::kDivergenceAlarm:
       return ParsesAs<etcdserverpb::AlarmRequest>(request);
     case CommandKind::kMemberRemove:

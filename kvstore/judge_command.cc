@@ -31,7 +31,7 @@ absl::Status MvccStore::Judge(const Command& command) {
     case CommandKind::kMemberAttributes:
     case CommandKind::kLeaseCheckpoint:
     case CommandKind::kAlarm:
-    case CommandKind::kSpaceAlarm:
+    case CommandKind::kQuotaAlarm:
     case CommandKind::kDivergenceAlarm:
     case CommandKind::kMemberAdd:
     case CommandKind::kMemberRemove:

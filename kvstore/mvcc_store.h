@@ -86,7 +86,7 @@ class MvccStore final : public Store {
   absl::Status CheckMemberChange(CommandKind kind, std::string_view request) const override;
   std::vector<etcdserverpb::AlarmMember> Alarms() const override { return alarms_.List(); }
   bool IsAlarmOn(etcdserverpb::AlarmType type) const override { return alarms_.IsOn(type); }
-  bool IsSpaceAlarmOn(uint64_t member) const override { return alarms_.IsOnForSpace(member); }
+  bool IsQuotaAlarmOn(uint64_t member) const override { return alarms_.IsOnForQuota(member); }
   bool IsDivergenceAlarmOn(uint64_t member) const override {
     return alarms_.IsOnForDivergence(member);
   }

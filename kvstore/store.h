@@ -258,8 +258,8 @@ class Store : public History {
   // Whether any member has raised it. Asked before each write: the store itself makes no list.
   virtual bool IsAlarmOn(etcdserverpb::AlarmType type) const;
   // Whether that member has raised NOSPACE for itself, and so will lift it
-  // (CommandKind::kSpaceAlarm).
-  virtual bool IsSpaceAlarmOn(uint64_t member) const = 0;
+  // (CommandKind::kQuotaAlarm).
+  virtual bool IsQuotaAlarmOn(uint64_t member) const = 0;
   // Whether that member's CORRUPT is on because its state differs from the others'
   // (CommandKind::kDivergenceAlarm); of member 0, that nobody knows whose is right.
   virtual bool IsDivergenceAlarmOn(uint64_t member) const = 0;

@@ -461,7 +461,7 @@ void Server::OnSpaceNews(SpaceNews news) {
       return Log(LogLevel::kWarn,
                  "the store has reached --quota-backend-bytes: nothing that makes it grow is "
                  "accepted until keys are deleted and their revisions compacted");
-    case SpaceNews::kAlarmEnds:
+    case SpaceNews::kQuotaHasRoom:
       return Log(LogLevel::kInfo, "there is room again: this member's alarm is lifted");
   }
 }

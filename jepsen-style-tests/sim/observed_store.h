@@ -131,7 +131,7 @@ class ObservedStore final : public kv::Store {
     return store_->CheckMemberChange(kind, request);
   }
   std::vector<etcdserverpb::AlarmMember> Alarms() const override { return store_->Alarms(); }
-  bool IsSpaceAlarmOn(uint64_t member) const override { return store_->IsSpaceAlarmOn(member); }
+  bool IsQuotaAlarmOn(uint64_t member) const override { return store_->IsQuotaAlarmOn(member); }
   bool IsDivergenceAlarmOn(uint64_t member) const override {
     return store_->IsDivergenceAlarmOn(member);
   }

@@ -107,17 +107,17 @@ bool SpaceWatch::IsNearlyFull() const {
 }
 
 void SpaceWatch::LiftOwnAlarm() {
-  if (!store_->IsSpaceAlarmOn(member_.value()) || SEEDED_BUG(kQuotaAlarmKept)) return;
+  if (!store_->IsQuotaAlarmOn(member_.value()) || SEEDED_BUG(kQuotaAlarmKept)) return;
   if (IsNearlyFull() || lane_->Now() < last_low_ + options_.calm) return;
   SIM_REACHED("stages.space.alarm_lifted");
-  if (!proposing_) observer_(SpaceNews::kAlarmEnds);
+  if (!proposing_) observer_(SpaceNews::kQuotaHasRoom);
   ProposeAlarm(AlarmRequest::DEACTIVATE, member_.value());
 }
 
 void SpaceWatch::LiftAlarmsOfRemoved() {
   for (const AlarmMember& alarm : store_->Alarms()) {
     const uint64_t member = alarm.memberid();
-    if (!store_->IsRemoved(member) || !store_->IsSpaceAlarmOn(member)) continue;
+    if (!store_->IsRemoved(member) || !store_->IsQuotaAlarmOn(member)) continue;
     SIM_REACHED("stages.space.alarm_of_removed_lifted");
     ProposeAlarm(AlarmRequest::DEACTIVATE, member);
   }
@@ -145,7 +145,7 @@ void SpaceWatch::ProposeAlarm(AlarmRequest::AlarmAction action, uint64_t member)
   request.set_alarm(etcdserverpb::NOSPACE);
   // Whatever becomes of it, the next look, or the next write, sees whether the alarm is on.
   const kv::CommandKind kind =
-      action == AlarmRequest::ACTIVATE ? kv::CommandKind::kSpaceAlarm : kv::CommandKind::kAlarm;
+      action == AlarmRequest::ACTIVATE ? kv::CommandKind::kQuotaAlarm : kv::CommandKind::kAlarm;
   proposer_->Propose(kind, request.SerializeAsString(),
                      [this, alive = alive_](const kv::ApplyResult&) {
                        if (*alive) proposing_ = false;

@@ -37,7 +37,7 @@ enum class SpaceNews {
   kDiskShort,
   kDiskHasRoom,
   kQuotaReached,  // the alarm is about to be raised
-  kAlarmEnds,     // there is room for whatever it was raised for
+  kQuotaHasRoom,  // and about to be lifted, also if a full disk caused it
 };
 
 class SpaceWatch {
