@@ -78,7 +78,8 @@ CommandKind KindOf(std::string_view payload);
 // its result is a little deeper.
 inline constexpr int kNestedMax = 1000;
 inline constexpr int kNestedInRequestMax = kNestedMax - 10;  // some 500 transactions
-// False if the bytes are no such message, or it is deeper.
+// False if the bytes are no such message, or it is deeper. Use it for every message that a
+// client or a peer has made: unknown fields can nest in a message of any type.
 bool ParseNested(std::string_view bytes, int nested_max, google::protobuf::MessageLite& message);
 
 // The key that a put or a delete is of, or the first comparison of a transaction, where it stands

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "kvstore/deep_field.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/test_store.h"
@@ -123,6 +124,30 @@ TEST_P(JudgeCommandTest, UsersAreKeptAndHashedWithTheRest) {
   EXPECT_TRUE(store_->auth().IsRoot(Of("alice")));
   // A program that knows no users must not open this.
   EXPECT_EQ(store_.engine().Get(kFormatKey), kFormatWithUsers);
+}
+
+TEST_P(JudgeCommandTest, ALoggedHashThatIsNotUtf8IsApplied) {
+  AuthChange change;
+  change.mutable_user_change_password()->set_name("alice");
+  change.mutable_user_change_password()->set_hashedpassword("\xff");
+  Change(change);
+  store_.Restart();
+  EXPECT_EQ(store_->auth().FindUser("alice")->user().password(), "\xff");
+}
+
+TEST_P(JudgeCommandTest, RecordsWithDeepUnknownFieldsAreReadAgain) {
+  AuthChange change;
+  change.mutable_user_add()->set_name("bob");
+  AddDeepField(*change.mutable_user_add()->mutable_options());
+  Change(change);
+  auto& grant = *change.mutable_role_grant_permission();
+  grant.set_name("writer");
+  grant.mutable_perm()->set_key("c");
+  AddDeepField(*grant.mutable_perm());
+  Change(change);
+  store_.Restart();
+  EXPECT_NE(store_->auth().FindUser("bob"), nullptr);
+  EXPECT_EQ(store_->auth().FindRole("writer")->keypermission_size(), 3);
 }
 
 }  // namespace

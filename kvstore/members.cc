@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
@@ -28,7 +29,7 @@ absl::Status Members::Load(const Engine& engine) {
   const std::unique_ptr<Iterator> it = engine.NewIterator();
   for (it->Seek(kMemberPrefix); it->Valid() && it->key().starts_with(kMemberPrefix); it->Next()) {
     Member member;
-    if (!member.ParseFromArray(it->value().data(), static_cast<int>(it->value().size()))) {
+    if (!ParseNested(it->value(), kNestedMax, member)) {
       return CorruptEntry("member", it->key(), "its id, name and addresses");
     }
     by_id_[member.id()] = std::move(member);

@@ -23,7 +23,7 @@ struct MembersToBe {
 template <typename Message>
 Message Parse(std::string_view bytes) {
   Message message;
-  message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));  // judged when it was added
+  kv::ParseNested(bytes, kv::kNestedMax, message);  // judged when it was added
   return message;
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
@@ -51,8 +52,7 @@ absl::Status LoadNamed(const Engine& engine, std::string_view prefix, std::strin
   const std::unique_ptr<Iterator> it = engine.NewIterator();
   for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
     Message message;
-    const bool parses =
-        message.ParseFromArray(it->value().data(), static_cast<int>(it->value().size()));
+    const bool parses = ParseNested(it->value(), kNestedMax, message);
     if (!parses || NameOf(message) != it->key().substr(prefix.size())) {
       return CorruptEntry(kind, it->key(), "its name and what belongs to it");
     }
@@ -209,7 +209,7 @@ absl::Status AuthStore::DeleteUser(const std::string& name, WriteBatch& batch) {
   return absl::OkStatus();
 }
 
-absl::Status AuthStore::ChangePassword(const etcdserverpb::AuthUserChangePasswordRequest& request,
+absl::Status AuthStore::ChangePassword(const conclavepb::PasswordChange& request,
                                        WriteBatch& batch) {
   const StoredUser* found = FindUser(request.name());
   if (found == nullptr) return ErrUserNotFound();

@@ -101,8 +101,7 @@ class AuthStore {
   absl::Status Disable(WriteBatch& batch);
   absl::Status AddUser(const etcdserverpb::AuthUserAddRequest& request, WriteBatch& batch);
   absl::Status DeleteUser(const std::string& name, WriteBatch& batch);
-  absl::Status ChangePassword(const etcdserverpb::AuthUserChangePasswordRequest& request,
-                              WriteBatch& batch);
+  absl::Status ChangePassword(const conclavepb::PasswordChange& request, WriteBatch& batch);
   absl::Status GrantRole(const std::string& user, const std::string& role, WriteBatch& batch);
   absl::Status RevokeRole(const std::string& user, const std::string& role, WriteBatch& batch);
   absl::Status AddRole(const std::string& name, WriteBatch& batch);

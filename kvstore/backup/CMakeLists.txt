@@ -1,6 +1,6 @@
 conclave_library(conclave_kv_backup
   SOURCES backup_image.cc bolt_writer.cc
-  DEPS conclave_base conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_protos absl::status absl::statusor)
+  DEPS conclave_base conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_protos absl::status absl::statusor fmt::fmt)
 conclave_test(conclave_kv_backup_test
   SOURCES backup_image_test.cc bolt_writer_test.cc
   DEPS conclave_kv_backup conclave_kvstore

@@ -8,7 +8,9 @@
 #include <optional>
 
 #include "absl/status/status.h"
+#include "fmt/format.h"
 #include "kvstore/backup/etcd_buckets.h"
+#include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/lease/lessor.h"
@@ -47,7 +49,7 @@ void MakeLease(std::string_view key, std::string_view value, BucketRecord out) {
 
 void MakeUser(std::string_view key, std::string_view value, BucketRecord out) {
   conclavepb::StoredUser stored;
-  if (!stored.ParseFromArray(value.data(), static_cast<int>(value.size()))) {
+  if (!ParseNested(value, kNestedMax, stored)) {
     EndForCorruptEntry("user", key, "a user");
   }
   out.key.append(key.substr(kUserPrefix.size()));
@@ -130,7 +132,9 @@ BackupImage::BackupImage(const StoreView& view) : pages_(PagesOf(view)), writer_
 absl::StatusOr<std::string> BackupImage::Read(const StoreView& view, size_t bytes) {
   size_t read = 0;
   while (part_ < Parts().size() && read < bytes) {
-    read += ReadEntries(*view.engine, bytes - read);
+    const absl::StatusOr<size_t> more = ReadEntries(*view.engine, bytes - read);
+    if (!more.ok()) return more.status();
+    read += *more;
   }
   if (part_ == Parts().size()) {
     if (!std::exchange(settings_added_, true)) AddSettings(view);
@@ -142,7 +146,7 @@ absl::StatusOr<std::string> BackupImage::Read(const StoreView& view, size_t byte
   return writer_.Take();
 }
 
-size_t BackupImage::ReadEntries(const EngineReader& engine, size_t bytes) {
+absl::StatusOr<size_t> BackupImage::ReadEntries(const EngineReader& engine, size_t bytes) {
   const Part& part = Parts()[part_];
   if (next_key_.empty()) {
     next_key_ = part.begin;
@@ -158,6 +162,12 @@ size_t BackupImage::ReadEntries(const EngineReader& engine, size_t bytes) {
     key_.clear();
     value_.clear();
     part.make(it->key(), it->value(), {.key = key_, .value = value_});
+    if (key_.size() > kBoltKeyBytesMax) {
+      return absl::FailedPreconditionError(
+          fmt::format("a user or role has a name of {} bytes, and a snapshot file holds {} at "
+                      "most: delete it and save the snapshot again",
+                      key_.size(), kBoltKeyBytesMax));
+    }
     writer_.Add(key_, value_);
     read += kBoltElementBytes + key_.size() + value_.size();
   }

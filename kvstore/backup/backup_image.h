@@ -26,7 +26,7 @@ class BackupImage {
 
   // Reads about `bytes` more of the store, and returns what has been written since: maybe nothing,
   // for pages are written when they are full. Always in the view that it was made with. Internal if
-  // the store holds more than it has counted.
+  // the store holds more than it has counted; FailedPrecondition if a name in it is too long.
   absl::StatusOr<std::string> Read(const StoreView& view, size_t bytes);
   // All of it has been returned.
   bool complete() const { return writer_.complete(); }
@@ -34,7 +34,7 @@ class BackupImage {
  private:
   // Adds what the next entries of the engine become, about so many bytes or as many as there are of
   // the part; returns how many.
-  size_t ReadEntries(const EngineReader& engine, size_t bytes);
+  absl::StatusOr<size_t> ReadEntries(const EngineReader& engine, size_t bytes);
   void AddSettings(const StoreView& view);
 
   const uint64_t pages_;

@@ -141,6 +141,15 @@ TEST(BackupImageTest, LeasesInTheOrderOfTheirBytes) {
   EXPECT_EQ(found, ids);
 }
 
+TEST(BackupImageTest, AStoredNameThatIsTooLongIsAnError) {
+  TestStore store;
+  conclavepb::AuthChange change;
+  change.mutable_role_add()->set_name(std::string(kBoltKeyBytesMax + 1, 'r'));
+  ASSERT_TRUE(store.Run(CommandKind::kAuth, change).status.ok());
+  const StoreView view = store->ViewAll();
+  EXPECT_TRUE(absl::IsFailedPrecondition(BackupImage(view).Read(view, 1 << 20).status()));
+}
+
 TEST(BackupImageTest, UsersAndRoles) {
   TestStore store;
   const auto change = [&](const conclavepb::AuthChange& wanted) {

@@ -8,15 +8,19 @@ conclave_library(conclave_api
   DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc nlohmann_json::nlohmann_json
   OWN OpenSSL::Crypto)
 
+conclave_library(conclave_api_testing SIMULATION
+  SOURCES test_api.cc
+  DEPS conclave_api conclave_stages_testing GTest::gtest)
+
 conclave_test(conclave_api_test
   SOURCES
     admission_test.cc cluster_service_test.cc configuration_service_test.cc http_routes_test.cc kv_service_test.cc leader_guard_test.cc lease_keeper_test.cc
     lease_service_test.cc maintenance_service_test.cc member_keeper_test.cc member_statuses_test.cc probes_test.cc range_budget_test.cc
-    reconfiguration_check_test.cc test_api.cc watch_service_test.cc
+    reconfiguration_check_test.cc watch_service_test.cc audited_call_test.cc auth_service_test.cc
   APART downgrade_test.cc election_service_test.cc lock_service_test.cc range_reply_test.cc request_identity_test.cc snapshot_service_test.cc txn_reply_test.cc
-  DEPS conclave_api conclave_stages_testing ONE_THREAD)
+  DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(api_seeded_bugs_test
-  SOURCES fenced_seeded_bugs_test.cc membership_seeded_bugs_test.cc range_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc test_api.cc
-  DEPS conclave_api_sim conclave_stages_testing_sim
+  SOURCES fenced_seeded_bugs_test.cc membership_seeded_bugs_test.cc range_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc
+  DEPS conclave_api_testing_sim
   ONE_THREAD)

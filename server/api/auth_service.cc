@@ -3,10 +3,13 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "fmt/format.h"
+#include "kvstore/backup/bolt_format.h"
 #include "kvstore/errors.h"
 #include "server/api/authentication.h"
 #include "server/api/peer_features.h"
 #include "server/api/service.h"
+#include "server/config/url.h"
 
 namespace conclave::server {
 
@@ -58,12 +61,24 @@ Response WithHeader(const ApiContext& context) {
 
 // ---- Changes. ----
 
+// The name of a user or role becomes a key of every snapshot file.
+absl::Status CheckNewName(const AuthChange& change) {
+  const std::string& name =
+      change.has_user_add() ? change.user_add().name() : change.role_add().name();
+  if (name.size() <= kv::kBoltKeyBytesMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("the name has {} bytes: expected {} at most", name.size(), kv::kBoltKeyBytesMax));
+}
+
 // Replicates the change once all members are known to understand it, and answers with a `Response`,
 // which has no more than a header.
 template <typename Response>
-void Change(const ApiContext& context, const CallRef& call, const AuthChange& change) {
+void Change(const ApiContext& context, const CallRef& call, AuthChange& change) {
+  // The store would keep unknown fields, and an earlier release cannot read deeply nested ones.
+  change.DiscardUnknownFields();
   const std::string command = change.SerializeAsString();
   if (absl::Status status = CheckSize(context, command); !status.ok()) return call->Finish(status);
+  if (absl::Status status = CheckNewName(change); !status.ok()) return call->Finish(status);
   context.peer_features->WhenAllKnowUsers([context, call, command](const absl::Status& status) {
     if (!status.ok()) return call->Finish(status);
     context.node->Propose(
@@ -114,12 +129,17 @@ void AddUser(const ApiContext& context, const CallRef& call, AuthUserAddRequest&
 void ChangePassword(const ApiContext& context, const CallRef& call,
                     AuthUserChangePasswordRequest& request, std::string_view) {
   AuthChange change;
-  AuthUserChangePasswordRequest& changed = *change.mutable_user_change_password();
+  conclavepb::PasswordChange& changed = *change.mutable_user_change_password();
   changed.set_name(request.name());
   if (request.password().empty()) {  // without a hash the user signs in by password no more
     std::string hash;
     if (!absl::Base64Unescape(request.hashedpassword(), &hash)) {
       return call->Finish(absl::UnknownError("hashedPassword is not base64"));
+    }
+    // A member of an earlier release ends when it applies a hash that is not UTF-8.
+    if (!IsUtf8(hash)) {
+      return call->Finish(absl::InvalidArgumentError(
+          "hashedPassword: expected the text of a bcrypt hash in base64"));
     }
     changed.set_hashedpassword(std::move(hash));
     return Change<AuthUserChangePasswordResponse>(context, call, change);

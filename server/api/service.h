@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "kvstore/command.h"
 #include "kvstore/store.h"
 #include "kvstore/validate.h"
 #include "server/api/admission.h"
@@ -177,7 +178,7 @@ CallRef Audited(const ApiContext& context, const CallRef& call, const std::strin
   if constexpr (std::is_same_v<Request, grpc::health::v1::HealthCheckRequest>) return call;
   const auto parse = [bytes = std::string(bytes)]() -> std::unique_ptr<google::protobuf::Message> {
     auto request = std::make_unique<Request>();
-    return request->ParseFromString(bytes) ? std::move(request) : nullptr;
+    return kv::ParseNested(bytes, kv::kNestedInRequestMax, *request) ? std::move(request) : nullptr;
   };
   return std::make_shared<AuditedCall>(context.audit_log, context.node->lane(), call, path, parse);
 }

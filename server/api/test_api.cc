@@ -15,7 +15,7 @@ void TestPeerCalls::CallPeer(raft::NodeId peer, PeerMethod method, std::string r
   ++asked_;
   if (!failure_.ok()) return answer(failure_);
   const size_t index = api_->cluster_.IndexOf(peer);
-  CHECK(index < api_->members_.size());
+  if (index == api_->members_.size()) return answer(absl::UnavailableError("never started"));
   Executor* lane = api_->cluster_.node(index).lane();
   lane->RunAt(lane->Now() + Milliseconds(1), [this, lane, index, method,
                                               request = std::move(request),

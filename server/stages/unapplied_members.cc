@@ -31,7 +31,7 @@ std::optional<Member> AddedBy(const raft::Entry& entry) {
   if (!command.ok()) EndBy(entry, command.status());
   if (command->header.kind != kv::CommandKind::kMemberAdd) return std::nullopt;
   Member member;
-  CHECK(member.ParseFromArray(command->request.data(), static_cast<int>(command->request.size())));
+  CHECK(kv::ParseNested(command->request, kv::kNestedMax, member));
   return member;
 }
 

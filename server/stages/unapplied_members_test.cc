@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kvstore/command.h"
+#include "kvstore/deep_field.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {
@@ -72,6 +73,17 @@ TEST(UnappliedMembersTest, AnAdditionCountsFromTheLogToTheStateMachine) {
   EXPECT_THAT(AddedBy(members), ElementsAre(8));
   EXPECT_TRUE(members.OnApplied(raft::LogIndex(5)));
   EXPECT_TRUE(members.empty());
+}
+
+TEST(UnappliedMembersTest, AnAdditionMayBeAsDeepAsTheLogAllows) {
+  etcdserverpb::Member member;
+  member.set_id(7);
+  kv::AddDeepField(member);
+  const Bytes command =
+      kv::EncodeCommand({.kind = kv::CommandKind::kMemberAdd}, member.SerializeAsString());
+  UnappliedMembers members{raft::RecoveredState{}};
+  EXPECT_TRUE(members.OnAppend(TaskOf({ConfigurationAt(1, command.view())})));
+  EXPECT_THAT(AddedBy(members), ElementsAre(7));
 }
 
 TEST(UnappliedMembersTest, OtherChangesAreUnderWayButAddNobody) {
