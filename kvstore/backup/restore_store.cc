@@ -10,6 +10,7 @@
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "kvstore/backup/store_builder.h"
+#include "kvstore/command.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/proto/lease.pb.h"
 
@@ -24,7 +25,7 @@ absl::Status Damaged(std::string_view bucket, std::string_view expected) {
 template <typename Message>
 bool Parse(std::string_view bytes, Message& message) {
   return bytes.size() <= std::numeric_limits<int>::max() &&
-         message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+         ParseNested(bytes, kNestedInRequestMax, message);
 }
 
 class Restoration {
@@ -142,6 +143,11 @@ class Restoration {
     const Revision revision = at->revision;
     // So etcdutl has raised the revision.
     if (value.empty()) return builder_.Reach(revision.main), absl::OkStatus();
+    // The keys of a put and a delete differ even if their revision is the same.
+    if (revision <= std::exchange(last_change_, revision)) {
+      return Damaged(kKeyBucket,
+                     fmt::format("one change at revision {}.{}", revision.main, revision.sub));
+    }
     const bool parses = Parse(value, record_) && !record_.key().empty();
     const bool counts = at->is_delete ||
                         (record_.mod_revision() == revision.main && record_.create_revision() > 0 &&
@@ -167,6 +173,7 @@ class Restoration {
   const Engine& engine_;
   StoreBuilder builder_;
   mvccpb::KeyValue record_;
+  Revision last_change_;
   RestoredStore result_;
 };
 

@@ -10,6 +10,7 @@
 #include "kvstore/backup/backup_image.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
+#include "kvstore/deep_field.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
 #include "kvstore/test_store.h"
@@ -185,6 +186,7 @@ TEST(RestoreStoreTest, KeepsUsersAndRoles) {
   for (const char* name : {"root", "ada"}) {
     change.mutable_user_add()->set_name(name);
     change.mutable_user_add()->set_hashedpassword("hash");
+    AddDeepField(*change.mutable_user_add()->mutable_options());
     ASSERT_TRUE(store.Run(CommandKind::kAuth, change).status.ok());
   }
   change.mutable_user_grant_role()->set_user("root");
