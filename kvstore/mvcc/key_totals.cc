@@ -43,6 +43,9 @@ auto KeyTotals::Find(Map& buckets, std::string_view key) {
 }
 
 absl::Status KeyTotals::Load(const Engine& engine) {
+  // No store holds more, and sums up to this leave room for later changes.
+  constexpr int64_t kSumMax = INT64_MAX / 4;
+  Totals sum;
   const std::string_view prefix(&kCountPrefix, 1);
   const std::unique_ptr<Iterator> it = engine.NewIterator();
   for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
@@ -50,13 +53,15 @@ absl::Status KeyTotals::Load(const Engine& engine) {
     Totals totals;
     totals.keys = static_cast<int64_t>(in.Varint());
     totals.bytes = static_cast<int64_t>(in.Varint());
-    if (!in.finished() || totals.keys < 0 || totals.bytes < 0) {
+    const bool too_large = totals.keys > kSumMax - sum.keys || totals.bytes > kSumMax - sum.bytes;
+    if (!in.finished() || totals.keys < 0 || totals.bytes < 0 || too_large) {
       return CorruptEntry("totals of the keys from", it->key().substr(1),
                           "a number of keys and their bytes");
     }
     buckets_[std::string(it->key().substr(1))].totals = totals;
-    keys_ += totals.keys;
+    sum += totals;
   }
+  keys_ += sum.keys;
   return absl::OkStatus();
 }
 
