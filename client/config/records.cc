@@ -2,12 +2,25 @@
 
 #include <fmt/format.h>
 
+#include <limits>
+#include <stdexcept>
+
 #include "client/config/json_text.h"
 
 namespace conclave::config {
 namespace {
 
 using nlohmann::json;
+
+// nlohmann/json converts a number without checking that it fits.
+template <typename T>
+T RecordNumber(const json& number) {
+  const auto value = number.get<long double>();
+  if (value < std::numeric_limits<T>::min() || value > std::numeric_limits<T>::max()) {
+    throw std::out_of_range(fmt::format("the number {} is out of range", number.dump()));
+  }
+  return number.get<T>();
+}
 
 json JsonOf(const ConfigVersion& version) {
   json object{{"documents", version.documents},
@@ -21,13 +34,14 @@ json JsonOf(const ConfigVersion& version) {
 }
 
 ConfigVersion VersionOf(const json& object) {
-  return {.documents = object.at("documents").get<ConfigTexts>(),
-          .author = object.value("author", ""),
-          .time = object.value("time", ""),
-          .reason = object.value("reason", ""),
-          .restores = object.value("restores", std::int64_t{0}),
-          .abandoned = object.value("abandoned", ""),
-          .by_hand = object.value("by_hand", false)};
+  return {
+      .documents = object.at("documents").get<ConfigTexts>(),
+      .author = object.value("author", ""),
+      .time = object.value("time", ""),
+      .reason = object.value("reason", ""),
+      .restores = object.contains("restores") ? RecordNumber<std::int64_t>(object["restores"]) : 0,
+      .abandoned = object.value("abandoned", ""),
+      .by_hand = object.value("by_hand", false)};
 }
 
 // What `read` makes of the object; its exceptions say what is missing or of another type.
@@ -35,7 +49,7 @@ template <typename T, typename Read>
 absl::StatusOr<T> Parse(std::string_view what, std::string_view text, Read read) {
   try {
     return read(json::parse(text));
-  } catch (const json::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
+  } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
     return absl::InvalidArgumentError(fmt::format("the {} cannot be read: {}", what, error.what()));
   }
 }
@@ -71,21 +85,24 @@ absl::StatusOr<ConfigVersion> ParseVersion(std::string_view text) {
 absl::StatusOr<ConfigStage> ParseStage(std::string_view text) {
   return Parse<ConfigStage>("stage", text, [](const json& object) {
     ConfigStage stage{.version = VersionOf(object),
-                      .base = object.at("base").get<std::int64_t>(),
-                      .percent = object.at("percent").get<int>(),
-                      .below = object.at("below").get<int>(),
-                      .steps = object.at("steps").get<std::vector<int>>(),
-                      .bake_s = object.at("bake_s").get<int>(),
-                      .fail_percent = object.at("fail_percent").get<int>(),
+                      .base = RecordNumber<std::int64_t>(object.at("base")),
+                      .percent = RecordNumber<int>(object.at("percent")),
+                      .below = RecordNumber<int>(object.at("below")),
+                      .steps = {},
+                      .bake_s = RecordNumber<int>(object.at("bake_s")),
+                      .fail_percent = RecordNumber<int>(object.at("fail_percent")),
                       .only = object.at("only").get<ConfigLabels>()};
-    stage.version.number = object.at("version").get<std::int64_t>();
+    stage.version.number = RecordNumber<std::int64_t>(object.at("version"));
+    for (const json& step : object.at("steps").get_ref<const json::array_t&>()) {
+      stage.steps.push_back(RecordNumber<int>(step));
+    }
     return stage;
   });
 }
 
 absl::StatusOr<ConfigInstance> ParseInstance(std::string_view text) {
   return Parse<ConfigInstance>("report", text, [](const json& object) {
-    return ConfigInstance{.version = object.at("version").get<std::int64_t>(),
+    return ConfigInstance{.version = RecordNumber<std::int64_t>(object.at("version")),
                           .state = object.at("state").get<std::string>(),
                           .reason = object.value("reason", ""),
                           .labels = object.value("labels", ConfigLabels())};
