@@ -1,54 +1,19 @@
 // A snapshot file that somebody wants to restore: etcd's, another program's, or a damaged one.
 //
 // An input is a database. What is taken of it must make a store that opens, reads and compacts.
-#include <memory>
 #include <string>
 
+#include "jepsen-style-tests/fuzz/restore_file.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "kvstore/backup/bolt_reader.h"
 #include "kvstore/backup/bolt_writer.h"
 #include "kvstore/backup/etcd_buckets.h"
-#include "kvstore/backup/restore_store.h"
-#include "kvstore/backup/snapshot_status.h"
-#include "kvstore/engine/memory_engine.h"
 #include "kvstore/proto/kv.pb.h"
 #include "kvstore/proto/lease.pb.h"
-#include "kvstore/store.h"
-#include "raft/base/check.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::fuzz::backup_file {
 namespace {
 
-void UseStore(kv::Engine& engine, const kv::RestoredStore& restored) {
-  absl::StatusOr<std::unique_ptr<kv::Store>> opened = kv::Store::Open(&engine, {}, {});
-  CHECK(opened.ok());
-  kv::Store& store = **opened;
-  CHECK(store.revision() == restored.revision && store.Stats().keys == restored.keys);
-  etcdserverpb::RangeRequest all;
-  all.set_key(std::string(1, '\0'));
-  all.set_range_end(std::string(1, '\0'));
-  for (const int64_t revision : {int64_t{0}, store.compact_revision(), store.revision() - 1}) {
-    all.set_revision(revision);
-    etcdserverpb::RangeResponse response;
-    const bool readable = store.Range(all, &response).ok();
-    CHECK(revision != 0 || (readable && response.kvs_size() == restored.keys));
-  }
-  while (store.CompactStep()) continue;
-  CHECK(store.HashKv(0).ok());
-}
-
-void Run(std::string_view input) {
-  MemoryFileSystem fs;
-  CHECK(ReplaceFile(fs, "/file", input).ok());
-  const std::unique_ptr<File> file = *fs.Open("/file", OpenMode::kReadOnly);
-  absl::StatusOr<kv::BoltReader> reader = kv::BoltReader::Open(file.get(), input.size());
-  if (!reader.ok()) return;
-  kv::ReadSnapshotStatus(*reader).status().IgnoreError();
-  kv::MemoryEngine engine;
-  const absl::StatusOr<kv::RestoredStore> restored = kv::RestoreStore(*reader, {}, &engine);
-  if (restored.ok()) UseStore(engine, *restored);
-}
+void Run(std::string_view input) { RestoreAndUse(input).IgnoreError(); }
 
 std::string RevisionKeyOf(int64_t main, int64_t sub, bool is_delete = false) {
   std::string key;
@@ -57,7 +22,8 @@ std::string RevisionKeyOf(int64_t main, int64_t sub, bool is_delete = false) {
 }
 
 // Of a few changes, with a lease, and a compaction that has not come to its end.
-std::string Seed() {
+// The last put has revision 7: with a delete there too, the file is damaged.
+std::string Seed(int64_t deleted_at) {
   kv::BoltWriter writer(12);
   writer.BeginBucket(kv::kKeyBucket);
   mvccpb::KeyValue change;
@@ -71,7 +37,7 @@ std::string Seed() {
   }
   change.Clear();
   change.set_key("a");
-  writer.Add(RevisionKeyOf(8, 0, true), change.SerializeAsString());
+  writer.Add(RevisionKeyOf(deleted_at, 0, true), change.SerializeAsString());
   writer.EndBucket();
   writer.BeginBucket(kv::kLeaseBucket);
   leasepb::Lease lease;
@@ -92,7 +58,10 @@ std::string Seed() {
 }
 
 const AddTarget added({.name = "backup_file",
-                       .seeds = [] { return std::vector{Seed()}; },
+                       .seeds =
+                           [] {
+                             return std::vector{Seed(8), Seed(7)};
+                           },
                        .run = Run});
 
 }  // namespace

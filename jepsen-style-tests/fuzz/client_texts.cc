@@ -43,10 +43,12 @@ std::vector<std::string> Seeds() {
   trials.Choose({.texts = {.name = "a", .document = "{}", .layers = {{"eu", "{}"}}, .version = 1}});
   trials.Begin();
   const ConfigVersion version{.documents = {{"a", "{}"}}, .author = "ada", .restores = 3};
-  return {std::string(1, '\0') + "jobs/leader/3f2a@1842", '\x01' + trials.ToJson(),
+  return {std::string(1, '\0') + "jobs/leader/3f2a@1842",
+          '\x01' + trials.ToJson(),
           '\x02' + config::ToJson(version),
           '\x03' + config::ToJson(ConfigStage{.version = version, .steps = {10, 50}}),
-          '\x04' + config::ToJson(ConfigInstance{.version = 1, .state = "trying"})};
+          '\x04' + config::ToJson(ConfigInstance{.version = 1, .state = "trying"}),
+          '\x04' + std::string(R"({"version":3e72,"state":""})")};
 }
 
 const AddTarget added({.name = "client_texts", .seeds = Seeds, .run = Run});

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "jepsen-style-tests/fuzz/target.h"
+#include "raft/base/check.h"
 
 namespace {
 
@@ -46,6 +47,8 @@ void WriteSeeds(const std::filesystem::path& corpus) {
 }  // namespace
 
 extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
+  // Fatal exits without a signal, and libFuzzer would not save the input.
+  conclave::SetCrashHook([](std::string_view) { std::abort(); });
   if (const char* name = std::getenv(kTargetVariable)) {
     target = Find(name);
     return 0;

@@ -122,6 +122,10 @@ std::vector<std::string> Seeds() {
       seed.append(name).append(it->value());
     }
   }
+  // A count of keys that overflows the sum of all counts.
+  std::string& huge = seeds.emplace_back(std::string{std::size(kRows) - 1, 1, 'z'});
+  PutVarint(huge, INT64_MAX);
+  PutVarint(huge, 0);
   return seeds;
 }
 

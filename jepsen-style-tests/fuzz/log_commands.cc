@@ -1,0 +1,95 @@
+// Commands that a peer has sent and that CheckCommand lets into the log. No service has validated
+// them, and the store must apply them all the same.
+//
+// Each is a byte for its kind, whose highest bit adds a request id, and the request
+// (take_message.h).
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jepsen-style-tests/fuzz/take_message.h"
+#include "jepsen-style-tests/fuzz/target.h"
+#include "kvstore/command_check.h"
+#include "kvstore/engine/memory_engine.h"
+#include "kvstore/store.h"
+#include "raft/base/check.h"
+
+namespace conclave::fuzz::log_commands {
+namespace {
+
+using kv::CommandKind;
+
+constexpr int kCommandsMax = 32;
+constexpr uint8_t kWithRequestId = 128;
+constexpr std::pair<CommandKind, const google::protobuf::Descriptor* (*)()> kKinds[] = {
+    {CommandKind::kPut, etcdserverpb::PutRequest::descriptor},
+    {CommandKind::kLeaseGrant, etcdserverpb::LeaseGrantRequest::descriptor},
+    {CommandKind::kDeleteRange, etcdserverpb::DeleteRangeRequest::descriptor},
+    {CommandKind::kTxn, etcdserverpb::TxnRequest::descriptor},
+    {CommandKind::kCompact, etcdserverpb::CompactionRequest::descriptor},
+    {CommandKind::kLeaseRevoke, etcdserverpb::LeaseRevokeRequest::descriptor},
+    {CommandKind::kLeaseCheckpoint, etcdserverpb::LeaseCheckpointRequest::descriptor},
+    {CommandKind::kAlarm, etcdserverpb::AlarmRequest::descriptor},
+    {CommandKind::kQuotaAlarm, etcdserverpb::AlarmRequest::descriptor},
+    {CommandKind::kDivergenceAlarm, etcdserverpb::AlarmRequest::descriptor},
+    {CommandKind::kMemberAttributes, etcdserverpb::Member::descriptor},
+    {CommandKind::kMemberAdd, etcdserverpb::Member::descriptor},
+    {CommandKind::kMemberRemove, etcdserverpb::MemberRemoveRequest::descriptor},
+    {CommandKind::kMemberPromote, etcdserverpb::MemberPromoteRequest::descriptor},
+    {CommandKind::kMemberUpdate, etcdserverpb::MemberUpdateRequest::descriptor},
+    {CommandKind::kAuth, conclavepb::AuthChange::descriptor}};
+
+Bytes TakeCommand(std::string_view* input) {
+  const uint8_t choice = TakeByte(input);
+  const auto& [kind, type] = kKinds[choice % std::size(kKinds)];
+  const std::string request = TakeMessage(input, *type());
+  kv::RequestIdentity identity;
+  if ((choice & kWithRequestId) && kv::TakesIdentity(kind)) {
+    identity = {.id = "0123456789abcdef", .fingerprint = kv::FingerprintOf(request)};
+  }
+  return kv::EncodeCommand({.kind = kind}, request, identity, kv::Principal::Member());
+}
+
+std::unique_ptr<kv::Store> Open(kv::Engine& engine) {
+  etcdserverpb::Member member;
+  member.set_id(1);
+  return kv::Store::Open(&engine, {}, {member}).value();
+}
+
+void Apply(kv::Store& store, const Bytes& command, bool want_response) {
+  store.Apply(store.applied_index() + 1, /*term=*/1, command.view(), want_response);
+  store.Commit();
+  while (store.CompactStep()) continue;
+}
+
+// One member answers the client. The other does not, and restarts after every command.
+void Run(std::string_view input) {
+  const google::protobuf::LogSilencer quiet;  // Protobuf logs each string that is not UTF-8
+  kv::MemoryEngine engine, other_engine;
+  const std::unique_ptr<kv::Store> store = Open(engine);
+  for (int count = 0; count < kCommandsMax && !input.empty(); ++count) {
+    const Bytes command = TakeCommand(&input);
+    if (!kv::CheckCommand(command.view()).ok()) continue;
+    Apply(*store, command, /*want_response=*/true);
+    Apply(*Open(other_engine), command, /*want_response=*/false);
+  }
+  const std::unique_ptr<kv::Store> other = Open(other_engine);
+  CHECK(store->chain() == other->chain() && store->Hash() == other->Hash());
+  CHECK(store->KeptBytes() == other->KeptBytes() && store->Stats().keys == other->Stats().keys);
+}
+
+std::vector<std::string> Seeds() {
+  const std::string grant = {1, 1, 2, 2, 1, 0};
+  const std::string put = {0, 1, kTextA, 2, kTextB, 3, 1, 0};
+  std::vector<std::string> seeds;
+  for (size_t i = 0; i < std::size(kKinds); ++i) {
+    seeds.push_back(grant + put + put + static_cast<char>(i) + AllFields(*kKinds[i].second()));
+  }
+  return seeds;
+}
+
+const AddTarget added({.name = "log_commands", .seeds = Seeds, .run = Run});
+
+}  // namespace
+}  // namespace conclave::fuzz::log_commands
