@@ -112,8 +112,9 @@ uint64_t PagesOf(const StoreView& view) {
     const std::string& end = Parts()[part].end;
     for (it->Seek(Parts()[part].begin); it->Valid() && it->key() < end; it->Next()) {
       constexpr size_t kNumbers = 64;  // an element, and the numbers of a lease
-      // A long name may be that of a page as well.
-      bytes += 2 * it->key().size() + it->value().size() + kNumbers;
+      // A long name is in its leaf and in the branch above. A branch may hold only two such names,
+      // so the higher levels add a third copy, and their half-empty last pages up to a fourth.
+      bytes += 4 * it->key().size() + it->value().size() + kNumbers;
     }
   }
   return BoltWriter::PagesFor(bytes);
