@@ -24,10 +24,14 @@ if(CONCLAVE_SANITIZE)
   add_link_options(-fsanitize=${CONCLAVE_SANITIZE})
 endif()
 
+# Joined sources are included by their full paths. In __FILE__ those would make every checkout compile them again.
+set(relative_file_names "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
+string(APPEND CMAKE_CXX_FLAGS " \"${relative_file_names}\"")
+
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # Paths count from the checkout, so that checkouts and build folders beside each other share what they have compiled.
   set(CMAKE_CXX_COMPILER_LAUNCHER
     "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
-    CCACHE_SLOPPINESS=pch_defines,time_macros "${CCACHE_PROGRAM}")
+    CCACHE_SLOPPINESS=pch_defines,time_macros "CCACHE_IGNOREOPTIONS=${relative_file_names}" "${CCACHE_PROGRAM}")
 endif()
