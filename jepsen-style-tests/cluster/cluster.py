@@ -11,10 +11,10 @@ from cluster.binary import Binary
 from cluster.certificates import Tls
 from cluster.faults import Faults
 from cluster.guard import VARIABLE, Guard
-from cluster.member import HOST, Member
+from cluster.member import HOST, POLL_TIMEOUT_S, Member
 from cluster.ports import ReservedPort, reserve_ports
 from cluster.status import leader_among
-from cluster.waiting import wait_until
+from cluster.waiting import HANG_LIMIT_S, wait_until
 
 TOKEN = "conclave-tests"
 
@@ -123,7 +123,7 @@ class Cluster:
         return {VARIABLE: self.directory, "CONCLAVE_CLUSTER": self.directory, "CONCLAVE_ENDPOINTS": endpoints,
                 "ETCDCTL_ENDPOINTS": endpoints, "ETCDCTL_API": "3"}
 
-    def start(self, timeout_s: float = 60) -> None:
+    def start(self, timeout_s: float = HANG_LIMIT_S) -> None:
         """Starts the members that do not run and returns once all are healthy."""
         for member in self.members:
             if not member.is_running():
@@ -143,7 +143,7 @@ class Cluster:
         for member in running:
             member.kill()
 
-    def leader(self, timeout_s: float = 30) -> Member:
+    def leader(self, timeout_s: float = HANG_LIMIT_S) -> Member:
         """The member that the running members agree on as leader; waits for there to be one."""
         return wait_until(self._leader_now, timeout_s, f"a leader of {self.binary.kind} {self.endpoints}")
 
@@ -156,7 +156,7 @@ class Cluster:
 
         seen = set()
         for member in filter(Member.is_running, self.members):
-            status = rpc.status_or_none(member.client_address, tls=member.client_tls)
+            status = rpc.status_or_none(member.client_address, POLL_TIMEOUT_S, tls=member.client_tls)
             if status is None or status.leader == 0:
                 return None
             seen.add(status.leader)

@@ -12,9 +12,8 @@ from cluster.links import CLIENTS, RELAY, Links
 from cluster.member import Member
 from cluster.preload import LIBRARY, Preload
 from cluster.programs import find_beside
-from cluster.waiting import wait_until
+from cluster.waiting import HANG_LIMIT_S, wait_until
 
-STOPPED_WITHIN_S = 10
 ENDS_WITHIN_S = 0.5  # after an error of its disk
 
 LINK_FAULTS = ("cut", "delay", "slow", "lose", "cut_clients", "delay_clients")
@@ -90,7 +89,7 @@ class Faults:
         if not member.is_running():
             raise FaultRefused(f"{member.name} does not run")
         os.kill(member.pid, signal.SIGSTOP)
-        wait_until(member.is_paused, STOPPED_WITHIN_S, f"{member.name} stands still", every_s=0.001)
+        wait_until(member.is_paused, HANG_LIMIT_S, f"{member.name} stands still", every_s=0.001)
 
     def resume(self, member: Member) -> None:
         """Nothing if it is not paused."""

@@ -35,7 +35,7 @@ GO_ON = 1
 
 LOOK_EVERY_MS = 5  # how often slow calls are looked after
 BLOCK_BYTES = 512  # of st_blocks
-TRIAL_WITHIN_S = 20
+TRIAL_WITHIN_S = 60  # as HANG_LIMIT_S: this file also runs as a script, outside the package
 
 # The numbers of seccomp, fsync, fdatasync, pwrite64 and fallocate.
 NUMBERS = {"x86_64": (317, 74, 75, 18, 285), "aarch64": (277, 82, 83, 68, 47)}

@@ -10,10 +10,11 @@ from typing import Callable
 
 from cluster.binary import Binary
 from cluster.certificates import Tls
-from cluster.waiting import wait_until
+from cluster.waiting import HANG_LIMIT_S, wait_until
 
 HOST = "127.0.0.1"
 LOG_TAIL_LINES = 40
+POLL_TIMEOUT_S = 5  # for one request of a poll, which the caller repeats
 
 
 class MemberFailed(Exception):
@@ -112,7 +113,7 @@ class Member:
         if self._process is not None:
             self._process.wait()
 
-    def terminate(self, timeout_s: float = 20) -> int:
+    def terminate(self, timeout_s: float = HANG_LIMIT_S) -> int:
         """SIGTERM; returns the exit status, or raises MemberFailed when the member outlives the time limit."""
         assert self._process is not None, f"{self.name} was never started"
         if self.is_running():
@@ -122,7 +123,7 @@ class Member:
         except subprocess.TimeoutExpired:
             raise self.failure(f"still running {timeout_s:g} s after SIGTERM") from None
 
-    def http_connection(self, timeout_s: float = 5) -> http.client.HTTPConnection:
+    def http_connection(self, timeout_s: float = HANG_LIMIT_S) -> http.client.HTTPConnection:
         """To the client port, for the pages."""
         if self.client_tls is None:
             return http.client.HTTPConnection(HOST, self.client_port, timeout=timeout_s)
@@ -132,7 +133,7 @@ class Member:
 
     def is_healthy(self) -> bool:
         """Whether /health says that the member serves and sees a leader."""
-        connection = self.http_connection()
+        connection = self.http_connection(POLL_TIMEOUT_S)
         try:
             connection.request("GET", "/health")
             return b'"true"' in connection.getresponse().read()
@@ -151,7 +152,7 @@ class Member:
             connection.close()
         return int(float(dict(line.rsplit(" ", 1) for line in lines if not line.startswith("#"))[name]))
 
-    def wait_healthy(self, timeout_s: float = 60) -> None:
+    def wait_healthy(self, timeout_s: float = HANG_LIMIT_S) -> None:
         """Returns once the member is healthy; raises MemberFailed when it ends or takes too long."""
         def healthy_or_ended() -> bool:
             return not self.is_running() or self.is_healthy()

@@ -16,6 +16,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 import grpc  # noqa: E402  (reads the variables above)
 
 from cluster.certificates import Tls  # noqa: E402
+from cluster.waiting import HANG_LIMIT_S  # noqa: E402
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MESSAGE_BYTES_MAX = 64 << 20
@@ -94,16 +95,16 @@ class Connection:
     def close(self) -> None:
         self._channel.close()
 
-    def call(self, name: str, request=None, timeout_s: float = 20, **fields):
+    def call(self, name: str, request=None, timeout_s: float = HANG_LIMIT_S, **fields):
         """A unary call; raises grpc.RpcError."""
         return self._callable(self._channel.unary_unary, name)(request or request_of(name, **fields), timeout=timeout_s)
 
-    def call_later(self, name: str, timeout_s: float = 60, request=None, **fields):
+    def call_later(self, name: str, timeout_s: float = HANG_LIMIT_S, request=None, **fields):
         """A unary call that waits for its connection if need be; returns its grpc.Future."""
         return self._callable(self._channel.unary_unary, name).future(
             request or request_of(name, **fields), timeout=timeout_s, wait_for_ready=True)
 
-    def stream(self, name: str, requests, timeout_s: float = 60):
+    def stream(self, name: str, requests, timeout_s: float = HANG_LIMIT_S):
         """A bidirectional call over an iterator of requests; returns the iterator of responses, a grpc.Call too."""
         return self._callable(self._channel.stream_stream, name)(requests, timeout=timeout_s)
 
@@ -124,7 +125,7 @@ class Connection:
             response_deserializer=response_type(name).FromString)
 
 
-def status_or_none(address: str, timeout_s: float = 5, tls: Tls | None = None):
+def status_or_none(address: str, timeout_s: float = HANG_LIMIT_S, tls: Tls | None = None):
     """Maintenance.Status of a member, or None when it does not answer."""
     with Connection(address, tls) as connection:
         try:

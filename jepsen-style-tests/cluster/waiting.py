@@ -5,6 +5,9 @@ from typing import Callable, TypeVar
 
 T = TypeVar("T")
 
+# The only upper bound on real time in a test that does not measure latency. Anything that takes longer has hung.
+HANG_LIMIT_S = 60
+
 
 def wait_until(condition: Callable[[], T], timeout_s: float, what: str, every_s: float = 0.05) -> T:
     """Polls until `condition` returns something true and returns that; raises TimeoutError naming `what`."""
