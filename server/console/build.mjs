@@ -1,6 +1,9 @@
 // Makes site/, the files that the server carries, from src/. With --check it only tells whether they are current; with
 // --test FILE it makes the program of test/run.ts instead.
-import { readFile, writeFile } from "node:fs/promises";
+//
+// It also writes site.sha256, so that `sha256sum --check` at the repository's root tells without Node.js whether site/ is current.
+import { createHash } from "node:crypto";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
@@ -45,8 +48,19 @@ for (const name of ["index.html", "icon.svg"]) {
 
 const total = files.reduce((sum, file) => sum + file.bytes.length, 0);
 if (total > BYTES_MAX) throw new Error(`the console has ${total} bytes, at most ${BYTES_MAX} are allowed`);
+
+const summed = new Map(files.map((file) => [file.path.slice(folder.length), file.bytes]));
+const sources = (await readdir(`${folder}src`)).filter((name) => !name.startsWith(".")).map((name) => `src/${name}`);
+for (const name of ["build.mjs", "package.json", "package-lock.json", "tsconfig.json", ...sources]) {
+  summed.set(name, await readFile(folder + name));
+}
+const sums = [...summed.keys()]
+  .sort()
+  .map((name) => `${createHash("sha256").update(summed.get(name)).digest("hex")}  server/console/${name}\n`);
+const outputs = [...files, { path: `${folder}site.sha256`, bytes: Buffer.from(sums.join("")) }];
+
 const check = process.argv.includes("--check");
-for (const file of files) {
+for (const file of outputs) {
   if (!check) {
     await writeFile(file.path, file.bytes);
   } else if (!file.bytes.equals(await readFile(file.path).catch(() => Buffer.alloc(0)))) {
