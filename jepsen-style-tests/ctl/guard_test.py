@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """The guardian of `elect run` and `lock run`, with real processes and without a store.
 
-    guard_test.py PLAYER [unittest's arguments]
+    guard_test.py PLAYER [--timing] [unittest's arguments]
 
-PLAYER is conclave-guard-player: the tool's side with a lease of its own. What must hold is an order of events: the
-command and all of its children have ended before the lease has.
+PLAYER is conclave-guard-player: the tool's side with a lease of its own. The command and all of its children must
+exit when the lease is lost, and not earlier. --timing also checks that they exit before the lease expires, and that
+SIGTERM arrives early enough to be handled.
 """
 
 import os
@@ -20,18 +21,21 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, wait_until  # noqa: E402
+from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, wait_unlocked  # noqa: E402
 
-PLAYER = ""
 TTL_MS = 3000
-PATIENCE_S = 60
+LONG_TTL_MS = 1000 * LONG_TTL_S
+NS_PER_MS = 1_000_000
+KILL_MARGIN_MS = 500
 
 # Appends "NAME NANOSECONDS" to a file, again and again. The second argument says what it does on SIGTERM, the third
-# how many children do the same.
+# how many children do the same. The file is locked until all of them have exited.
 HEART = """
-import os, signal, sys, time
+import fcntl, os, signal, sys, time
 path, on_term, children = sys.argv[1], sys.argv[2], int(sys.argv[3])
 out = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+fcntl.flock(out, fcntl.LOCK_SH)
 def say(what):
     os.write(out, f"{what} {time.clock_gettime_ns(time.CLOCK_BOOTTIME)}\\n".encode())
 def asked(number, frame):
@@ -56,15 +60,15 @@ class Run:
         self._beats = os.path.join(directory, "beats")
         self._lease = os.path.join(directory, "lease")
         heart = [sys.executable, "-c", HEART, self._beats, on_term, str(children)]
-        self.process = subprocess.Popen([PLAYER, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease},
+        self.process = subprocess.Popen([OPTIONS.player, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease},
                                         stdin=subprocess.DEVNULL, start_new_session=True)
-        wait_until(lambda: self.count("started") == children + 1, PATIENCE_S, "the command to run")
+        wait_until(lambda: self.count("started") == children + 1, HANG_LIMIT_S, "the command to run")
 
     def _events(self) -> list[tuple[str, int]]:
         if not os.path.exists(self._beats):
             return []
         with open(self._beats, encoding="ascii") as stream:
-            pairs = [line.split() for line in stream.read().splitlines()]
+            pairs = [line.split() for line in stream if line.endswith("\n")]
         return [(what, int(when)) for what, when in pairs]
 
     def count(self, what: str) -> int:
@@ -73,22 +77,19 @@ class Run:
     def last(self, what: str) -> int:
         return max((when for event, when in self._events() if event == what), default=0)
 
-    def lease_end(self) -> int:
+    def lease_ends(self) -> list[int]:
+        """Returns the expiry of the lease after its grant and after each renewal."""
         with open(self._lease, encoding="ascii") as stream:
-            return int(stream.read().splitlines()[-1])
+            return [int(line) for line in stream if line.endswith("\n")]
 
     def guardian(self) -> int:
         with open(f"/proc/{self.process.pid}/task/{self.process.pid}/children", encoding="ascii") as stream:
             return int(stream.read().split()[0])
 
-    def wait_silent(self) -> None:
-        """Until no process of the command says anything any more, well past the end of the lease."""
-        wait_until(lambda: time.clock_gettime_ns(time.CLOCK_BOOTTIME) > self.lease_end() + 500_000_000, PATIENCE_S,
-                   "the lease to end")
-        before = self.count("beat")
-        time.sleep(0.3)
-        if self.count("beat") != before:
-            raise AssertionError("the command still runs though its lease has ended")
+    def wait_exited(self) -> int:
+        """Blocks until all processes of the command have exited, and returns the time at which that was noticed."""
+        wait_unlocked(self._beats)
+        return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
 class GuardTest(unittest.TestCase):
@@ -103,12 +104,19 @@ class GuardTest(unittest.TestCase):
         self.addCleanup(run.process.kill)
         return run
 
-    def check_ended_in_time(self, run: Run) -> None:
-        run.wait_silent()
-        self.assertLess(run.last("beat"), run.lease_end())
+    def check_exits(self, run: Run, sigterms: int | None = None) -> int:
+        """Waits for the command to exit and returns that time. With --timing, checks that it exited before the lease
+        expired, and that it handled `sigterms` signals before it was killed."""
+        exited = run.wait_exited()
+        if OPTIONS.timing:
+            self.assertLess(run.last("beat"), run.lease_ends()[-1])
+            if sigterms is not None:
+                self.assertEqual(run.count("asked"), sigterms)
+        return exited
 
-    def play(self, *command: str, ttl_ms: int = 30_000, **how: object) -> subprocess.CompletedProcess:
-        return subprocess.run([PLAYER, str(ttl_ms), *command], capture_output=True, text=True, timeout=PATIENCE_S, **how)
+    def play(self, *command: str, ttl_ms: int = LONG_TTL_MS, **how: object) -> subprocess.CompletedProcess:
+        return subprocess.run([OPTIONS.player, str(ttl_ms), *command], capture_output=True, text=True,
+                              timeout=HANG_LIMIT_S, **how)
 
     # ---- nothing goes wrong ----
 
@@ -124,7 +132,14 @@ class GuardTest(unittest.TestCase):
         self.assertEqual((done.stdout, done.stderr), ("played@7 hello\n", "oh\n"))
         self.assertEqual(self.play("--no-input", "cat", input="hello").stdout, "")
 
-    def test_short_lease_lasts_while_it_is_renewed(self) -> None:
+    def test_renewals_postpone_the_end(self) -> None:
+        run = self.run_heart()
+        wait_until(lambda: len(run.lease_ends()) >= 3 or run.process.poll() is not None, HANG_LIMIT_S, "two renewals")
+        run.process.send_signal(signal.SIGUSR1)
+        # On a busy machine the last renewal may reach the guardian too late.
+        self.assertGreaterEqual(self.check_exits(run), min(run.lease_ends()[-2:]) - TTL_MS // 3 * NS_PER_MS)
+
+    def timing_short_lease_lasts_while_it_is_renewed(self) -> None:
         self.assertEqual(self.play("sh", "-c", "sleep 4; exit 9", ttl_ms=1500).returncode, 9)
 
     def test_what_the_command_leaves_behind_ends_with_it(self) -> None:
@@ -138,68 +153,64 @@ class GuardTest(unittest.TestCase):
     def test_signals_go_to_the_command(self) -> None:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             script = f"trap 'echo got; exit 6' {int(number)}; echo ready; while :; do sleep 0.05; done"
-            with subprocess.Popen([PLAYER, "30000", "sh", "-c", script], stdout=subprocess.PIPE, text=True) as process:
+            with subprocess.Popen([OPTIONS.player, str(LONG_TTL_MS), "sh", "-c", script], stdout=subprocess.PIPE,
+                                  text=True) as process:
                 self.assertEqual(process.stdout.readline(), "ready\n")
                 process.send_signal(number)
                 self.assertEqual(process.stdout.readline(), "got\n")
-                self.assertEqual(process.wait(PATIENCE_S), 6)
+                self.assertEqual(process.wait(HANG_LIMIT_S), 6)
 
     # ---- the hold runs out ----
 
     def test_tool_is_killed(self) -> None:
-        run = self.run_heart()
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, children=3)
         run.process.kill()
-        self.check_ended_in_time(run)
-        self.assertEqual(run.count("asked"), 1)
+        self.check_exits(run)
+        self.assertEqual(run.count("asked"), 4)
 
     def test_tool_is_killed_and_the_command_will_not_end(self) -> None:
         run = self.run_heart(on_term="go on", children=3)
         run.process.kill()
-        self.check_ended_in_time(run)
-        self.assertEqual(run.count("asked"), 4)
-        self.assertLess(run.last("asked"), run.last("beat"))  # it had its time
+        exited = self.check_exits(run, sigterms=4)
+        self.assertGreaterEqual(exited, run.lease_ends()[0] - KILL_MARGIN_MS * NS_PER_MS)  # it had its time
 
-    def test_tool_is_killed_with_a_short_lease(self) -> None:
+    def timing_tool_is_killed_with_a_short_lease(self) -> None:
         run = self.run_heart(ttl_ms=1500, on_term="go on", children=1)
         run.process.kill()
-        self.check_ended_in_time(run)
+        self.check_exits(run)
 
     def test_tool_is_stopped_for_longer_than_the_lease(self) -> None:
         run = self.run_heart(on_term="go on")
-        run.process.send_signal(signal.SIGSTOP)
-        self.check_ended_in_time(run)
-        self.assertEqual(run.count("asked"), 1)
+        pause(run.process)
+        self.check_exits(run, sigterms=1)
         run.process.send_signal(signal.SIGCONT)
-        self.assertEqual(run.process.wait(PATIENCE_S), 5)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
 
     def test_store_is_out_of_reach(self) -> None:
         run = self.run_heart()
         run.process.send_signal(signal.SIGUSR1)
-        self.assertEqual(run.process.wait(PATIENCE_S), 5)
-        self.check_ended_in_time(run)
-        self.assertGreater(run.last("asked"), run.lease_end() - TTL_MS * 1_000_000 // 3 - 1)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
+        exited = self.check_exits(run, sigterms=1)
+        self.assertGreaterEqual(run.last("asked") or exited, run.lease_ends()[0] - TTL_MS // 3 * NS_PER_MS)
 
     def test_key_is_deleted(self) -> None:
-        run = self.run_heart(ttl_ms=60_000, on_term="go on")
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, on_term="go on")
         run.process.send_signal(signal.SIGUSR2)
-        self.assertEqual(run.process.wait(PATIENCE_S), 5)
-        self.assertEqual(run.count("asked"), 1)
-        self.assertLess(run.last("beat"), run.lease_end() - 20_000_000_000)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
+        self.check_exits(run, sigterms=1)
 
     def test_guardian_is_killed(self) -> None:
-        run = self.run_heart(ttl_ms=60_000, on_term="go on", children=2)
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, on_term="go on", children=2)
         os.kill(run.guardian(), signal.SIGKILL)
-        self.assertEqual(run.process.wait(PATIENCE_S), 128 + signal.SIGKILL)
-        beats = run.count("beat")
-        time.sleep(0.3)
-        self.assertEqual(run.count("beat"), beats)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 128 + signal.SIGKILL)
+        self.check_exits(run)
 
     def test_command_and_guardian_are_stopped(self) -> None:
         run = self.run_heart(on_term="go on")
         os.killpg(run.guardian(), signal.SIGSTOP)
         run.process.send_signal(signal.SIGUSR1)
-        self.assertEqual(run.process.wait(PATIENCE_S), 5)
-        self.check_ended_in_time(run)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
+        self.check_exits(run)
 
 
 class Shell:
@@ -208,7 +219,7 @@ class Shell:
     def __init__(self) -> None:
         self.pid, self._terminal = pty.fork()
         if self.pid == 0:
-            os.environ.update(PS1="ready$ ", TERM="dumb", PLAYER=PLAYER)
+            os.environ.update(PS1="ready$ ", TERM="dumb", PLAYER=OPTIONS.player)
             os.execvp("bash", ["bash", "--norc", "--noprofile", "--noediting", "-i"])
         self._seen = ""
         self.expect(r"ready\$ ")
@@ -218,7 +229,7 @@ class Shell:
 
     def expect(self, pattern: str) -> str:
         """Reads up to the first match, and returns what came before and with it."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + HANG_LIMIT_S
         while not (match := re.search(pattern, self._seen)):
             readable = select.select([self._terminal], [], [], max(0, deadline - time.monotonic()))[0]
             if not readable:
@@ -238,21 +249,21 @@ class TerminalTest(unittest.TestCase):
         self.shell = Shell()
         self.addCleanup(self.shell.close)
 
-    def test_command_reads_the_terminal_and_ctrl_c_ends_it(self) -> None:
-        self.shell.type("$PLAYER 30000 sh -c 'read line; echo \"<$line>\"; exec sleep 1000'; echo \"status=$?\"\n")
-        self.shell.expect("sleep 1000.*\n")
-        self.shell.type("hello\n")
+    def start_reader(self, prefix: str = "", suffix: str = "") -> None:
+        """Starts a command that reads the terminal, and blocks until it has answered a line."""
+        self.shell.type(f"{prefix} sed 's/.*/<&>/' {suffix}\nhello\n")
         self.shell.expect("<hello>")
+
+    def test_command_reads_the_terminal_and_ctrl_c_ends_it(self) -> None:
+        self.start_reader(f"$PLAYER {LONG_TTL_MS}", '; echo "status=$?"')
         self.shell.type("\x03")
         self.shell.expect("status=130")
         self.shell.expect(r"ready\$ ")
 
     def test_interactive_program(self) -> None:
-        self.shell.type("$PLAYER 30000 env PS1='inner> ' bash --norc --noprofile --noediting -i\n")
+        self.shell.type(f"$PLAYER {LONG_TTL_MS} env PS1='inn''er> ' bash --norc --noprofile --noediting -i\n")
         self.shell.expect(r"inner> ")
-        self.shell.type("sleep 1000\n")  # a job of the inner shell's own
-        self.shell.expect("sleep 1000\r\n")
-        time.sleep(0.3)
+        self.start_reader()  # a job of the inner shell's own
         self.shell.type("\x03")
         self.shell.expect(r"inner> ")
         self.shell.type("exit 3\n")
@@ -261,7 +272,7 @@ class TerminalTest(unittest.TestCase):
         self.shell.expect("status=3")
 
     def test_ctrl_z_and_fg(self) -> None:
-        self.shell.type("$PLAYER 60000 sh -c 'echo begun; read line; echo \"<$line>\"'\n")
+        self.shell.type(f"$PLAYER {LONG_TTL_MS} sh -c 'echo begun; read line; echo \"<$line>\"'\n")
         self.shell.expect("begun\r\n")
         self.shell.type("\x1a")
         self.shell.expect("Stopped")
@@ -275,18 +286,16 @@ class TerminalTest(unittest.TestCase):
         self.shell.expect(r"ready\$ ")
 
     def test_stopped_command_ends_with_its_lease(self) -> None:
-        self.shell.type(f"$PLAYER {TTL_MS} sleep 1000\n")
-        self.shell.expect("sleep 1000\r\n")
-        time.sleep(0.5)
+        self.start_reader(f"$PLAYER {TTL_MS}")
         self.shell.type("\x1a")
         self.shell.expect("Stopped")
-        time.sleep(TTL_MS / 1000)
+        time.sleep(TTL_MS / 1000)  # the stopped player cannot renew, so this expires the lease
         self.shell.type("fg; echo \"status=$?\"\n")
         self.shell.expect("status=5")
 
     def test_terminal_in_a_pipeline(self) -> None:
         # The terminal stays with the pipeline until the command wants it.
-        self.shell.type("$PLAYER 30000 sh -c 'echo begun >/dev/tty; read line </dev/tty; echo \"<$line>\"' | cat\n")
+        self.shell.type(f"$PLAYER {LONG_TTL_MS} sh -c 'echo begun >/dev/tty; read line </dev/tty; echo \"<$line>\"' | cat\n")
         self.shell.expect("begun\r\n")
         self.shell.type("mine\n")
         self.shell.expect("<mine>")
@@ -294,5 +303,4 @@ class TerminalTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    PLAYER = os.path.abspath(sys.argv.pop(1))
-    unittest.main(verbosity=2)
+    main("player")

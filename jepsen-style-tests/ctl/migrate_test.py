@@ -1,10 +1,9 @@
 #!/usr/bin/python3
 """`conclavectl migrate` from Debian's etcd to Conclave and back, while clients write.
 
-    migrate_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
+    migrate_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
 """
 
-import argparse
 import itertools
 import os
 import random
@@ -17,12 +16,13 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, rpc, wait_until  # noqa: E402
+import grpc  # noqa: E402
 
-PATIENCE_S = 60
+from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
+from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, tool_environment  # noqa: E402
+
 ALL = {"key": b"\0", "range_end": b"\0"}
 MARKER = b"conclave/migration"
-OPTIONS = argparse.Namespace()
 
 
 class Load:
@@ -38,14 +38,19 @@ class Load:
 
     def stop(self) -> None:
         self._stopped.set()
-        self._thread.join(PATIENCE_S)
+        self._thread.join(HANG_LIMIT_S)
 
     def _run(self) -> None:
         with rpc.Connection(self._endpoint) as connection:
             sessions = [connection.call("Lease.LeaseGrant", TTL=5).ID for _ in range(3)]
             while not self._stopped.is_set():
                 self.writes += 1
-                self._write(connection, sessions)
+                try:
+                    self._write(connection, sessions)
+                except grpc.RpcError as error:
+                    # The short leases are there to expire, and one may do so before its put.
+                    if error.code() != grpc.StatusCode.NOT_FOUND:
+                        raise
                 if self.writes % 200 == 0:
                     requests = [rpc.request_of("Lease.LeaseKeepAlive", ID=lease) for lease in sessions]
                     list(itertools.islice(connection.stream("Lease.LeaseKeepAlive", iter(requests)), len(sessions)))
@@ -82,7 +87,7 @@ class MigrateTest(unittest.TestCase):
         self.addCleanup(self.output.close)
         process = subprocess.Popen(
             [OPTIONS.ctl, "migrate", "--from", source.endpoints[0], "--endpoints", destination.endpoints[0], *flags],
-            stdin=subprocess.DEVNULL, stdout=self.output, stderr=subprocess.STDOUT, start_new_session=True)
+            stdin=subprocess.DEVNULL, stdout=self.output, stderr=subprocess.STDOUT, start_new_session=True, env=tool_environment())
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -96,13 +101,13 @@ class MigrateTest(unittest.TestCase):
             self.assertIsNone(process.poll(), self.said())
             return words in self.said()
         try:
-            wait_until(is_there, PATIENCE_S, words)
+            wait_until(is_there, HANG_LIMIT_S, words)
         except TimeoutError:
             self.fail(f"no {words!r} in: {self.said()}")
 
     def end(self, process: subprocess.Popen) -> str:
         process.send_signal(signal.SIGINT)
-        self.assertEqual(process.wait(PATIENCE_S), 0, self.said())
+        self.assertEqual(process.wait(HANG_LIMIT_S), 0, self.said())
         return self.said()
 
     def pairs(self, connection: rpc.Connection) -> dict[bytes, tuple[bytes, int]]:
@@ -116,7 +121,7 @@ class MigrateTest(unittest.TestCase):
         def are_same() -> bool:
             return (self.pairs(source) == self.pairs(destination) and self.leases(source) == self.leases(destination))
         try:
-            wait_until(are_same, 10, "both sides to be the same")
+            wait_until(are_same, HANG_LIMIT_S, "both sides to be the same")
         except TimeoutError:
             self.assertEqual(self.leases(destination), self.leases(source))
             self.assertEqual(self.pairs(destination), self.pairs(source))
@@ -131,7 +136,7 @@ class MigrateTest(unittest.TestCase):
         load = Load(etcd.endpoints[0], seed=1)
         self.addCleanup(load.stop)
         killed = self.start(etcd, conclave)
-        wait_until(lambda: len(self.pairs(destination)) > 500, PATIENCE_S, "some keys")
+        wait_until(lambda: len(self.pairs(destination)) > 500, HANG_LIMIT_S, "some keys")
         killed.kill()
         killed.wait()
         self.assertIn(MARKER, self.pairs(destination))
@@ -140,13 +145,40 @@ class MigrateTest(unittest.TestCase):
         process = self.start(etcd, conclave)
         self.wait_for("following: 0 revisions behind", process)
         writes = load.writes
-        wait_until(lambda: load.writes > writes + 500, PATIENCE_S, "changes to follow")
+        wait_until(lambda: load.writes > writes + 500, HANG_LIMIT_S, "changes to follow")
         load.stop()
         said = self.end(process)
         self.expect_same(source, destination)
         self.assertRegex(said, r"holds what the source held at revision \d+: \d+ keys, \d+ leases")
 
     def test_leases_have_what_they_had_left(self) -> None:
+        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        source, destination = self.connection(etcd), self.connection(conclave)
+
+        def lease(side: rpc.Connection, number: int):
+            return side.call("Lease.LeaseTimeToLive", ID=number)
+
+        renewed, revoked = (source.call("Lease.LeaseGrant", TTL=LONG_TTL_S, ID=number).ID for number in (7, 8))
+        source.call("KV.Put", key=b"session", value=b"v", lease=renewed)
+        wait_until(lambda: lease(source, renewed).TTL <= LONG_TTL_S - 4, HANG_LIMIT_S, "the lease to age")
+        left_before = lease(source, renewed).TTL
+        process = self.start(etcd, conclave)
+        self.wait_for("following: 0 revisions behind", process)
+        copy = lease(destination, renewed)
+        self.assertGreaterEqual(copy.TTL, lease(source, renewed).TTL)
+        self.assertLessEqual(copy.grantedTTL, left_before + 2)
+        self.assertEqual(self.leases(destination), {renewed, revoked})
+        source.call("Lease.LeaseRevoke", ID=revoked)
+        wait_until(lambda: self.leases(destination) == {renewed}, HANG_LIMIT_S, "the revoked lease to go")
+        # A renewal at the source gives the copy its whole TTL, at the latest when the migration ends.
+        renewal = rpc.request_of("Lease.LeaseKeepAlive", ID=renewed)
+        wait_until(lambda: lease(destination, renewed).TTL <= LONG_TTL_S - 4, HANG_LIMIT_S, "the copy to age")
+        self.assertEqual(next(source.stream("Lease.LeaseKeepAlive", iter([renewal]))).TTL, LONG_TTL_S)
+        self.end(process)
+        self.assertEqual(lease(destination, renewed).grantedTTL, LONG_TTL_S)
+        self.assertEqual(self.pairs(destination), {b"session": (b"v", renewed)})
+
+    def timing_short_lease_is_renewed_at_the_destination(self) -> None:
         etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
         source, destination = self.connection(etcd), self.connection(conclave)
         session = source.call("Lease.LeaseGrant", TTL=6, ID=7).ID
@@ -164,12 +196,12 @@ class MigrateTest(unittest.TestCase):
         self.addCleanup(stopped.set)
         process = self.start(etcd, conclave)
         # It is renewed at the source, so its copy is, too, and is granted as long in the end.
-        wait_until(lambda: destination.call("Lease.LeaseTimeToLive", ID=session).grantedTTL == 6, PATIENCE_S, "6 s")
-        wait_until(lambda: self.pairs(destination).get(b"session") == (b"v", session), PATIENCE_S, "the key")
+        wait_until(lambda: destination.call("Lease.LeaseTimeToLive", ID=session).grantedTTL == 6, HANG_LIMIT_S, "6 s")
+        wait_until(lambda: self.pairs(destination).get(b"session") == (b"v", session), HANG_LIMIT_S, "the key")
         left = [side.call("Lease.LeaseTimeToLive", ID=8).TTL for side in (source, destination)]
         self.assertTrue(0 <= left[1] - left[0] <= 3, left)
         source.call("Lease.LeaseRevoke", ID=8)
-        wait_until(lambda: self.leases(destination) == {session}, PATIENCE_S, "the revoked lease to go")
+        wait_until(lambda: self.leases(destination) == {session}, HANG_LIMIT_S, "the revoked lease to go")
         self.end(process)
         self.assertEqual(self.pairs(destination), {b"session": (b"v", session)})
 
@@ -196,9 +228,11 @@ class MigrateTest(unittest.TestCase):
         source.call("KV.Put", key=b"a", value=b"old")
         process = self.start(etcd, conclave, "--until-switched")
         self.wait_for("following: 0 revisions behind", process)
+        pause(process)  # otherwise it could exit between the two writes
         destination.call("KV.Put", key=b"a", value=b"new")
         source.call("KV.Put", key=b"a", value=b"late")
-        self.assertEqual(process.wait(PATIENCE_S), 1, self.said())
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(process.wait(HANG_LIMIT_S), 1, self.said())
         self.assertIn("its clients still write there", self.said())
         self.assertEqual(self.pairs(destination), {b"a": (b"new", 0)})
 
@@ -206,18 +240,14 @@ class MigrateTest(unittest.TestCase):
         etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
         destination = self.connection(conclave)
         destination.call("KV.Put", key=b"other", value=b"1")
-        self.assertEqual(self.start(etcd, conclave).wait(PATIENCE_S), 1)
+        self.assertEqual(self.start(etcd, conclave).wait(HANG_LIMIT_S), 1)
         self.assertEqual(self.said(), 'Error: the destination is not empty: it has "other"\n')
         process = self.start(etcd, conclave, "--replace")
         self.wait_for("following: 0 revisions behind", process)
         self.end(process)
         self.assertEqual(self.pairs(destination), {})
-        self.assertEqual(self.start(conclave, conclave).wait(PATIENCE_S), 128)
+        self.assertEqual(self.start(conclave, conclave).wait(HANG_LIMIT_S), 128)
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True, type=os.path.abspath)
-    OPTIONS, rest = parser.parse_known_args()
-    unittest.main(argv=[sys.argv[0], *rest], verbosity=2)
+    main("--server", "--ctl")

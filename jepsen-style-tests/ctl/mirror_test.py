@@ -4,7 +4,6 @@
     mirror_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
 """
 
-import argparse
 import os
 import signal
 import subprocess
@@ -13,10 +12,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, rpc, wait_until  # noqa: E402
-
-PATIENCE_S = 60
-OPTIONS = argparse.Namespace()
+from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
+from ctl.harness import OPTIONS, main, pause, tool_environment  # noqa: E402
 
 
 class MirrorTest(unittest.TestCase):
@@ -32,7 +29,8 @@ class MirrorTest(unittest.TestCase):
 
     def ctl(self, cluster: Cluster, *arguments: str) -> str:
         return subprocess.run([OPTIONS.ctl, "--endpoints", cluster.endpoints[0], *arguments], text=True, check=True,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=PATIENCE_S).stdout
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=HANG_LIMIT_S,
+                              env=tool_environment()).stdout
 
     def put(self, cluster: Cluster, pairs: dict[str, str]) -> None:
         for key, value in pairs.items():
@@ -45,7 +43,7 @@ class MirrorTest(unittest.TestCase):
 
     def mirror(self, *flags: str) -> subprocess.Popen:
         process = subprocess.Popen([OPTIONS.ctl, "--endpoints", self.source.endpoints[0], "make-mirror",
-                                    self.destination.endpoints[0], *flags],
+                                    self.destination.endpoints[0], *flags], env=tool_environment(),
                                    text=True, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, start_new_session=True)
         self.addCleanup(process.stderr.close)
         self.addCleanup(process.wait)
@@ -54,7 +52,7 @@ class MirrorTest(unittest.TestCase):
 
     def expect(self, pairs: dict[str, str]) -> None:
         try:
-            wait_until(lambda: self.pairs(self.destination) == pairs, PATIENCE_S, "the destination to be the same")
+            wait_until(lambda: self.pairs(self.destination) == pairs, HANG_LIMIT_S, "the destination to be the same")
         except TimeoutError:
             self.assertEqual(self.pairs(self.destination), pairs)
 
@@ -88,12 +86,12 @@ class MirrorTest(unittest.TestCase):
         self.put(self.source, {"a": "1", "b": "1", "c": "1"})
         self.ctl(self.source, "compaction", "4")
         mirror = self.mirror("--rev", "2")
-        self.assertEqual(mirror.wait(PATIENCE_S), 1)
+        self.assertEqual(mirror.wait(HANG_LIMIT_S), 1)
         self.assertEqual(mirror.stderr.read(), "Error: etcdserver: mvcc: required revision has been compacted\n")
 
     def test_copies_of_copies_are_refused(self) -> None:
         self.destination = self.source
-        self.assertEqual(self.mirror("--prefix", "a", "--dest-prefix", "ab").wait(PATIENCE_S), 128)
+        self.assertEqual(self.mirror("--prefix", "a", "--dest-prefix", "ab").wait(HANG_LIMIT_S), 128)
 
     def test_both_clusters_come_and_go(self) -> None:
         self.put(self.source, {"a": "1"})
@@ -114,7 +112,7 @@ class MirrorTest(unittest.TestCase):
         self.put(self.destination, {"other": "1"})
         mirror = self.mirror()
         self.expect({"a": "1", "b": "1", "c": "1", "other": "1"})
-        mirror.send_signal(signal.SIGSTOP)
+        pause(mirror)
         self.source.members[0].kill()  # so that nothing is on its way to the mirror
         self.source.start()
         self.ctl(self.source, "del", "b")
@@ -129,8 +127,4 @@ class MirrorTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True, type=os.path.abspath)
-    OPTIONS, rest = parser.parse_known_args()
-    unittest.main(argv=[sys.argv[0], *rest], verbosity=2)
+    main("--server", "--ctl")

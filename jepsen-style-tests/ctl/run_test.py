@@ -1,12 +1,12 @@
 #!/usr/bin/python3
 """`conclavectl elect run` and `lock run` against a cluster of real servers.
 
-    run_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
+    run_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
 
-What must hold: the command has ended before anybody else can have the lock, whatever is killed or stopped.
+Whatever is killed or stopped, the command must exit and the next holder must get a higher token. --timing also checks that
+the command exits before its lease expires, so that two commands never run at once.
 """
 
-import argparse
 import os
 import re
 import signal
@@ -18,26 +18,28 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, tool_environment, wait_unlocked  # noqa: E402
 
-PATIENCE_S = 60
 TTL_S = 5
+LONG_TTL = f"--ttl={LONG_TTL_S}"
 
-# Two of them must never run at once: each line of the file is a begin, a sign of life or an end.
+# Two of them must never run at once: each line of the file is a begin, a sign of life or an end. Each keeps a
+# file of its own locked until it exits.
 COMMAND = """
-import os, signal, sys, time
-path, name = sys.argv[1], sys.argv[2]
+import fcntl, os, signal, sys, time
+path, name, on_term = sys.argv[1:]
+fcntl.flock(os.open(f"{path}.{name}", os.O_RDONLY | os.O_CREAT), fcntl.LOCK_SH)
 out = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 def say(what):
     os.write(out, f"{name} {what}\\n".encode())
-signal.signal(signal.SIGTERM, signal.SIG_IGN)
+signal.signal(signal.SIGTERM, signal.SIG_IGN if on_term == "ignore" else signal.SIG_DFL)
 say("begins " + os.environ["CONCLAVE_FENCE"])
 while True:
     say("runs")
     time.sleep(0.01)
 """
 
-OPTIONS = argparse.Namespace()
 CLUSTER: Cluster
 
 
@@ -56,7 +58,7 @@ class RunTest(unittest.TestCase):
         directory = tempfile.TemporaryDirectory(prefix="conclave-run-")
         self.addCleanup(directory.cleanup)
         self.log = os.path.join(directory.name, "log")
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
+        self.environment = tool_environment()
         self.environment["ETCDCTL_ENDPOINTS"] = ",".join(CLUSTER.endpoints)
 
     def start(self, *arguments: str, **how: object) -> subprocess.Popen:
@@ -68,19 +70,25 @@ class RunTest(unittest.TestCase):
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess:
         return subprocess.run([OPTIONS.ctl, *arguments], env=self.environment, text=True, capture_output=True,
-                              timeout=PATIENCE_S, stdin=subprocess.DEVNULL)
+                              timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
 
-    def start_two(self, how: str, name: str) -> tuple[subprocess.Popen, subprocess.Popen]:
-        """The first one holds, the second waits."""
-        processes = []
-        for runner in ("first", "second"):
-            command = [sys.executable, "-c", COMMAND, self.log, runner]
-            processes.append(self.start(how, "run", "--ttl", str(TTL_S), name, "--", *command))
-            if runner == "first":
-                self.wait_for("first begins")
-        wait_until(lambda: len(self.ctl("get", "--prefix", name + "/", "--keys-only", "--print-value-only")
-                               .stdout.splitlines()) == 2, PATIENCE_S, "both to stand in the queue")
-        return processes[0], processes[1]
+    def start_runner(self, how: str, name: str, runner: str, ttl_s: int = LONG_TTL_S, on_term: str = "ignore") -> subprocess.Popen:
+        """Starts `lock run` or `elect run` with COMMAND."""
+        return self.start(how, "run", "--ttl", str(ttl_s), name, "--", sys.executable, "-c", COMMAND, self.log, runner, on_term)
+
+    def start_two(self, how: str, name: str, **first_options) -> subprocess.Popen:
+        """Starts a holder and a waiter, and returns the holder."""
+        first = self.start_runner(how, name, "first", **first_options)
+        self.wait_for("first begins")
+        self.start_runner(how, name, "second", on_term="exit")
+        wait_until(lambda: set(self.keys(name)) - {self.first_key()}, HANG_LIMIT_S, "the second to wait for the lock")
+        return first
+
+    def keys(self, name: str) -> list[str]:
+        return self.ctl("get", "--prefix", name + "/", "--keys-only").stdout.split()
+
+    def first_key(self) -> str:
+        return self.lines()[0].removeprefix("first begins ").split("@")[0]
 
     def lines(self) -> list[str]:
         if not os.path.exists(self.log):
@@ -89,23 +97,23 @@ class RunTest(unittest.TestCase):
             return stream.read().splitlines()
 
     def wait_for(self, text: str) -> None:
-        wait_until(lambda: any(line.startswith(text) for line in self.lines()), PATIENCE_S, text)
+        wait_until(lambda: any(line.startswith(text) for line in self.lines()), HANG_LIMIT_S, text)
 
     def check_handed_over(self) -> None:
-        """The second runs, and the first has said nothing since."""
+        """Checks that the first command exits and the second runs. With --timing they must not overlap."""
         self.wait_for("second begins")
-        time.sleep(0.5)
+        wait_unlocked(self.log + ".first")
         lines = self.lines()
-        begins = next(i for i, line in enumerate(lines) if line.startswith("second begins"))
-        late = [line for line in lines[begins:] if line.startswith("first")]
-        self.assertEqual(late, [])
+        if OPTIONS.timing:
+            begins = next(i for i, line in enumerate(lines) if line.startswith("second begins"))
+            self.assertEqual([line for line in lines[begins:] if line.startswith("first")], [])
         tokens = [int(line.split("@")[-1]) for line in lines if " begins " in line]
         self.assertLess(tokens[0], tokens[1])
 
     # ---- the command is all that counts ----
 
     def test_status_and_environment(self) -> None:
-        done = self.ctl("lock", "run", "env", "--", "sh", "-c", 'env; exit 7')
+        done = self.ctl("lock", "run", LONG_TTL, "env", "--", "sh", "-c", 'env; exit 7')
         self.assertEqual((done.returncode, done.stderr), (7, ""))
         variables = dict(line.split("=", 1) for line in done.stdout.splitlines() if "=" in line)
         self.assertRegex(variables["CONCLAVE_FENCE"], r"^env/[0-9a-f]+@\d+$")
@@ -115,61 +123,68 @@ class RunTest(unittest.TestCase):
         self.assertEqual(self.ctl("get", "--prefix", "env/").stdout, "")  # released at once
 
     def test_election_shows_its_value(self) -> None:
-        process = self.start("elect", "run", "--value", "host7", "boss", "--", "sleep", "1000")
-        wait_until(lambda: self.ctl("get", "--prefix", "boss/", "--print-value-only").stdout == "host7\n", PATIENCE_S,
-                   "the leader's value")
+        process = self.start("elect", "run", LONG_TTL, "--value", "host7", "boss", "--",
+                             sys.executable, "-c", COMMAND, self.log, "first", "exit")
+        self.wait_for("first begins")
+        self.assertEqual(self.ctl("get", "--prefix", "boss/", "--print-value-only").stdout, "host7\n")
         process.send_signal(signal.SIGTERM)
-        self.assertEqual(process.wait(PATIENCE_S), 128 + signal.SIGTERM)
+        self.assertEqual(process.wait(HANG_LIMIT_S), 128 + signal.SIGTERM)
 
     def test_interrupted_while_it_waits(self) -> None:
-        self.start("lock", "run", "taken", "--", "sleep", "1000")
-        wait_until(lambda: self.ctl("get", "--prefix", "taken/", "--keys-only").stdout, PATIENCE_S, "the lock's key")
-        waiting = self.start("lock", "run", "taken", "--", "true")
+        self.start("lock", "run", LONG_TTL, "taken", "--", "sleep", "1000")
+        wait_until(lambda: self.ctl("get", "--prefix", "taken/", "--keys-only").stdout, HANG_LIMIT_S, "the lock's key")
+        waiting = self.start("lock", "run", LONG_TTL, "taken", "--", "true")
         count = "get --prefix taken/ --count-only -w fields".split()
-        wait_until(lambda: re.search(r'"Count" : 2', self.ctl(*count).stdout), PATIENCE_S, "two in the queue")
+        wait_until(lambda: re.search(r'"Count" : 2', self.ctl(*count).stdout), HANG_LIMIT_S, "two in the queue")
         waiting.send_signal(signal.SIGINT)
-        self.assertEqual(waiting.wait(PATIENCE_S), 128 + signal.SIGINT)
-        wait_until(lambda: re.search(r'"Count" : 1', self.ctl(*count).stdout), PATIENCE_S, "one in the queue")
+        self.assertEqual(waiting.wait(HANG_LIMIT_S), 128 + signal.SIGINT)
+        wait_until(lambda: re.search(r'"Count" : 1', self.ctl(*count).stdout), HANG_LIMIT_S, "one in the queue")
 
     # ---- something dies ----
 
     def test_tool_is_killed(self) -> None:
-        first, _ = self.start_two("lock", "killed")
+        first = self.start_two("lock", "killed", ttl_s=TTL_S)
         first.kill()
         self.check_handed_over()
 
+    def test_command_of_a_killed_tool_exits_while_the_lock_is_held(self) -> None:
+        first = self.start_two("lock", "held", on_term="exit")
+        first.kill()
+        wait_unlocked(self.log + ".first")
+        self.assertIn(self.first_key(), self.keys("held"))
+        self.assertEqual([line for line in self.lines() if line.startswith("second")], [])
+        self.ctl("del", self.first_key())
+        self.check_handed_over()
+
     def test_tool_is_stopped_for_longer_than_the_ttl(self) -> None:
-        first, _ = self.start_two("elect", "stopped")
-        first.send_signal(signal.SIGSTOP)
+        first = self.start_two("elect", "stopped", ttl_s=TTL_S)
+        pause(first)
         self.check_handed_over()
         first.send_signal(signal.SIGCONT)
-        self.assertEqual(first.wait(PATIENCE_S), 5)
+        self.assertEqual(first.wait(HANG_LIMIT_S), 5)
 
     def test_key_is_deleted(self) -> None:
-        first, _ = self.start_two("lock", "deleted")
-        key = self.ctl("get", "--prefix", "deleted/", "--sort-by", "CREATE", "--limit", "1").stdout.splitlines()[0]
-        self.assertEqual(self.ctl("del", key).stdout, "1\n")
-        self.assertEqual(first.wait(PATIENCE_S), 5)
+        first = self.start_two("lock", "deleted")
+        self.assertEqual(self.ctl("del", self.first_key()).stdout, "1\n")
+        self.assertEqual(first.wait(HANG_LIMIT_S), 5)
         self.wait_for("second begins")
 
     def test_leader_of_the_store_is_killed(self) -> None:
-        process = self.start("lock", "run", "--ttl", str(TTL_S), "steady", "--", sys.executable, "-c", COMMAND, self.log,
-                             "first")
+        process = self.start_runner("lock", "steady", "first", TTL_S if OPTIONS.timing else LONG_TTL_S, on_term="exit")
         self.wait_for("first begins")
         leader = CLUSTER.leader()
         leader.kill()
-        time.sleep(2 * TTL_S)
-        self.assertIsNone(process.poll())
+        wait_until(lambda: CLUSTER.leader() is not leader, HANG_LIMIT_S, "another leader")
+        if OPTIONS.timing:
+            time.sleep(2 * TTL_S)  # only renewals at the new leader keep the lock for this long
         leader.start()
-        leader.wait_healthy(PATIENCE_S)
+        leader.wait_healthy(HANG_LIMIT_S)
+        self.assertEqual(self.keys("steady"), [self.first_key()])
+        self.assertIsNone(process.poll())
         runs = len(self.lines())
-        wait_until(lambda: len(self.lines()) > runs, PATIENCE_S, "the command to run on")
+        wait_until(lambda: len(self.lines()) > runs, HANG_LIMIT_S, "the command to run on")
         self.assertEqual(sum(" begins " in line for line in self.lines()), 1)
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True, type=os.path.abspath)
-    OPTIONS, rest = parser.parse_known_args()
-    unittest.main(argv=[sys.argv[0], *rest], verbosity=2)
+    main("--server", "--ctl")

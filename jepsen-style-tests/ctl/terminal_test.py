@@ -1,18 +1,20 @@
 #!/usr/bin/python3
 """What conclavectl does for people, on real terminals and with real servers: completion, contexts and `top`.
 
-    terminal_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
+    terminal_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
 
-Completion is tested in the shells that are installed.
+It needs bash, zsh, fish and etcd. Completion and `top` stop waiting for a member after about a second. Without --timing
+the tests ask again when that happens. With --timing the first answer counts, and completion must keep its time limit.
 """
 
-import argparse
+import codecs
 import fcntl
 import json
 import os
 import pty
 import re
 import select
+import shlex
 import shutil
 import signal
 import stat
@@ -26,9 +28,26 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+from cluster.ports import reserve_ports  # noqa: E402
+from ctl.harness import LONG_TTL_S, OPTIONS, main, tool_environment  # noqa: E402
 
-PATIENCE_S = 60
+
+UNUSED_ENDPOINT = f"127.0.0.1:{reserve_ports(1)[0].number}"
+COMPLETION_LIMIT_S = 1.2  # docs/conclavectl-at-a-terminal.md
+PROCESS_START_S = 0.1  # the limit counts from main()
+
+# Stands in for conclavectl on the shells' PATH. Completion prints no candidates when its 0.7 s for a call to the store are
+# over. Only an empty answer that took this long is repeated, so a wrong answer still fails the test.
+UNHURRIED_TOOL = """#!/bin/bash
+[ "$1" = __complete ] || exec {ctl} "$@"
+while
+  begin=${{EPOCHREALTIME/./}}
+  answer=$({ctl} "$@")
+  [ -z "$answer" ] && (( ${{EPOCHREALTIME/./}} - begin >= 700000 && SECONDS < {limit_s} ))
+do :; done
+printf '%s\\n' "$answer"
+"""
 
 # Keys, and what of them somebody types before the tab. None may run anything, or be taken for a flag.
 KEYS = {
@@ -47,7 +66,6 @@ KEYS = {
 }
 HIDDEN = ["-dash", "bell\a", "title\x1b]0;gotcha\a", "line\nbreak"]
 
-OPTIONS = argparse.Namespace()
 CLUSTER: Cluster
 
 
@@ -71,6 +89,7 @@ class Terminal:
             os.execvpe(command[0], command, environment)
         self.resize(columns, 24)
         self.seen = ""
+        self._decoder = codecs.getincrementaldecoder("utf-8")(errors="replace")
 
     def resize(self, columns: int, rows: int) -> None:
         fcntl.ioctl(self._terminal, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
@@ -83,16 +102,16 @@ class Terminal:
         if not select.select([self._terminal], [], [], patience_s)[0]:
             return False
         try:
-            self.seen += os.read(self._terminal, 65536).decode(errors="replace")
+            self.seen += self._decoder.decode(os.read(self._terminal, 65536))
         except OSError:  # its last process has ended
             return False
         return True
 
     def expect(self, pattern: str) -> str:
         """Reads up to the first match, and returns what came before and with it."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + HANG_LIMIT_S
         while not (match := re.search(pattern, self.seen)):
-            if time.monotonic() > deadline or not self.read(deadline - time.monotonic()):
+            if time.monotonic() > deadline or not self.read(max(0, deadline - time.monotonic())):
                 raise TimeoutError(f"no {pattern!r} on the terminal but {self.seen!r}")
         found, self.seen = self.seen[: match.end()], self.seen[match.end():]
         return found
@@ -111,22 +130,21 @@ class TerminalTest(unittest.TestCase):
         directory = tempfile.TemporaryDirectory(prefix="conclave-terminal-")
         self.addCleanup(directory.cleanup)
         self.directory = directory.name
-        self.environment = {
-            name: value for name, value in os.environ.items()
-            if not name.startswith(("ETCDCTL_", "CONCLAVE_")) and name != "NO_COLOR"
-        }
+        self.environment = tool_environment()
+        self.environment.pop("NO_COLOR", None)
         self.environment.update(ETCDCTL_ENDPOINTS=",".join(CLUSTER.endpoints), TERM="xterm", HOME=self.directory,
                                 LANG="C.UTF-8", LC_ALL="C.UTF-8", XDG_CONFIG_HOME=self.directory,
                                 PATH=":".join([os.path.dirname(OPTIONS.ctl), self.directory, os.environ["PATH"]]))
 
     def start(self, *command: str, columns: int = 200) -> Terminal:
+        self.assertIsNotNone(shutil.which(command[0]), f"{command[0]} is not installed: run scripts/install-deps --tests")
         terminal = Terminal(list(command), self.directory, self.environment, columns)
         self.addCleanup(terminal.close)
         return terminal
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess:
         return subprocess.run([OPTIONS.ctl, *arguments], env=self.environment, text=True, capture_output=True,
-                              timeout=PATIENCE_S, stdin=subprocess.DEVNULL, cwd=self.directory)
+                              timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL, cwd=self.directory)
 
     def write_contexts(self, text: str) -> str:
         path = os.path.join(self.directory, "conclave", "contexts.yaml")
@@ -141,26 +159,21 @@ class CompletionTest(TerminalTest):
         super().setUp()
         for number, key in enumerate([*KEYS, *HIDDEN]):
             self.assertEqual(self.ctl("put", "--", key, f"value{number}").stdout, "OK\n")
+        self.completer = OPTIONS.ctl
+        if not OPTIONS.timing:
+            folder = os.path.join(self.directory, "bin")
+            os.mkdir(folder)
+            self.completer = os.path.join(folder, "conclavectl")
+            with open(self.completer, "w", encoding="utf-8") as stream:
+                stream.write(UNHURRIED_TOOL.format(ctl=shlex.quote(OPTIONS.ctl), limit_s=HANG_LIMIT_S))
+            os.chmod(self.completer, 0o700)
+            self.environment["PATH"] = f"{folder}:{self.environment['PATH']}"
 
     def complete_in(self, shell: Terminal, typed: str, *arguments: str) -> None:
         """A tab and Enter behind `typed` give conclavectl these arguments. In the shells it is a function that prints
-        them; the scripts of completion call the program. On a busy machine that may give up, so there are further
-        attempts."""
-        expected = "".join(f"<{argument}>" for argument in arguments) + "\r\n"
-        for _ in range(5):
-            shell.seen = ""
-            shell.type(typed + "\t")
-            while shell.read(0.4):
-                pass
-            shell.type("\r")
-            while expected not in shell.seen and shell.read(2):
-                pass
-            if expected in shell.seen:
-                return
-            shell.type("\x03")  # a quote may be open
-            while shell.read(0.4):
-                pass
-        self.fail(f"{typed!r} and a tab became {shell.seen!r}")
+        them; the scripts of completion call the program."""
+        shell.type(typed + "\t\r")
+        shell.expect(re.escape("".join(f"<{argument}>" for argument in arguments) + "\r\n"))
 
     def check(self, shell: Terminal) -> None:
         for key, begin in KEYS.items():
@@ -172,10 +185,10 @@ class CompletionTest(TerminalTest):
         self.complete_in(shell, "conclavectl context use prod", "context", "use", "production")
         self.complete_in(shell, "conclavectl lock run a -- frobni", "lock", "run", "a", "--", "frobnicate")
         shell.type("conclavectl get \t\t")
-        shell.expect("semi")
-        while shell.read(0.4):
-            pass
-        self.assertNotRegex(shell.seen, "gotcha|-dash|bell")
+        listing = shell.expect("semi")
+        shell.type("\x15conclavectl listed\r")
+        listing += shell.expect("<listed>\r\n")
+        self.assertNotRegex(listing, "gotcha|-dash|bell")
         self.assertFalse(os.path.exists(os.path.join(self.directory, "RAN")))
 
     def prepare(self) -> None:
@@ -193,13 +206,11 @@ class CompletionTest(TerminalTest):
         shell.expect("sourced\r")
         self.check(shell)
         # Within quotes that somebody has opened.
-        shell.type("\x15")
         for quote in "'\"":
             for key, begin in KEYS.items():
                 self.complete_in(shell, f"conclavectl get {quote}{begin}", "get", key)
         self.assertFalse(os.path.exists(os.path.join(self.directory, "RAN")))
 
-    @unittest.skipUnless(shutil.which("zsh"), "zsh is not installed")
     def test_zsh(self) -> None:
         self.prepare()
         shell = self.start("zsh", "-f", "-i")
@@ -208,7 +219,6 @@ class CompletionTest(TerminalTest):
         shell.expect("sourced\r")
         self.check(shell)
 
-    @unittest.skipUnless(shutil.which("fish"), "fish is not installed")
     def test_fish(self) -> None:
         self.prepare()
         shell = self.start("fish", "--no-config", "-i")
@@ -218,15 +228,17 @@ class CompletionTest(TerminalTest):
         self.check(shell)
 
     def complete(self, line: str) -> list[str]:
-        return self.ctl("__complete", "fish", line).stdout.splitlines()
+        return subprocess.run([self.completer, "__complete", "fish", line], env=self.environment, text=True, check=True,
+                              stdout=subprocess.PIPE, timeout=HANG_LIMIT_S).stdout.splitlines()
 
     def test_names_of_the_store(self) -> None:
         self.ctl("put", "config/checkout", "{}")
         self.ctl("put", "config/checkout@eu", "{}")
-        lock = subprocess.Popen([OPTIONS.ctl, "lock", "run", "jobs/backup", "--", "sleep", "1000"], env=self.environment)
+        lock = subprocess.Popen([OPTIONS.ctl, "lock", "run", f"--ttl={LONG_TTL_S}", "jobs/backup", "--", "sleep", "1000"],
+                                env=self.environment)
         self.addCleanup(lock.wait)
         self.addCleanup(lock.terminate)
-        wait_until(lambda: "jobs/backup\t" in self.complete("conclavectl lock "), PATIENCE_S, "the lock")
+        wait_until(lambda: "jobs/backup\t" in self.complete("conclavectl lock "), HANG_LIMIT_S, "the lock")
         self.assertIn("jobs/backup\t", self.complete("conclavectl elect run jo"))
         lease = self.complete("conclavectl lease revoke ")[1]
         self.assertRegex(lease, r"^[0-9a-f]{16}\t\d+ s left: jobs/backup/")
@@ -239,14 +251,20 @@ class CompletionTest(TerminalTest):
                 self.ctl("put", line.split()[1], "v")
         self.assertEqual(self.complete("conclavectl get many/"), ["", *(f"many/f{folder}/\t" for folder in range(5))])
 
-    def test_silent_and_quick_without_a_store(self) -> None:
+    def check_gives_up_silently(self, line: str) -> None:
         begin = time.monotonic()
-        done = self.ctl("__complete", "bash", "conclavectl --endpoints 127.0.0.1:1 get a", "a")
-        self.assertEqual((done.stdout, done.stderr), ("\n", ""))
-        self.write_contexts("current: a\ncontexts: {a: {endpoints: '127.0.0.1:1', user: u, password_command: sleep 60}}\n")
+        done = self.ctl("__complete", "bash", line, "a")
+        took_s = time.monotonic() - begin
+        self.assertEqual((done.returncode, done.stdout.strip(), done.stderr), (0, "", ""))
+        if OPTIONS.timing:
+            self.assertLess(took_s, COMPLETION_LIMIT_S + PROCESS_START_S)
+
+    def test_silent_and_quick_without_a_store(self) -> None:
+        self.check_gives_up_silently(f"conclavectl --endpoints {UNUSED_ENDPOINT} get a")
+        self.write_contexts(f"current: a\ncontexts:\n  a:\n    endpoints: {UNUSED_ENDPOINT}\n    user: u\n"
+                            f"    password_command: sleep {2 * HANG_LIMIT_S}\n")
         del self.environment["ETCDCTL_ENDPOINTS"]
-        self.assertEqual(self.ctl("__complete", "bash", "conclavectl get a", "a").stderr, "")
-        self.assertLess(time.monotonic() - begin, 8)
+        self.check_gives_up_silently("conclavectl get a")
 
 
 class ContextTest(TerminalTest):
@@ -296,7 +314,7 @@ class ContextTest(TerminalTest):
 class TopTest(TerminalTest):
     def frame(self, terminal: Terminal, pattern: str) -> str:
         """Waits for a whole table that has the pattern."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + HANG_LIMIT_S
         while time.monotonic() < deadline:
             terminal.read(0.2)
             frames = terminal.seen.split("\x1b[H")
@@ -340,9 +358,16 @@ class TopTest(TerminalTest):
         top.type("q")
         self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(top.pid, 0)[1]), 0)
 
+    def sample(self, complete: str, *flags: str) -> subprocess.CompletedProcess:
+        """Returns the first run of `top` whose output matches `complete`."""
+        def take() -> subprocess.CompletedProcess | None:
+            done = self.ctl("top", "--interval", "200ms", *flags)
+            return done if OPTIONS.timing or re.search(complete, done.stdout) else None
+        return wait_until(take, HANG_LIMIT_S, f"a sample that matches {complete!r}")
+
     def check_sample(self, endpoints: list[str], count: int) -> None:
         self.environment["ETCDCTL_ENDPOINTS"] = ",".join(endpoints)
-        done = self.ctl("top", "-w", "json", "--interval", "200ms")
+        done = self.sample(rf'(?s)(?:"reads_per_second": ?\d.*){{{count}}}', "-w", "json")
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         sample = json.loads(done.stdout)
         self.assertEqual(len(sample["members"]), count)
@@ -353,22 +378,17 @@ class TopTest(TerminalTest):
 
     def test_one_sample(self) -> None:
         self.check_sample(CLUSTER.endpoints[:1], 3)
-        plain = self.ctl("top", "--interval", "200ms").stdout
+        plain = self.sample("3 of 3").stdout
         self.assertNotIn("\x1b", plain)
         self.assertRegex(plain, r"3 of 3 members answer\n\nMEMBER +ROLE ")
-        dead = self.ctl("top", "--endpoints", "127.0.0.1:1", "-w", "json")
+        dead = self.ctl("top", "--endpoints", UNUSED_ENDPOINT, "-w", "json")
         self.assertEqual(dead.returncode, 2)
         self.assertIn("Error: no member answers: ", dead.stderr)
 
-    @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed")
     def test_etcd(self) -> None:
         with Cluster(Binary.of("etcd")) as cluster:
             self.check_sample(cluster.endpoints, 1)
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True, type=os.path.abspath)
-    OPTIONS, rest = parser.parse_known_args()
-    unittest.main(argv=[sys.argv[0], *rest], verbosity=2)
+    main("--server", "--ctl")
