@@ -9,10 +9,7 @@ import subprocess
 import sys
 import unittest
 
-try:
-    import jsonschema
-except ImportError:
-    jsonschema = None
+import jsonschema
 
 JUDGE = ""
 SEED = 1
@@ -95,7 +92,6 @@ class Generator:
 
 
 class ComparedTest(unittest.TestCase):
-    @unittest.skipIf(jsonschema is None, "python3-jsonschema is not installed")
     def test_random_schemas(self):
         generator = Generator(SEED)
         cases = [generator.case() for _ in range(SCHEMAS)]
@@ -109,8 +105,8 @@ class ComparedTest(unittest.TestCase):
         self.assertGreater(fitting, SCHEMAS * VALUES / 10)
         self.assertLess(fitting, SCHEMAS * VALUES * 9 / 10)
 
-    @unittest.skipUnless(SUITE.is_dir(), "json-schema-test-suite is not installed")
     def test_shared_cases_of_draft_7(self):
+        self.assertTrue(SUITE.is_dir(), "json-schema-test-suite is not installed: run scripts/install-deps --tests")
         groups = [group for path in sorted(SUITE.glob("*.json")) for group in json.loads(path.read_text())]
         cases = [{"schema": group["schema"], "values": [test["data"] for test in group["tests"]]} for group in groups]
         checked = 0
