@@ -6,12 +6,10 @@ What they need is in jetcd/pom.xml and etcd3/package.json.
 import hashlib
 import os
 import shutil
-import signal
 import subprocess
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BUILD = os.path.join(os.path.dirname(os.path.dirname(HERE)), "build")
-FETCH_LIMIT_S = 90
 
 
 class UnavailableError(Exception):
@@ -21,7 +19,7 @@ class UnavailableError(Exception):
 def _tool(name: str) -> str:
     path = shutil.which(name)
     if path is None:
-        raise UnavailableError(f"there is no {name}")
+        raise UnavailableError(f"{name} is not installed; run scripts/install-deps --full")
     return path
 
 
@@ -36,15 +34,8 @@ def _fetched(description: str, command: list[str]) -> str:
     shutil.rmtree(unfinished, ignore_errors=True)
     os.makedirs(unfinished)
     shutil.copy(os.path.join(HERE, description), unfinished)
-    with subprocess.Popen(command, cwd=unfinished, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, start_new_session=True) as fetching:
-        try:
-            said, _ = fetching.communicate(timeout=FETCH_LIMIT_S)
-        except subprocess.TimeoutExpired as expired:
-            os.killpg(fetching.pid, signal.SIGKILL)
-            raise UnavailableError(f"{os.path.basename(command[0])} was not done in {FETCH_LIMIT_S} s") from expired
-    if fetching.returncode != 0:
-        raise UnavailableError(f"{' '.join(command)}: {said.strip()}")
+    if subprocess.run(command, cwd=unfinished, stdin=subprocess.DEVNULL, check=False).returncode != 0:
+        raise UnavailableError(f"{os.path.basename(command[0])} cannot fetch what {description} names")
     os.replace(unfinished, directory)
     return directory
 

@@ -53,7 +53,7 @@ def main() -> int:
     try:
         command = CLIENTS[options.client]()
     except packages.UnavailableError as error:
-        print(f"clients: skipped, for {options.client} is missing: {error}")
+        print(f"SKIPPED: client_{options.client}: {error}")
         return SKIPPED
     signal.alarm(LIMIT_S)
     began = time.monotonic()

@@ -26,7 +26,7 @@ SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "
 
 
 def skip(why: str) -> None:
-    print(f"console: skipped: {why}")
+    print(f"SKIPPED: console: {why}")
     sys.exit(SKIPPED)
 
 
@@ -38,7 +38,8 @@ def install_packages() -> None:
     command = ["npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-progress"]
     done = subprocess.run(command, cwd=SOURCES, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
-        skip(f"npm has not got the packages:\n{done.stdout}")
+        print(done.stdout)
+        skip("npm ci cannot install the packages")
 
 
 def node(*arguments: str) -> None:
@@ -94,13 +95,13 @@ def main() -> int:
     signal.alarm(900 if measures else 320)
     for tool in ("node", "npm"):
         if shutil.which(tool) is None:
-            skip(f"there is no {tool}")
+            skip(f"{tool} is not installed; run scripts/install-deps --full")
     install_packages()
     node("node_modules/typescript/bin/tsc")
     node("build.mjs", "--check")
     chromium = shutil.which("chromium") or shutil.which("google-chrome")
     if chromium is None:
-        skip("there is no chromium")
+        skip("chromium is not installed; run scripts/install-deps --full")
     with Cluster(Binary.of(options.server), size=1 if measures else 3) as cluster:
         screenshots = options.screenshots and os.path.abspath(options.screenshots)
         status = use(cluster, os.path.dirname(os.path.abspath(options.server)), str(chromium), screenshots, options.task)
