@@ -14,6 +14,7 @@ from cluster.guard import VARIABLE, Guard
 from cluster.member import HOST, POLL_TIMEOUT_S, Member
 from cluster.ports import ReservedPort, reserve_ports
 from cluster.status import leader_among
+from cluster.steady import start_steady
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
 TOKEN = "conclave-tests"
@@ -33,11 +34,12 @@ class Cluster:
     leaving kills them and removes the directory, which `keep` prevents. The directory is made in `parent`, by default
     where temporary files are. With `tls` its URLs are https. `prepare` gets each member before it starts for the first
     time. With `links` every connection between members, and of clients that use `client_endpoints`, passes a relay, and
-    `faults` can do all that it offers; clients then find the members from `client_port` on, if it is given."""
+    `faults` can do all that it offers; clients then find the members from `client_port` on, if it is given. With `steady`
+    a stall of the machine causes no election, and the cluster is slow to replace a leader that hangs."""
 
     def __init__(self, binary: Binary, size: int = 1, keep: bool = False, flags: tuple[str, ...] = (),
                  parent: str | None = None, tls: Tls | None = None, prepare: Callable[[Member], None] | None = None,
-                 links: bool = False, client_port: int = 0):
+                 links: bool = False, client_port: int = 0, steady: bool = False):
         self.binary = binary
         self.size = size
         self.members: list[Member] = []
@@ -51,6 +53,7 @@ class Cluster:
         self._guard: Guard | None = None
         self._with_links = links
         self._client_port = client_port
+        self._steady = steady
         self.faults = Faults(self.members, binary, links)
 
     def __enter__(self) -> "Cluster":
@@ -61,7 +64,10 @@ class Cluster:
             self._add_faults()
             for member in self.members if self._prepare is not None else ():
                 self._prepare(member)
-            self.start()
+            if self._steady:
+                start_steady(self.members)
+            else:
+                self.start()
         except BaseException:
             self.close()
             raise
@@ -146,6 +152,23 @@ class Cluster:
     def leader(self, timeout_s: float = HANG_LIMIT_S) -> Member:
         """The member that the running members agree on as leader; waits for there to be one."""
         return wait_until(self._leader_now, timeout_s, f"a leader of {self.binary.kind} {self.endpoints}")
+
+    def move_leader(self, member: Member) -> None:
+        """Blocks until the member leads. Asks again if an election gets in the way."""
+        from cluster import rpc  # here, because the installed tools run without gRPC
+        from grpc import RpcError  # after rpc, which sets gRPC's environment variables
+
+        def leads() -> bool:
+            leader = self.leader()
+            if leader is not member:
+                with rpc.Connection(leader.client_address, leader.client_tls) as connection:
+                    try:
+                        connection.call("Maintenance.MoveLeader", targetID=member_id(member.peer_url))
+                    except RpcError as error:
+                        if error.code() not in rpc.INTERRUPTED and "not leader" not in error.details():
+                            raise
+            return leader is member
+        wait_until(leads, HANG_LIMIT_S, f"{member.name} to lead")
 
     def leader_now(self) -> Member | None:
         """The member that leads, also while others are cut off, paused or dead; None while there is none."""

@@ -11,7 +11,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, MemberFailed, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, MemberFailed, wait_until  # noqa: E402
 from cluster import quantities  # noqa: E402
 from cluster.cluster import member_id  # noqa: E402
 from cluster.control import Control  # noqa: E402
@@ -64,7 +64,7 @@ class ClusterTest(unittest.TestCase):
         with Cluster(self._binary("plain"), 3) as cluster:
             directory = cluster.directory
             pids = [member.pid for member in cluster.members]
-            self.assertTrue(all(member.is_healthy() for member in cluster.members))
+            self.assertTrue(all(member.is_healthy(HANG_LIMIT_S) for member in cluster.members))
             self.assertIn("initial-cluster", cluster.members[0].log_tail())
         self.assertFalse(os.path.exists(directory))
         for pid in pids:

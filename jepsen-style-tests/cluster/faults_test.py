@@ -17,25 +17,27 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, FaultRefused, Member, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, FaultRefused, Member, wait_until  # noqa: E402
 from cluster.status import status_of  # noqa: E402
 
 SERVER, COMMAND = "conclave", "conclave-cluster"
-WITHIN_S = 20
 SLOW_MS = 150
 
 
-def put(endpoint: str, value: str, timeout_s: float = WITHIN_S) -> float:
-    """Writes by the gateway and returns how many seconds it took; raises OSError if no answer comes."""
-    connection = http.client.HTTPConnection(endpoint, timeout=timeout_s)
-    with contextlib.closing(connection):
-        began = time.monotonic()
-        pair = {"key": base64.b64encode(b"k").decode(), "value": base64.b64encode(value.encode()).decode()}
-        connection.request("POST", "/v3/kv/put", json.dumps(pair))
-        response = connection.getresponse()
-        said = response.read()
-        assert response.status == 200, said
-        return time.monotonic() - began
+def put(endpoint: str, value: str, timeout_s: float = HANG_LIMIT_S) -> float:
+    """Writes by the gateway, again if an election interrupts it, and returns how many seconds it took; raises OSError on timeout."""
+    pair = {"key": base64.b64encode(b"k").decode(), "value": base64.b64encode(value.encode()).decode()}
+
+    def written() -> bool:
+        with contextlib.closing(http.client.HTTPConnection(endpoint, timeout=timeout_s)) as connection:
+            connection.request("POST", "/v3/kv/put", json.dumps(pair))
+            response = connection.getresponse()
+            said = response.read()
+        assert response.status in (200, 503), said
+        return response.status == 200
+    began = time.monotonic()
+    wait_until(written, timeout_s, f"a put at {endpoint}")
+    return time.monotonic() - began
 
 
 def processes_of(directory: str) -> list[int]:
@@ -65,7 +67,7 @@ class FaultsTest(unittest.TestCase):
         def found() -> Member | None:
             leader = self.cluster.leader_now()
             return None if leader is other_than else leader
-        return wait_until(found, WITHIN_S, "a leader", every_s=0.01)
+        return wait_until(found, HANG_LIMIT_S, "a leader", every_s=0.01)
 
     def _heal_and_catch_up(self) -> None:
         self.faults.heal()
@@ -74,7 +76,7 @@ class FaultsTest(unittest.TestCase):
         def equal() -> bool:
             states = [status_of(member) for member in self.cluster.members]
             return None not in states and len({(state.applied_index, state.leader) for state in states if state}) == 1
-        wait_until(equal, WITHIN_S, "all members have applied the same", every_s=0.01)
+        wait_until(equal, HANG_LIMIT_S, "all members have applied the same", every_s=0.01)
 
     def test_a_leader_that_is_cut_off_is_replaced_and_catches_up(self) -> None:
         old = self._leader()
@@ -101,10 +103,9 @@ class FaultsTest(unittest.TestCase):
         self.faults.heal()
 
     def test_disks_and_clocks(self) -> None:
-        quick = min(put(self.cluster.client_endpoints[0], "quick") for _ in range(3))
         for member in self.cluster.members:
             self.faults.slow_disk(member, SLOW_MS)
-        self.assertGreaterEqual(put(self.cluster.client_endpoints[0], "slow"), quick + SLOW_MS / 2000)
+        self.assertGreaterEqual(put(self.cluster.client_endpoints[0], "slow"), SLOW_MS / 1000)
         self.faults.heal()
         follower = next(member for member in self.cluster.members if member is not self._leader())
         if self.faults.why_not("set_clock") is None:
@@ -114,7 +115,7 @@ class FaultsTest(unittest.TestCase):
                 self.faults.set_clock(follower, -86400)
         self.faults.fail_disk(follower)
         put(self._endpoint(self._leader()), "two are enough")
-        wait_until(lambda: not follower.is_running(), WITHIN_S, "a member whose disk fails has ended")
+        wait_until(lambda: not follower.is_running(), HANG_LIMIT_S, "a member whose disk fails has ended")
         self._heal_and_catch_up()
 
 
@@ -126,7 +127,7 @@ class CommandTest(unittest.TestCase):
     def test_run_has_faults_and_the_commands_exit_status(self) -> None:
         script = f"{COMMAND} pause m0 && {COMMAND} status; {COMMAND} pause m7; {COMMAND} resume m0; exit 7"
         with self._start("sh", "-c", script) as tool:
-            said, _ = tool.communicate(timeout=WITHIN_S)
+            said, _ = tool.communicate(timeout=HANG_LIMIT_S)
         self.assertRegex(said, r"m0 +127\.0\.0\.1:\d+ +paused")
         self.assertIn("unknown member 'm7': expected m0, leader or follower", said)
         self.assertEqual(tool.returncode, 7, said)
@@ -137,7 +138,7 @@ class CommandTest(unittest.TestCase):
             directory = tool.stdout.readline().strip()
             self.assertGreaterEqual(len(processes_of(directory)), 4)
             tool.send_signal(signal.SIGKILL)
-            wait_until(lambda: not os.path.exists(directory) and not processes_of(directory), WITHIN_S, f"{directory} is gone")
+            wait_until(lambda: not os.path.exists(directory) and not processes_of(directory), HANG_LIMIT_S, f"{directory} is gone")
 
 
 if __name__ == "__main__":

@@ -131,9 +131,9 @@ class Member:
         context.load_cert_chain(self.client_tls.client.cert, self.client_tls.client.key)
         return http.client.HTTPSConnection(HOST, self.client_port, timeout=timeout_s, context=context)
 
-    def is_healthy(self) -> bool:
+    def is_healthy(self, timeout_s: float = POLL_TIMEOUT_S) -> bool:
         """Whether /health says that the member serves and sees a leader."""
-        connection = self.http_connection(POLL_TIMEOUT_S)
+        connection = self.http_connection(timeout_s)
         try:
             connection.request("GET", "/health")
             return b'"true"' in connection.getresponse().read()

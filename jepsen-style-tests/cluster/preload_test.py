@@ -1,6 +1,11 @@
 #!/usr/bin/python3
 """Tests of what makes bad disks and clocks: the preloaded library, and the interceptor of system calls. This interpreter stands in
-for a member."""
+for a member.
+
+    preload_test.py LIBRARY [--timing]
+
+The option --timing adds upper bounds on how long calls take.
+"""
 
 import os
 import subprocess
@@ -11,10 +16,11 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import interceptor  # noqa: E402
+from cluster import HANG_LIMIT_S, interceptor, wait_until  # noqa: E402
 from cluster.preload import Preload  # noqa: E402
 
 TRIES = 20
+ROUNDING_S = 0.001
 
 # Runs what it is told, line by line, and answers with the value.
 VICTIM = """
@@ -51,6 +57,7 @@ class VictimTest(unittest.TestCase):
     """Starts a victim on a disk of its own."""
 
     library: str | None = None
+    timing = False
     wrapper: tuple[str, ...] = ()
 
     def setUp(self) -> None:
@@ -74,11 +81,18 @@ class VictimTest(unittest.TestCase):
         return eval(self._victim.stdout.readline())
 
     def _assert_takes_less(self, limit_s: float, work: str) -> None:
-        """Once at least, for a busy machine makes anything last longer."""
-        times_s = []
-        while not times_s or times_s[-1] >= limit_s:
-            self.assertLess(len(times_s), TRIES, times_s)
-            times_s.append(self._ask(f"took(lambda: {work})"))
+        """Checks the fastest of several runs against the limit with --timing, and one run against the hang limit without."""
+        tries, limit_s = (TRIES, limit_s) if self.timing else (1, HANG_LIMIT_S)
+        self.assertTrue(any(self._ask(f"took(lambda: {work})") < limit_s for _ in range(tries)), f"{work} takes {limit_s} s or more")
+
+    def _assert_ahead(self, clock: str, offset_s: float) -> None:
+        """Checks that the victim's reading of a clock, less the offset, lies between two readings of this process."""
+        before, seen, after = getattr(time, clock)(), self._ask(f"time.{clock}()"), getattr(time, clock)()
+        self.assertTrue(before - ROUNDING_S <= seen - offset_s <= after + ROUNDING_S, (before, seen, after))
+
+    def _is_asleep(self) -> bool:
+        with open(f"/proc/{self._victim.pid}/stat", encoding="utf-8") as stat:
+            return stat.read().rpartition(")")[2].split()[0] == "S"
 
 
 class PreloadTest(VictimTest):
@@ -86,12 +100,12 @@ class PreloadTest(VictimTest):
         self._assert_takes_less(0.05, "os.fdatasync(f)")
         self._preload.set_disk(sync_takes_s=0.1)
         self.assertGreaterEqual(self._ask("took(lambda: os.fdatasync(f))"), 0.1)
-        self._assert_takes_less(0.05, "os.write(f, b'x')")
         self._preload.set_disk(sync_takes_s=1000)
-        self._victim.stdin.write("took(lambda: os.fsync(f))\n")
-        time.sleep(0.05)
+        self._assert_takes_less(0.05, "os.write(f, b'x')")
+        self._ask("print(None, flush=True) or took(lambda: os.fsync(f))")  # answers once before the sync, and once after it
+        wait_until(self._is_asleep, HANG_LIMIT_S, "the victim waits in its sync")
         self._preload.heal()
-        self.assertLess(float(self._victim.stdout.readline()), 10)
+        self.assertLess(float(self._victim.stdout.readline()), HANG_LIMIT_S)
 
     def test_full_disk(self) -> None:
         self._ask("os.pwrite(f, bytes(1 << 20), 0)")
@@ -115,28 +129,28 @@ class PreloadTest(VictimTest):
 
     def test_wall_clock(self) -> None:
         self._preload.set_clock(3600, 1)
-        self.assertAlmostEqual(self._ask("time.time()") - time.time(), 3600, delta=1)
-        self.assertAlmostEqual(self._ask("time.monotonic()") - time.monotonic(), 0, delta=1)
+        self._assert_ahead("time", 3600)
+        self._assert_ahead("monotonic", 0)
         self.assertGreater(self._ask("took(lambda: wait_until(time.time() + 0.1))"), 0.02)
         self._assert_takes_less(0.18, "wait_until(time.time() + 0.1)")
         self._preload.set_clock(-3600, 1)
-        self.assertAlmostEqual(self._ask("time.time()") - time.time(), -3600, delta=1)
+        self._assert_ahead("time", -3600)
         self._preload.heal()
-        self.assertAlmostEqual(self._ask("time.time()") - time.time(), 0, delta=1)
+        self._assert_ahead("time", 0)
 
     def test_rate(self) -> None:
         latest = self._ask("time.monotonic()")
-        for rate, waits in ((4, "wait_until(time.time() + 0.4)"), (0.25, "wait_until(time.monotonic() + 0.05, 1)"),
-                            (4, "time.sleep(0.4)"), (1, "time.sleep(0.1)")):
+        for rate, wait_s, waits in ((4, 0.4, "wait_until(time.time() + 0.4)"), (0.25, 0.05, "wait_until(time.monotonic() + 0.05, 1)"),
+                                    (4, 0.4, "time.sleep(0.4)"), (1, 0.1, "time.sleep(0.1)")):
             self._preload.set_clock(0, rate)
-            rates = []
-            while not rates or abs(rates[-1] - rate) > rate / 2:
-                self.assertLess(len(rates), TRIES, (waits, rate, rates))
-                began = time.monotonic()
-                seen = self._ask(f"took(lambda: {waits})")
-                rates.append(seen / (time.monotonic() - began))
-            self.assertGreaterEqual(now := self._ask("time.monotonic()"), latest)
-            latest = now
+            # The victim reads its clock twice, each time between two readings of this process.
+            outer_began, first, inner_began = time.monotonic(), self._ask("time.monotonic()"), time.monotonic()
+            self.assertGreaterEqual(self._ask(f"took(lambda: {waits})"), wait_s - ROUNDING_S, waits)
+            inner_s, last, outer_s = time.monotonic() - inner_began, self._ask("time.monotonic()"), time.monotonic() - outer_began
+            self.assertTrue(inner_s - ROUNDING_S <= (last - first) / rate <= outer_s + ROUNDING_S, (rate, inner_s, last - first, outer_s))
+            self._assert_takes_less(1.5 * wait_s, waits)
+            self.assertGreaterEqual(first, latest)
+            latest = last
 
 
 class InterceptorTest(VictimTest):
@@ -163,4 +177,5 @@ class InterceptorTest(VictimTest):
 
 if __name__ == "__main__":
     PreloadTest.library = sys.argv[1]
-    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
+    PreloadTest.timing = "--timing" in sys.argv
+    unittest.main(argv=[sys.argv[0], *(word for word in sys.argv[2:] if word != "--timing")])

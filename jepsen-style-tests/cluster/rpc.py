@@ -16,10 +16,12 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 import grpc  # noqa: E402  (reads the variables above)
 
 from cluster.certificates import Tls  # noqa: E402
-from cluster.waiting import HANG_LIMIT_S  # noqa: E402
+from cluster.waiting import HANG_LIMIT_S, wait_until  # noqa: E402
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MESSAGE_BYTES_MAX = 64 << 20
+# The codes of a call that an election or a stall has interrupted. Such a call may have been applied.
+INTERRUPTED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
 
 def _generate(*modules: str):
@@ -98,6 +100,17 @@ class Connection:
     def call(self, name: str, request=None, timeout_s: float = HANG_LIMIT_S, **fields):
         """A unary call; raises grpc.RpcError."""
         return self._callable(self._channel.unary_unary, name)(request or request_of(name, **fields), timeout=timeout_s)
+
+    def call_until_served(self, name: str, **fields):
+        """Makes a unary call that is safe to repeat, and repeats it while it is interrupted; raises grpc.RpcError or TimeoutError."""
+        def served():
+            try:
+                return [self.call(name, **fields)]
+            except grpc.RpcError as error:
+                if error.code() not in INTERRUPTED:
+                    raise
+                return None
+        return wait_until(served, HANG_LIMIT_S, f"an answer to {name}")[0]
 
     def call_later(self, name: str, timeout_s: float = HANG_LIMIT_S, request=None, **fields):
         """A unary call that waits for its connection if need be; returns its grpc.Future."""

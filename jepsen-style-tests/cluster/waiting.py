@@ -7,6 +7,8 @@ T = TypeVar("T")
 
 # The only upper bound on real time in a test that does not measure latency. Anything that takes longer has hung.
 HANG_LIMIT_S = 60
+# Flags that replace etcdctl's default timeouts of 2 to 6 s.
+ETCDCTL_HANG_LIMITS = tuple(f"--{name}-timeout={HANG_LIMIT_S}s" for name in ("dial", "command", "keepalive"))
 
 
 def wait_until(condition: Callable[[], T], timeout_s: float, what: str, every_s: float = 0.05) -> T:
