@@ -8,10 +8,10 @@ import threading
 import time
 from typing import IO, Any, Callable, Mapping, Sequence
 
+from cluster import HANG_LIMIT_S
+
 from chaos.recovery import Recoveries
 
-ENDS_WITHIN_S = 10
-STARTS_WITHIN_S = 30.0
 LOOK_EVERY_S = 0.25
 COMPARED_WITHIN_S = 120.0
 
@@ -61,7 +61,7 @@ class Clients:
 
     def failure(self) -> ClientsFailed:
         """Why they are gone."""
-        status = self._process.wait(ENDS_WITHIN_S)
+        status = self._process.wait(HANG_LIMIT_S)
         self._threads[1].join()
         return ClientsFailed(f"the clients ended with status {status}: {''.join(self._errors).strip() or 'they said nothing'}")
 
@@ -95,10 +95,10 @@ class Load:
     def __enter__(self) -> "Load":
         self._clients.__enter__()
         try:
-            deadline = time.monotonic() + STARTS_WITHIN_S
+            deadline = time.monotonic() + HANG_LIMIT_S
             while self.hear(deadline - time.monotonic()) != "started":
                 if time.monotonic() > deadline:
-                    raise TimeoutError(f"the clients have not said `started` within {STARTS_WITHIN_S:g} s")
+                    raise TimeoutError(f"the clients have not said `started` within {HANG_LIMIT_S:g} s")
         except BaseException:
             self.__exit__()
             raise

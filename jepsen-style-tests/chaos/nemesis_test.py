@@ -4,7 +4,6 @@
 import os
 import sys
 import tempfile
-import time
 import unittest
 import unittest.mock
 
@@ -176,16 +175,17 @@ class ReplaceTest(unittest.TestCase):
 
 class AlarmsTest(unittest.TestCase):
     def test_lifts_one_that_comes_back_late(self):
-        began, lifted = time.monotonic(), []
+        slept, lifted = [], []
+        clock = unittest.mock.Mock(monotonic=lambda: sum(slept), sleep=slept.append)
 
         def ask(_: str, __: str, action: str = "", **alarm) -> dict:
             if action:
                 lifted.append(alarm["memberID"])
                 return {}
-            raised = ["7", "8"] if time.monotonic() - began > 1 else ["7"]
+            raised = ["7", "8"] if clock.monotonic() > 1 else ["7"]
             return {"alarms": [{"memberID": member, "alarm": "NOSPACE"} for member in raised if member not in lifted]}
 
-        with unittest.mock.patch("chaos.target.ask", ask):
+        with unittest.mock.patch("chaos.target.ask", ask), unittest.mock.patch("chaos.target.time", clock):
             lift_alarms(["m0", "m1"])
         self.assertEqual(lifted, ["7", "8"])
 

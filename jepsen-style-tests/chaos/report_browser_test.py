@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The report in a headless Chromium. Ends with status 77 where there is none."""
+"""The report in a headless Chromium. Ends with status 77 where there is none. --timing adds a limit on the CPU time of a page."""
 
 import os
 import sys
@@ -18,6 +18,12 @@ WIDTHS = (1280, 400)
 EVIL = "<img src=x onerror=alert(1)>\u202e\x07" + 1000 * "k"
 # Of each drawn line or bar, whether it can be seen.
 SEEN = """[...document.querySelectorAll('%s')].map(one => { const box = one.getBoundingClientRect(); return box.width > 0 && box.height > 0 })"""
+# Clicks a button and returns the next text that it shows.
+CLICK_AND_READ = """new Promise(done => {
+  const button = document.querySelector('%s');
+  new MutationObserver(() => done(button.textContent)).observe(button, {childList: true});
+  button.click();
+})"""
 TOO_WIDE = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 SKIPPED = 77
 
@@ -33,6 +39,7 @@ def spoilt() -> dict[str, Any]:
 
 class ReportTest(unittest.TestCase):
     browser: Browser
+    timing = False
 
     def setUp(self) -> None:
         self.directory = tempfile.TemporaryDirectory()
@@ -63,7 +70,8 @@ class ReportTest(unittest.TestCase):
         self.assert_seen(".lane.fault .bar", len(result["faults"]))
         self.assert_seen(".lane.leader .bar", len(result["leaders"]))
         self.assert_seen(".stem", len(result["recoveries"]))
-        self.assertLess(self.browser.processor_time_s(), 1)
+        if self.timing:
+            self.assertLess(self.browser.processor_time_s(), 1)
 
     def test_draws_a_violation(self):
         self.open(report_sample.violated())
@@ -71,8 +79,7 @@ class ReportTest(unittest.TestCase):
         self.assertIn("stale-read", self.text("section.violation h2"))
         self.assertIn('get register/7 -> "4"', self.text("section.violation table"))
         self.assertEqual(self.text(".command code"), "conclave-chaos run --schedule shortest.json")
-        self.browser.run("document.querySelector('.command button').click(); new Promise(done => setTimeout(done, 100))")
-        self.assertEqual(self.text(".command button"), "Copied")
+        self.assertEqual(self.browser.run(CLICK_AND_READ % ".command button"), "Copied")
         self.browser.run("document.querySelector('section.violation button').click()")
         self.assert_seen(".lane.violation .bar", 1)
         self.assertGreater(self.browser.run("document.querySelector('.lane.violation .bar').offsetWidth"), 50)  # closer than before
@@ -125,10 +132,11 @@ class ReportTest(unittest.TestCase):
 def main() -> int:
     program = find_chromium()
     if program is None:
-        print("skipped: there is no Chromium here; `apt-get install chromium` has it")
+        print("SKIPPED: the report in a browser: there is no Chromium here; `apt-get install chromium` has it")
         return SKIPPED
+    ReportTest.timing = "--timing" in sys.argv
     with Browser(program) as ReportTest.browser:
-        return 0 if unittest.main(exit=False).result.wasSuccessful() else 1
+        return 0 if unittest.main(argv=[word for word in sys.argv if word != "--timing"], exit=False).result.wasSuccessful() else 1
 
 
 if __name__ == "__main__":

@@ -111,6 +111,7 @@ class Run:
             self._nemesis = Nemesis(self._schedule, self._target.faults, self._target.members, self._service.copies,
                                     self._clock, self._leaders.now, self, self._plan.versions)
             self._until(self._schedule.seconds)
+            self._nemesis.advance()  # a stall of the machine must not skip the last faults
             self._nemesis.heal()
             self._until_calm()
             seconds = self._clock()

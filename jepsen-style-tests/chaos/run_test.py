@@ -8,6 +8,7 @@ import stat
 import sys
 import tempfile
 import textwrap
+import time
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -18,6 +19,7 @@ from chaos.nemesis_test import Bench, Noted  # noqa: E402
 from chaos.run import Plan, Run, worst  # noqa: E402
 from chaos.schedule import Fault, Schedule  # noqa: E402
 from chaos.target import Refused, Target, loopback_address  # noqa: E402
+from cluster import HANG_LIMIT_S  # noqa: E402
 
 # Gives each workload the verdict that it is called by, and finds members equal unless one is called "other".
 CLIENTS = textwrap.dedent("""\
@@ -75,16 +77,17 @@ class RunTest(unittest.TestCase):
         os.chmod(self.clients, stat.S_IRWXU)
 
     def run_with(self, *workloads: str, members: tuple[str, ...] = ("m0",)) -> dict:
-        plan = FakePlan("a test", None, (), 3, self.clients, workloads, 1, 100, 2.0)
+        plan = FakePlan("a test", None, (), 3, self.clients, workloads, 1, 100, HANG_LIMIT_S)
         schedule = Schedule(0.3, (Fault("kill", 0.1, 0.1, members),))
         return Run(plan, schedule, Display(io.StringIO())).go()
 
     def test_a_run(self):
+        began = time.monotonic()
         result = self.run_with("PASS")
         self.assertEqual(result["verdict"], "PASS")
         self.assertEqual([fault["text"] for fault in result["faults"]], ["m0 killed"])
         self.assertEqual(len(result["recoveries"]), 1)
-        self.assertLess(result["clients"][0]["at_s"], 5)
+        self.assertLess(result["clients"][0]["at_s"], time.monotonic() - began + 0.001, "times count from the start of the run")
         self.assertTrue(summary(result)[-1].startswith("PASS: a test, 0.3s, 1 faults, 9 operations"))
 
     def test_the_worst_verdict_counts(self):

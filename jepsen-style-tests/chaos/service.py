@@ -3,12 +3,12 @@
 import contextlib
 from typing import Any, Callable, Mapping, Sequence
 
+from cluster import HANG_LIMIT_S
+
 from chaos.programs import Program, Programs
 from chaos.properties import Evidence, Property, judge
 from chaos.scenario import ProgramSpec
 from chaos.witness import Witness
-
-CAUGHT_UP_WITHIN_S = 10.0
 
 
 class Service:
@@ -54,7 +54,7 @@ class Service:
         """The verdicts as the result has them; `calms` are the times from a heal to the next fault or the end."""
         if not self._properties and not self.copies:
             return []
-        told_all = self._witness.catch_up(CAUGHT_UP_WITHIN_S)
+        told_all = self._witness.catch_up(HANG_LIMIT_S)
         evidence = Evidence({key: self._witness.writes(key) for key in self._witness.keys},
                             {program.name: list(program.lines) for program in self.copies}, calms, self._environment)
         found = [judge(wanted, evidence) for wanted in self._properties]

@@ -16,7 +16,7 @@ import os
 import time
 from typing import Any, Iterator, Mapping, Sequence, TypeVar
 
-from cluster import Binary, Cluster, Member, MemberFailed
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed
 from cluster.programs import find_beside
 
 from chaos.display import Display
@@ -110,7 +110,7 @@ class Trial:
         """Notes who they are, by name with their addresses."""
         self._members |= dict.fromkeys(members)
         with contextlib.suppress(NoAnswer):
-            self._version = str(ask(next(iter(members.values())), "maintenance/status")["version"])
+            self._version = str(ask(next(iter(members.values())), "maintenance/status", HANG_LIMIT_S)["version"])
 
     # ---- Load and faults. ----
 

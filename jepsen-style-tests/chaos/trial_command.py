@@ -110,5 +110,5 @@ def main(path: str, scenario: Callable[[Trial], None], own: AddOptions | None = 
         # Some end with a line of JSON, which programs read.
         return run_all(f"{title_of(path)}: {server.kind}", scenario, server, beside, options, sys.argv, sys.stderr)
     except Refused as reason:
-        print(f"skipped: {reason}")
+        print(f"SKIPPED: {title_of(path)}: {reason}")
         return SKIPPED

@@ -27,6 +27,7 @@ from chaos.run_test import CLIENTS  # noqa: E402
 from chaos.scenario import ScenarioError  # noqa: E402
 from chaos.target import Refused  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
+from cluster import HANG_LIMIT_S, wait_until  # noqa: E402
 
 
 class Status(http.server.BaseHTTPRequestHandler):
@@ -79,7 +80,7 @@ class TrialTest(unittest.TestCase):
         self.addCleanup(server.shutdown)
         self.cluster = FakeCluster(f"127.0.0.1:{server.server_port}", self.folder)
         self.enterContext(unittest.mock.patch("chaos.trial.Cluster", lambda *_, **__: self.cluster))
-        self.enterContext(unittest.mock.patch("chaos.leaders.ANSWER_WITHIN_S", 30))  # a busy machine is no member that stands still
+        self.enterContext(unittest.mock.patch("chaos.leaders.ANSWER_WITHIN_S", HANG_LIMIT_S))  # a busy machine is no member that stands still
 
     def result_of(self, scenario: Callable[[Trial], Any]) -> dict[str, Any]:
         program = types.SimpleNamespace(kind="conclave", path="")
@@ -89,7 +90,7 @@ class TrialTest(unittest.TestCase):
 
     def test_load_and_a_fault(self) -> None:
         def scenario(trial: Trial) -> None:
-            with trial.cluster(), trial.load("PASS"):
+            with trial.cluster(), trial.load("PASS", returns_within_s=HANG_LIMIT_S):
                 with trial.fault("kill", "m1"):
                     trial.wait(0.1)
         result = self.result_of(scenario)
@@ -97,20 +98,22 @@ class TrialTest(unittest.TestCase):
         self.assertEqual([(fault["text"], fault["members"]) for fault in result["faults"]], [("m1 killed", ["m1"])])
         self.assertIsNotNone(result["recoveries"][0]["served_s"])
         self.assertEqual([one["name"] for one in result["properties"]],
-                         ["service returns within 5 s of the last heal", "all members hold the same", "members end only by faults"])
+                         ["service returns within 60 s of the last heal", "all members hold the same", "members end only by faults"])
         self.assertEqual((result["members"], result["server"]["version"]), (["m0", "m1", "m2"], "9.9"))
         self.assertTrue(result["leaders"])
-        self.assertLess(result["clients"][0]["at_s"], 5)
+        self.assertLessEqual(result["clients"][0]["at_s"], result["seconds"], "times count from the start of the run")
 
     def test_hears_that_service_is_back_before_the_next_fault(self) -> None:
         def scenario(trial: Trial) -> None:
-            with trial.cluster(), trial.load("PASS", returns_within_s=1):
+            with trial.cluster(), trial.load("PASS", returns_within_s=HANG_LIMIT_S):
                 for _ in range(2):
                     with trial.fault("kill", "m1"):
                         pass
-                    time.sleep(1.1)
+                    # Not trial.wait, which would read the report.
+                    wait_until(trial._load._events.qsize, HANG_LIMIT_S, "the clients to report that they are served")
         result = self.result_of(scenario)
-        self.assertEqual((result["verdict"], len(result["recoveries"])), ("PASS", 2), result["properties"])
+        self.assertEqual(result["verdict"], "PASS", result["properties"])
+        self.assertEqual([one["served_s"] is not None for one in result["recoveries"]], [True, True])
 
     def test_what_the_load_finds_is_a_violation(self) -> None:
         def scenario(trial: Trial) -> None:
@@ -163,16 +166,17 @@ class TrialTest(unittest.TestCase):
             trial.happened_to(["m1"], "melt", "m1 melted", now + 1, now + 2)
             trial.clients_did([{"at_s": now + 3}])
         result = self.result_of(scenario)
-        self.assertAlmostEqual(result["faults"][0]["to_s"], 2, delta=0.5)
-        self.assertAlmostEqual(result["clients"][0]["at_s"], 3, delta=0.5)
+        for noted_s, later_s in ((result["faults"][0]["to_s"], 2), (result["clients"][0]["at_s"], 3)):
+            self.assertTrue(later_s <= noted_s <= later_s + result["seconds"] + 0.002, (noted_s, result["seconds"]))
 
     def test_programs_beside_the_cluster(self) -> None:
         lines = "while echo here; do sleep 0.05; done"
         def scenario(trial: Trial) -> None:
-            with trial.cluster(), trial.service({"voice": {"command": ["sh", "-c", lines]}}, [{"agrees": {"program": "voice", "line": "here", "within": "2s"}}]):
+            with trial.cluster(), trial.service({"voice": {"command": ["sh", "-c", lines]}}, [{"agrees": {"program": "voice", "line": "here", "within": "0.1s"}}]):
                 with trial.fault("kill-program", "voice"):
                     trial.wait(0.2)
-                trial.wait(0.2)
+                (voice,), healed_s = trial._copies, trial.clock()
+                wait_until(lambda: voice.lines and voice.lines[-1][0] > healed_s, HANG_LIMIT_S, "a line of the restarted program")
         result = self.result_of(scenario)
         self.assertEqual([(one["name"], one["verdict"]) for one in result["properties"][:2]],
                          [("all copies agree: voice", "PASS"), ("programs end only by faults", "PASS")])

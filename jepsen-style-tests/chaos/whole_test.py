@@ -2,7 +2,9 @@
 """conclave-chaos as users run it, on real members: a run with load and a service beside it, in which a leader is killed and another
 one cut off, a scenario in Python, and a run that is killed itself.
 
-    whole_test.py --programs build/release/bin
+    whole_test.py --programs build/release/bin [--timing]
+
+With --timing the tool checks its default latency bounds, and the run must reach a number of operations.
 """
 
 import argparse
@@ -13,21 +15,33 @@ import sys
 import tempfile
 import time
 
+import yaml
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+from cluster import HANG_LIMIT_S  # noqa: E402
+
 WORKER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "scenarios", "worker.yaml")
-SCHEDULE = {"seconds": 5.0, "faults": [
+TIMED_SCHEDULE = {"seconds": 5.0, "faults": [
     {"kind": "kill", "at_s": 0.5, "for_s": 1.0, "members": ["leader"]},
     {"kind": "partition", "at_s": 3.0, "for_s": 1.0, "members": ["leader"]},
 ]}
-RETURNS_WITHIN_S = 5  # on a machine that runs other tests
-CHECKED_MIN = {"linearizability": 500, "all members hold the same": 3, "one leader at a time: worker/done": 20, "no lost update: worker/done": 20,
-               "the service returns: worker/done": 2, f"service returns within {RETURNS_WITHIN_S} s of the last heal": 2}
-GONE_WITHIN_S = 10
+# These faults overlap. A slow heal between them would postpone the second one, perhaps beyond the end of the run.
+SCHEDULE = {"seconds": 4.0, "faults": [
+    {"kind": "kill", "at_s": 1.0, "for_s": 1.5, "members": ["leader"]},
+    {"kind": "partition", "at_s": 2.4, "for_s": 1.5, "members": ["leader"]},
+]}
+TIMED_CHECKED_MIN = {"linearizability": 500, "all members hold the same": 3, "one leader at a time: worker/done": 20,
+                     "no lost update: worker/done": 20, "the service returns: worker/done": 2, "service returns within 2 s of the last heal": 2}
+CHECKED_MIN = {"linearizability": 1, "all members hold the same": 3, "one leader at a time: worker/done": 1, "no lost update: worker/done": 2,
+               "the service returns: worker/done": 1, f"service returns within {HANG_LIMIT_S} s of the last heal": 1}
 
 
 class Tool:
     """The installed command with the examples' programs on the path."""
 
-    def __init__(self, programs: str):
+    def __init__(self, programs: str, timing: bool):
+        self.timing = timing
         self._program = os.path.join(programs, "conclave-chaos")
         self._environment = os.environ | {"PATH": f"{programs}/examples:{os.environ['PATH']}"}
 
@@ -50,27 +64,42 @@ def processes_below(directory: str) -> list[str]:
     return found
 
 
+def worker_without_timing(directory: str) -> str:
+    """Writes a copy of the worker's scenario whose latency bounds are the hang limit, and returns its path."""
+    with open(WORKER, encoding="utf-8") as file:
+        scenario = yaml.safe_load(file) | {"recovery-max": f"{HANG_LIMIT_S}s"}
+    for wanted in scenario["properties"]:
+        if "recovers" in wanted:
+            wanted["recovers"]["within"] = f"{HANG_LIMIT_S}s"
+    path = os.path.join(directory, "worker.yaml")
+    with open(path, "w", encoding="utf-8") as file:
+        yaml.safe_dump(scenario, file)
+    return path
+
+
 def passes(tool: Tool, directory: str) -> None:
     output = os.path.join(directory, "result.json")
     began = time.monotonic()
-    process = tool.start("run", "--scenario", WORKER, "--workload", "register", "--schedule", json.dumps(SCHEDULE), "--seed", "1",
-                         "--recovery-max", f"{RETURNS_WITHIN_S}s", "--reduce-time", "0", "--result", output, "--report", os.path.join(directory, "report.html"))
-    said, _ = process.communicate(timeout=100)
+    scenario, schedule = (WORKER, TIMED_SCHEDULE) if tool.timing else (worker_without_timing(directory), SCHEDULE)
+    process = tool.start("run", "--scenario", scenario, "--workload", "register", "--schedule", json.dumps(schedule), "--seed", "1",
+                         "--reduce-time", "0", "--result", output, "--report", os.path.join(directory, "report.html"))
+    said, _ = process.communicate()  # the tool limits each of its waits
     assert process.returncode == 0, f"status {process.returncode}:\n{said}"
     with open(output, encoding="utf-8") as file:
         result = json.load(file)
     assert [fault["kind"] for fault in result["faults"]] == ["kill", "partition"], result["faults"]
-    assert len({span["member"] for span in result["leaders"]}) > 1, result["leaders"]
+    assert not tool.timing or len({span["member"] for span in result["leaders"]}) > 1, result["leaders"]
     checked = {one.get("checker") or one["name"]: one["checked"] for one in (*result["verdicts"], *result["properties"])}
-    for name, least in CHECKED_MIN.items():
+    for name, least in (TIMED_CHECKED_MIN if tool.timing else CHECKED_MIN).items():
         assert checked.get(name, 0) >= least, f"{name}: {checked.get(name)} checked, at least {least} are wanted\n{said}"
     print(f"passed in {time.monotonic() - began:.1f} s: {checked}", flush=True)
 
 
 def breaks_by_itself(tool: Tool, directory: str) -> None:
     output = os.path.join(directory, "result.json")
-    process = tool.start("run", "--scenario", "failover", "--rounds", "1", "--within", str(RETURNS_WITHIN_S), "--result", output)
-    said, _ = process.communicate(timeout=100)
+    limits = () if tool.timing else (f"--within={HANG_LIMIT_S}", f"--returns-within={HANG_LIMIT_S}")
+    process = tool.start("run", "--scenario", "failover", "--rounds", "1", "--seed", "1", *limits, "--result", output)
+    said, _ = process.communicate()  # the tool limits each of its waits
     assert process.returncode == 0, f"status {process.returncode}:\n{said}"
     with open(output, encoding="utf-8") as file:
         result = json.load(file)
@@ -82,7 +111,7 @@ def breaks_by_itself(tool: Tool, directory: str) -> None:
 
 def leaves_nothing(tool: Tool, directory: str) -> None:
     """After kill -9 in the middle of a fault."""
-    process = tool.start("run", "--scenario", WORKER, "--faults", "pause", "--time", "30s", temporary=directory)
+    process = tool.start("run", "--scenario", WORKER, "--faults", "pause", "--time", "10m", "--seed", "1", temporary=directory)
     assert process.stdout is not None
     for line in process.stdout:
         if "paused" in line:
@@ -90,7 +119,7 @@ def leaves_nothing(tool: Tool, directory: str) -> None:
     assert len(processes_below(directory)) >= 6, "members and workers run"
     process.kill()
     process.wait()
-    deadline = time.monotonic() + GONE_WITHIN_S
+    deadline = time.monotonic() + HANG_LIMIT_S
     while (left := processes_below(directory) + [name for name in os.listdir(directory) if "-ports-" not in name]):
         assert time.monotonic() < deadline, f"left after kill -9: {left}"
         time.sleep(0.05)
@@ -100,7 +129,9 @@ def leaves_nothing(tool: Tool, directory: str) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description="conclave-chaos on real members.")
     parser.add_argument("--programs", required=True, help="the folder of conclave-chaos and examples")
-    tool = Tool(os.path.abspath(parser.parse_args().programs))
+    parser.add_argument("--timing", action="store_true", help="add the latency checks")
+    options = parser.parse_args()
+    tool = Tool(os.path.abspath(options.programs), options.timing)
     for step in (passes, breaks_by_itself, leaves_nothing):
         with tempfile.TemporaryDirectory(prefix="chaos-test-") as directory:
             step(tool, directory)

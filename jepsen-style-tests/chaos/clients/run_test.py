@@ -8,18 +8,18 @@ behind the workload's back, and tells members that differ.
 import argparse
 import json
 import os
+import re
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from typing import Any, Self
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 
-from cluster import Binary, Cluster, wait_until
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 
-ENDS_WITHIN_S = 60
 CHECKED_MIN = 10
-WRITES_WITHIN_S = 30  # on a machine that runs other tests
 
 
 class Clients:
@@ -29,10 +29,10 @@ class Clients:
         self._process = subprocess.Popen(
             [program, "--endpoints", ",".join(cluster.endpoints), "--workloads", workloads, "--rate", str(rate)],
             text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self._lines: list[dict[str, Any]] = []
 
     def __enter__(self) -> Self:
-        assert self._process.stdout is not None
-        first = json.loads(self._process.stdout.readline())
+        first = self._next_line()
         assert first["is"] == "started", first
         return self
 
@@ -40,12 +40,25 @@ class Clients:
         self._process.kill()
         self._process.wait()
 
+    def _next_line(self) -> dict[str, Any]:
+        assert self._process.stdout is not None
+        self._lines.append(json.loads(self._process.stdout.readline()))
+        return self._lines[-1]
+
+    def _read_until(self, holds: Callable[[dict[str, Any]], bool], what: str) -> None:
+        """Reads lines up to one for which `holds` is true. The program prints at least one a second."""
+        wait_until(lambda: holds(self._next_line()), HANG_LIMIT_S, what, every_s=0)
+
+    def await_answers(self) -> None:
+        """Blocks until the program reports, from now on, a second in which calls were answered."""
+        now_s = time.monotonic()
+        self._read_until(lambda line: line["is"] == "second" and line["at_s"] > now_s and line["ok"] > 0, "answered calls")
+
     def finish(self) -> tuple[int, list[dict[str, Any]]]:
         """The exit status and all lines."""
-        output, _ = self._process.communicate("finish\n", timeout=ENDS_WITHIN_S)
-        lines = [json.loads(line) for line in output.splitlines()]
-        assert lines[-1]["is"] == "end", lines[-1]
-        return self._process.returncode, lines
+        print("finish", file=self._process.stdin, flush=True)
+        self._read_until(lambda line: line["is"] == "end", "the verdicts")
+        return self._process.wait(HANG_LIMIT_S), self._lines
 
 
 def verdicts_of(lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -56,10 +69,11 @@ def passes_while_leaders_die(server: str, program: str) -> None:
     with Cluster(Binary.of(server), size=3) as cluster:
         workloads = ["append", "bank", "register", "write-once"]
         with Clients(program, cluster, ",".join(workloads), rate=800) as clients:
-            time.sleep(1)
+            clients.await_answers()
             leader = cluster.leader()
             leader.kill()
-            time.sleep(1)
+            cluster.leader()
+            clients.await_answers()
             leader.start()
             status, lines = clients.finish()
         verdicts = verdicts_of(lines)
@@ -67,8 +81,6 @@ def passes_while_leaders_die(server: str, program: str) -> None:
         for verdict in verdicts:
             assert verdict["verdict"] == "PASS" and verdict["checked"] >= CHECKED_MIN, verdict
         assert status == 0, status
-        seconds = [line for line in lines if line["is"] == "second"]
-        assert sum(second["ok"] for second in seconds) > CHECKED_MIN, seconds
         print("passed with a leader killed:", ", ".join(f"{verdict['workload']} {verdict['checked']}" for verdict in verdicts),
               flush=True)
 
@@ -77,12 +89,16 @@ def finds_a_thief(server: str, program: str) -> None:
     from cluster import rpc  # generates the messages
 
     with Cluster(Binary.of(server)) as cluster, rpc.Connection(cluster.endpoints[0]) as connection:
+        def retired_key() -> bytes:
+            """Returns a key that the clients no longer write but read at the end, or nothing if there is none yet."""
+            for pair in connection.call("KV.Range", key=b"chaos-", range_end=b"chaos.", keys_only=True).kvs:
+                if (found := re.fullmatch(rb"(.*register/)(\d+)/\d+", pair.key)) and int(found[2]) >= 2:
+                    return found[1] + b"0/0"
+            return b""
+
         with Clients(program, cluster, "register", rate=300) as clients:
-            time.sleep(0.5)
-            pairs = wait_until(lambda: connection.call("KV.Range", key=b"chaos-", range_end=b"chaos.").kvs, WRITES_WITHIN_S, "a write")
-            stolen = max(pairs, key=lambda pair: pair.mod_revision).key
-            for _ in range(20):
-                connection.call("KV.Put", key=stolen, value=b"stolen")
+            stolen = wait_until(retired_key, HANG_LIMIT_S, "the third generation of registers")
+            connection.call("KV.Put", key=stolen, value=b"stolen")
             status, lines = clients.finish()
         verdict, = verdicts_of(lines)
         assert status == 1 and verdict["verdict"] == "FAIL", verdict
@@ -95,7 +111,7 @@ def finds_a_thief(server: str, program: str) -> None:
 def tells_members_that_differ(server: str, program: str) -> None:
     with Cluster(Binary.of(server)) as one, Cluster(Binary.of(server)) as other:
         for endpoints, verdict, status in ((one.endpoints, "PASS", 0), (one.endpoints + other.endpoints, "FAIL", 1)):
-            done = subprocess.run([program, "--compare", "--endpoints", ",".join(endpoints)], capture_output=True, text=True, timeout=ENDS_WITHIN_S)
+            done = subprocess.run([program, "--compare", "--endpoints", ",".join(endpoints)], capture_output=True, text=True, timeout=HANG_LIMIT_S)
             said = json.loads(done.stdout)
             assert (done.returncode, said["verdict"], said["checked"]) == (status, verdict, len(endpoints)), done
     print(f"members of two clusters differ: {said['explanation']}", flush=True)
