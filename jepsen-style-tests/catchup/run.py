@@ -29,7 +29,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from catchup.forwarder import Forwarder, Line  # noqa: E402
 from chaos import trial_command  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
 from cluster.cluster import member_id  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
 from crash.run import CrashTest, now_us  # noqa: E402
@@ -52,7 +52,7 @@ class ForwardedCluster(Cluster):
     """Members that reach each other by forwarders; `line` is what the last one's connections go over."""
 
     def __init__(self, binary: Binary, keep: bool, flags: tuple[str, ...], late_dir: str | None):
-        super().__init__(binary, 3, keep, flags)
+        super().__init__(binary, 3, keep, flags, steady=True)
         self._forwarders: list[Forwarder] = []
         self._late_dir = late_dir
 
@@ -156,10 +156,10 @@ def put(cluster: Cluster, bench: str, count: int, value_bytes: int) -> None:
     endpoints = ",".join(member.client_address for member in cluster.members if member.is_running())
     command = [
         bench, "--json", "--op=put", f"--endpoints={endpoints}", "--outstanding=16", "--connections=4", "--warm-up=0",
-        f"--ops={count}", f"--key-space={count * 100}", f"--value-size={value_bytes}",
+        f"--ops={count}", f"--key-space={count * 100}", f"--value-size={value_bytes}", f"--timeout={HANG_LIMIT_S}",
     ]
     said = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
-    # A machine that is overloaded by it may hold an election; a few puts less make no difference.
+    # A few puts less make no difference.
     assert said["errors"] <= count // 100, f"the fill had errors: {said}"
 
 
@@ -185,7 +185,9 @@ def options(parser: Any) -> None:
     parser.add_argument("--cuts", type=int, default=2, help="how often its connections are cut (default 2)")
     parser.add_argument("--quiet-s", type=float, default=5, help="how long the load is measured before (default 5)")
     parser.add_argument("--late-dir", help="where the member that catches up has its data, as on a disk of its own")
-    parser.add_argument("--strict", action="store_true", help="fail if the 99th percentile more than doubles")
+    timing = parser.add_mutually_exclusive_group()
+    timing.add_argument("--strict", action="store_true", help="fail if the 99th percentile more than doubles")
+    timing.add_argument("--no-timing", action="store_true", help="do not measure the latency of the puts")
     parser.add_argument("--json", action="store_true", help="print the figures as a line of JSON, too")
 
 
@@ -204,22 +206,23 @@ def run(trial: Trial) -> None:
         print(f"filled with {asked.mebibytes} MiB of values and settled in {time.monotonic() - began:.1f} s", flush=True)
         test = CatchupTest(cluster, asked.load or trial.program("conclave-crash-load"))
         try:
-            quiet = test.quiet(asked.quiet_s)
+            quiet = test.quiet(0 if asked.no_timing else asked.quiet_s)
             meanwhile, transfer = test.catch_up(asked.cuts)
             load = test.judge(trial)
-            before, during = test.lateness(quiet), test.lateness(meanwhile)
+            before, during = (None, None) if asked.no_timing else (test.lateness(quiet), test.lateness(meanwhile))
         finally:
             test.close()
     wrong = transfer.wrong(asked.cuts)
     trial.check("a snapshot goes on where its connection broke", not wrong, "\n".join(wrong), asked.cuts, "cuts")
-    ratio = during["p99"] / before["p99"]
+    print(f"a state of {mebibytes(transfer.state)} caught up in {transfer.took_s:.1f} s; {mebibytes(transfer.through)} "
+          f"came through, cut {len(transfer.cuts)} times at {', '.join(map(mebibytes, transfer.cuts))}")
+    if not asked.no_timing:
+        ratio = during["p99"] / before["p99"]
+        print(f"{PUTS_PER_S} puts/s, before: {lateness_text(before)}; meanwhile: {lateness_text(during)}; "
+              f"p99 {ratio:.2f} times as long")
     if asked.strict:
         wrong += [] if ratio <= RATIO_MAX else [f"p99 is {ratio:.2f} times the quiet one: expected at most {RATIO_MAX}"]
         trial.check(f"p99 is at most {RATIO_MAX} times the quiet one", ratio <= RATIO_MAX, f"{ratio:.2f} times", during["puts"], "puts")
-    print(f"a state of {mebibytes(transfer.state)} caught up in {transfer.took_s:.1f} s; {mebibytes(transfer.through)} "
-          f"came through, cut {len(transfer.cuts)} times at {', '.join(map(mebibytes, transfer.cuts))}")
-    print(f"{PUTS_PER_S} puts/s, before: {lateness_text(before)}; meanwhile: {lateness_text(during)}; "
-          f"p99 {ratio:.2f} times as long")
     if asked.json:
         print(json.dumps(dataclasses.asdict(transfer) | {
             "before": before, "during": during, "load": load, "wrong": wrong, "well": trial.is_well()}))

@@ -18,9 +18,7 @@ DELETED_PART = 0.25
 CHANGE_EVERY_S = 0.02
 COMPACT_EVERY_S = 0.3
 COMPACT_BEHIND = 8  # changes: so far is what is compacted behind the newest
-TRY_TIMEOUT_S = 1
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
-UNANSWERED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 EVERYTHING = pb.RangeRequest(key=PREFIX, range_end=PREFIX_END)
 
 State = dict[bytes, tuple[bytes, int]]  # value and mod_revision of each key that there is
@@ -103,9 +101,9 @@ class Churn:
     def _call(self, name: str, **fields):
         """The answer, or None if it was lost with its member; the next one is asked then."""
         try:
-            return self._connection.call(name, timeout_s=TRY_TIMEOUT_S, **fields)
+            return self._connection.call(name, **fields)
         except grpc.RpcError as error:
-            if error.code() not in UNANSWERED:
+            if error.code() not in rpc.INTERRUPTED:
                 raise
         self._turn = (self._turn + 1) % len(self._endpoints)
         self._connection.close()

@@ -26,7 +26,7 @@ import grpc  # noqa: E402
 
 from chaos import trial_command  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
-from cluster import Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Cluster, Member, rpc, wait_until  # noqa: E402
 from crash.churn import COMPACTED, LAST, Churn  # noqa: E402
 from crash.run import REJOIN_WITHIN_S, CrashTest, now_us  # noqa: E402
 
@@ -57,6 +57,8 @@ def keep_whole_logs(cluster: Cluster) -> None:
             try:
                 connection.call("Cluster.MemberAdd", peerURLs=[NOBODY], isLearner=True)
             except grpc.RpcError as refusal:
+                if "Peer URLs already exists" in refusal.details():
+                    return True  # an interrupted attempt was applied
                 # "unhealthy cluster", until the members have been connected for a while
                 if refusal.code() != grpc.StatusCode.UNAVAILABLE:
                     raise
@@ -73,7 +75,7 @@ def read_revision(member: Member) -> int:
     def answered() -> int:
         with rpc.Connection(member.client_address) as connection:
             try:
-                return connection.call("KV.Range", key=LAST, timeout_s=1).header.revision
+                return connection.call("KV.Range", key=LAST).header.revision
             except grpc.RpcError:
                 return 0
     return wait_until(answered, REPLAY_WITHIN_S, f"{member.name} answers a linearizable read")
@@ -145,8 +147,8 @@ class CompactionTest(CrashTest):
         assert self._compacted >= compacted, f"{member.name} has compacted {self._compacted}, back from {compacted}"
 
     def stop_load(self) -> dict:
+        wait_until(lambda: self.churn.compactions > 0 or not self.churn.is_well(), HANG_LIMIT_S, "a compaction")
         self.churn.close()
-        assert self.churn.compactions > 0, "nothing was compacted"
         return super().stop_load()
 
     def replay(self, wal: str) -> bool:

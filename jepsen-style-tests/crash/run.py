@@ -30,12 +30,11 @@ import grpc  # noqa: E402
 from chaos import trial_command  # noqa: E402
 from chaos.load import compared  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
 from cluster.programs import find_beside  # noqa: E402
 from crash.gaps import JournalTail, longest_gap_us  # noqa: E402
 from services.run import Driver  # noqa: E402
 
-RESUME_WITHIN_S = 60
 REJOIN_WITHIN_S = 120
 WRITES_BETWEEN_KILLS = 500
 VERIFY_WITHIN_S = 600
@@ -75,11 +74,11 @@ class CrashTest:
         def resumed() -> bool:
             assert self._load.poll() is None, "the load has ended"
             return self._journal.acknowledged_since(since_us) >= count
-        wait_until(resumed, RESUME_WITHIN_S, f"{count} acknowledged writes")
+        wait_until(resumed, HANG_LIMIT_S, f"{count} acknowledged writes")
 
     def _await_rejoined(self, member: Member) -> None:
         """The member has applied what the leader had when it was asked."""
-        goal = rpc.status_or_none(self._cluster.leader(RESUME_WITHIN_S).client_address).raftAppliedIndex
+        goal = rpc.status_or_none(self._cluster.leader(HANG_LIMIT_S).client_address).raftAppliedIndex
 
         def caught_up() -> bool:
             status = rpc.status_or_none(member.client_address)
@@ -104,7 +103,7 @@ class CrashTest:
         leader = self._cluster.leader()
         began = now_us()
         end(leader)
-        self._cluster.leader(RESUME_WITHIN_S)
+        self._cluster.leader(HANG_LIMIT_S)
         self._await_writes(now_us(), 1)
         resumed = now_us()
         leader.start()
@@ -153,11 +152,11 @@ class CrashTest:
               f"{(now_us() - began_us) / 1000:.0f} ms", flush=True)
 
     @staticmethod
-    def _answers_fresh(member: Member, fence: bytes) -> bool:
+    def _answers_fresh(member: Member, fence: bytes, timeout_s: float = HANG_LIMIT_S) -> bool:
         """Whether the member answers a linearizable read; it must never answer one with less than the fence."""
         try:
             with rpc.Connection(member.client_address) as connection:
-                pairs = connection.call("KV.Range", key=b"fence", timeout_s=1).kvs
+                pairs = connection.call("KV.Range", key=b"fence", timeout_s=timeout_s).kvs
         except grpc.RpcError:
             return False
         assert [pair.value for pair in pairs] == [fence], f"{member.name} answers {pairs}, after {fence!r} was written"
@@ -166,7 +165,7 @@ class CrashTest:
     def stop_load(self) -> dict:
         """Ends the load; what it says it did."""
         self._load.send_signal(signal.SIGTERM)
-        said, _ = self._load.communicate(timeout=RESUME_WITHIN_S)
+        said, _ = self._load.communicate(timeout=HANG_LIMIT_S)
         return json.loads(said)
 
     def verify(self) -> bool:

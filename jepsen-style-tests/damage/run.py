@@ -23,7 +23,7 @@ import grpc  # noqa: E402
 
 from chaos import trial_command  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
-from cluster import Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Cluster, Member, rpc, wait_until  # noqa: E402
 from cluster.cluster import member_id  # noqa: E402
 from cluster.member import HOST  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
@@ -32,7 +32,6 @@ from crash.run import CrashTest, now_us  # noqa: E402
 # Logs that are let go soon, so that they do not hold the whole state.
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")
 WRITES_BEFORE_DAMAGE = 3000
-NOTICED_WITHIN_S = 60
 FOOTER_BYTES = 48
 
 
@@ -57,7 +56,7 @@ def read_everything(member: Member) -> None:
     """From the member's own state; it may well end meanwhile."""
     try:
         with rpc.Connection(member.client_address) as connection:
-            connection.call("KV.Range", key=b"\0", range_end=b"\0", serializable=True, timeout_s=10)
+            connection.call("KV.Range", key=b"\0", range_end=b"\0", serializable=True)
     except grpc.RpcError:
         pass
 
@@ -73,14 +72,14 @@ def expect_said(member: Member, words: str) -> None:
 
 def damage(member: Member) -> None:
     """The member's tables go bad, and it has noticed: it is gone."""
-    wait_until(lambda: tables(member), NOTICED_WITHIN_S, f"a table of {member.name}")
+    wait_until(lambda: tables(member), HANG_LIMIT_S, f"a table of {member.name}")
 
     def ended() -> bool:
         for path in tables(member):
             spoil(path)
         read_everything(member)
         return not member.is_running()
-    wait_until(ended, NOTICED_WITHIN_S, f"the end of {member.name}")
+    wait_until(ended, HANG_LIMIT_S, f"the end of {member.name}")
     member.kill()
     expect_said(member, "Corruption: ")
 
@@ -120,32 +119,23 @@ def move(cluster: Cluster, member: Member, port: int) -> None:
     """The member goes to another peer address, as its operator would do it."""
     leader = cluster.leader()
     with rpc.Connection(leader.client_address) as connection:
-        connection.call("Cluster.MemberUpdate", ID=member_id(member.peer_url), peerURLs=[f"http://{HOST}:{port}"])
+        connection.call_until_served("Cluster.MemberUpdate", ID=member_id(member.peer_url), peerURLs=[f"http://{HOST}:{port}"])
     member.terminate()
     member.listen_peer_port = port
     member.start()
     member.wait_healthy()
 
 
-def lead(cluster: Cluster, member: Member) -> None:
-    """The member leads in the end."""
-    leader = cluster.leader()
-    if leader is not member:
-        with rpc.Connection(leader.client_address) as connection:
-            connection.call("Maintenance.MoveLeader", targetID=member_id(member.peer_url))
-        wait_until(lambda: cluster.leader() is member, NOTICED_WITHIN_S, f"{member.name} to lead")
-
-
 def away_during_a_move(cluster: Cluster, member: Member, moved: Member, leader: Member, port: int) -> None:
     """The member loses its state while another moves: what it knew last is wrong, the state that it fetches is right."""
     member.kill()
     move(cluster, moved, port)
-    lead(cluster, leader)
+    cluster.move_leader(leader)
     shutil.rmtree(os.path.join(member.data_dir, "member", "db"))
     os.remove(member.log_path)
     member.start()
     member.wait_healthy()
-    wait_until(lambda: said(member, f"connected to member {member_id(moved.peer_url):x}"), NOTICED_WITHIN_S,
+    wait_until(lambda: said(member, f"connected to member {member_id(moved.peer_url):x}"), HANG_LIMIT_S,
                f"{member.name} to find {moved.name}")
 
 

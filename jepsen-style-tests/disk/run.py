@@ -26,7 +26,7 @@ import grpc  # noqa: E402
 from chaos import trial_command  # noqa: E402
 from chaos.target import Refused  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
 from crash.gaps import longest_gap_us  # noqa: E402
 from crash.run import CrashTest, now_us  # noqa: E402
 from disk.volume import Volume, why_not  # noqa: E402
@@ -34,7 +34,6 @@ from disk.volume import Volume, why_not  # noqa: E402
 VOLUME_MEBIBYTES = 512
 GAP_MAX_S = 3
 HANG_S = 14
-WITHIN_S = 30
 LEASE_TTL_S = 5
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 LAST_WORDS = "the log could not be written for 10 s: the disk of"
@@ -121,14 +120,14 @@ class DiskTest(CrashTest):
         began = now_us()
         self._cluster.volume(leader).freeze()
         try:
-            new = wait_until(lambda: self._leader_beside(leader), WITHIN_S, f"a leader beside {leader.name}")
+            new = wait_until(lambda: self._leader_beside(leader), HANG_LIMIT_S, f"a leader beside {leader.name}")
             self._await_writes(now_us(), 200)
             with rpc.Connection(new.client_address) as connection:
                 connection.call("KV.Put", key=b"fence", value=fence)
-            self._answers_fresh(leader, fence)
+            self._answers_fresh(leader, fence, timeout_s=1)  # no answer is expected
         finally:
             self._cluster.volume(leader).thaw()
-        wait_until(lambda: self._answers_fresh(leader, fence), WITHIN_S, f"{leader.name} answers again")
+        wait_until(lambda: self._answers_fresh(leader, fence), HANG_LIMIT_S, f"{leader.name} answers again")
         self._journal.read()
         gap_s = longest_gap_us(self._journal.times_us, began, now_us()) / 1e6
         self._happened.append(("freeze-disk", f"disk of {leader.name} frozen", began, now_us()))
@@ -157,7 +156,7 @@ class DiskTest(CrashTest):
         finally:
             self._cluster.volume(member).thaw()
         # A thread that waits for a frozen disk keeps its process from going.
-        wait_until(lambda: not member.is_running(), WITHIN_S, f"{member.name} has ended itself")
+        wait_until(lambda: not member.is_running(), HANG_LIMIT_S, f"{member.name} has ended itself")
         with open(member.log_path, encoding="utf-8") as log:
             assert LAST_WORDS in log.read(), f"{member.name} does not say why it ended"
         print(f"hung: {member.name} has ended itself", flush=True)
@@ -176,12 +175,12 @@ class DiskTest(CrashTest):
         began = now_us()
         self._cluster.volume(member).fill()
         for each in self._cluster.members:
-            wait_until(lambda: self._alarms(each), WITHIN_S, f"{each.name} knows that {member.name} is out of space")
+            wait_until(lambda: self._alarms(each), HANG_LIMIT_S, f"{each.name} knows that {member.name} is out of space")
         for each in self._cluster.members:
             self._expect_no_growth(each)
         self._cluster.volume(member).empty()
         self._happened.append(("full-disk", f"disk of {member.name} full", began, now_us()))
-        wait_until(lambda: not self._alarms(member), WITHIN_S, "the alarm ends by itself")
+        wait_until(lambda: not self._alarms(member), HANG_LIMIT_S, "the alarm ends by itself")
         self._await_writes(now_us(), 500)
         print(f"{label}: the disk of {member.name} was full and is not any more", flush=True)
 

@@ -9,15 +9,17 @@ import tempfile
 import time
 from typing import Callable, Iterator
 
-from cluster import Binary, Member, rpc, wait_until
+from cluster import HANG_LIMIT_S, Binary, Member, rpc, wait_until
 from cluster.ports import ReservedPort, reserve_ports
+from cluster.waiting import ETCDCTL_HANG_LIMITS
 
-HEALTHY_WITHIN_S = 30
-CHANGED_WITHIN_S = 30
-ENDED_WITHIN_S = 15
+INTERRUPTED_WITHIN_S = 5
 
 # What a change may answer when the cluster is not ready for it: to be tried again (docs/membership.md).
-NOT_NOW = ("unhealthy cluster", "not enough started members", "in sync with leader", "timed out", "no leader")
+NOT_NOW = ("unhealthy cluster", "not enough started members", "in sync with leader", "no leader")
+# A change with one of these errors may have been applied. Its retry then fails with one of APPLIED.
+INTERRUPTED = ("timed out", "leader changed")
+APPLIED = ("Peer URLs already exists", "member not found", "can only promote a learner")
 
 
 Tell = Callable[[list[str], str, str, float, float], None]  # names, kind, text, from and to
@@ -25,13 +27,15 @@ Tell = Callable[[list[str], str, str, float, float], None]  # names, kind, text,
 
 class ChangingCluster:
     """Members m0, m1, ... of which `members` are in the cluster now. A context manager: entering starts the first one,
-    leaving kills all and removes the directory, which `keep` prevents. `tell` gets each change once it is over."""
+    leaving kills all and removes the directory, which `keep` prevents. `tell` gets each change once it is over. `timing` adds
+    the checks that a stall of the machine would fail."""
 
-    def __init__(self, binary: Binary, keep: bool = False, tell: Tell | None = None):
+    def __init__(self, binary: Binary, keep: bool = False, tell: Tell | None = None, timing: bool = False):
         self.binary = binary
         self.members: list[Member] = []
         self._keep = keep
         self._tell = tell
+        self._timing = timing
         self._ports: list[ReservedPort] = []
         self._made = 0
         self._everybody: list[Member] = []
@@ -42,7 +46,7 @@ class ChangingCluster:
         first.cluster_flags = [f"--initial-cluster={first.name}={first.peer_url}", "--initial-cluster-state=new"]
         self.members.append(first)
         first.start()
-        first.wait_healthy(HEALTHY_WITHIN_S)
+        first.wait_healthy()
         return self
 
     def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
@@ -85,18 +89,22 @@ class ChangingCluster:
     # ---- What an operator does. ----
 
     def etcdctl(self, *arguments: str) -> subprocess.CompletedProcess:
-        command = ["etcdctl", "--endpoints=" + ",".join(self.endpoints), "--command-timeout=8s", *arguments]
+        command = ["etcdctl", "--endpoints=" + ",".join(self.endpoints), *ETCDCTL_HANG_LIMITS, *arguments]
         return subprocess.run(command, capture_output=True, text=True, env=os.environ | {"ETCDCTL_API": "3"})
 
     def change(self, *arguments: str) -> None:
         """A change of membership; tried again while the cluster says that it is not ready."""
+        interrupted = False
+
         def done() -> bool:
+            nonlocal interrupted
             result = self.etcdctl("member", *arguments)
-            if result.returncode == 0:
+            if result.returncode == 0 or (interrupted and any(text in result.stderr for text in APPLIED)):
                 return True
-            assert any(text in result.stderr for text in NOT_NOW), f"member {arguments}: {result.stderr}"
+            interrupted |= any(text in result.stderr for text in INTERRUPTED)
+            assert any(text in result.stderr for text in NOT_NOW + INTERRUPTED), f"member {arguments}: {result.stderr}"
             return False
-        wait_until(done, CHANGED_WITHIN_S, f"etcdctl member {' '.join(arguments)}", every_s=0.2)
+        wait_until(done, HANG_LIMIT_S, f"etcdctl member {' '.join(arguments)}", every_s=0.2)
 
     def id_of(self, member: Member) -> str:
         """Asked again while the answer does not name it: etcdctl 3.4 gets the local view of one member, which may not
@@ -107,7 +115,7 @@ class ChangingCluster:
                 if fields[3] == member.peer_url:
                     return fields[0]
             return None
-        return wait_until(listed, CHANGED_WITHIN_S, f"{member.name} in etcdctl member list", every_s=0.2)
+        return wait_until(listed, HANG_LIMIT_S, f"{member.name} in etcdctl member list", every_s=0.2)
 
     def announce(self, learner: bool = False) -> Member:
         """Adds a member, which is still to be started."""
@@ -123,7 +131,7 @@ class ChangingCluster:
             member.start()
             if learner:
                 self.change("promote", self.id_of(member))  # at the others: a learner would refuse
-            member.wait_healthy(HEALTHY_WITHIN_S)
+            member.wait_healthy()
         self.members.append(member)
         return member
 
@@ -137,8 +145,8 @@ class ChangingCluster:
         member = self._make()
         member.cluster_flags = self._joining([*self.members, member])
         member.start()
-        wait_until(lambda: "asking the cluster" in member.log_tail(), HEALTHY_WITHIN_S, f"{member.name} asks")
-        status = member.terminate(timeout_s=5)
+        wait_until(lambda: "asking the cluster" in member.log_tail(), HANG_LIMIT_S, f"{member.name} asks")
+        status = member.terminate(INTERRUPTED_WITHIN_S if self._timing else HANG_LIMIT_S)
         assert status == 0, f"{member.name} was told to stop and ended with status {status}"
         assert "stopped before it served" in member.log_tail()
 
@@ -164,7 +172,7 @@ class ChangingCluster:
         member.start()
         assert self._ends(member) == 0, f"{member.name} was removed and ended with status {member.exit_status}"
         assert "permanently removed from the cluster" in member.log_tail()
-        assert self._term() == term, f"{member.name} came back and there was an election"
+        assert not self._timing or self._term() == term, f"{member.name} came back and there was an election"
 
     def wipe(self, member: Member) -> None:
         """A member that lost its data does not start again under its old id, and says what to do."""
@@ -182,7 +190,7 @@ class ChangingCluster:
         self.members.remove(member)
 
     def _ends(self, member: Member) -> int:
-        wait_until(lambda: not member.is_running(), ENDED_WITHIN_S, f"the end of {member.name}")
+        wait_until(lambda: not member.is_running(), HANG_LIMIT_S, f"the end of {member.name}")
         return member.exit_status
 
     def _term(self) -> int:
@@ -195,7 +203,7 @@ class ChangingCluster:
         lost = []
         for address in self.endpoints:
             with rpc.Connection(address) as connection:
-                response = connection.call("KV.Range", key=b"\0", range_end=b"\0", timeout_s=60)
+                response = connection.call_until_served("KV.Range", key=b"\0", range_end=b"\0")
                 held = {kv.key.decode(): kv.value.decode() for kv in response.kvs}
                 lost += [key for key, value in written.items() if held.get(key) != value]
         return lost

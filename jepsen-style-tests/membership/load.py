@@ -9,17 +9,17 @@ import grpc
 from cluster import rpc
 from crash.gaps import seconds_of
 
-TRY_TIMEOUT_S = 0.5
-MEND_WITHIN_S = 2.0
+TRIES = 4  # that can time out before a write is late
 PAUSE_S = 0.005
 
 
 class Load:
     """`writers` threads, each putting one key after another through the members of `endpoints`, which may be replaced at
     any time. A write that fails is tried again at the next member, at once. `acknowledged` is what must be found in the
-    end; `slow` are the writes that no retry mended in time, with how long they took in seconds."""
+    end; `slow` are the writes that no retry mended within `within_s`, with how long they took in seconds."""
 
-    def __init__(self, endpoints: list[str], writers: int = 4):
+    def __init__(self, endpoints: list[str], within_s: float, writers: int = 4):
+        self._within_s = within_s
         self.endpoints = endpoints
         self.acknowledged: dict[str, str] = {}
         self.slow: list[tuple[str, float]] = []
@@ -55,7 +55,7 @@ class Load:
             key = f"{writer}/{number}"
             began = time.monotonic()
             acknowledged = self._try(connections, turn, key)
-            while not acknowledged and not (self._stopping.is_set() and time.monotonic() > began + MEND_WITHIN_S):
+            while not acknowledged and not (self._stopping.is_set() and time.monotonic() > began + self._within_s):
                 turn += 1
                 acknowledged = self._try(connections, turn, key)
             self._note(key, acknowledged, time.monotonic() - began)
@@ -72,7 +72,7 @@ class Load:
         if address not in connections:
             connections[address] = rpc.Connection(address)
         try:
-            connections[address].call("KV.Put", timeout_s=TRY_TIMEOUT_S, key=key.encode(), value=key.encode())
+            connections[address].call("KV.Put", timeout_s=self._within_s / TRIES, key=key.encode(), value=key.encode())
             return True
         except grpc.RpcError:
             time.sleep(PAUSE_S)
@@ -84,5 +84,5 @@ class Load:
                 self.acknowledged[key] = key
                 self._ended.append((time.monotonic_ns() // 1000, int(took_s * 1e6)))
             self.worst_s = max(self.worst_s, took_s)
-            if took_s > MEND_WITHIN_S:
+            if took_s > self._within_s:
                 self.slow.append((key, took_s))

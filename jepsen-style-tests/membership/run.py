@@ -19,8 +19,11 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from chaos import trial_command  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
+from cluster import HANG_LIMIT_S  # noqa: E402
 from membership.changing_cluster import ChangingCluster  # noqa: E402
 from membership.load import Load  # noqa: E402
+
+WRITTEN_WITHIN_S = 2
 
 
 class Round:
@@ -69,14 +72,17 @@ class Round:
 
 def options(parser: Any) -> None:
     parser.add_argument("--rounds", type=int, default=1, help="how often the cluster grows and shrinks (default 1)")
+    parser.add_argument("--no-timing", action="store_true",
+                        help=f"for a busy machine: allow a write {HANG_LIMIT_S} s instead of {WRITTEN_WITHIN_S}, and tolerate elections")
     parser.add_argument("--json", action="store_true", help="print the figures as a line of JSON, too")
 
 
 def run(trial: Trial) -> None:
-    rounds = trial.options.rounds
+    rounds, timing = trial.options.rounds, not trial.options.no_timing
+    within_s = WRITTEN_WITHIN_S if timing else HANG_LIMIT_S
     signal.signal(signal.SIGTERM, lambda number, _frame: sys.exit(128 + number))
-    with ChangingCluster(trial.server, trial.keep, trial.happened_to) as cluster:
-        load = Load(cluster.endpoints)
+    with ChangingCluster(trial.server, trial.keep, trial.happened_to, timing) as cluster:
+        load = Load(cluster.endpoints, within_s)
         load.start()
         try:
             cluster.interrupt_joining()
@@ -89,7 +95,7 @@ def run(trial: Trial) -> None:
     acknowledged, slow = len(load.acknowledged), [f"the write of {key} took {took_s:.1f} s" for key, took_s in load.slow]
     trial.clients_did(load.seconds())
     trial.check("each acknowledged write is read back", not lost, f"lost: {', '.join(lost[:5])}" if lost else "", acknowledged, "writes")
-    trial.check("each write succeeds within 2 s, tried again where it failed", not slow, "\n".join(slow[:20]), acknowledged, "writes")
+    trial.check(f"each write succeeds within {within_s} s, tried again where it failed", not slow, "\n".join(slow[:20]), acknowledged, "writes")
     print(f"{acknowledged} writes acknowledged, the slowest after {load.worst_s * 1000:.0f} ms, {len(slow)} not mended in time; "
           f"{'all read back' if not lost else f'{len(lost)} NOT READ BACK'}")
     if trial.options.json:

@@ -15,14 +15,12 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
-from cluster.cluster import member_id  # noqa: E402
+from cluster import Binary, Cluster, Member  # noqa: E402
 from crash.run import CrashTest, now_us  # noqa: E402
 
 # Logs that are let go soon, so that who comes back is often sent a snapshot.
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")
 WRITES_BETWEEN = 1000
-LEADS_WITHIN_S = 30
 
 
 class MixedTest(CrashTest):
@@ -43,11 +41,7 @@ class MixedTest(CrashTest):
 
     def lead(self, member: Member) -> None:
         """The member leads, and writes go on."""
-        leader = self._cluster.leader()
-        if leader is not member:
-            with rpc.Connection(leader.client_address) as connection:
-                connection.call("Maintenance.MoveLeader", targetID=member_id(member.peer_url))
-            wait_until(lambda: self._cluster.leader() is member, LEADS_WITHIN_S, f"{member.name} to lead")
+        self._cluster.move_leader(member)
         self._await_writes(now_us(), WRITES_BETWEEN)
 
 
