@@ -12,6 +12,7 @@ The programs of etcd are those on PATH; where there is an etcdutl, it restores.
 import argparse
 import json
 import os
+import random
 import shutil
 import subprocess
 import sys
@@ -20,8 +21,9 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, Member, rpc  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc  # noqa: E402
 from cluster.cluster import TOKEN  # noqa: E402
+from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
 
 ANN = ("--user=ann:secret of ann",)
 KEYS = 1200
@@ -32,12 +34,12 @@ EARLIER = 5  # revisions that are compared
 def run(*command: str) -> str:
     """Standard output, with what went wrong if something has."""
     done = subprocess.run(
-        command, text=True, capture_output=True, timeout=60, check=False, env={**os.environ, "ETCDCTL_API": "3"})
+        command, text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False, env={**os.environ, "ETCDCTL_API": "3"})
     return done.stdout + (f"exit status {done.returncode}: {done.stderr}" if done.returncode else "")
 
 
 def etcdctl(member: Member, *arguments: str, user: tuple[str, ...] = ()) -> str:
-    return run("etcdctl", f"--endpoints={member.client_address}", *user, *arguments)
+    return run("etcdctl", f"--endpoints={member.client_address}", *ETCDCTL_HANG_LIMITS, *user, *arguments)
 
 
 def with_file(*arguments: str) -> str:
@@ -81,7 +83,7 @@ def fill(member: Member) -> None:
                 compacted = connection.call("KV.Put", key=b"\x00\xff", value=b"").header.revision
                 connection.call("KV.Compact", revision=compacted, physical=True)
         for size in (4000, 4096, 70_000, 1 << 20):
-            connection.call("KV.Put", key=b"long%d" % size, value=os.urandom(size))
+            connection.call("KV.Put", key=b"long%d" % size, value=random.Random(size).randbytes(size))
         connection.call("Lease.LeaseRevoke", ID=leases[3])
 
 
@@ -119,7 +121,7 @@ def everything(member: Member, revision: int) -> dict[str, object]:
         answers[" ".join(command)] = etcdctl(member, *command)
     answers["ann reads"] = etcdctl(member, "get", "key15", user=ANN)
     answers["ann may not write"] = "permission denied" in etcdctl(member, "put", "key15", "x", user=ANN)
-    answers["ann may not save"] = "permission denied" in etcdctl(member, "snapshot", "save", "/dev/null", user=ANN)
+    answers["ann may not save"] = "permission denied" in etcdctl(member, "snapshot", "save", f"{member.data_dir}.denied", user=ANN)
     return answers
 
 
@@ -130,7 +132,7 @@ class RestoredEtcd(Cluster):
         super().__init__(Binary.of("etcd"))
         self._snapshot = snapshot
 
-    def start(self, timeout_s: float = 60) -> None:
+    def start(self, timeout_s: float = HANG_LIMIT_S) -> None:
         member = self.members[0]
         restored = with_file(
             "restore", self._snapshot, f"--name={member.name}", f"--data-dir={member.data_dir}",

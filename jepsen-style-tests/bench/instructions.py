@@ -18,12 +18,12 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, Member  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member  # noqa: E402
 
 RECORDED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "instructions.json")
 TOLERANCE = 0.05
 WRAPPER = ("valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null")
-COMMON = ("--warm-up=0", "--duration=600", "--key-space=1000", "--value-size=256")
+COMMON = ("--warm-up=0", "--duration=600", "--key-space=1000", "--value-size=256", f"--timeout={HANG_LIMIT_S}")
 
 
 @dataclasses.dataclass(frozen=True)

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Every load of conclave-bench against one real member, half a second each: whether it does what it says, not how fast."""
+"""Every load of conclave-bench against one real member, 500 operations each: whether it does what it says, not how fast.
+With --timing each runs for half a second instead, in which it must reach 100 operations."""
 
 import argparse
 import json
@@ -7,11 +8,14 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
 
+BY_COUNT = ["--ops=500", "--warm-up=0", f"--timeout={HANG_LIMIT_S}"]
+BY_TIME = ["--duration=0.5", "--warm-up=0.1"]
 LOADS = {
     "put": [], "range": ["--key-space=500"], "txn": ["--key-space=500"], "mixed": ["--key-space=500", "--rate=2000"],
     "watch": ["--watchers=50", "--connections=3", "--outstanding=4"], "keepalive": ["--leases=200", "--connections=2"],
@@ -19,20 +23,20 @@ LOADS = {
 
 
 def run(options: argparse.Namespace, cluster: Cluster, load: str, page: str) -> dict:
-    command = [options.bench, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", "--duration=0.5",
-               "--warm-up=0.1", f"--server-pids={cluster.members[0].pid}", f"--html={page}", *LOADS[load]]
+    command = [options.bench, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", *(BY_TIME if options.timing else BY_COUNT),
+               f"--server-pids={cluster.members[0].pid}", f"--html={page}", *LOADS[load]]
     return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
 
 
-def complaints(load: str, result: dict, page: str) -> list[str]:
-    """What is wrong with a run."""
+def complaints(load: str, result: dict, page: str, longest_s: float) -> list[str]:
+    """What is wrong with a run that has measured for at most so long."""
     wrong = []
     if result["errors"] or result["first_error"]:
         wrong.append(f"{result['errors']} errors, the first: {result['first_error']}")
     if result["operations"] < 100:
         wrong.append(f"only {result['operations']} operations")
-    if load == "mixed" and result["operations"] > 1100:
-        wrong.append(f"{result['operations']} operations at 2,000 a second in half a second")
+    if load == "mixed" and result["operations"] > 2000 * 1.1 * longest_s:
+        wrong.append(f"{result['operations']} operations at 2,000 a second in {longest_s:.2f} s")
     if result["server_cpu_us_per_op"] is None or result["device_bytes_per_op"] is None:
         wrong.append("no figures of the server's")
     if not 0 < result["latency_us"]["p50"] <= result["latency_us"]["max"]:
@@ -46,14 +50,17 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", required=True)
     parser.add_argument("--bench", required=True)
+    parser.add_argument("--timing", action="store_true", help="run each load for a fixed time")
     options = parser.parse_args()
     failed = False
     with Cluster(Binary.of(options.server)) as cluster, tempfile.TemporaryDirectory() as directory:
         for load in LOADS:
             page = os.path.join(directory, "page.html")
+            began = time.monotonic()
             result = run(options, cluster, load, page)
+            longest_s = 0.5 if options.timing else time.monotonic() - began
             with open(page, encoding="utf-8") as file:
-                wrong = complaints(load, result, file.read())
+                wrong = complaints(load, result, file.read(), longest_s)
             print(f"{load}: {result['operations']} operations, {result['ops_per_s']:.0f}/s, p50 "
                   f"{result['latency_us']['p50']:.0f} us, client CPU {result['client_cpu_us_per_op']:.1f} us")
             for each in wrong:

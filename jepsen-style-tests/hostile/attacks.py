@@ -5,11 +5,10 @@ import re
 import struct
 import subprocess
 import tempfile
-import time
 
 import grpc
 
-from cluster import rpc
+from cluster import HANG_LIMIT_S, rpc
 from cluster.rpc import pb
 from hostile import http2
 from hostile.http2 import RawConnection, frame, header_block
@@ -18,7 +17,6 @@ IDLE_CONNECTIONS = 500
 RESET_STREAMS = 2000
 PINGS = 5000
 ENDLESS_FRAMES = 20_000
-CLOSES_WITHIN_S = 30
 
 
 class Refusal(AssertionError):
@@ -39,7 +37,7 @@ def must(condition: bool, what: str) -> None:
 
 
 def must_close(connection: RawConnection, what: str) -> None:
-    must(connection.read_to_end(CLOSES_WITHIN_S) is not None, f"the connection stays open after {what}")
+    must(connection.read_to_end(HANG_LIMIT_S) is not None, f"the connection stays open after {what}")
 
 
 # ---- bytes that are no protocol ----
@@ -95,7 +93,7 @@ def idle_connections(target: Target) -> None:
     connections = []
     try:
         for i in range(IDLE_CONNECTIONS):
-            connections.append(RawConnection(target.address, timeout_s=30))
+            connections.append(RawConnection(target.address))
             if i % 2:
                 connections[-1].open_http2()
         must_serve(target)
@@ -168,7 +166,7 @@ def slow_reader(target: Target) -> None:
                 stream = 2 * i + 1
                 connection.send(frame(http2.HEADERS, http2.END_HEADERS, stream, block)
                                 + frame(http2.DATA, http2.END_STREAM, stream, http2.message(request)))
-            time.sleep(1)
+            must(any(kind == http2.DATA for kind, *_ in connection.read_frames(HANG_LIMIT_S)), "no range is answered")
             must_serve(target)
         good.call("KV.DeleteRange", key=b"big/", range_end=b"big0")
 
@@ -228,7 +226,7 @@ def raw_call(target: Target, path: str, body: bytes) -> grpc.StatusCode:
     with grpc.insecure_channel(target.address) as channel:
         call = channel.unary_unary(path, request_serializer=bytes, response_deserializer=bytes)
         try:
-            call(body, timeout=20)
+            call(body, timeout=HANG_LIMIT_S)
         except grpc.RpcError as error:
             return error.code()
     return grpc.StatusCode.OK
@@ -251,7 +249,7 @@ def curl(target: Target, path: str, *options: str, body: bytes = b"") -> str:
     with tempfile.NamedTemporaryFile() as file:
         file.write(body)
         file.flush()
-        command = ["curl", "--silent", "--http2-prior-knowledge", "--max-time", "20", "--include", "--output", "-",
+        command = ["curl", "--silent", "--http2-prior-knowledge", "--max-time", str(HANG_LIMIT_S), "--include", "--output", "-",
                    "--data-binary", f"@{file.name}", *options, f"http://{target.address}{path}"]
         return subprocess.run(command, capture_output=True).stdout.decode(errors="replace")
 
@@ -279,7 +277,7 @@ def http1(target: Target) -> None:
     """The plain endpoints on the same port, paths that are none, and requests that are hardly requests."""
     def get(path: str, method: str = "GET") -> tuple[int, bytes]:
         host, port = target.address.rsplit(":", 1)
-        connection = http.client.HTTPConnection(host, int(port), timeout=20)
+        connection = http.client.HTTPConnection(host, int(port), timeout=HANG_LIMIT_S)
         try:
             connection.request(method, path)
             response = connection.getresponse()

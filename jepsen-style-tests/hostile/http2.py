@@ -3,6 +3,8 @@
 import socket
 import struct
 
+from cluster import HANG_LIMIT_S
+
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
@@ -49,7 +51,8 @@ class RawConnection:
 
     def __init__(self, address: str, timeout_s: float = 10):
         host, port = address.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)), timeout=timeout_s)
+        self.socket = socket.create_connection((host, int(port)), timeout=HANG_LIMIT_S)
+        self.socket.settimeout(timeout_s)  # a flood ends when the server has stopped reading for this long
 
     def __enter__(self) -> "RawConnection":
         return self

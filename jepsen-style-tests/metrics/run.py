@@ -7,17 +7,12 @@
 import argparse
 import os
 import re
-import signal
 import sys
-import time
 from typing import Callable
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
-
-# How long a leader stands still: longer than an election, and than a read index is waited for.
-PAUSE_S = 2.5
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
 
 
 def expect_moves(member: Member, what: str, moves: dict[str, int], do: Callable[[], object]) -> None:
@@ -73,20 +68,22 @@ def documented(member: Member) -> None:
 
 def paused_leader(cluster: Cluster) -> None:
     """Its heartbeats are late, and a follower's read waits for it."""
-    leader = cluster.leader()
-    follower = next(member for member in cluster.members if member is not leader)
     late, slow = "etcd_server_heartbeat_send_failures_total", "etcd_server_slow_read_indexes_total"
-    late_before, slow_before = leader.metric(late), follower.metric(slow)
-    os.kill(leader.pid, signal.SIGSTOP)
-    try:
-        begun = time.monotonic()
-        with rpc.Connection(f"127.0.0.1:{follower.client_port}") as connection:
-            connection.call("KV.Range", key=b"a")
-        time.sleep(max(0, begun + PAUSE_S - time.monotonic()))
-    finally:
-        os.kill(leader.pid, signal.SIGCONT)
-    wait_until(lambda: leader.metric(late) > late_before, 10, f"{late} to move")
-    wait_until(lambda: follower.metric(slow) > slow_before, 10, f"{slow} to move")
+
+    def both_move() -> bool:
+        leader = cluster.leader()
+        follower = next(member for member in cluster.members if member is not leader)
+        late_before, slow_before = leader.metric(late), follower.metric(slow)
+        cluster.faults.pause(leader)
+        try:
+            with rpc.Connection(follower.client_address) as connection:
+                connection.call_until_served("KV.Range", key=b"a")
+        finally:
+            cluster.faults.resume(leader)
+        cluster.leader()  # the old leader runs again and knows the new one
+        return leader.metric(late) > late_before and follower.metric(slow) > slow_before
+    # A read is only slow if it arrives well before the election. If this process stalls that long, the next leader is paused.
+    wait_until(both_move, HANG_LIMIT_S, f"{late} and {slow} to move")
     print(f"a leader that stood still: {late}, {slow}")
 
 
@@ -94,9 +91,10 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
     options = parser.parse_args()
-    with Cluster(Binary.of(options.server), size=3) as cluster:
+    with Cluster(Binary.of(options.server), size=3, steady=True) as cluster:
         operations(cluster.leader())
         documented(cluster.leader())
+    with Cluster(Binary.of(options.server), size=3) as cluster:
         paused_leader(cluster)
     return 0
 

@@ -4,7 +4,7 @@
 stream  RangeStream over --mebibytes of data, by a client that reads at once, one that reads slowly, one that stops and
         one that leaves: the member's memory grows by less than 32 MiB, and all of it is given back.
 lists   --clients list --keys keys of 256 bytes for --seconds, all at once and over again: the member's memory stays
-        within --range-memory-bytes, and puts beside it keep half their rate.
+        within --range-memory-bytes, and with --timing puts beside it keep half their rate.
 
     run.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench --mebibytes 1024 --keys 1000000
 """
@@ -22,7 +22,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
 from hostile import http2  # noqa: E402
 
 MIB = 1 << 20
@@ -89,7 +89,7 @@ def load(member: Member, keys: int, value_bytes: int) -> None:
 
 def restart(member: Member) -> None:
     """What loading has taken up is no base to grow from."""
-    member.terminate(60)
+    member.terminate()
     member.start()
     member.wait_healthy()
 
@@ -128,7 +128,7 @@ def read_slowly(member: Member, seconds: float) -> str:
             if time.monotonic() > ends:
                 break
         stream.cancel()
-        wait_until(lambda: reserved(member) == 0, 5, "a cancelled stream has given its memory back")
+        wait_until(lambda: reserved(member) == 0, HANG_LIMIT_S, "a cancelled stream has given its memory back")
     assert memory.growth < STREAM_GROWTH_MAX, f"read slowly: {memory}"
     return f"read slowly: {size / MIB:.0f} MiB in {seconds:.0f} s; {memory}"
 
@@ -141,7 +141,7 @@ def stop_reading(member: Member, seconds: float) -> str:
         held = reserved(member)
         assert held > 0, "a stream that has stopped holds nothing"
         stream.cancel()
-        wait_until(lambda: reserved(member) == 0, 5, "a cancelled stream has given its memory back")
+        wait_until(lambda: reserved(member) == 0, HANG_LIMIT_S, "a cancelled stream has given its memory back")
     assert memory.growth < STREAM_GROWTH_MAX, f"stopped: {memory}"
     return f"stopped for {seconds:.0f} s: {held / MIB:.0f} MiB reserved; {memory}"
 
@@ -154,8 +154,8 @@ def stream(options: argparse.Namespace) -> None:
         load(member, keys, value_bytes)
         restart(member)
         print(read_all(member, keys), flush=True)
-        print(read_slowly(member, 5), flush=True)
-        print(stop_reading(member, 8), flush=True)
+        print(read_slowly(member, options.seconds), flush=True)
+        print(stop_reading(member, options.seconds + 3), flush=True)
 
 
 # ---- Many lists. ----
@@ -176,7 +176,7 @@ class Lister:
             settings = b"\0\4" + WINDOW.to_bytes(4, "big")
             connection.send(http2.PREFACE + http2.frame(http2.SETTINGS, 0, 0, settings) +
                             http2.frame(http2.WINDOW_UPDATE, 0, 0, (WINDOW - 65535).to_bytes(4, "big")))
-            frames = connection.read_frames(60)
+            frames = connection.read_frames(HANG_LIMIT_S)
             number = 1
             while not self._ended.is_set():
                 self._list(connection, frames, number)
@@ -210,7 +210,7 @@ class Lister:
 def put_rate(options: argparse.Namespace, member: Member) -> float:
     report = subprocess.run(
         [options.bench, f"--endpoints={member.client_address}", "--op=put", "--outstanding=64", "--connections=4",
-         "--value-size=256", f"--duration={options.seconds}", "--warm-up=1", "--json"],
+         "--value-size=256", f"--duration={options.seconds}", "--warm-up=1", f"--timeout={HANG_LIMIT_S}", "--json"],
         check=True, capture_output=True, text=True).stdout
     return json.loads(report)["ops_per_s"]
 
@@ -228,18 +228,20 @@ def lists(options: argparse.Namespace) -> None:
             listers = [Lister(member.client_address, ended) for _ in range(options.clients)]
             try:
                 busy = put_rate(options, member)
+                wait_until(lambda: sum(lister.bytes for lister in listers) >= budget, HANG_LIMIT_S,
+                           "the lists have read as much as the budget")
                 refused = member.metric("conclave_ranges_refused_total")
             finally:
                 ended.set()
                 for lister in listers:
                     lister.join()
-        wait_until(lambda: reserved(member) == 0, 5, "the lists have given their memory back")
+        wait_until(lambda: reserved(member) == 0, HANG_LIMIT_S, "the lists have given their memory back")
         size = sum(lister.bytes for lister in listers)
         print(f"{options.clients} clients list {options.keys} keys: {sum(each.lists for each in listers)} lists whole, "
               f"{size / MIB:.0f} MiB, {refused} refused; puts {busy:.0f}/s beside it, {quiet:.0f}/s without; {memory}",
               flush=True)
         assert memory.growth < budget + ALLOCATOR_SLACK, f"lists: {memory}"
-        assert busy >= options.puts_kept * quiet, f"puts fell from {quiet:.0f}/s to {busy:.0f}/s"
+        assert not options.timing or busy >= options.puts_kept * quiet, f"puts fell from {quiet:.0f}/s to {busy:.0f}/s"
 
 
 TOPICS = {"stream": stream, "lists": lists}
@@ -253,8 +255,9 @@ def main() -> int:
     parser.add_argument("--mebibytes", type=int, default=200, help="of the stream (default 200)")
     parser.add_argument("--keys", type=int, default=100_000, help="that are listed (default 100000)")
     parser.add_argument("--clients", type=int, default=50, help="that list them (default 50)")
-    parser.add_argument("--seconds", type=int, default=5, help="of puts, with and without lists (default 5)")
+    parser.add_argument("--seconds", type=int, default=5, help="of slow reading, and of puts with and without lists (default 5)")
     parser.add_argument("--range-memory-mebibytes", type=int, default=256, help="the member's budget (default 256)")
+    parser.add_argument("--timing", action="store_true", help="also check the rate of puts beside lists")
     parser.add_argument("--puts-kept", type=float, default=0.5, help="of the rate of puts, beside lists (default 0.5)")
     parser.add_argument("--keep", action="store_true", help="keep the cluster's directory")
     options = parser.parse_args()

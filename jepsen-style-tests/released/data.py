@@ -55,7 +55,7 @@ def _text(data: bytes) -> str:
 def _keys(connection: rpc.Connection, revision: int) -> list[list[object]] | str:
     """Every key as it was at the revision, or as it is if that is 0; or the error."""
     try:
-        answer = connection.call("KV.Range", revision=revision, **EVERYTHING)
+        answer = connection.call_until_served("KV.Range", revision=revision, **EVERYTHING)
     except grpc.RpcError as error:
         return f"Error: {error.details()}"
     return [[_text(pair.key), _text(pair.value), pair.create_revision, pair.mod_revision, pair.version, pair.lease]
@@ -65,16 +65,16 @@ def _keys(connection: rpc.Connection, revision: int) -> list[list[object]] | str
 def answers(member: Member, revision: int, past: list[int]) -> dict[str, object]:
     """What the member says of its data: of now, of these revisions of the past, and HashKV up to `revision`."""
     with rpc.Connection(member.client_address) as connection:
-        latest = connection.call("KV.Range", limit=1, **EVERYTHING)
-        leases = [lease.ID for lease in connection.call("Lease.LeaseLeases").leases]
+        latest = connection.call_until_served("KV.Range", limit=1, **EVERYTHING)
+        leases = [lease.ID for lease in connection.call_until_served("Lease.LeaseLeases").leases]
         return {
             "latest": _keys(connection, 0),
             "past": {str(at): _keys(connection, at) for at in past},
             "leases": {
-                str(lease): sorted(map(_text, connection.call("Lease.LeaseTimeToLive", ID=lease, keys=True).keys))
+                str(lease): sorted(map(_text, connection.call_until_served("Lease.LeaseTimeToLive", ID=lease, keys=True).keys))
                 for lease in leases},
             "members": sorted([each.name, list(each.peerURLs), list(each.clientURLs)]
-                              for each in connection.call("Cluster.MemberList", linearizable=True).members),
+                              for each in connection.call_until_served("Cluster.MemberList", linearizable=True).members),
             "revision": latest.header.revision,
-            "hashkv": connection.call("Maintenance.HashKV", revision=revision).hash,
+            "hashkv": connection.call_until_served("Maintenance.HashKV", revision=revision).hash,
         }

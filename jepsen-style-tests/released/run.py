@@ -42,7 +42,11 @@ def check(binary: Binary, release: str, cluster: str) -> list[str]:
                 member.wait_healthy()
             faults = [fault for member in members for fault in differences(member, expected)]
             with rpc.Connection(members[-1].client_address) as connection:
-                written = connection.call("KV.Put", key=b"written/later", value=b"1").header.revision
+                # Only if the key is absent, so that it is safe to repeat after an election.
+                key = b"written/later"
+                connection.call_until_served("KV.Txn", compare=[{"key": key, "target": "VERSION", "version": 0}],
+                                             success=[{"request_put": {"key": key, "value": b"1"}}])
+                written = connection.call_until_served("KV.Range", key=key).kvs[0].mod_revision
             if written != expected["revision"] + 1:
                 faults.append(f"a write got revision {written} after {expected['revision']}")
             for member in members:

@@ -19,7 +19,9 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from auth.caller import Caller, password_of  # noqa: E402
-from cluster import Binary, Cluster, Member  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member  # noqa: E402
+from cluster.steady import LONG_ELECTION_TIMEOUT  # noqa: E402
+from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
 
 BUMP = 1_000_000
 LEASES = {7: 5000, 8: 6000, 9: 7000}
@@ -99,7 +101,7 @@ class Tool:
         self.snapshot = snapshot
 
     def run(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self._path, "snapshot", *arguments], capture_output=True, text=True, timeout=60, check=False)
+        return subprocess.run([self._path, "snapshot", *arguments], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
 
     def restore(self, member: Member, *more: str) -> None:
         """Makes the member's data directory."""
@@ -116,8 +118,8 @@ class Tool:
 
 
 def save(etcd: Member, path: str) -> None:
-    subprocess.run(["etcdctl", f"--endpoints={etcd.client_address}", f"--user=root:{password_of('root')}", "snapshot", "save", path],
-                   env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True)
+    subprocess.run(["etcdctl", f"--endpoints={etcd.client_address}", f"--user=root:{password_of('root')}", *ETCDCTL_HANG_LIMITS,
+                    "snapshot", "save", path], env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True)
 
 
 def compare_status(tool: Tool) -> None:
@@ -160,7 +162,7 @@ def refusals(tool: Tool, directory: str) -> None:
 
 def restored_thrice(server: Binary, tool: Tool, wanted: dict, compacted: int) -> None:
     """All three members have all of it, and go on from there."""
-    with Cluster(server, size=3, prepare=tool.restore) as cluster:
+    with Cluster(server, size=3, prepare=tool.restore, steady=True) as cluster:
         for member in cluster.members:
             expect_same(state_of(member, compacted), wanted, member.name)
         hashes = set()
@@ -182,9 +184,9 @@ def goes_on_alone(cluster: Cluster) -> None:
     with Caller(left, "root") as root:
         kept = root.call("KV.Put", key=b"app/last", value=b"seen").header.revision
     cluster.kill()
-    flags = left.cluster_flags
+    flags = [flag for flag in left.cluster_flags if flag != LONG_ELECTION_TIMEOUT]
     left.cluster_flags = [*flags, "--force-new-cluster"]
-    chance = random.Random()
+    chance = random.Random(1)
     for _ in range(8):
         left.start()
         time.sleep(chance.uniform(0.005, 0.15))

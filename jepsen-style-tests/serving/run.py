@@ -6,9 +6,11 @@ leave more connections open than it can have.
 """
 
 import argparse
+import contextlib
 import dataclasses
 import http.client
 import os
+import random
 import sys
 import threading
 
@@ -16,16 +18,18 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from catchup.forwarder import Forwarder, Line  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster.ports import reserve_ports  # noqa: E402
 from hostile import http2  # noqa: E402
 from hostile.http2 import RawConnection, frame  # noqa: E402
 from membership.changing_cluster import ChangingCluster  # noqa: E402
 
 DESCRIPTORS = 160
 FORGOTTEN = 250
-VALUE = os.urandom(1 << 20)
+VALUE = random.Random(1).randbytes(1 << 20)
 FILLED_MB = 64
-SERVED_WITHIN_S = 20
+HELD_AFTER_BYTES = 8 << 20
 
 
 def put(connection: rpc.Connection, number: int, keys: int) -> int:
@@ -52,15 +56,16 @@ def forgotten_connections(binary: Binary) -> None:
                 assert not answered.done(), "there was room for one more"
                 for connection in forgotten:
                     connection.socket.close()
-                assert answered.result(SERVED_WITHIN_S).count == 1
-        log = member.log_tail()
+                assert answered.result().count == 1
+        with open(member.log_path, encoding="utf-8") as file:
+            log = file.read()
         assert log.count("clients wait to be connected") == 1, log
         assert f"may open {DESCRIPTORS} files" in log, log
 
 
 def health(member: Member) -> str:
     """What /health says; empty while nobody listens."""
-    connection = http.client.HTTPConnection(*member.client_address.split(":"), timeout=5)
+    connection = member.http_connection()
     try:
         connection.request("GET", "/health")
         return connection.getresponse().read().decode()
@@ -70,34 +75,49 @@ def health(member: Member) -> str:
         connection.close()
 
 
+class HeldLine(Line):
+    """Stops the data that goes to a member after HELD_AFTER_BYTES, until `released` is set."""
+
+    def __init__(self) -> None:
+        super().__init__(member=0)
+        self.released = threading.Event()
+
+    def count(self, size: int) -> None:
+        super().count(size)
+        if self.bytes_in >= HELD_AFTER_BYTES:
+            self.released.wait()
+
+
+def forward(member: Member, member_id: int, line: Line, stack: contextlib.ExitStack) -> None:
+    """Puts a forwarder before the peer port of a member that is not running, until the stack is closed."""
+    (port,) = reserve_ports(1)
+    stack.callback(port.release)
+    member.listen_peer_port = port.number
+    stack.callback(Forwarder(member_id, member.peer_port, port.number, line).close)
+
+
 def newcomer(binary: Binary, learner: bool) -> None:
     """The first answer of a member that joins has all that was committed when it was started."""
-    with ChangingCluster(binary) as cluster:
-        with rpc.Connection(cluster.members[0].client_address) as connection:
+    with ChangingCluster(binary) as cluster, contextlib.ExitStack() as stack:
+        founder, line = cluster.members[0], HeldLine()
+        founder_id = int(cluster.id_of(founder), 16)
+        founder.terminate()
+        forward(founder, founder_id, line, stack)
+        founder.start()
+        founder.wait_healthy()
+        with rpc.Connection(founder.client_address) as connection:
             committed = [put(connection, number, FILLED_MB) for number in range(FILLED_MB)][-1]
-        first: list[int] = []
-
-        def ask(member: Member) -> None:
-            def answer() -> bool:
-                with rpc.Connection(member.client_address) as connection:
-                    try:
-                        answer = connection.call("KV.Range", key=b"big/1", serializable=True, timeout_s=1)
-                    except grpc.RpcError:
-                        return False
-                first.append(answer.header.revision)
-                return True
-            wait_until(answer, SERVED_WITHIN_S, "an answer of the newcomer", every_s=0)
-
         member = cluster.announce(learner)
-        asking = threading.Thread(target=ask, args=(member,))
-        asking.start()
-        member.start()
-        said = set()
-        while asking.is_alive():
-            said.add(health(member))
-        asking.join()
-        assert first and first[0] >= committed, f"answered at revision {first}, {committed} was committed"
-        assert any("false" in text for text in said), f"/health never said that it was not ready: {said}"
+        line.member = int(cluster.id_of(member), 16)
+        forward(member, line.member, line, stack)
+        with rpc.Connection(member.client_address) as early:
+            member.start()
+            wait_until(lambda: line.bytes_in >= HELD_AFTER_BYTES and health(member), HANG_LIMIT_S, "the newcomer to receive data")
+            answered = early.call_later("KV.Range", key=b"big/1", serializable=True)
+            assert "false" in (said := health(member)), f"/health does not say that it is not ready: {said}"
+            line.released.set()
+            first = answered.result().header.revision
+        assert first >= committed, f"answered at revision {first}, {committed} was committed"
         if learner:
             with rpc.Connection(member.client_address) as connection:
                 try:

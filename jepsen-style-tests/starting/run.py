@@ -20,11 +20,10 @@ from collections.abc import Callable, Iterator
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, rpc, wait_until  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
 
 SERVES = "ready to serve client requests"
-START_MAX_S = 30.0
 
 
 class Started:
@@ -43,13 +42,13 @@ class Started:
 
     def must_serve(self) -> "Started":
         """Returns once clients are served."""
-        wait_until(lambda: SERVES in self.log() or self.process.poll() is not None, START_MAX_S, SERVES)
+        wait_until(lambda: SERVES in self.log() or self.process.poll() is not None, HANG_LIMIT_S, SERVES)
         assert SERVES in self.log(), f"it ended with status {self.process.returncode}:\n{self.log()}"
         return self
 
     def must_refuse(self, *parts: str) -> None:
         """It must end by itself, with one line for people that has all these parts."""
-        status = self.process.wait(START_MAX_S)
+        status = self.process.wait(HANG_LIMIT_S)
         lines = [line for line in self.log().splitlines() if line.startswith("conclave: ")]
         assert status == 1 and len(lines) == 1, f"status {status}:\n{self.log()}"
         for part in parts:
@@ -58,7 +57,7 @@ class Started:
     def end(self) -> int:
         """SIGTERM, and the exit status."""
         self.process.send_signal(signal.SIGTERM)
-        return self.process.wait(START_MAX_S)
+        return self.process.wait(HANG_LIMIT_S)
 
 
 @dataclasses.dataclass
@@ -97,7 +96,7 @@ class Place:
         return self.started[-1]
 
     def get(self, path: str) -> tuple[int, str]:
-        connection = http.client.HTTPConnection("127.0.0.1", self.client_port, timeout=10)
+        connection = http.client.HTTPConnection("127.0.0.1", self.client_port, timeout=HANG_LIMIT_S)
         try:
             connection.request("GET", path)
             response = connection.getresponse()
@@ -182,7 +181,7 @@ def log_files(a: Place, _b: Place) -> None:
     path = os.path.join(a.directory, "member.log")
     moved = f"{path}.1"
     started = a.start(f"--log-outputs={path}")
-    wait_until(lambda: SERVES in read(path), START_MAX_S, SERVES)
+    wait_until(lambda: SERVES in read(path), HANG_LIMIT_S, SERVES)
     os.rename(path, moved)
     started.process.send_signal(signal.SIGHUP)
     assert a.get("/livez") == (200, "ok\n")
@@ -192,8 +191,10 @@ def log_files(a: Place, _b: Place) -> None:
 
 
 def datagrams(waits: socket.socket) -> Iterator[str]:
+    """Yields the notifications, except those with which a slow start asks for more time."""
     while True:
-        yield waits.recv(256).decode()
+        if not (text := waits.recv(256).decode()).startswith("EXTEND_TIMEOUT_USEC="):
+            yield text
 
 
 def service(a: Place, _b: Place) -> None:
@@ -201,14 +202,15 @@ def service(a: Place, _b: Place) -> None:
     for address in (os.path.join(a.directory, "notify"), f"@conclave-test-{os.getpid()}"):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as waits:
             waits.bind(address.replace("@", "\0"))
-            waits.settimeout(START_MAX_S)
+            waits.settimeout(HANG_LIMIT_S)
             told = datagrams(waits)
             started = a.start(environment={"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "400000"})
             assert next(told) == "READY=1"
             assert SERVES in started.must_serve().log()
             assert [next(told) for _ in range(5)] == ["WATCHDOG=1"] * 5
-            assert started.end() == 0
+            started.process.send_signal(signal.SIGTERM)
             assert "STOPPING=1" in told
+            assert started.process.wait(HANG_LIMIT_S) == 0
 
 
 def forgotten_flag(a: Place, b: Place) -> None:
@@ -226,7 +228,7 @@ def forgotten_flag_unheard(a: Place, b: Place) -> None:
     """The same while nobody could tell it: it has made itself a directory for a cluster of its own."""
     both = f"a={a.peer_url},b={b.peer_url}"
     alone = b.start(initial_cluster=both)
-    wait_until(lambda: os.path.exists(os.path.join(b.data_dir, "member", "identity.json")), START_MAX_S, "a directory")
+    wait_until(lambda: os.path.exists(os.path.join(b.data_dir, "member", "identity.json")), HANG_LIMIT_S, "a directory")
     assert alone.end() == 0
     a.start().must_serve()
     a.call("Cluster.MemberAdd", peerURLs=[b.peer_url])
