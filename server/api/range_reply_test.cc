@@ -257,6 +257,39 @@ TEST(RangeReplyTest, AViewIsNotHeldForLong) {
   }
 }
 
+// The range first asks its view for the size of the answer, which a filter leaves unknown. The view
+// is too old and its revision is compacted before the first key is read.
+TEST(RangeReplyTest, AViewIsKeptUntilSomethingWasReadInIt) {
+  ApiOptions options = SmallPieces();
+  options.ranges.view_age_max = Duration::zero();
+  TestApi api(1, options);
+  api.PutMany(2500, 1);
+  const int64_t revision = api.Put("last", "value");
+  RangeRequest request = Everything();
+  request.set_serializable(true);
+  request.set_limit(5000);
+  request.set_min_mod_revision(revision);
+  int64_t compacted_at_first_read = 0;
+  api.cluster().member(0).reads->set_after_task([&](size_t) {
+    compacted_at_first_read = api.cluster().store(0).compact_revision();
+    api.cluster().member(0).reads->set_after_task(nullptr);
+  });
+
+  const auto call = api.Start(0, kRange, request.SerializeAsString());
+  etcdserverpb::PutRequest put;
+  put.set_key("last");
+  put.set_value("changed");
+  api.Start(0, "/etcdserverpb.KV/Put", put.SerializeAsString());
+  api.Compact(revision + 1);
+  ASSERT_TRUE(RunUntilOver(api, *call));
+
+  ASSERT_EQ(compacted_at_first_read, revision + 1);
+  ASSERT_EQ(*call->status(), absl::OkStatus());
+  const RangeResponse response = call->TakeSent<RangeResponse>()[0];
+  ASSERT_EQ(response.kvs_size(), 1);
+  EXPECT_EQ(response.kvs(0).value(), "value");
+}
+
 TEST(RangeReplyTest, AClientThatTakesNothingForAMinuteIsGivenUp) {
   TestApi api(1, SmallPieces());
   api.PutMany(300, 50);

@@ -171,6 +171,21 @@ TEST_F(LeaseStageTest, RevokeThatRaftRefusesIsSoonProposedAgain) {
 }
 
 // As after a long pause of the process: the request's time is over before raft was asked.
+// The revoke names no user, and authentication was enabled before it was applied.
+TEST_F(LeaseStageTest, RevokeThatIsRejectedForLackOfAUserIsProposedAgain) {
+  Lead(1);
+  stage_.OnApplied(Term(1));
+  Grant(10, 2);
+  stage_.OnApplied(Term(1));
+  lane_.Advance(Milliseconds(2500));
+  const auto proposals = proposer_.TakeProposals(Term(1), /*leading=*/true);
+  ASSERT_EQ(proposals.size(), 1u);
+  proposer_.Complete(kv::DecodeCommand(proposals[0].payload.view())->header,
+                     {.status = kv::ErrUserNameEmpty(), .response = {}});
+  lane_.Advance(Milliseconds(500));
+  EXPECT_EQ(Revoked(1), std::vector<int64_t>{10});
+}
+
 TEST_F(LeaseStageTest, RevokeThatWasNeverProposedIsTriedAgain) {
   Lead(1);
   stage_.OnApplied(Term(1));

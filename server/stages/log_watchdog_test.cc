@@ -114,5 +114,28 @@ TEST(LogWatchdogNodeDeathTest, WantOfSpaceElsewhereIsNoReasonToEndureAHang) {
   EXPECT_EXIT(cluster.Run(Seconds(12)), testing::ExitedWithCode(1), kLastWords);
 }
 
+// The log is truncated after a flush. No append follows, so only the release is left to watch.
+TEST(LogWatchdogNodeDeathTest, ADiskThatHangsInAReleaseEndsTheProcess) {
+  NodeOptions options;
+  options.log_watchdog.directory = "wal";
+  options.log_keeper.entries_max = 2;
+  options.core.tail_entries_max = 0;
+  TestCluster cluster(1, 3, options, /*background=*/Seconds(1));
+  ASSERT_TRUE(cluster.RunUntilLeader());
+  cluster.Run(Seconds(3));
+  for (const char* key : {"a", "b"}) {
+    auto answer = std::make_shared<absl::Status>(absl::UnknownError("pending"));
+    cluster.Put(0, key, "value", answer);
+    cluster.Run(Milliseconds(100));
+    ASSERT_TRUE(answer->ok()) << *answer;
+  }
+  const raft::CoreStatus before = cluster.node(0).core().Status();
+  cluster.disk(0).HoldSyncs(true);
+  cluster.Run(Seconds(2));
+  ASSERT_GT(cluster.node(0).core().Status().first_index, before.first_index);
+  ASSERT_EQ(cluster.node(0).core().Status().last_index, before.last_index);
+  EXPECT_EXIT(cluster.Run(Seconds(12)), testing::ExitedWithCode(1), kLastWords);
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -6,10 +6,12 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
 #include "kvstore/errors.h"
+#include "raft/core/configuration.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {
@@ -247,6 +249,69 @@ TEST(NodeTest, ReadsBehindInTheBackground) {
   cluster.Run(Seconds(1));
   EXPECT_EQ(read, 65);
   EXPECT_TRUE(answers.back().ok());
+}
+
+// Flushes may keep the background executor busy all the time.
+TEST(NodeTest, LongReadsDoNotQueueBehindFlushes) {
+  TestCluster cluster(1, 5);
+  ASSERT_TRUE(cluster.RunUntilLeader());
+  cluster.Run(Seconds(2));
+  Node& node = cluster.node(0);
+  const TestBackground& flushes = *cluster.member(0).background;
+  const size_t tasks_before = flushes.tasks_run();
+  etcdserverpb::RangeRequest request;
+  request.set_key("key");
+  const auto held = node.Hold(*node.store().ViewRange(request, {}, /*needs_total=*/false));
+  int done = 0;
+  node.ReadPiece(
+      *held, [](const kv::RangeView&) {}, [&] { ++done; });
+  node.ReadBehind([] {}, [&](const absl::Status& status) { done += status.ok(); });
+  cluster.Run(Milliseconds(10));
+  EXPECT_EQ(done, 2);
+  EXPECT_EQ(flushes.tasks_run(), tasks_before);
+}
+
+// Records the configuration that a member had applied when it reported its own removal.
+class RemovalObserver : public NodeObserver {
+ public:
+  explicit RemovalObserver(Node* node) : node_(node) { node_->SetObserver(this); }
+  ~RemovalObserver() override { node_->SetObserver(nullptr); }
+
+  const std::optional<raft::Configuration>& configuration() const { return configuration_; }
+
+ private:
+  void OnRemoved() override {
+    configuration_ = *raft::DecodeConfiguration(node_->store().position().configuration);
+  }
+  void OnRoleChange(const raft::RoleChange&) override {}
+  void OnPublished() override {}
+  void OnMembersChanged() override {}
+  void OnSpaceNews(SpaceNews) override {}
+  void OnIntegrityNews(IntegrityNews, raft::NodeId) override {}
+  void OnSnapshotNews(std::string_view) override {}
+
+  Node* const node_;
+  std::optional<raft::Configuration> configuration_;
+};
+
+// Thesis 4.3: its vote counts until the end of the joint configuration is committed.
+TEST(NodeTest, ARemovedMemberStaysUntilTheJointConfigurationHasEnded) {
+  TestCluster cluster(3, 7);
+  ASSERT_TRUE(cluster.RunUntilLeader());
+  cluster.Run(Seconds(1));
+  Node& leader = cluster.node(cluster.leader());
+  const raft::NodeId follower = cluster.node((cluster.leader() + 1) % 3).id();
+  RemovalObserver removal(&leader);
+  etcdserverpb::MemberRemoveRequest request;
+  request.set_id(leader.id().value());
+  leader.ChangeMembers(
+      kv::CommandKind::kMemberRemove, request.SerializeAsString(),
+      {{raft::MemberChangeKind::kRemove, leader.id()}, {raft::MemberChangeKind::kRemove, follower}},
+      [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()) << result.status; });
+  cluster.Run(Seconds(1));
+  ASSERT_TRUE(removal.configuration().has_value());
+  EXPECT_FALSE(removal.configuration()->joint());
+  EXPECT_FALSE(removal.configuration()->Contains(leader.id()));
 }
 
 // Writes through crashes, cuts and losses; then everything acknowledged is everywhere.
