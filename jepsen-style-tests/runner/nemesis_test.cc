@@ -225,6 +225,16 @@ TEST(NemesisTest, AHealedCoreIsASoundMajorityThatRunsAndIsConnected) {
   }
 }
 
+// With these disks no vote becomes durable in time.
+TEST(NemesisTest, AHealedCoreHasNoSlowSyncs) {
+  WorldOptions world;
+  world.member.disk.slow_one_in = 1;
+  world.member.disk.slow_max = Seconds(100'000);
+  Disturbed disturbed(1, world, {});
+  disturbed.nemesis().HealCore();
+  EXPECT_TRUE(disturbed.AwaitLeader(Seconds(30)));
+}
+
 TEST(NemesisTest, ACoreIsCutFromTheRestInOneDirectionAtLeast) {
   std::set<bool> both_directions;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {

@@ -42,7 +42,8 @@ class Run {
  public:
   Run(uint64_t seed, const RunOptions& options)
       : random_(Random(seed).Stream("run")),
-        swarm_(DrawSwarmOptions(Random(seed).Stream("options"))),
+        swarm_(options.swarm != nullptr ? *options.swarm
+                                        : DrawSwarmOptions(Random(seed).Stream("options"))),
         trace_(options.print),
         world_(swarm_.world, random_.Stream("world"), &trace_),
         nemesis_(&world_, swarm_.nemesis, random_.Stream("nemesis")),
@@ -55,6 +56,7 @@ class Run {
       result_.options += fmt::format("workload  {}\n", workload->Describe());
     }
     if (options.print) options.print(result_.options);
+    if (options.prepare) options.prepare(world_);
   }
 
   RunResult Execute() {

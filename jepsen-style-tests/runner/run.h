@@ -14,11 +14,18 @@
 
 namespace conclave::sim {
 
+struct SwarmOptions;
+class World;
+
 struct RunOptions {
   // Gets every line of the trace as it comes; may be empty.
   std::function<void(std::string_view line)> print = {};
   // These and no others (workload/all_workloads.cc has the names); empty: what the seed draws.
   std::vector<std::string> workloads = {};
+  // For directed tests: replaces the options that the seed draws. May be null.
+  const SwarmOptions* swarm = nullptr;
+  // For directed tests: called with the world before the first phase. May be empty.
+  std::function<void(World& world)> prepare = {};
 };
 
 struct RunResult {

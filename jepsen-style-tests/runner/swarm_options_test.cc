@@ -145,6 +145,14 @@ TEST(SwarmOptionsTest, AFullStoreReachesThoseBehindBeforeAnybodyGetsImpatient) {
   }
 }
 
+// A snapshot is aborted once it holds back more of the log than this. With a few KiB the workloads
+// exceed the limit during every attempt, and the member never catches up.
+TEST(SwarmOptionsTest, ASnapshotMayHoldBackEnoughOfTheLogToFinish) {
+  for (const SwarmOptions& options : Drawn()) {
+    ASSERT_GE(options.world.member.node.snapshot_source.held_back_bytes_max, 40u << 10);
+  }
+}
+
 TEST(SwarmOptionsTest, NetworksAndDisksHaveSaneRanges) {
   for (const SwarmOptions& options : Drawn()) {
     const NetworkOptions& network = options.world.network;

@@ -118,5 +118,32 @@ TEST(DamagedLogTest, AnyLogWithAnyDamage) {
   EXPECT_GT(counts.less, 50);
 }
 
+// Returns what FindDamage reports for an entry in the middle of a log of one segment. With
+// `header_lost`, earlier damage has already taken the segment's header.
+std::optional<DamagedLog> DamageAnEntry(bool header_lost) {
+  StoredLog log(/*segment_bytes=*/4096);
+  for (int i = 0; i < 6; ++i) log.WriteNext(1);
+  const raft::WalOptions options = OptionsOf();
+  const uint64_t segment = log.segments().front();
+  const std::string path = log.path(segment);
+  std::unique_ptr<MemoryFileSystem> before = log.Image();
+  const raft::SegmentScan scan = raft::ScanSegment(
+      before->Contents(path), raft::SumOf({options.cluster_id, options.member, segment}));
+  if (header_lost) before->FlipBits(path, scan.records.at(0).offset, 0x11);
+  const std::unique_ptr<MemoryFileSystem> after = before->Copy();
+  after->FlipBits(path, scan.records.at(3).offset, 0x11);
+  return FindDamage(std::move(before), *after, options);
+}
+
+TEST(DamagedLogTest, EntriesBeforeTheDamageDoNotTellTheStartOfALogWithoutHeader) {
+  EXPECT_TRUE(DamageAnEntry(/*header_lost=*/false).value().start_told);
+  EXPECT_FALSE(DamageAnEntry(/*header_lost=*/true).value().start_told);
+}
+
+TEST(DamagedLogTest, ALogThatDidNotOpenBeforeTheDamageWasDamagedBefore) {
+  EXPECT_FALSE(DamageAnEntry(/*header_lost=*/false).value().damaged_before);
+  EXPECT_TRUE(DamageAnEntry(/*header_lost=*/true).value().damaged_before);
+}
+
 }  // namespace
 }  // namespace conclave::sim

@@ -142,5 +142,37 @@ TEST_F(RaftInvariantsLossTest, WhatIsFilledUpIsAcknowledged) {
   EXPECT_THAT(rules_.problems(), IsEmpty());
 }
 
+// The leader goes by an acknowledgement from before the damage. The target does not campaign.
+TEST_F(RaftInvariantsLossTest, LeadershipMayBeHandedToAMemberThatLostWhatItAcknowledged) {
+  b_.Damage({Noop(1, 1)});
+  LoseEntry2(2);
+  b_.Restart();
+  a_.Send(2, 1, raft::TimeoutNow{});
+  EXPECT_THAT(rules_.problems(), IsEmpty());
+}
+
+// Member 2 has applied entry 2 of term 2, and the damage brings back entry 2 of term 1. The member
+// then resets its log and relies on its store for that entry.
+TEST_F(RaftInvariantsLossTest, DamageMayLeaveAnOlderEntryThanTheStoreHasApplied) {
+  a_.EnterTerm(2, 1);
+  c_.VoteFor(1, 2);
+  b_.EnterTerm(2, 0);
+  for (Puppet* member : {&a_, &b_}) member->WriteAndSync({Noop(2, 2), Command(3, 2, "y")});
+  a_.Lead();
+  b_.Acknowledge(1, 2, 3);
+  a_.Commit(3);
+  b_.Apply(1, "", 1);
+  b_.Apply(2, "", 1);
+  b_.disk().entries = {Noop(1, 1), Command(2, 1, "x")};
+  b_.disk().lost_through = LogIndex(3);
+  b_.Damage(b_.disk().entries);
+  rules_.OnCrash(NodeId(2));
+  b_.Start(/*applied=*/2);
+  b_.view().log_starts_anew = true;
+  b_.Look();
+  b_.ResetLog(2, 2);
+  EXPECT_THAT(rules_.problems(), IsEmpty());
+}
+
 }  // namespace
 }  // namespace conclave::sim

@@ -86,5 +86,16 @@ TEST_F(RaftInvariantsStateTest, WhatACrashWouldLeaveIsJudgedBeforeItHappens) {
   ExpectProblem("durability", "if the power went now, 2 lacks entry 2 of term 1");
 }
 
+// The engine is damaged after a snapshot was installed and before the log was reset. The log still
+// begins with entry 1, so the member rebuilds its state from an empty engine.
+TEST_F(RaftInvariantsStateTest, AStateThatIsRebuiltFromTheLogHasNoSnapshot) {
+  Commit2();
+  c_.EnterTerm(1, 0);
+  c_.Install(2, 1, 2);
+  rules_.OnCrash(NodeId(3));
+  c_.Start({.applied = 0, .installed = 0, .revision = 1, .remade = true});
+  EXPECT_THAT(rules_.problems(), IsEmpty());
+}
+
 }  // namespace
 }  // namespace conclave::sim

@@ -244,6 +244,16 @@ TEST_F(RaftInvariantsTest, ADeposedLeaderHandsOverWhatIsNoLongerItsOwn) {
   EXPECT_THAT(rules_.problems(), IsEmpty());
 }
 
+// World::CheckStall expects a leader to step down if this write hangs. The core does not know of
+// the empty write that follows a release (RaftStage::WatchRelease).
+TEST_F(RaftInvariantsTest, TheOldestWriteIsOneThatTheCoreWaitsFor) {
+  Elect1();
+  rules_.OnAppend(NodeId(1), raft::AppendTask());
+  EXPECT_FALSE(rules_.OldestWrite(NodeId(1)).has_value());
+  a_.Write({Command(2, 1, "x")});
+  EXPECT_GT(rules_.OldestWrite(NodeId(1)).value_or(raft::WriteId(0)), raft::WriteId(0));
+}
+
 // ---- Logs. ----
 
 TEST_F(RaftInvariantsTest, TheSameEntryWithOtherBytes) {

@@ -2,6 +2,8 @@
 // machines whose disks are lost, promote learners, and change several votes at once. Refusals are
 // as good as anything; what must hold is that the member list says what was answered and what raft
 // goes by. Everything else is for the Raft invariants and for everybody else's histories to say.
+#include "jepsen-style-tests/workload/membership.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -247,16 +249,10 @@ Co<void> Membership::ChangeVotesTogether() {
   sim::Member* const leader = world().leader();
   if (leader == nullptr || !leader->node().MembersSettled()) co_return;
   const raft::Configuration& configuration = leader->node().core().configuration();
-  std::vector<uint64_t> voteless;
+  const std::vector<uint64_t> voteless = MembersToGiveVotes(world(), *leader);
   uint64_t voter = 0;
   for (const Member& member : leader->store().Members()) {
-    const raft::NodeId id(member.id());
-    if (configuration.IsVoter(id)) voter = member.id();
-    // Who has no machine never answers, and nobody asks here whether it has caught up.
-    const bool answers = world().FindMember(id) != nullptr;
-    if (!member.islearner() && configuration.IsLearner(id) && answers) {
-      voteless.push_back(member.id());
-    }
+    if (configuration.IsVoter(raft::NodeId(member.id()))) voter = member.id();
   }
   const bool removes = voteless.size() == 1 && configuration.voters.size() > 1 && voter != 0;
   if (!removes && voteless.size() < 2) co_return;
@@ -489,6 +485,17 @@ std::vector<checker::Report> Membership::Check() {
 }
 
 }  // namespace
+
+std::vector<uint64_t> MembersToGiveVotes(World& world, sim::Member& leader) {
+  const raft::Configuration& configuration = leader.node().core().configuration();
+  std::vector<uint64_t> ids;
+  for (const etcdserverpb::Member& member : leader.store().Members()) {
+    const raft::NodeId id(member.id());
+    const bool answers = world.FindMember(id) != nullptr;
+    if (!member.islearner() && configuration.IsLearner(id) && answers) ids.push_back(member.id());
+  }
+  return ids;
+}
 
 std::unique_ptr<Workload> MakeMembership(World* world, History* history, Random random) {
   return std::make_unique<Membership>(world, history, random);

@@ -1,4 +1,6 @@
 // Machines that come and go in a simulated world, by the requests of a client.
+#include "jepsen-style-tests/workload/membership.h"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -87,6 +89,70 @@ TEST_F(MembershipTest, NothingMayBeLostWhileAChangeIsUnderWay) {
   EXPECT_TRUE(world().ChangesUnderWay());
   test_.Run(Seconds(60));
   EXPECT_TRUE(world().MayLose(1));
+}
+
+// Its vote may come at any moment, and the cluster may then be unable to do without it.
+TEST_F(MembershipTest, AMemberThatIsAboutToGetItsVoteMayNotBeLost) {
+  world().ChangeBegins();
+  ASSERT_TRUE(test_.RunUntilDone(AddVoter(), Seconds(20)));
+  world().ChangeEnds(/*outcome_known=*/true);
+  const size_t position = world().AddMachine(raft::NodeId(id_));
+  test_.Run(Seconds(1));
+  ASSERT_TRUE(world().configuration().IsLearner(raft::NodeId(id_)));
+  EXPECT_FALSE(world().MayLose(position));
+  world().StartMember(position);
+  test_.Run(Seconds(20));
+  EXPECT_TRUE(world().MayLose(position)) << "it is one of four voters";
+}
+
+TEST_F(MembershipTest, AMemberWithoutAMachineIsGivenNoVote) {
+  ASSERT_TRUE(test_.RunUntilDone(AddVoter(), Seconds(20)));
+  test_.Run(Seconds(1));
+  EXPECT_THAT(MembersToGiveVotes(world(), *world().leader()), IsEmpty());
+  world().AddMachine(raft::NodeId(id_));
+  EXPECT_THAT(MembersToGiveVotes(world(), *world().leader()), ElementsAre(id_));
+}
+
+// A member whose engine was damaged, and which has fetched the state from another member since.
+class RestoredMemberTest : public testing::Test {
+ protected:
+  static WorldOptions ShortLogs() {
+    WorldOptions options;
+    options.member.node.log_keeper.entries_max = 2;
+    options.member.node.core.tail_entries_max = 0;
+    return options;
+  }
+
+  void SetUp() override {
+    ASSERT_TRUE(test_.RunUntilServing());
+    ASSERT_TRUE(test_.RunUntilDone(PutSome(), Seconds(20)));
+    test_.Run(Seconds(1));
+    member().End(EndOfProcess::kStop);
+    ASSERT_TRUE(member().DamageEngine());
+    test_.world().StartMember(0);
+    ASSERT_TRUE(member().state_is_lost());
+    ASSERT_TRUE(test_.RunUntil([this] { return !member().state_is_lost(); }, Seconds(20)));
+  }
+
+  Co<void> PutSome() {
+    for (int i = 0; i < 10; ++i) co_await session_.Put("key", session_.UniqueValue());
+  }
+  Member& member() { return test_.world().member(size_t{0}); }
+
+  TestWorld test_{7, ShortLogs()};
+  Session session_{&test_.world(), &test_.history(), PatientSession(), Random(7)};
+};
+
+TEST_F(RestoredMemberTest, IsWholeWhileItIsDown) {
+  member().End(EndOfProcess::kKill);
+  EXPECT_TRUE(test_.world().IsWhole(0));
+}
+
+TEST_F(RestoredMemberTest, IsWholeAfterItLostPowerInAWrite) {
+  member().disk().CrashAfter(0);
+  member().BuryIfDead();
+  ASSERT_FALSE(member().running());
+  EXPECT_TRUE(test_.world().IsWhole(0));
 }
 
 }  // namespace

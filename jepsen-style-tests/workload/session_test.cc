@@ -210,5 +210,42 @@ TEST_F(SessionTest, WatchStreamGivesEachWatcherItsOwn) {
   EXPECT_TRUE(stream.over());
 }
 
+Co<void> PutKeys(Session& session) {
+  for (int i = 0; i < 10; ++i) co_await session.Put("key/" + std::to_string(i), "value");
+}
+
+Co<void> StreamKeys(Session& session, Answer<etcdserverpb::RangeResponse>& answer) {
+  answer = co_await session.RangeStream(RangeOfPrefix("key/"));
+}
+
+Co<void> PutAndCompact(Session& session) {
+  const auto put = co_await session.Put("other", "value");
+  const auto compacted = co_await session.Compact(put.response.header().revision(), false);
+  EXPECT_TRUE(compacted.ok()) << compacted.status;
+}
+
+// The revision oracle would reject a read of the newest revision that failed with this error.
+TEST(SessionStreamTest, AStreamThatACompactionEndsHasAnUnknownOutcome) {
+  WorldOptions options;
+  options.member.long_read_time = Milliseconds(500);
+  options.member.api.ranges.first_chunk_keys = 1;
+  options.member.api.ranges.view_age_max = Milliseconds(1);
+  TestWorld test(1, options);
+  ASSERT_TRUE(test.RunUntilServing());
+  Session writer(&test.world(), &test.history(), PatientSession(), Random(1));
+  Session reader(&test.world(), &test.history(), PatientSession(), Random(2));
+  ASSERT_TRUE(test.RunUntilDone(PutKeys(writer), Seconds(20)));
+
+  Answer<etcdserverpb::RangeResponse> answer;
+  Co<void> stream = StreamKeys(reader, answer);
+  stream.Start();
+  test.Run(Milliseconds(100));
+  ASSERT_TRUE(test.RunUntilDone(PutAndCompact(writer), Seconds(20)));
+  ASSERT_TRUE(test.RunUntil([&] { return stream.done(); }, Seconds(20)));
+
+  ASSERT_EQ(answer.status, kv::ErrCompacted());
+  EXPECT_EQ(test.history().kv().at(answer.operation - 1).outcome, Outcome::kInfo);
+}
+
 }  // namespace
 }  // namespace conclave::sim

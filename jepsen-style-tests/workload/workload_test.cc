@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "gtest/gtest.h"
@@ -139,6 +140,34 @@ TEST(WorkloadsTest, MayBeDestroyedAtAnyMoment) {
   life.test().Run(Milliseconds(3210));
   workloads.clear();
   life.test().Run(Seconds(12));
+}
+
+TEST(WorkloadsTest, WatchersLeaveAMemberThatIsDownForGood) {
+  for (const size_t lost : {0, 1, 2}) {
+    SCOPED_TRACE(fmt::format("m{} is lost", lost + 1));
+    Life life(1);
+    World& world = life.test().world();
+    Workloads workloads;
+    workloads.push_back(MakeWatch(&world, &life.test().history(), Random(1)));
+    workloads.push_back(MakeRegister(&world, &life.test().history(), Random(2)));
+    world.scheduler().After(Seconds(5), [&] { world.Retire(lost); });
+    life.Load(workloads, Seconds(15));
+    ExpectPass(life.Judge(workloads));
+  }
+}
+
+// The revision oracle declares a run with too few reads invalid.
+TEST(WorkloadsTest, WriteOnceAloneReadsEnoughForTheClusterChecks) {
+  TestWorld test(1);
+  const auto workload = MakeWriteOnce(&test.world(), &test.history(), Random(1));
+  workload->Start();
+  ASSERT_TRUE(test.RunUntil([&] { return workload->Enough(); }, Seconds(120)));
+  const auto is_read = [](const checker::KvOperation& operation) {
+    return std::holds_alternative<etcdserverpb::RangeRequest>(operation.request) &&
+           operation.outcome == checker::Outcome::kOk;
+  };
+  EXPECT_GE(std::ranges::count_if(test.history().kv(), is_read), 5);
+  EXPECT_TRUE(EnoughForClusterChecks(test.history()));
 }
 
 TEST(HealthTest, ProbeServesThroughEveryMemberOrSaysWhoDoesNot) {

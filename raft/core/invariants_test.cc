@@ -181,6 +181,15 @@ TEST(InvariantsTest, ALeaderHasWonItsTerm) { ExpectFound(kLeadership, LeaderStat
 
 TEST(InvariantsTest, PeersStayWithinTheLogAndTheWindow) { ExpectFound(kProgress, LeaderState); }
 
+// An entry is never split, so the request that fills the window may exceed it.
+TEST(InvariantsTest, TheLastRequestInFlightMayExceedTheWindowOfBytes) {
+  const std::unique_ptr<CoreState> state = LeaderState();
+  SendEach(*state, 1, 60);
+  EXPECT_EQ(FindBrokenInvariant(*state), std::nullopt);
+  SendEach(*state, 2, 49);
+  EXPECT_EQ(FindBrokenInvariant(*state), std::nullopt);
+}
+
 TEST(InvariantsTest, RoundsAndCommitsRestOnQuorums) { ExpectFound(kRoundsAndCommits, LeaderState); }
 
 TEST(InvariantsTest, AVoteNeedsATerm) {
