@@ -75,7 +75,8 @@ class Supervisor:
     """Answers the kernel until the program has ended."""
 
     def __init__(self, listener: int, syncs: Sequence[int], pwrite: int):
-        from preload import SettingsReader  # beside this script, which must start quickly
+        # This is preload.py beside this script, which must start quickly. mypy finds the folder of the same name instead.
+        from preload import SettingsReader  # type: ignore[attr-defined]
 
         self._listener = listener
         self._syncs = syncs
@@ -157,7 +158,7 @@ def main(command: Sequence[str]) -> None:
         os._exit(0)
     here.close()
     socket.send_fds(there, [b"!"], [_ask_about(seccomp, calls)])
-    os.execvp(command[0], command)
+    os.execvp(command[0], list(command))
 
 
 if __name__ == "__main__":

@@ -1,18 +1,21 @@
 """Members are killed in turn, again and again: a store must know what it has applied."""
 
-from cluster import wait_until
+import argparse
+
+from chaos.trial import Trial
+from cluster import HANG_LIMIT_S, wait_until
 
 
-def options(parser):
+def options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--kills", type=int, default=250, help="how many (default: 250)")
     parser.add_argument("--every", type=float, default=1.5, help="seconds from one to the next (default: 1.5)")
     parser.add_argument("--rate", type=int, default=4000, help="operations a second of all clients, if they can (default: 4000)")
 
 
-def run(trial):
+def run(trial: Trial) -> None:
     with trial.cluster() as cluster, trial.load("append", "bank", "lease", "register", rate=trial.options.rate, returns_within_s=10):
         for number in range(trial.options.kills):
             trial.wait(trial.options.every)
-            wait_until(cluster.leader_now, 60, "a leader")
+            wait_until(cluster.leader_now, HANG_LIMIT_S, "a leader")
             with trial.fault("kill", cluster.members[number % cluster.size]):
                 pass
