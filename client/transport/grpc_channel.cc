@@ -37,6 +37,8 @@ grpc::ChannelArguments MakeArguments(const GrpcTransportOptions& options) {
   grpc::ChannelArguments arguments;
   // Connections of another channel have other files, and may be lost already.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  // The client retries calls itself. With gRPC's retries on, a contended lock crashes inside gRPC.
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectMilliseconds);
   arguments.SetInt(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, kConnectMilliseconds);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
