@@ -1,6 +1,7 @@
 #include "client/ctl/choose_command.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>

@@ -37,12 +37,12 @@ void AskForVotes(CoreState& state, const Candidate& candidate) {
   }
 }
 
-Candidate& BecomeCandidate(CoreState& state, Candidate candidate) {
+void BecomeCandidate(CoreState& state, Candidate candidate) {
   CHECK(CanLead(state));
   CHECK(state.leader() == nullptr);
   FailReads(state);
   ResetElectionTimer(state);
-  return state.role.emplace<Candidate>(std::move(candidate));
+  state.role.emplace<Candidate>(std::move(candidate));
 }
 
 void CountVote(CoreState& state, NodeId voter, bool granted) {
@@ -84,11 +84,12 @@ void StartPreVote(CoreState& state) {
   const Term before =
       SEEDED_BUG(kEarlierPreVoteCounted) ? state.term : std::max(state.term, state.last_pre_vote);
   state.last_pre_vote = before.Next();
-  const Candidate& candidate = BecomeCandidate(state, {.pre_vote = true,
-                                                       .transfer = false,
-                                                       .asked = state.last_pre_vote,
-                                                       .own_vote = {},
-                                                       .votes = {}});
+  BecomeCandidate(state, {.pre_vote = true,
+                          .transfer = false,
+                          .asked = state.last_pre_vote,
+                          .own_vote = {},
+                          .votes = {}});
+  const Candidate& candidate = *state.candidate();
   AskForVotes(state, candidate);
   CountVote(state, state.config.id, true);
 }
@@ -98,11 +99,12 @@ void StartElection(CoreState& state, bool transfer) {
   ++state.term;
   state.vote = state.config.id;
   state.hard_state_dirty = true;
-  const Candidate& candidate = BecomeCandidate(state, {.pre_vote = false,
-                                                       .transfer = transfer,
-                                                       .asked = state.term,
-                                                       .own_vote = state.last_write.Next(),
-                                                       .votes = {}});
+  BecomeCandidate(state, {.pre_vote = false,
+                          .transfer = transfer,
+                          .asked = state.term,
+                          .own_vote = state.last_write.Next(),
+                          .votes = {}});
+  const Candidate& candidate = *state.candidate();
   CHECK(candidate.own_vote > state.last_write);  // it is yet to be written
   AskForVotes(state, candidate);
 }

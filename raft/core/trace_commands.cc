@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "raft/core/trace_text.h"
 
 namespace conclave::raft {

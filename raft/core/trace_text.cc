@@ -1,6 +1,7 @@
 #include "raft/core/trace_text.h"
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 
 namespace conclave::raft {
 namespace {

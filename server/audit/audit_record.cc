@@ -93,7 +93,7 @@ void AppendQuoted(std::string_view text, std::string& line) {
       line += one;
     } else if (IsPrintable(one)) {
       line += one;
-    } else if (one[0] >= 0) {  // ASCII
+    } else if (static_cast<unsigned char>(one[0]) < 0x80) {  // ASCII
       line += fmt::format("\\u{:04x}", one[0]);
     } else {
       line += "\\ufffd";

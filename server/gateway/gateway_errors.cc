@@ -50,7 +50,7 @@ HttpResponse ErrorOf(const absl::Status& status, std::string body) {
   if (response.code == 401) {
     std::string words(MessageOf(status));
     std::replace_if(
-        words.begin(), words.end(), [](char c) { return c >= 0 && c < ' '; }, ' ');
+        words.begin(), words.end(), [](unsigned char c) { return c < ' '; }, ' ');
     response.headers.emplace_back("WWW-Authenticate", std::move(words));
   }
   return response;

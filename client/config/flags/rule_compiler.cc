@@ -149,8 +149,9 @@ absl::StatusOr<RulePtr> RuleCompiler::Compile(const Json& logic, const Place& pl
   if (logic.size() != 1) {
     return place.Fault(fmt::format("a rule has one operator, but this has {}", logic.size()));
   }
-  const std::string& name = logic.begin().key();
-  const Json& argument = logic.begin().value();
+  const auto member = logic.begin();
+  const std::string& name = member.key();
+  const Json& argument = member.value();
   const Place within(place, name);
   if (name == "$ref") return CompileReference(argument, within, depth);
   const Syntax* const syntax = SyntaxOf(name);

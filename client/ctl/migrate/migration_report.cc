@@ -1,6 +1,7 @@
 #include "client/ctl/migrate/migration_report.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
