@@ -2,10 +2,9 @@
 
 import grpc
 
-from cluster import Member, rpc
+from cluster import HANG_LIMIT_S, Member, rpc, wait_until
 from differential.side import message_of
 
-CALL_WITHIN_S = 20
 # In every password of these tests, to be looked for where no password may be.
 SECRET = "pAsswOrd-that-is-nowhere"
 
@@ -39,7 +38,7 @@ class Caller:
         """A call with the token there is."""
         metadata = (("token", self.token),) if self.token else ()
         return self._connection.undecoded(method).future(
-            message_of(method, **fields).SerializeToString(), metadata=metadata, timeout=CALL_WITHIN_S, wait_for_ready=self._patient)
+            message_of(method, **fields).SerializeToString(), metadata=metadata, timeout=HANG_LIMIT_S, wait_for_ready=self._patient)
 
     def ask(self, method: str, **fields):
         """The same, answered; raises grpc.RpcError."""
@@ -58,9 +57,11 @@ class Caller:
         return self.ask(method, **fields)
 
     def refusal(self, method: str, **fields) -> str:
-        """What the member says against such a call; empty if it serves it."""
-        try:
-            self.call(method, **fields)
-        except grpc.RpcError as error:
-            return error.details()
-        return ""
+        """What the member says against such a call; empty if it serves it. The call is repeated if an election interrupts it."""
+        def verdict() -> list[str]:
+            try:
+                self.call(method, **fields)
+            except grpc.RpcError as error:
+                return [] if error.code() in rpc.INTERRUPTED else [error.details()]
+            return [""]
+        return wait_until(verdict, HANG_LIMIT_S, f"an answer to {method}")[0]

@@ -6,7 +6,7 @@ import threading
 import grpc
 
 from auth.caller import Caller
-from cluster import Member, wait_until
+from cluster import HANG_LIMIT_S, Member, wait_until
 
 # What a change says that is not known to have been made, and need not have been.
 OPEN = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN)
@@ -39,7 +39,7 @@ class Changes:
     def wait_for_more(self, count: int) -> None:
         """Returns when so many more are withdrawn."""
         goal = len(self.withdrawn) + count
-        wait_until(lambda: len(self.withdrawn) >= goal or self._failure, 60, f"{count} permissions withdrawn")
+        wait_until(lambda: len(self.withdrawn) >= goal or self._failure, HANG_LIMIT_S, f"{count} permissions withdrawn")
 
     def _run(self) -> None:
         try:

@@ -5,7 +5,7 @@ import threading
 import grpc
 
 from auth.caller import Caller
-from cluster import Member, wait_until
+from cluster import HANG_LIMIT_S, Member, wait_until
 
 AT_ONCE = 100
 
@@ -31,7 +31,7 @@ class Flood:
 
     def wait_for(self, compared: int, refused: int) -> None:
         """Returns when there were so many."""
-        wait_until(lambda: self.compared >= compared and self.refused >= refused, 60,
+        wait_until(lambda: self.compared >= compared and self.refused >= refused, HANG_LIMIT_S,
                    f"{compared} wrong passwords compared and {refused} refused")
 
     def _try(self) -> None:

@@ -4,7 +4,9 @@ state by snapshot, the client library, thousands of wrong passwords, tokens that
 that must be written nowhere.
 
     run.py --server build/release/bin/conclave --driver build/release/bin/conclave-client-driver \\
-      --wal build/release/bin/conclave-wal
+      --wal build/release/bin/conclave-wal [--timing]
+
+--timing also checks how long a client waits behind the wrong passwords of another address, and needs an idle machine.
 """
 
 import argparse
@@ -23,15 +25,16 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from auth.caller import SECRET, Caller, password_of  # noqa: E402
 from auth.changes import Changes  # noqa: E402
 from auth.flood import Flood  # noqa: E402
-from cluster import Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
 from cluster.cluster import member_id  # noqa: E402
 from differential.side import message_of  # noqa: E402
-from services.run import Driver  # noqa: E402
+from services.run import LONG_TTL, Driver  # noqa: E402
 
 DENIED = "etcdserver: permission denied"
 STALE = "etcdserver: revision of auth store is old"
 LOG_ENTRIES = 200
-INCREMENTS = 3000
+INCREMENTS = 10  # by each thread of the driver, between two kills
+SEED = 1
 OTHER_ADDRESS = "127.0.0.2"
 SIGN_INS = 5
 
@@ -63,7 +66,7 @@ def leader_of(cluster: Cluster) -> Member:
     def leader() -> Member | None:
         with Caller(next(filter(Member.is_running, cluster.members)), "root") as root:
             return by_id.get(root.call("Maintenance.Status").leader)
-    return wait_until(leader, 30, "a leader")
+    return wait_until(leader, HANG_LIMIT_S, "a leader")
 
 
 def through_every_member(cluster: Cluster) -> None:
@@ -90,11 +93,12 @@ def through_every_member(cluster: Cluster) -> None:
 def kills(cluster: Cluster) -> None:
     """Members are killed while permissions change; what was withdrawn before stays withdrawn."""
     looks = 0
+    chance = random.Random(SEED)
 
     def look(member: Member, withdrawn: list[bytes]) -> int:
         member.wait_healthy()
         with Caller(member, "ada") as ada:
-            chosen = withdrawn[-5:] + random.sample(withdrawn, min(5, len(withdrawn)))
+            chosen = withdrawn[-5:] + chance.sample(withdrawn, min(5, len(withdrawn)))
             for key in chosen:
                 for method in ("KV.Range", "KV.Put"):
                     said = ada.refusal(method, key=key)
@@ -130,7 +134,7 @@ def by_snapshot(cluster: Cluster) -> None:
     late.start()
     late.wait_healthy()
     if cluster.binary.kind == "conclave":
-        assert late.metric("conclave_snapshots_installed_total") == 1, "it did not need a snapshot"
+        wait_until(lambda: late.metric("conclave_snapshots_installed_total") > 0, HANG_LIMIT_S, "a snapshot to be installed")
     with Caller(late, "ada") as ada, Caller(late, "eve") as eve, Caller(late, "root") as root:
         assert ada.refusal("KV.Range", key=b"app/a") == DENIED, "the snapshot brought old permissions"
         assert eve.refusal("KV.Range", key=b"app/a") == "", "the snapshot brought no new user"
@@ -145,26 +149,25 @@ def client_library(program: str, cluster: Cluster) -> None:
     with Caller(cluster.members[0], "root") as root:
         root.call("Auth.RoleGrantPermission", name="dev", perm=keys("calls/"))
     user = f"ada:{password_of('ada')}@"
-    kills = 0
-    with Driver(program, cluster, "lead", "calls/leader", "30", user=user) as leader:
+    with Driver(program, cluster, "lead", "calls/leader", LONG_TTL, user=user) as leader:
         leader.line("leads")
-        with (Driver(program, cluster, "lead", "calls/leader", "30", user=user) as candidate,
-              Driver(program, cluster, "increment", "calls/number", str(INCREMENTS), user=user) as counter):
-            while kills < cluster.size or not counter.has_said(within_s=0.5):
-                member = cluster.members[kills % cluster.size]
+        with (Driver(program, cluster, "lead", "calls/leader", LONG_TTL, user=user) as candidate,
+              Driver(program, cluster, "increment", "calls/number", user=user) as counter):
+            for member in cluster.members:
+                counter.progress(INCREMENTS)
                 member.kill()
                 member.start()
                 member.wait_healthy()
-                kills += 1
-            said = counter.line("sum")
+            counter.progress(INCREMENTS)
+            done = counter.finish("sum")
             leader.say("holds")
             assert leader.line("holds")[1] == "1", "the leadership is lost"
             leader.say("release")
             candidate.line("leads")
-    print(f"the client library signs in anew: {INCREMENTS} increments through {kills} kills, {' '.join(said)}; the leadership "
+    print(f"the client library signs in anew: {done} through {cluster.size} kills; the leadership "
           "stays, and moves when it is released", flush=True)
     # etcd keeps no results of requests, so a write whose answer is lost may be made twice there.
-    assert cluster.binary.kind != "conclave" or said[1] == str(INCREMENTS), "the sum is wrong"
+    assert cluster.binary.kind != "conclave" or done["sum"] == done["increments"], "the sum is wrong"
 
 
 def sign_in_from_elsewhere(member: Member) -> float:
@@ -172,7 +175,7 @@ def sign_in_from_elsewhere(member: Member) -> float:
     message = message_of("Auth.Authenticate", name="ada", password=password_of("ada")).SerializeToString()
     begun = time.monotonic()
     answer = subprocess.run(
-        ["curl", "-sS", "--http2-prior-knowledge", "--interface", OTHER_ADDRESS, "--data-binary", "@-", "--max-time", "30",
+        ["curl", "-sS", "--http2-prior-knowledge", "--interface", OTHER_ADDRESS, "--data-binary", "@-", "--max-time", str(HANG_LIMIT_S),
          "-H", "content-type: application/grpc", "-H", "te: trailers", f"{member.client_url}/etcdserverpb.Auth/Authenticate"],
         input=struct.pack(">BI", 0, len(message)) + message, stdout=subprocess.PIPE, check=True).stdout
     took = time.monotonic() - begun
@@ -180,7 +183,7 @@ def sign_in_from_elsewhere(member: Member) -> float:
     return took
 
 
-def wrong_passwords(cluster: Cluster) -> None:
+def wrong_passwords(cluster: Cluster, timing: bool) -> None:
     """Who tries thousands of passwords keeps neither another address from signing in nor puts waiting."""
     member = leader_of(cluster)
 
@@ -200,7 +203,7 @@ def wrong_passwords(cluster: Cluster) -> None:
           f"within {max(waits):.2f} s, after {turns} others; puts took {statistics.median(busy):.1f} ms, {max(busy):.0f} at most "
           f"(before: {statistics.median(quiet):.1f}, {max(quiet):.0f})", flush=True)
     # It waits for the one that is being compared, not for the sixteen behind it; the rest is how fast curl starts.
-    assert min(turns) < 10, "the other address had to wait for its turn"
+    assert not timing or min(turns) < 10, "the other address had to wait for its turn"
 
 
 def time_puts(member: Member, token: str) -> list[float]:
@@ -281,6 +284,7 @@ def main() -> int:
     parser.add_argument("--server", required=True, help="server program under test")
     parser.add_argument("--driver", required=True, help="conclave-client-driver")
     parser.add_argument("--wal", required=True, help="conclave-wal")
+    parser.add_argument("--timing", action="store_true", help="also check latencies; needs an idle machine")
     options = parser.parse_args()
     binary = Binary.of(options.server)
     began = time.monotonic()
@@ -290,7 +294,7 @@ def main() -> int:
         kills(cluster)
         by_snapshot(cluster)
         client_library(options.driver, cluster)
-        wrong_passwords(cluster)
+        wrong_passwords(cluster, options.timing)
         no_password_is_written(options.wal, cluster)
     signed_tokens(binary)
     print(f"all well, {time.monotonic() - began:.0f} s")

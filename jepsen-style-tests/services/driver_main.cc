@@ -1,14 +1,18 @@
 // A process that uses the client library, for run.py: it does one thing and says on standard output
 // what comes of it, a line each.
 //
-//   conclave-client-driver lead ENDPOINTS NAME TTL_S       leads until it is told "release"
-//   conclave-client-driver insist ENDPOINTS NAME TTL_S     leads on though it is asked to stop
-//   conclave-client-driver increment ENDPOINTS NAME COUNT  increments numbers, by many at once
-//   conclave-client-driver calls ENDPOINTS SECONDS         calls all the time, and watches itself
+//   conclave-client-driver lead ENDPOINTS NAME TTL_S    leads until it is told "release"
+//   conclave-client-driver insist ENDPOINTS NAME TTL_S  leads on though it is asked to stop
+//   conclave-client-driver increment ENDPOINTS NAME     increments numbers, by many at once
+//   conclave-client-driver calls ENDPOINTS [SECONDS]    calls all the time, and watches itself
+//
+// `increment`, and `calls` without SECONDS, read commands from standard input. "progress N" is
+// answered once every thread has completed N more operations. "finish" prints the result.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdio>
+#include <functional>
 #include <iostream>
 #include <mutex>
 #include <string>
@@ -21,6 +25,35 @@ namespace conclave {
 namespace {
 
 using std::chrono::steady_clock;
+
+constexpr std::chrono::seconds kHangLimit{60};
+
+// Calls `operation` repeatedly on each of `count` threads, with the thread's number. Stops after
+// `duration`, or at the command "finish" if `duration` is zero.
+void RunLoad(int count, std::chrono::seconds duration, const std::function<void(int)>& operation) {
+  std::vector<std::atomic<int>> completed(count);
+  std::vector<std::jthread> threads;
+  threads.reserve(count);
+  for (int i = 0; i < count; ++i) {
+    threads.emplace_back([&, i](const std::stop_token& stop) {
+      for (; !stop.stop_requested(); ++completed[i]) operation(i);
+    });
+  }
+  std::this_thread::sleep_for(duration);
+  std::string command;
+  int more = 0;
+  while (duration.count() == 0 && std::cin >> command && command == "progress" &&
+         std::cin >> more) {
+    const std::vector<int> before(completed.begin(), completed.end());
+    for (int i = 0; i < count; ++i) {
+      while (completed[i] < before[i] + more) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+      }
+    }
+    std::cout << "progressed\n" << std::flush;
+  }
+  for (std::jthread& thread : threads) thread.request_stop();
+}
 
 int Lead(const Client& client, const std::string& name, int ttl_s) {
   const Election election(client, name, {.value = "driver", .ttl = std::chrono::seconds(ttl_s)});
@@ -72,36 +105,36 @@ int Insist(const Client& client, const std::string& name, int ttl_s) {
 
 // Each failed increment is made again. So the sum is only right if none of those was done. Of each
 // number several threads want the next.
-int Increment(const Client& client, const std::string& name, int count) {
+int Increment(const Client& client, const std::string& name) {
   constexpr int kNumbers = 16;
   constexpr int kThreads = 3 * kNumbers;
-  std::atomic<int> left = count;
+  std::atomic<int> increments = 0;
   std::atomic<int> failures = 0;
-  std::vector<std::thread> threads;
-  for (int i = 0; i < kThreads; ++i) {
-    threads.emplace_back([&, key = name + "/" + std::to_string(i % kNumbers)] {
-      while (left.fetch_sub(1) > 0) {
-        const auto increment = [&] {
-          return client.Update(key, [](const std::optional<KeyValue>& now) {
-            return std::to_string(now.has_value() ? std::stoi(now->value) + 1 : 1);
-          });
-        };
-        while (!increment().Wait().ok()) ++failures;
-      }
-    });
-  }
-  for (std::thread& thread : threads) thread.join();
+  RunLoad(kThreads, {}, [&](int thread) {
+    const std::string key = name + "/" + std::to_string(thread % kNumbers);
+    const auto increment = [&] {
+      return client.Update(key, [](const std::optional<KeyValue>& now) {
+        return std::to_string(now.has_value() ? std::stoi(now->value) + 1 : 1);
+      });
+    };
+    while (!increment().Wait().ok()) ++failures;
+    ++increments;
+  });
   int sum = 0;
   const absl::StatusOr<Listing> numbers = client.List(Keys::Prefix(name + "/")).Wait();
   if (!numbers.ok()) return 1;
   for (const KeyValue& number : numbers->pairs) sum += std::stoi(number.value);
-  std::cout << "sum " << sum << " failures " << failures << "\n" << std::flush;
+  std::cout << "sum " << sum << " increments " << increments << " failures " << failures << "\n"
+            << std::flush;
   return 0;
 }
 
 int Call(const Client& client, int seconds) {
   constexpr int kCalls = 64;
-  Watcher watcher = client.Watch(Keys::Prefix("calls/"));
+  // Without a revision the watch could begin after the first writes, and report only the newest.
+  const absl::StatusOr<Listing> start = client.List(Keys::Prefix("calls/")).Wait();
+  if (!start.ok()) return 1;
+  Watcher watcher = client.Watch(Keys::Prefix("calls/"), {.from = start->revision + 1});
   std::mutex mutex;
   std::vector<int64_t> watched;
   watcher.Each([&](const absl::StatusOr<Changes>& changes) {
@@ -112,35 +145,27 @@ int Call(const Client& client, int seconds) {
   std::vector<int64_t> written;
   std::atomic<int> failures = 0;
   std::atomic<int64_t> longest_ms = 0;
-  const steady_clock::time_point end = steady_clock::now() + std::chrono::seconds(seconds);
-  std::vector<std::thread> threads;
-  for (int i = 0; i < kCalls; ++i) {
-    threads.emplace_back([&, i] {
-      const std::string key = "calls/" + std::to_string(i);
-      while (steady_clock::now() < end) {
-        const steady_clock::time_point begun = steady_clock::now();
-        const bool reads = i % 2 == 0;
-        absl::Status status;
-        if (reads) {
-          status = client.Get(key).Wait().status();
-        } else {
-          const absl::StatusOr<Written> put = client.Put(key, "value").Wait();
-          status = put.status();
-          const std::lock_guard lock(mutex);
-          if (put.ok()) written.push_back(put->revision);
-        }
-        if (!status.ok()) ++failures;
-        const int64_t took_ms =
-            std::chrono::duration_cast<std::chrono::milliseconds>(steady_clock::now() - begun)
-                .count();
-        int64_t longest = longest_ms;
-        while (took_ms > longest && !longest_ms.compare_exchange_weak(longest, took_ms)) {
-        }
-        std::this_thread::sleep_for(std::chrono::milliseconds(5));
-      }
-    });
-  }
-  for (std::thread& thread : threads) thread.join();
+  RunLoad(kCalls, std::chrono::seconds(seconds), [&](int i) {
+    const std::string key = "calls/" + std::to_string(i);
+    const steady_clock::time_point begun = steady_clock::now();
+    const bool reads = i % 2 == 0;
+    absl::Status status;
+    if (reads) {
+      status = client.Get(key).Wait().status();
+    } else {
+      const absl::StatusOr<Written> put = client.Put(key, "value").Wait();
+      status = put.status();
+      const std::lock_guard lock(mutex);
+      if (put.ok()) written.push_back(put->revision);
+    }
+    if (!status.ok()) ++failures;
+    const int64_t took_ms =
+        std::chrono::duration_cast<std::chrono::milliseconds>(steady_clock::now() - begun).count();
+    int64_t longest = longest_ms;
+    while (took_ms > longest && !longest_ms.compare_exchange_weak(longest, took_ms)) {
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  });
   const auto count_missed = [&] {
     const std::lock_guard lock(mutex);
     std::sort(watched.begin(), watched.end());
@@ -150,7 +175,8 @@ int Call(const Client& client, int seconds) {
   };
   // The last events may still be on their way.
   auto missed = count_missed();
-  for (int tries = 0; missed > 0 && tries < 100; ++tries) {
+  const steady_clock::time_point limit = steady_clock::now() + kHangLimit;
+  while (missed > 0 && steady_clock::now() < limit) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
     missed = count_missed();
   }
@@ -163,6 +189,7 @@ int Call(const Client& client, int seconds) {
 // "a:1,b:2", or "NAME:PASSWORD@a:1,b:2".
 ClientOptions OptionsOf(std::string endpoints) {
   ClientOptions options;
+  options.timeout = kHangLimit;
   if (const size_t at = endpoints.find('@'); at != std::string::npos) {
     const size_t colon = endpoints.find(':');
     options.user = endpoints.substr(0, colon);
@@ -178,14 +205,14 @@ ClientOptions OptionsOf(std::string endpoints) {
 }
 
 int Run(const std::vector<std::string>& arguments) {
-  if (arguments.size() < 4) return 2;
+  if (arguments.size() < 3) return 2;
   const Client client(OptionsOf(arguments[2]));
   const std::string& mode = arguments[1];
-  if (mode == "calls") return Call(client, std::stoi(arguments[3]));
+  if (mode == "calls") return Call(client, arguments.size() > 3 ? std::stoi(arguments[3]) : 0);
+  if (mode == "increment" && arguments.size() == 4) return Increment(client, arguments[3]);
   if (arguments.size() < 5) return 2;
   if (mode == "lead") return Lead(client, arguments[3], std::stoi(arguments[4]));
   if (mode == "insist") return Insist(client, arguments[3], std::stoi(arguments[4]));
-  if (mode == "increment") return Increment(client, arguments[3], std::stoi(arguments[4]));
   return 2;
 }
 

@@ -2,12 +2,14 @@
 """The client library in real processes: services that are killed, members that are killed or stand still, and programs of
 etcd in the same election.
 
-    run.py --server build/release/bin/conclave --driver build/release/bin/conclave-client-driver [--thorough]
+    run.py --server build/release/bin/conclave --driver build/release/bin/conclave-client-driver [--thorough] [--timing]
 
-CI looks at the order of events, with generous time limits; --thorough does more of everything, and prints how long it took.
+It checks the order of events. --timing also checks how long a handover and a call take, and needs an idle machine.
+--thorough does more of everything.
 """
 
 import argparse
+import json
 import os
 import select
 import signal
@@ -18,10 +20,14 @@ from typing import Callable
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
 
 TTL_S = 3
-LINE_WITHIN_S = 60
+LONG_TTL = "1000"  # seconds; longer than the test, so the lease needs no renewal
+DEFAULT_TTL_S = 10  # HoldOptions::ttl
+DEFAULT_TIMEOUT_S = 5  # ClientOptions::timeout
+AT_ONCE_S = 0.1  # docs/elections.md: a release is followed "at once"
 
 
 class Driver:
@@ -41,7 +47,7 @@ class Driver:
     def line(self, begins: str) -> list[str]:
         """The words of the next line, which must begin so."""
         assert self._process.stdout is not None
-        signal.alarm(LINE_WITHIN_S)
+        signal.alarm(HANG_LIMIT_S)
         words = self._process.stdout.readline().split()
         signal.alarm(0)
         assert words and words[0] == begins, f"wanted {begins}, got {words}"
@@ -56,59 +62,90 @@ class Driver:
         self._process.stdin.write(command + "\n")
         self._process.stdin.flush()
 
+    def progress(self, operations: int) -> None:
+        """Blocks until every thread of the driver's load has completed so many more operations."""
+        self.say(f"progress {operations}")
+        self.line("progressed")
+
+    def finish(self, begins: str) -> dict[str, int]:
+        """Stops the driver's load and returns its counters by name."""
+        self.say("finish")
+        words = self.line(begins)
+        words = words[len(words) % 2:]
+        return dict(zip(words[::2], map(int, words[1::2]), strict=True))
+
     def kill(self) -> None:
         self._process.kill()
         self._process.wait()
 
 
-def hand_over(program: str, cluster: Cluster, rounds: int) -> None:
+def etcdctl(cluster: Cluster, *arguments: str) -> list[str]:
+    """Returns the command line of an etcdctl that times out only after the hang limit."""
+    return ["env", "ETCDCTL_API=3", "etcdctl", "--endpoints", ",".join(cluster.endpoints), *ETCDCTL_HANG_LIMITS, *arguments]
+
+
+def wait_queued(cluster: Cluster, name: str, after: int, *flags: str) -> int:
+    """Blocks until the election has a key that was created after this revision, and returns that key's revision."""
+    def newer() -> int:
+        listed = subprocess.check_output(etcdctl(cluster, "get", "--prefix", f"{name}/", "-w", "json", *flags))
+        newest = max((pair["create_revision"] for pair in json.loads(listed).get("kvs", [])), default=0)
+        return newest if newest > after else 0
+    return wait_until(newer, HANG_LIMIT_S, f"another candidate for {name}")
+
+
+def replace_leader(cluster: Cluster, meanwhile: Callable[[], None]) -> None:
+    """Kills the store's leader, calls `meanwhile` once there is another one, and restarts the killed member."""
+    killed = cluster.leader()
+    killed.kill()
+    wait_until(lambda: cluster.leader() is not killed, HANG_LIMIT_S, "another leader")
+    meanwhile()
+    killed.start()
+    killed.wait_healthy()
+
+
+def hand_over(program: str, cluster: Cluster, rounds: int, timing: bool) -> None:
     """A leading service is killed, and another one leads; one that releases hands over at once."""
-    leader = Driver(program, cluster, "lead", "service", str(TTL_S))
-    token = int(leader.line("leads")[1])
-    killed_s, released_ms = [], []
-    for number in range(2 * rounds):
-        next_one = Driver(program, cluster, "lead", "service", str(TTL_S))
-        time.sleep(0.3)
-        begun = time.monotonic()
-        if number % 2 == 0:
-            leader.kill()
-        else:
-            leader.say("release")
-        next_token = int(next_one.line("leads")[1])
-        took = time.monotonic() - begun
-        (killed_s if number % 2 == 0 else released_ms).append(took if number % 2 == 0 else 1000 * took)
-        assert next_token > token, f"token {next_token} after {token}"
-        leader.kill()
-        leader, token = next_one, next_token
-    leader.kill()
-    print(f"another leads after kill -9: {max(killed_s):.1f} s at most, TTL {TTL_S} s; after a release: "
-          f"{max(released_ms):.0f} ms at most", flush=True)
+    def measure(name: str, ttl: str, step_down: Callable[[Driver], None]) -> float:
+        with Driver(program, cluster, "lead", name, ttl) as leader:
+            token = int(leader.line("leads")[1])
+            with Driver(program, cluster, "lead", name, LONG_TTL) as candidate:
+                wait_queued(cluster, name, token)
+                begun = time.monotonic()
+                step_down(leader)
+                next_token = int(candidate.line("leads")[1])
+                assert next_token > token, f"token {next_token} after {token}"
+                return time.monotonic() - begun
+
+    killed_s = max(measure(f"killed{number}", str(TTL_S), Driver.kill) for number in range(rounds))
+    released_s = max(measure(f"released{number}", LONG_TTL, lambda leader: leader.say("release")) for number in range(rounds))
+    print(f"another leads after kill -9: {killed_s:.2f} s at most, TTL {TTL_S} s; after a release: "
+          f"{1000 * released_s:.0f} ms at most", flush=True)
+    if timing:
+        assert killed_s <= TTL_S + AT_ONCE_S, "a killed leader was not replaced when its TTL was over"
+        assert released_s <= AT_ONCE_S, "a release was not followed at once"
 
 
 def insisting(program: str, cluster: Cluster) -> None:
     """A leader whose key is deleted works on: it is not called beside itself, and the store refuses what it writes."""
-    with Driver(program, cluster, "insist", "insists", "10") as driver:
+    with Driver(program, cluster, "insist", "insists", LONG_TTL) as driver:
         driver.line("leads")
-        subprocess.run(["etcdctl", "--endpoints", cluster.endpoints[0], "del", "--prefix", "insists/"], check=True,
-                       stdout=subprocess.DEVNULL, env=os.environ | {"ETCDCTL_API": "3"})
+        subprocess.run(etcdctl(cluster, "del", "--prefix", "insists/"), check=True, stdout=subprocess.DEVNULL)
         assert driver.line("wrote")[1] == "FAILED_PRECONDITION"
         assert driver.line("leads")[1] == "1", "called beside itself"
         assert driver.line("ended")[1] == "OK"
     print("a leader that does not stop is refused by the store", flush=True)
 
 
-def leaders_of_the_store(program: str, cluster: Cluster, kills: int) -> None:
-    """The store's leader is killed again and again: no leadership moves."""
-    with Driver(program, cluster, "lead", "stays", "10") as leader:
-        leader.line("leads")
-        with Driver(program, cluster, "lead", "stays", "10"):
+def leaders_of_the_store(program: str, cluster: Cluster, kills: int, timing: bool) -> None:
+    """The store's leader is killed again and again: no leadership moves. With `timing` the lease has the default TTL, and
+    the kills go on for longer than that."""
+    with Driver(program, cluster, "lead", "stays", str(DEFAULT_TTL_S) if timing else LONG_TTL) as leader:
+        token = int(leader.line("leads")[1])
+        with Driver(program, cluster, "lead", "stays", LONG_TTL) as candidate:
+            wait_queued(cluster, "stays", token)
             for _ in range(kills):
-                killed = cluster.leader()
-                killed.kill()
-                cluster.leader()
-                time.sleep(1)
-                killed.start()
-                killed.wait_healthy()
+                replace_leader(cluster, lambda: time.sleep(DEFAULT_TTL_S / kills if timing else 0))
+            assert not candidate.has_said(within_s=0), "the leadership has moved"
         leader.say("holds")
         assert leader.line("holds")[1] == "1", "the leadership is lost"
     print(f"{kills} leaders of the store killed: the leadership stays", flush=True)
@@ -116,91 +153,86 @@ def leaders_of_the_store(program: str, cluster: Cluster, kills: int) -> None:
 
 def turns_with_etcdctl(program: str, cluster: Cluster) -> None:
     """etcdctl, whose elections and locks are Go's package concurrency, and the library take turns."""
-    def etcdctl(*arguments: str) -> subprocess.Popen:
-        return subprocess.Popen(["etcdctl", "--endpoints", ",".join(cluster.endpoints), *arguments], text=True,
-                                env=os.environ | {"ETCDCTL_API": "3"}, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-
     def go_on(process: subprocess.Popen) -> str:
         assert process.stdout is not None
-        signal.alarm(LINE_WITHIN_S)
+        signal.alarm(HANG_LIMIT_S)
         line = process.stdout.readline().strip()
         signal.alarm(0)
         return line
 
-    for command in (("elect", "shared", "theirs"), ("lock", "shared")):
-        ours = Driver(program, cluster, "lead", "shared", "10")
-        ours.line("leads")
-        theirs = etcdctl(*command)
-        time.sleep(1)
-        assert theirs.poll() is None
-        again = Driver(program, cluster, "lead", "shared", "10")
-        time.sleep(1)
-        ours.say("release")
-        assert go_on(theirs).startswith("shared/"), "etcdctl did not get its turn"
-        theirs.send_signal(signal.SIGINT)
-        again.line("leads")
-        theirs.wait()
-        ours.kill()
-        again.kill()
+    for name, command in (("election", ("elect", "election", "theirs")), ("mutex", ("lock", "mutex", "--ttl", LONG_TTL))):
+        with Driver(program, cluster, "lead", name, LONG_TTL) as ours:
+            token = int(ours.line("leads")[1])
+            theirs = subprocess.Popen(etcdctl(cluster, *command), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            try:
+                queued = wait_queued(cluster, name, token)
+                with Driver(program, cluster, "lead", name, LONG_TTL) as again:
+                    wait_queued(cluster, name, queued)
+                    assert not select.select([theirs.stdout], [], [], 0)[0], "etcdctl did not wait for its turn"
+                    ours.say("release")
+                    assert go_on(theirs).startswith(f"{name}/"), "etcdctl did not get its turn"
+                    assert not again.has_said(within_s=0), "the library did not wait for its turn"
+                    theirs.send_signal(signal.SIGINT)
+                    again.line("leads")
+            finally:
+                theirs.kill()
+                theirs.wait()
     print("etcdctl elect and lock take turns with the library", flush=True)
 
 
-def count(program: str, cluster: Cluster, increments: int, exact: bool) -> None:
-    """Increments through kills of the store's leader: the sum is exact if the store keeps the results of requests."""
-    with Driver(program, cluster, "increment", "number", str(increments)) as driver:
-        kills = 0
-        begun = time.monotonic()
-        while not driver.has_said(within_s=1):
-            killed = cluster.leader()
-            killed.kill()
-            time.sleep(0.5)
-            killed.start()
-            killed.wait_healthy()
-            kills += 1
-        done = driver.line("sum")
-    print(f"{increments} increments through {kills} kills in {time.monotonic() - begun:.0f} s: {' '.join(done)}", flush=True)
-    assert not exact or done[1] == str(increments), "the sum is wrong"
+def count(program: str, cluster: Cluster, kills: int, between: int, exact: bool) -> None:
+    """Increments through kills of the store's leader: the sum is exact if the store keeps the results of requests. Each
+    thread makes `between` increments before each kill."""
+    with Driver(program, cluster, "increment", "number") as driver:
+        for _ in range(kills):
+            driver.progress(between)
+            replace_leader(cluster, lambda: driver.progress(2))
+        done = driver.finish("sum")
+    print(f"increments through {kills} kills: {done}", flush=True)
+    assert not exact or done["sum"] == done["increments"], "the sum is wrong"
 
 
-def standing_still(program: str, cluster: Cluster, exact: bool) -> None:
-    """Each member in turn stands still for a while, so the client's own and the leader are among them: calls go on
-    elsewhere, and the watch misses nothing."""
-    with Driver(program, cluster, "calls", "24") as driver:
-        time.sleep(2)
+def standing_still(program: str, cluster: Cluster, exact: bool, timing: bool) -> None:
+    """Each member in turn stands still, so the client's own and the leader are among them: calls go on elsewhere, and the
+    watch misses nothing."""
+    with Driver(program, cluster, "calls") as driver:
         for member in cluster.members:
-            os.kill(member.pid, signal.SIGSTOP)
-            time.sleep(5)
-            os.kill(member.pid, signal.SIGCONT)
-            time.sleep(2)
-        words = driver.line("calls")
-    print("members that stand still: " + " ".join(words[1:]), flush=True)
-    assert words[words.index("missed") + 1] == "0", "the watch has missed events"
+            driver.progress(10)
+            cluster.faults.pause(member)
+            driver.progress(2)  # the second call of each thread begins and ends during the pause
+            cluster.faults.resume(member)
+            member.wait_healthy()
+        driver.progress(10)
+        done = driver.finish("calls")
+    print(f"members that stand still: {done}", flush=True)
+    assert done["missed"] == 0, "the watch has missed events"
     # etcd keeps no results of requests, so a write whose answer is lost stays open there.
-    assert not exact or words[words.index("failures") + 1] == "0", "calls have failed"
+    assert not exact or done["failures"] == 0, "calls have failed"
+    if timing and exact:
+        assert done["longest_ms"] < 1000 * DEFAULT_TIMEOUT_S, "a call would have failed with the default timeout"
 
 
 def signed_in(program: str) -> None:
     """An etcd that asks for users forgets their tokens when it starts again: a leader and a candidate sign in anew."""
-    with Cluster(Binary.of("etcd"), size=1) as cluster:
+    with Cluster(Binary.of("etcd"), size=1, flags=("--bcrypt-cost=4",)) as cluster:
         for command in ("user add root:secret", "user add service:pass", "role add services",
                         "role grant-permission services readwrite users/ users0", "user grant-role service services",
                         "user grant-role root root", "auth enable"):
-            subprocess.run(["etcdctl", "--endpoints", cluster.endpoints[0], *command.split()], check=True,
-                           stdout=subprocess.DEVNULL, env=os.environ | {"ETCDCTL_API": "3"})
+            subprocess.run(etcdctl(cluster, *command.split()), check=True, stdout=subprocess.DEVNULL)
         member = cluster.members[0]
-        with Driver(program, cluster, "lead", "users/leader", "30", user="service:pass@") as leader:
-            leader.line("leads")
-            with Driver(program, cluster, "lead", "users/leader", "30", user="service:pass@") as candidate:
-                time.sleep(1)
+        with Driver(program, cluster, "lead", "users/leader", LONG_TTL, user="service:pass@") as leader:
+            token = int(leader.line("leads")[1])
+            with Driver(program, cluster, "lead", "users/leader", LONG_TTL, user="service:pass@") as candidate:
+                wait_queued(cluster, "users/leader", token, "--user", "root:secret")
                 member.kill()
                 member.start()
                 member.wait_healthy()
-                time.sleep(1)
+                assert not leader.has_said(within_s=1), "the leadership is lost"
                 leader.say("holds")
                 assert leader.line("holds")[1] == "1", "the leadership is lost"
                 leader.say("release")
                 candidate.line("leads")
-        with Driver(program, cluster, "lead", "elsewhere", "30", user="service:pass@") as refused:
+        with Driver(program, cluster, "lead", "elsewhere", LONG_TTL, user="service:pass@") as refused:
             assert "permission denied" in " ".join(refused.line("failed"))
     print("etcd with users: the campaign goes on when its token ends", flush=True)
 
@@ -210,20 +242,21 @@ def main() -> int:
     parser.add_argument("--server", required=True, help="server program under test")
     parser.add_argument("--driver", required=True, help="conclave-client-driver")
     parser.add_argument("--thorough", action="store_true", help="more of everything")
+    parser.add_argument("--timing", action="store_true", help="also check latencies; needs an idle machine")
     arguments = parser.parse_args()
     binary = Binary.of(arguments.server)
-    thorough = arguments.thorough
+    thorough, timing, exact = arguments.thorough, arguments.timing, binary.kind == "conclave"
 
     def give_up(*_: object) -> None:
         raise TimeoutError("no line in time")
     signal.signal(signal.SIGALRM, give_up)
     steps: list[Callable[[Cluster], None]] = [
-        lambda cluster: hand_over(arguments.driver, cluster, 20 if thorough else 2),
+        lambda cluster: hand_over(arguments.driver, cluster, 20 if thorough else 2, timing),
         lambda cluster: insisting(arguments.driver, cluster),
-        lambda cluster: leaders_of_the_store(arguments.driver, cluster, 10 if thorough else 2),
+        lambda cluster: leaders_of_the_store(arguments.driver, cluster, 10 if thorough else 2, timing),
         lambda cluster: turns_with_etcdctl(arguments.driver, cluster),
-        lambda cluster: count(arguments.driver, cluster, 100_000 if thorough else 3_000, binary.kind == "conclave"),
-        lambda cluster: standing_still(arguments.driver, cluster, binary.kind == "conclave"),
+        lambda cluster: count(arguments.driver, cluster, *((20, 100) if thorough else (3, 20)), exact),
+        lambda cluster: standing_still(arguments.driver, cluster, exact, timing),
     ]
     with Cluster(binary, size=3) as cluster:
         for step in steps:
