@@ -49,15 +49,18 @@ int64_t Reach(const ConfigStore& store, const std::string& name, int number, siz
 
 int Run(const std::string& endpoints, const std::string& name, size_t count) {
   std::vector<Client> clients;
-  for (size_t i = 0; i <= count / kReadersOfAClient; ++i) clients.emplace_back(endpoints);
+  for (size_t i = 0; i <= count / kReadersOfAClient; ++i) {
+    clients.push_back(Client(endpoints).WithTimeout(kPatience));
+  }
   std::mutex mutex;
   std::condition_variable changed;
   std::vector<int> seen(count, 0);
   std::vector<Config<Number>> configs;
   const steady_clock::time_point begun = steady_clock::now();
   for (size_t i = 0; i < count; ++i) {
-    auto config = Config<Number>::Open(clients[i / kReadersOfAClient], name,
-                                       {.instance = "reader" + std::to_string(i)});
+    auto config = Config<Number>::Open(
+        clients[i / kReadersOfAClient], name,
+        {.instance = "reader" + std::to_string(i), .start_timeout = kPatience});
     if (!config.ok()) {
       std::cerr << config.status() << "\n";
       return 1;

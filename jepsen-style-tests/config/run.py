@@ -5,7 +5,7 @@ roll-out whose conductor is killed, and many readers at once.
     run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl --readers build/release/bin/conclave-config-readers
         --examples build/release/bin/examples [--thorough]
 
-CI looks at what happens, with generous time limits; --thorough has a thousand readers, and prints how long things took.
+It prints how long things took, but checks no latency. --thorough has a thousand readers.
 """
 
 import argparse
@@ -22,7 +22,8 @@ from typing import Any, Callable
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+from ctl.harness import pause, tool_environment  # noqa: E402
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 
@@ -34,12 +35,12 @@ class Tool:
         self.program = program
         self.endpoints = ",".join(cluster.endpoints)
         self.folder = folder
-        self.environment = os.environ | {"ETCDCTL_ENDPOINTS": self.endpoints}
+        self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": self.endpoints}
 
     def run(self, *words: str, status: int = 0, **variables: str) -> str:
         """What the command prints, the standard error too."""
         done = subprocess.run([self.program, *words], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env=self.environment | variables, check=False, timeout=60)
+                              env=self.environment | variables, check=False, timeout=HANG_LIMIT_S)
         assert done.returncode == status, f"{words}: status {done.returncode}, wanted {status}\n{done.stdout}"
         return done.stdout
 
@@ -54,6 +55,16 @@ class Tool:
         else:
             path.write_text(content if isinstance(content, str) else json.dumps(content))
         return str(path)
+
+
+def read_until(process: subprocess.Popen, pattern: str) -> str:
+    """Returns the next line of the process that matches. Fails if the process exits or hangs first."""
+    assert process.stdout is not None
+    signal.alarm(HANG_LIMIT_S)
+    while not re.search(pattern, line := process.stdout.readline()):
+        assert line, f"the output ended without {pattern!r}"
+    signal.alarm(0)
+    return line
 
 
 def commands(tool: Tool) -> None:
@@ -120,7 +131,7 @@ def pages(tool: Tool, examples: str) -> None:
     """The code that the pages show runs, and the reader in Python sees what the library sees."""
     for program in ("snippets", "config_snippets", "flag_snippets"):
         arguments = [str(tool.folder / "cache")] if program == "config_snippets" else []
-        subprocess.run([f"{examples}/{program}", tool.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL, timeout=60)
+        subprocess.run([f"{examples}/{program}", tool.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S)
     page = (REPOSITORY / "docs/configuration.md").read_text()
     code = re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.M)
     assert len(code) == 1 and code[0].count("\n") <= 50
@@ -133,9 +144,9 @@ def pages(tool: Tool, examples: str) -> None:
     wanted = json.loads(tool.run("config", "get", "p", "--layers", "eu", "-w", "json"))
     assert module["read"](store, "p", ["eu"]) == wanted == {"a": {"c": 2, "e": [1]}, "d": None}
     # In a roll-out both must draw the same instances: the library's say so in the store.
-    staged = tool.start("config", "publish", tool.file("p.json", {"new": True}), "--stages", "50", "--bake", "1m")
+    staged = tool.start("config", "publish", tool.file("p.json", {"new": True}), "--stages", "50", "--bake", "1h")
     try:
-        wait_until(lambda: '"below":5000' in tool.run("get", "config.stage/p", "--print-value-only"), 30, "the first step")
+        wait_until(lambda: '"below":5000' in tool.run("get", "config.stage/p", "--print-value-only"), HANG_LIMIT_S, "the first step")
         took = [module["read"](store, "p", [], f"host{number}") == {"new": True} for number in range(100)]
         assert 30 <= sum(took) <= 70, sum(took)
         assert [module["murmur3"](text) for text in (b"", b"a", b"hello, world")] == [0, 0x3C2569B2, 0x149BBB7F]
@@ -148,86 +159,93 @@ def pages(tool: Tool, examples: str) -> None:
 
 def service(tool: Tool, cluster: Cluster, examples: str) -> None:
     """The example: its limits are changed, broken and rolled back; then it starts while no server answers."""
-    tool.run("config", "publish", tool.file("limits.json", {"per_second": 100}))
+    tool.run("config", "publish", tool.file("limits.json", {"per_second": 1}))
 
     def start() -> subprocess.Popen:
         return subprocess.Popen([f"{examples}/limits", tool.endpoints, "one", str(tool.folder / "cache")], text=True,
                                 stdout=subprocess.PIPE)
 
-    def tells(process: subprocess.Popen, text: str) -> None:
-        assert process.stdout is not None
-        end = time.monotonic() + 60
-        while text not in (line := process.stdout.readline()):
-            assert line and time.monotonic() < end, f"{text} was not said"
+    def serves(process: subprocess.Popen, limit: int) -> None:
+        # The limits are small because a busy machine lets the example make only a few requests a second.
+        read_until(process, f"served {limit}, refused [1-9]")
+
+    def has_passed_its_trial() -> bool:
+        trials = json.loads((tool.folder / "cache" / "limits.json").read_text())["content"]
+        return not trials["running"]
 
     running = start()
-    tells(running, "served 100")
-    tool.run("config", "publish", tool.file("limits.json", {"per_second": 200}), "-m", "sale")
-    tells(running, "served 200")
+    serves(running, 1)
+    tool.run("config", "publish", tool.file("limits.json", {"per_second": 2}), "-m", "sale")
+    serves(running, 2)
     tool.run("put", "config/limits", '{"per_second": 0}')
-    tells(running, "not used: limits: per_second must be at least 1")
-    tells(running, "served 200")
+    read_until(running, "not used: limits: per_second must be at least 1")
+    serves(running, 2)
     tool.run("config", "rollback", "limits", "1")
-    tells(running, "served 100")
-    time.sleep(11)  # the trial of a new version
+    serves(running, 1)
+    wait_until(has_passed_its_trial, HANG_LIMIT_S, "the version to pass its trial of ten seconds")
     cluster.kill()
     running.kill()
     running.wait()
     running = start()
-    tells(running, "of the last good file")
+    read_until(running, "of the last good file")
     cluster.start()
-    tool.run("config", "publish", tool.file("limits.json", {"per_second": 300}))
-    tells(running, "served 300")
+    tool.run("config", "publish", tool.file("limits.json", {"per_second": 3}))
+    serves(running, 3)
     running.kill()
     running.wait()
+    # The reports of the killed processes would stay for ten seconds, and count as instances in the next step.
+    tool.run("del", "--prefix", "config.seen/limits@")
     print("a service lives through bad documents and without servers", flush=True)
 
 
 def roll_out(tool: Tool, examples: str) -> None:
     """A version that its readers refuse is given up, though its conductor is killed."""
-    tool.run("config", "publish", tool.file("limits.json", {"per_second": 100}))
+    tool.run("config", "publish", tool.file("limits.json", {"per_second": 1}))
     services = [subprocess.Popen([f"{examples}/limits", tool.endpoints, f"host{number}", str(tool.folder / f"cache{number}")],
                                  stdout=subprocess.DEVNULL) for number in range(3)]
+    others: list[subprocess.Popen] = []
     try:
         def states() -> list[str]:
             status = json.loads(tool.run("config", "status", "limits", "-w", "json"))
             return [each["state"] for each in status["instances"]]
-        wait_until(lambda: states() == 3 * ["applied"], 30, "all run the version in force")
-        conductor = tool.start("config", "conduct")
-        time.sleep(1)
-        # Each of them refuses 0.
-        first = tool.start("config", "publish", tool.file("limits.json", {"per_second": 0}), "--stages", "50", "--bake", "1m")
-        time.sleep(0.2)
+        wait_until(lambda: states() == 3 * ["applied"], HANG_LIMIT_S, "all run the version in force")
+        # Each of them refuses 0. They are paused so that the roll-out cannot end before its conductor is killed.
+        for process in services:
+            pause(process)
+        first = tool.start("config", "publish", tool.file("limits.json", {"per_second": 0}), "--stages", "50", "--bake", "1h")
+        others.append(first)
+        wait_until(lambda: tool.run("get", "--prefix", "config.conductor/limits/", "--keys-only"), HANG_LIMIT_S, "a conductor")
+        others.append(tool.start("config", "conduct"))
+        read_until(others[-1], "limits: conducting")
         first.kill()
         first.wait()
+        for process in services:
+            process.send_signal(signal.SIGCONT)
         begun = time.monotonic()
-        wait_until(lambda: "given up" in tool.run("config", "history", "limits"), 30, "the version is given up")
+        wait_until(lambda: "given up" in tool.run("config", "history", "limits"), HANG_LIMIT_S, "the version is given up")
         took = time.monotonic() - begun
-        assert tool.run("config", "get", "limits", "/per_second") == "100\n"
-        wait_until(lambda: states() == 3 * ["applied"], 30, "all run the version in force")
-        conductor.kill()
-        conductor.wait()
+        assert tool.run("config", "get", "limits", "/per_second") == "1\n"
+        wait_until(lambda: states() == 3 * ["applied"], HANG_LIMIT_S, "all run the version in force")
         print(f"a bad version is given up {took:.1f} s after its conductor was killed", flush=True)
     finally:
-        for process in services:
+        for process in services + others:
             process.kill()
             process.wait()
 
 
-def many_readers(tool: Tool, program: str, count: int, changes: int) -> None:
+def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float) -> None:
     """One change reaches all readers."""
     tool.run("config", "publish", tool.file("many.json", {"number": 0}))
     with subprocess.Popen([program, tool.endpoints, "many", str(count)], text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as readers:
         assert readers.stdin is not None and readers.stdout is not None
-        opened = readers.stdout.readline().split()
-        assert opened and opened[0] == "open", opened
+        read_until(readers, "^open ")
         took = []
         for number in range(1, changes + 1):
             readers.stdin.write(f"{number}\n")
             readers.stdin.flush()
-            took.append(int(readers.stdout.readline().split()[1]))
-            time.sleep(1)
+            took.append(int(read_until(readers, "^reached ").split()[1]))
+            time.sleep(pause_s)  # separates the measurements
         readers.stdin.close()
     assert min(took) >= 0, took
     print(f"a change reaches {count} readers in {sorted(took)} ms", flush=True)
@@ -245,7 +263,6 @@ def main() -> int:
     def give_up(*_: object) -> None:
         raise TimeoutError("not within the time limit")
     signal.signal(signal.SIGALRM, give_up)
-    signal.alarm(1200 if arguments.thorough else 280)
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=3) as cluster:
         tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
         steps: list[Callable[[], None]] = [
@@ -255,7 +272,7 @@ def main() -> int:
             lambda: pages(tool, arguments.examples),
             lambda: service(tool, cluster, arguments.examples),
             lambda: roll_out(tool, arguments.examples),
-            lambda: many_readers(tool, arguments.readers, *((1000, 10) if arguments.thorough else (100, 2))),
+            lambda: many_readers(tool, arguments.readers, *((1000, 10, 1) if arguments.thorough else (100, 2, 0))),
         ]
         for step in steps:
             step()

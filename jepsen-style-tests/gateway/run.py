@@ -19,9 +19,9 @@ import etcd3gw
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster, Member, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until  # noqa: E402
 
-TIMEOUT_S = 30
+LONG_TTL_S = 1000
 
 
 def expect(what: str, got: object, wanted: object) -> None:
@@ -44,34 +44,37 @@ def keys(client: etcd3gw.Etcd3Client) -> None:
 
 
 def leases(client: etcd3gw.Etcd3Client) -> None:
-    lease = client.lease(ttl=60)
+    lease = client.lease(ttl=LONG_TTL_S)
     client.put("leased", "x", lease=lease)
     expect("the keys of a lease", lease.keys(), [b"leased"])
-    expect("a renewed lease", lease.refresh(), 60)
+    expect("a renewed lease", lease.refresh(), LONG_TTL_S)
     lease.revoke()
     expect("a key without its lease", client.get("leased"), [])
-    with client.lock("door", ttl=60) as lock:
+    with client.lock("door", ttl=LONG_TTL_S) as lock:
         expect("a lock", lock.is_acquired(), True)
-        expect("a lock that is taken", client.lock("door", ttl=60).acquire(), False)
+        expect("a lock that is taken", client.lock("door", ttl=LONG_TTL_S).acquire(), False)
 
 
 def watches(client: etcd3gw.Etcd3Client, member: Member) -> None:
     watchers = member.metric("etcd_debugging_mvcc_watcher_total")
     events, cancel = client.watch_prefix("w/")
+    wait_until(lambda: member.metric("etcd_debugging_mvcc_watcher_total") > watchers, HANG_LIMIT_S, "the watch to be created")
     writer = threading.Thread(target=lambda: [client.put(f"w/{i}", str(i)) for i in range(5)])
     writer.start()
+    signal.alarm(HANG_LIMIT_S)  # etcd3gw waits for events without a timeout
     seen = [next(events)["kv"]["value"] for _ in range(5)]
+    signal.alarm(0)
     writer.join()
     expect("the events of a prefix", seen, [b"0", b"1", b"2", b"3", b"4"])
     cancel()
-    wait_until(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == watchers, TIMEOUT_S,
+    wait_until(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == watchers, HANG_LIMIT_S,
                "the end of the watch of a client that has left")
 
 
 def pages(member: Member) -> None:
     """A page of another site, also one whose name has come to mean this machine, writes nothing."""
     def put(**headers: str) -> int:
-        connection = http.client.HTTPConnection("127.0.0.1", member.client_port, timeout=TIMEOUT_S)
+        connection = http.client.HTTPConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S)
         connection.request("POST", "/v3/kv/put", '{"key":"cGFnZQ=="}', headers)
         return connection.getresponse().status
 
@@ -98,7 +101,7 @@ def dialogue(member: Member) -> None:
     def say(text: str) -> None:
         connection.sendall(bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text.encode())
 
-    with socket.create_connection(("127.0.0.1", member.client_port), TIMEOUT_S) as connection:
+    with socket.create_connection(("127.0.0.1", member.client_port), HANG_LIMIT_S) as connection:
         key = base64.b64encode(b"0123456789abcdef").decode()
         connection.sendall(("GET /v3/watch HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
                             f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {key}\r\n\r\n").encode())
@@ -117,11 +120,10 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="Uses the JSON gateway of a real member as its clients do.")
     parser.add_argument("--server", required=True, help="server program under test")
     options = parser.parse_args()
-    signal.alarm(100)
     with Cluster(Binary.of(options.server)) as cluster:
         member = cluster.members[0]
         # As it comes: with the oldest of the paths.
-        client = etcd3gw.client(host="127.0.0.1", port=member.client_port, timeout=TIMEOUT_S)
+        client = etcd3gw.client(host="127.0.0.1", port=member.client_port, timeout=HANG_LIMIT_S)
         keys(client)
         leases(client)
         watches(client, member)

@@ -18,11 +18,11 @@ import threading
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Authority, Binary, Cluster, Member, Pair, Tls, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, rpc, wait_until  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
+from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
 
 KILLS = 3
-SERVES_WITHIN_S = 20
 
 
 def knock(port: int, authority: str, shown: Pair | None) -> int:
@@ -31,7 +31,7 @@ def knock(port: int, authority: str, shown: Pair | None) -> int:
     context.set_ciphers("DEFAULT@SECLEVEL=0")  # or weak ones could not be shown
     if shown is not None:
         context.load_cert_chain(shown.cert, shown.key)
-    with socket.create_connection(("127.0.0.1", port), timeout=10) as plain:
+    with socket.create_connection(("127.0.0.1", port), timeout=HANG_LIMIT_S) as plain:
         own_port = plain.getsockname()[1]
         try:
             with context.wrap_socket(plain, server_hostname="127.0.0.1") as secure:
@@ -72,7 +72,7 @@ def who_is_refused(binary: Binary, directory: str) -> None:
 
         def expect_refusal(name: str, shown: Pair | None, reason: str) -> None:
             own_port = knock(listeners[name], authority.cert, shown)
-            line = wait_until(lambda: refusal(name, own_port), 10, f"{name} listener: {reason}")
+            line = wait_until(lambda: refusal(name, own_port), HANG_LIMIT_S, f"{name} listener: {reason}")
             assert reason in line, f"wanted {reason}: {line}"
 
         listeners = {"client": member.client_port, "peer": member.peer_port, "metrics": metrics.number}
@@ -91,12 +91,12 @@ def tools(ctl: str, cluster: Cluster, tls: Tls) -> None:
     urls = ",".join(member.client_url for member in cluster.members)
 
     def run(*command: str) -> str:
-        return subprocess.run(command, check=True, capture_output=True, text=True, timeout=30,
+        return subprocess.run(command, check=True, capture_output=True, text=True, timeout=HANG_LIMIT_S,
                               env=os.environ | {"ETCDCTL_API": "3"}).stdout
 
     for tool, other in (("etcdctl", ctl), (ctl, "etcdctl")):
-        run(tool, "--endpoints", urls, *files, "put", "by", tool)
-        assert tool in run(other, "--endpoints", urls, *files, "get", "by")
+        run(tool, "--endpoints", urls, *files, *ETCDCTL_HANG_LIMITS, "put", "by", tool)
+        assert tool in run(other, "--endpoints", urls, *files, *ETCDCTL_HANG_LIMITS, "get", "by")
     assert "true" in run("curl", "-sS", *files, f"{cluster.members[0].client_url}/health")
     assert "true" in run("curl", "-sS", "--http1.1", "--tls-max", "1.2", *files, f"{cluster.members[0].client_url}/health")
     without = subprocess.run(["etcdctl", "--endpoints", urls, "--cacert", tls.authority, "--command-timeout=2s", "get", "by"],
@@ -105,9 +105,9 @@ def tools(ctl: str, cluster: Cluster, tls: Tls) -> None:
     print("etcdctl, conclavectl and curl are served", flush=True)
 
 
-def put(member: Member, key: bytes, timeout_s: float = 10) -> None:
+def put(member: Member, key: bytes) -> None:
     with rpc.Connection(member.client_address, member.client_tls) as connection:
-        connection.call("KV.Put", key=key, value=b"v", timeout_s=timeout_s)
+        connection.call_until_served("KV.Put", key=key, value=b"v")
 
 
 def kill_leaders(cluster: Cluster) -> None:
@@ -115,7 +115,7 @@ def kill_leaders(cluster: Cluster) -> None:
         leader = cluster.leader()
         leader.kill()
         others = [member for member in cluster.members if member is not leader]
-        wait_until(lambda killed=leader: cluster.leader() is not killed, SERVES_WITHIN_S, "another leader")
+        wait_until(lambda killed=leader: cluster.leader() is not killed, HANG_LIMIT_S, "another leader")
         for member in others:
             put(member, b"killed/%d" % number)
         leader.start()
@@ -137,7 +137,8 @@ def replace(cluster: Cluster, authority: Authority, tls: Tls, times: int) -> Non
 
     def over_new_connections(member: Member) -> None:
         while not done.is_set():
-            put(member, b"new")
+            with rpc.Connection(member.client_address, tls) as connection:
+                connection.call("KV.Put", key=b"new", value=b"v")
             calls[1] += 1
 
     def guarded(work, member: Member) -> None:
@@ -184,9 +185,9 @@ def replace_authority(ctl: str, cluster: Cluster, tls: Tls, directory: str) -> N
     urls = ",".join(member.client_url for member in cluster.members)
     with seen.open("w") as output, subprocess.Popen(
             [ctl, "--endpoints", urls, "--cacert", tls.authority, "--cert", tls.client.cert, "--key", tls.client.key,
-             "watch", "--prefix", "moved/"], stdout=output) as watch:
+             *ETCDCTL_HANG_LIMITS, "watch", "--prefix", "moved/"], stdout=output) as watch:
         try:
-            wait_until(lambda: sees("moved/from"), SERVES_WITHIN_S, "the first event")
+            wait_until(lambda: sees("moved/from"), HANG_LIMIT_S, "the first event")
             install(tls.authority, tls.authority, newer.cert)
             for used in (tls.own, tls.client):
                 pair = newer.issue()
@@ -197,7 +198,7 @@ def replace_authority(ctl: str, cluster: Cluster, tls: Tls, directory: str) -> N
                 assert member.terminate() == 0
                 member.start()
                 member.wait_healthy()
-            wait_until(lambda: sees("moved/to"), SERVES_WITHIN_S, "an event after the authority was replaced")
+            wait_until(lambda: sees("moved/to"), HANG_LIMIT_S, "an event after the authority was replaced")
         finally:
             watch.terminate()
     print("the authority is another one, and a watch of the C++ client goes on", flush=True)
@@ -246,8 +247,9 @@ def main() -> None:
         authority = Authority(os.path.join(directory, "good"))
         tls = Tls(authority.cert, authority.issue("own"), authority.issue("client"))
         with Cluster(binary, size=3, tls=tls) as cluster:
-            tools(options.ctl, cluster, tls)
             kill_leaders(cluster)
+        with Cluster(binary, size=3, tls=tls, steady=True) as cluster:  # an election would fail calls
+            tools(options.ctl, cluster, tls)
             replace(cluster, authority, tls, options.replacements)
             replace_authority(options.ctl, cluster, tls, directory)
         from_http_to_https(binary, tls)
