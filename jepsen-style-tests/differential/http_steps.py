@@ -6,10 +6,10 @@ import http.client
 import json
 import re
 
+from cluster import HANG_LIMIT_S
 from differential.normalise import OWN_NUMBERS
 from differential.side import Side
 
-TIMEOUT_S = 30
 # What a server says of itself, and the words of a parser.
 WORDS = ("error", "message")
 
@@ -37,7 +37,7 @@ class Post:
         return f"{self.method} {self.path} {self.body[:200]}"
 
     def begin(self, side: Side) -> str:
-        connection = http.client.HTTPConnection(side.endpoints[0], timeout=TIMEOUT_S)
+        connection = http.client.HTTPConnection(side.endpoints[0], timeout=HANG_LIMIT_S)
         try:
             headers = {name: side.expand(value) for name, value in self.headers.items()}
             connection.request(self.method, self.path, side.expand(self.body), headers)

@@ -103,9 +103,9 @@ def settle_open_order(request, response) -> None:
         response.kvs.extend(copies)
 
 
-def settle_time(reference, subject) -> None:
+def settle_time(reference, subject, skew_s: float) -> None:
     """The time a lease has left, when nearly the same, and the order of its keys, are no difference."""
-    if 0 < reference.TTL and abs(reference.TTL - subject.TTL) <= TTL_SLACK_S:
+    if 0 < reference.TTL and abs(reference.TTL - subject.TTL) <= TTL_SLACK_S + skew_s:
         subject.TTL = reference.TTL
     for message in (reference, subject):
         keys = sorted(message.keys)
@@ -134,8 +134,10 @@ def settled_failures(replies: list) -> bool:
             replies[1].status in RANGE_FAILURES)
 
 
-def differing(method: str, request, replies: list, leases: list[LeaseSymbols], leads: bool) -> list[str] | None:
-    """None if the replies (encoded, or Failures) are equal, else both as text. `leads` says that leaders were asked."""
+def differing(method: str, request, replies: list, leases: list[LeaseSymbols], leads: bool,
+              skew_s: float = 0) -> list[str] | None:
+    """None if the replies (encoded, or Failures) are equal, else both as text. `leads` says that leaders were asked.
+    `skew_s` bounds how much older a lease can be on one side than on the other."""
     if any(isinstance(reply, Failure) for reply in replies):
         if method == "KV.Txn" and settled_failures(replies):
             return None
@@ -149,7 +151,7 @@ def differing(method: str, request, replies: list, leases: list[LeaseSymbols], l
         for message in messages:
             settle_open_order(request, message)
     elif method == "Lease.LeaseTimeToLive":
-        settle_time(*messages)
+        settle_time(*messages, skew_s)
     elif method == "Lease.LeaseLeases" and not leads:
         settle_lease_order(*messages)
     return None if messages[0] == messages[1] else [str(message) for message in messages]

@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import Binary, Cluster, rpc  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, rpc  # noqa: E402
 from cluster.rpc import pb  # noqa: E402
 from differential.random_replies import (  # noqa: E402
     Failure, LeaseSymbols, decode, differing, replace_leases, split_header)
@@ -32,7 +32,6 @@ WATCH_STEPS = 0.04
 KEEP_ALIVES = 0.02
 SHORT_LEASES = 0.002
 REVISIONS_MAX = 3000  # that are not compacted
-CALL_TIMEOUT_S = 20
 SYMBOL_MARK = b"\x80" * 7 + b"\x10"  # the end of a symbol's encoding
 TEXT_CHARACTERS_MAX = 6000
 PROGRESS_EVERY_S = 10.0
@@ -60,7 +59,7 @@ class Side:
             replace_leases(copy, self.leases.ids)
             encoded = copy.SerializeToString()
         try:
-            return self._calls[method](encoded, timeout=CALL_TIMEOUT_S)
+            return self._calls[method](encoded, timeout=HANG_LIMIT_S)
         except grpc.RpcError as error:
             return Failure(error)
 
@@ -88,6 +87,7 @@ class Run:
         self._watches = Watches(
             self._generator, [side.connection for side in self._sides], [side.member for side in self._sides],
             [side.leases.symbols for side in self._sides], self._call)
+        self._slowest_s = 0.0  # the longest that one request took on both sides together
         self.requests = 0
         self.request: Request | None = None  # the last one
 
@@ -124,17 +124,24 @@ class Run:
         self._call(request)
 
     def _grant_short(self) -> None:
-        """A TTL below the least there is; revoked before it can run out."""
+        """A TTL below the least there is; it may expire before it is revoked, so only the grant is compared."""
         lease = self._generator.random.choice([77, -77])
         grant = pb.LeaseGrantRequest(ID=lease, TTL=self._generator.random.choice([1, 0, -5]))
         self._call(Request("Lease.LeaseGrant", grant))
-        self._call(Request("KV.Put", pb.PutRequest(key=b"a", lease=lease)))
-        self._call(Request("Lease.LeaseRevoke", pb.LeaseRevokeRequest(ID=lease)))
+        for side in self._sides:
+            side.call("Lease.LeaseRevoke", pb.LeaseRevokeRequest(ID=lease))
+        self._generator.revoked(lease)
 
     def _renew(self, lease: int) -> None:
         method = "Lease.LeaseKeepAlive"
         self.request = Request(method, pb.LeaseKeepAliveRequest(ID=lease))
-        self._compare(self.request, [side.renew(lease) for side in self._sides])
+        self._compare(self.request, self._on_both(lambda side: side.renew(lease)))
+
+    def _on_both(self, ask) -> list:
+        began = time.monotonic()
+        replies = [ask(side) for side in self._sides]
+        self._slowest_s = max(self._slowest_s, time.monotonic() - began)
+        return replies
 
     def _call(self, request: Request) -> None:
         """Makes a unary call on both sides, compares, and tells the generator. Raises Difference."""
@@ -142,7 +149,7 @@ class Run:
         if request.settled is not None:
             self._call_settled(request)
             return
-        replies = [side.call(request.method, request.message) for side in self._sides]
+        replies = self._on_both(lambda side: side.call(request.method, request.message))
         self._compare(request, replies)
         if not isinstance(replies[0], Failure):
             self._learn(request, replies)
@@ -160,7 +167,8 @@ class Run:
         self._count(request.method, replies[0])
         if request.method == "Lease.LeaseGrant" and request.message.ID == 0:
             self._name_granted(replies)
-        texts = differing(request.method, request.message, replies, self._leases, self._leads)
+        # The sides get a lease's grant and the question about it one after the other.
+        texts = differing(request.method, request.message, replies, self._leases, self._leads, 2 * self._slowest_s)
         if texts is not None:
             raise Difference(f"-- reference\n{texts[0]}\n-- subject\n{texts[1]}")
 

@@ -12,7 +12,7 @@ from typing import Callable
 
 import grpc
 
-from cluster import rpc, wait_until
+from cluster import HANG_LIMIT_S, rpc, wait_until
 from cluster.rpc import pb
 from differential.random_replies import mask_header, replace_leases
 from differential.random_requests import KEYS, OPEN_END, SYNC_KEY, Generator, Request, prefix_end
@@ -22,7 +22,6 @@ STREAMS_MAX = 2
 WATCHERS_MAX = 4
 CHOSEN_IDS = [1, 2, 5, -9]
 LARGE_KEYS, LARGE_VALUES, LARGE_VALUE_BYTES = b"large/", 5, 900_000
-WAIT_S = 20.0
 UNSYNCED = "etcd_debugging_mvcc_slow_watcher_total"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 FRAME_BYTES_MAX = 2 << 20
@@ -62,7 +61,7 @@ class Channel:
     def wait(self, condition: Callable[[], bool]) -> bool:
         """Whether it became true before the stream failed or the time was over."""
         with self.changed:
-            return self.changed.wait_for(lambda: condition() or bool(self.failure), WAIT_S) and not self.failure
+            return self.changed.wait_for(lambda: condition() or bool(self.failure), HANG_LIMIT_S) and not self.failure
 
     def close(self) -> None:
         self._responses.cancel()
@@ -300,7 +299,7 @@ class Watches:
             return
         if any(pair.unsynced for pair in self._pairs):
             for member in self._members:
-                wait_until(lambda member=member: member.metric(UNSYNCED) == 0, WAIT_S,
+                wait_until(lambda member=member: member.metric(UNSYNCED) == 0, HANG_LIMIT_S,
                            f"all watchers of {member.binary.kind} synced", every_s=0.01)
         self._call(Request("KV.Put", pb.PutRequest(key=SYNC_KEY)))
         for pair in self._pairs:

@@ -29,7 +29,7 @@ CERTIFIED_USERS = ("root", "ada", "bob", "nobody")
 FLAGS = ("--bcrypt-cost=4",)
 
 
-def cases_of(topics: list[str]) -> list[tuple[str, Case]]:
+def cases_of(topics: list[str], timing: bool) -> list[tuple[str, Case]]:
     """(topic, case) of the named topics, or of all but those that must be named."""
     found = sorted(module.name for module in pkgutil.iter_modules(cases.__path__))
     unknown = set(topics) - set(found)
@@ -39,22 +39,31 @@ def cases_of(topics: list[str]) -> list[tuple[str, Case]]:
     for topic in topics or found:
         module = importlib.import_module(f"differential.cases.{topic}")
         if topics or not getattr(module, "BY_NAME", False):
-            pairs += [(topic, case) for case in module.CASES]
+            pairs += [(topic, case) for case in module.CASES if timing or not case.timing]
     return pairs
 
 
+def grouped(chosen: list[tuple[str, Case]]) -> list[list[tuple[str, Case]]]:
+    """Splits the cases into groups that can run on the same pair of clusters."""
+    groups: dict[tuple[bool, bool], list[tuple[str, Case]]] = {}
+    for topic, case in chosen:
+        groups.setdefault((case.certified, case.short_leases), []).append((topic, case))
+    return list(groups.values())
+
+
 @contextlib.contextmanager
-def clusters(binaries: tuple[Binary, Binary], certified: bool, keep: bool = False,
+def clusters(binaries: tuple[Binary, Binary], case: Case, keep: bool = False,
              ) -> Iterator[tuple[Cluster, Cluster, dict[str, Pair]]]:
-    """Both clusters. With `certified` they use TLS, and there are certificates of CERTIFIED_USERS."""
+    """Both clusters, as the case needs them. If it is `certified` they use TLS, and there are certificates of CERTIFIED_USERS."""
     with tempfile.TemporaryDirectory(prefix="conclave-test-certificates-") as directory:
         tls, certificates = None, {}
-        if certified:
+        if case.certified:
             authority = Authority(os.path.join(directory, "authority"))
             certificates = {name: authority.issue(name) for name in CERTIFIED_USERS}
             tls = Tls(authority.cert, authority.issue("member"), certificates["root"])
-        with (Cluster(binaries[0], 3, keep, FLAGS, tls=tls) as reference,
-              Cluster(binaries[1], 3, keep, FLAGS, tls=tls) as subject):
+        steady = not case.short_leases  # an election on one side would be a difference
+        with (Cluster(binaries[0], 3, keep, FLAGS, tls=tls, steady=steady) as reference,
+              Cluster(binaries[1], 3, keep, FLAGS, tls=tls, steady=steady) as subject):
             yield reference, subject, certificates
 
 
@@ -117,16 +126,15 @@ def main() -> int:
     parser.add_argument("--topic", action="append", default=[], help="only this topic; may be repeated")
     parser.add_argument("--keep", action="store_true", help="keep the clusters' directories")
     parser.add_argument("--verbose", action="store_true", help="print every answer of the reference")
+    parser.add_argument("--timing", action="store_true", help="also run the cases that need an idle machine")
     options = parser.parse_args()
     began = time.monotonic()
-    chosen = cases_of(options.topic)
+    chosen = cases_of(options.topic, options.timing)
     comparison = Comparison(options.verbose)
     binaries = (Binary.of(options.reference), Binary.of(options.subject))
-    for certified in (False, True):
-        part = [(topic, case) for topic, case in chosen if case.certified == certified]
-        if part:
-            with clusters(binaries, certified, options.keep) as (reference, subject, certificates):
-                comparison.run_all(part, Side(reference, certificates), Side(subject, certificates))
+    for part in grouped(chosen):
+        with clusters(binaries, part[0][1], options.keep) as (reference, subject, certificates):
+            comparison.run_all(part, Side(reference, certificates), Side(subject, certificates))
     print(f"differential: {comparison.steps} steps of {len(chosen)} cases, {comparison.differences} differ, "
           f"{time.monotonic() - began:.0f} s")
     return 1 if comparison.differences else 0

@@ -9,7 +9,7 @@ import tempfile
 
 import grpc
 
-from cluster import Cluster, Member, Pair, wait_until
+from cluster import HANG_LIMIT_S, Cluster, Pair
 from cluster import rpc
 from cluster.cluster import member_id
 from differential.normalise import Normaliser
@@ -116,7 +116,7 @@ class Side:
     def begin_case(self, via: str) -> None:
         """Empties the store, makes m0 the leader and chooses whom the case asks: leader, follower or all."""
         self._normaliser.forget()
-        self._lead_from(self.cluster.members[0])
+        self.cluster.move_leader(self.cluster.members[0])
         self.endpoints = {
             "leader": self.cluster.endpoints[:1],
             "follower": self.cluster.endpoints[1:2],
@@ -125,13 +125,11 @@ class Side:
         connection = self.connection()
         connection.call("KV.DeleteRange", **ALL_KEYS)
         for lease in connection.call("Lease.LeaseLeases").leases:
-            connection.call("Lease.LeaseRevoke", ID=lease.ID)
-
-    def _lead_from(self, member: Member) -> None:
-        leader = self.cluster.leader()
-        if leader is not member:
-            self._connections[leader.client_address].call("Maintenance.MoveLeader", targetID=member_id(member.peer_url))
-            wait_until(lambda: self.cluster.leader() is member, 20, f"{self.name} led by {member.name}")
+            try:
+                connection.call("Lease.LeaseRevoke", ID=lease.ID)
+            except grpc.RpcError as error:
+                if error.code() != grpc.StatusCode.NOT_FOUND:  # it has just expired
+                    raise
 
     def revision(self) -> int:
         return self.connection().call("KV.Range", key=b"\x00").header.revision
@@ -174,7 +172,7 @@ class Side:
                 return
         except grpc.RpcError:
             metadata = (("token", ask("Auth.Authenticate", name="root", password=ROOT_PASSWORD).token),)
-        connection.undecoded("Auth.AuthDisable")(b"", metadata=metadata, timeout=20)
+        connection.undecoded("Auth.AuthDisable")(b"", metadata=metadata, timeout=HANG_LIMIT_S)
         for user in ask("Auth.UserList").users:
             ask("Auth.UserDelete", name=user)
         for role in ask("Auth.RoleList").roles:
@@ -198,9 +196,9 @@ class Side:
             environment["ETCDCTL_CACERT"] = self._tls.authority
             if "--cert" not in arguments:
                 environment |= {"ETCDCTL_CERT": self._tls.client.cert, "ETCDCTL_KEY": self._tls.client.key}
-        for flag, patient in (("--dial-timeout", "20s"), ("--command-timeout", "20s")):
+        for flag in ("--dial-timeout", "--command-timeout", "--keepalive-timeout"):
             if flag not in arguments:  # the machine may be busy with a build
-                environment["ETCDCTL" + flag.replace("-", "_").upper()[1:]] = patient
+                environment["ETCDCTL" + flag.replace("-", "_").upper()[1:]] = f"{HANG_LIMIT_S}s"
         return Command(shlex.split(self.expand(arguments)), self.cluster.directory, environment, self.program(arguments))
 
     def program(self, _arguments: str) -> str:

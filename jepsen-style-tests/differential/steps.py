@@ -14,11 +14,15 @@ from typing import Callable, Protocol
 import grpc
 from google.protobuf.message import DecodeError
 
-from cluster import rpc, wait_until
+from cluster import HANG_LIMIT_S, rpc, wait_until
+from cluster.ports import reserve_ports
+from differential.random_watches import UNSYNCED
 from differential.side import Command, Side, message_of, message_text
 
-COMMAND_TIMEOUT_S = 60.0
-STREAM_TIMEOUT_S = 30.0
+# Addresses at which nothing listens, the same for both sides.
+UNUSED = [f"127.0.0.1:{port.number}" for port in reserve_ports(3)]
+# In a Stream's script: wait until no watcher of the cluster is still catching up.
+SYNCED = object()
 
 
 class Step(Protocol):
@@ -35,12 +39,15 @@ class Step(Protocol):
 class Case:
     """Steps on an emptied store. `via` says who is asked: the leader, a follower, or all endpoints at once. With
     `certified` clients must show certificates, which name users: root's, if a command does not say --cert {NAME} and
-    --key {NAME_key}."""
+    --key {NAME_key}. With `short_leases` the cluster has the default election timeout, which allows a TTL of 2 s. A `timing`
+    case needs an idle machine and runs only with --timing."""
 
     name: str
     steps: list[Step]
     via: str = "leader"
     certified: bool = False
+    short_leases: bool = False
+    timing: bool = False
 
 
 def answer(side: Side, stdout: str, stderr: str, code: int | str, any_order: bool = False) -> str:
@@ -59,7 +66,7 @@ class Run:
     any_order: bool = False
     endpoints: str | None = None
     until: str | None = None  # run again until the output matches, for what only becomes true
-    timeout_s: float = COMMAND_TIMEOUT_S
+    timeout_s: float = HANG_LIMIT_S
 
     def begin(self, side: Side) -> Command:
         command = side.etcdctl(self.title, self.endpoints)
@@ -101,7 +108,7 @@ class Decoded:
         return command
 
     def finish(self, side: Side, begun: Command) -> str:
-        code = begun.wait(COMMAND_TIMEOUT_S)
+        code = begun.wait(HANG_LIMIT_S)
         try:
             text = message_text(rpc.response_type(self.method).FromString(begun.output))
         except DecodeError as error:
@@ -164,7 +171,7 @@ class Await:
     def finish(self, side: Side, begun: object) -> str:
         command = side.commands[self.name]
         try:
-            wait_until(lambda: command.stdout.count("\n") >= self.lines, STREAM_TIMEOUT_S, self.title)
+            wait_until(lambda: command.stdout.count("\n") >= self.lines, HANG_LIMIT_S, self.title)
         except TimeoutError as timeout:
             return f"{timeout}\n{side.normalise(command.stdout)}-- stderr\n{side.normalise(command.stderr)}"
         return side.normalise("".join(command.stdout.splitlines(keepends=True)[: self.lines]))
@@ -214,7 +221,7 @@ class End:
         return command
 
     def finish(self, side: Side, begun: Command) -> str:
-        code = begun.wait(COMMAND_TIMEOUT_S)
+        code = begun.wait(HANG_LIMIT_S)
         stdout = begun.stdout
         if self.lines is not None:
             stdout = "".join(stdout.splitlines(keepends=True)[: self.lines])
@@ -241,6 +248,29 @@ class Call:
 
 
 @dataclasses.dataclass
+class PutExpiring:
+    """Puts a key on a new lease with the shortest TTL, and saves the lease as {lease}. If the lease expires before the put,
+    nothing has changed in the store, and the step takes another lease."""
+
+    key: str
+
+    @property
+    def title(self) -> str:
+        return f"put {self.key} on a lease with the shortest TTL"
+
+    def begin(self, side: Side) -> str:
+        def put() -> str:
+            lease = side.connection().call("Lease.LeaseGrant", TTL=1)
+            side.variables["lease"] = f"{lease.ID:x}"
+            said = side.call("KV.Put", message_of("KV.Put", key=self.key.encode(), value=b"1", lease=lease.ID))
+            return "" if said.startswith("NOT_FOUND") else f"TTL {lease.TTL}\n{said}"
+        return wait_until(put, HANG_LIMIT_S, self.title)
+
+    def finish(self, side: Side, begun: str) -> str:
+        return begun
+
+
+@dataclasses.dataclass
 class Ask:
     """Begins a unary call by gRPC that may wait; `name` is how later steps speak of it."""
 
@@ -253,7 +283,7 @@ class Ask:
         return f"{self.method} by {self.name} &"
 
     def begin(self, side: Side) -> None:
-        side.calls[self.name] = side.connection().call_later(self.method, STREAM_TIMEOUT_S, self.request)
+        side.calls[self.name] = side.connection().call_later(self.method, None, self.request)
 
     def finish(self, side: Side, begun: object) -> None:
         return None
@@ -275,7 +305,7 @@ class Answered:
 
     def finish(self, side: Side, begun: object) -> str:
         try:
-            return message_text(side.calls[self.name].result(timeout=self.within_s))
+            return message_text(side.calls[self.name].result(timeout=self.within_s or HANG_LIMIT_S))
         except grpc.FutureTimeoutError:
             return "none yet\n"
         except grpc.RpcError as error:
@@ -343,8 +373,8 @@ class Stream:
 
     def begin(self, side: Side) -> list[str]:
         received: list[str] = []
-        conversation = Conversation(self.script(side.variables), received)
-        responses = side.connection().stream(self.method, conversation.requests(), timeout_s=STREAM_TIMEOUT_S)
+        conversation = Conversation(self.script(side.variables), received, side)
+        responses = side.connection().stream(self.method, conversation.requests(), timeout_s=HANG_LIMIT_S)
         conversation.read(responses)
         return received
 
@@ -355,7 +385,8 @@ class Stream:
 class Conversation:
     """Sends a script's requests, each when the replies before it are there."""
 
-    def __init__(self, script: list, received: list[str]):
+    def __init__(self, script: list, received: list[str], side: Side):
+        self._members = side.cluster.members
         self._script = script
         self._received = received
         self._over = False
@@ -368,8 +399,8 @@ class Conversation:
                 expected += item.count
                 while len(self._received) < expected and not self._over:
                     time.sleep(0.005)
-            elif isinstance(item, (int, float)):
-                time.sleep(item)
+            elif item is SYNCED:
+                wait_until(lambda: not any(member.metric(UNSYNCED) for member in self._members), HANG_LIMIT_S, "synced watchers")
             else:
                 yield item
         while not self._over:  # a half-closed stream would be another test

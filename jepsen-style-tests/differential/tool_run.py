@@ -2,7 +2,7 @@
 """Runs the cases with conclavectl beside etcdctl, each on a cluster of its own. Exit status 1 when any answer differs.
 
     tool_run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl
-    tool_run.py ... --newest       beside etcdctl of today instead of Debian's: 77 if it cannot be had in a few seconds
+    tool_run.py ... --newest       beside etcdctl of today instead of Debian's: 77 unless newest_etcd.py has built it
 
 Debian's is of 3.4: what etcdctl itself has changed since is left out of its comparison.
 """
@@ -17,8 +17,8 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import Binary, Cluster, Pair  # noqa: E402
-from differential.newest_etcd import UnavailableError, newest  # noqa: E402
-from differential.run import Comparison, cases_of, clusters  # noqa: E402
+from differential.newest_etcd import path_of  # noqa: E402
+from differential.run import Comparison, cases_of, clusters, grouped  # noqa: E402
 from differential.side import ETCDCTL, Side  # noqa: E402
 from differential.steps import Case, Meant, Run  # noqa: E402
 
@@ -26,7 +26,6 @@ TOPICS = ["certificates", "cluster", "commands", "compaction", "delete", "errors
           "recipes", "txn", "users", "watch"]
 NEWER_TOPICS = ["newer_commands"]
 SKIPPED = 77
-BUILD_LIMIT_S = 5
 
 # Commands whose answers are meant to differ, and why.
 MEANT = {
@@ -40,7 +39,7 @@ MEANT = {
 # With 3.4 these differ, too.
 MEANT_OLD = {
     "alarm disarm -w fields": "3.4 crashes",
-    "lock m -- sh -c 'exit 3'": "3.4 ends with 1, later versions with the command's status",
+    "lock m --ttl 600 -- sh -c 'exit 3'": "3.4 ends with 1, later versions with the command's status",
     "role get root --user root:p": "3.4 does not know what root may do",
     **{f"downgrade {words}": "3.4 has none" for words in ("enable", "enable 1 2", "validate")},
 }
@@ -137,19 +136,17 @@ def without(meant: dict[str, str], case: Case) -> Case:
     return dataclasses.replace(case, steps=steps)
 
 
-def compare(server: str, tools: list[str], newest: bool, topics: list[str], verbose: bool) -> bool:
+def compare(server: str, tools: list[str], newest: bool, topics: list[str], verbose: bool, timing: bool) -> bool:
     """Whether both tools say the same."""
     began = time.monotonic()
     rules = ALWAYS + (OWN_NUMBERS if newest else NEWER)
-    chosen = [(topic, without(MEANT if newest else MEANT | MEANT_OLD, case)) for topic, case in cases_of(topics)]
+    chosen = [(topic, without(MEANT if newest else MEANT | MEANT_OLD, case)) for topic, case in cases_of(topics, timing)]
     binary = Binary.of(server)
     comparison = Comparison(verbose)
-    for certified in (False, True):
-        part = [(topic, case) for topic, case in chosen if case.certified == certified]
-        if part:
-            with clusters((binary, binary), certified) as (reference, subject, certificates):
-                comparison.run_all(part, ToolSide(reference, certificates, tools[0], rules),
-                                   ToolSide(subject, certificates, tools[1], rules))
+    for part in grouped(chosen):
+        with clusters((binary, binary), part[0][1]) as (reference, subject, certificates):
+            comparison.run_all(part, ToolSide(reference, certificates, tools[0], rules),
+                               ToolSide(subject, certificates, tools[1], rules))
     print(f"tools at {binary.kind}: {comparison.steps} steps of {len(chosen)} cases, {comparison.differences} differ, "
           f"{time.monotonic() - began:.0f} s", flush=True)
     return comparison.differences == 0
@@ -162,14 +159,15 @@ def main() -> int:
     parser.add_argument("--newest", action="store_true", help="compare with the newest etcdctl, not with Debian's")
     parser.add_argument("--topic", action="append", default=[], help="only this topic; may be repeated")
     parser.add_argument("--verbose", action="store_true", help="print every answer of etcdctl")
+    parser.add_argument("--timing", action="store_true", help="also run the cases that need an idle machine")
     options = parser.parse_args()
-    try:
-        etcdctl = newest("etcdctl", BUILD_LIMIT_S) if options.newest else ETCDCTL
-    except UnavailableError as error:
-        print(f"tool_run.py: skipped, for the newest etcdctl is missing: {error}")
+    etcdctl = path_of("etcdctl") if options.newest else ETCDCTL
+    if options.newest and not os.path.exists(etcdctl):
+        print("SKIPPED: ctl_differential_newest: the newest etcdctl is not built; run scripts/install-deps --full")
         return SKIPPED
     topics = TOPICS + (NEWER_TOPICS if options.newest else [])
-    same = compare(options.server, [etcdctl, options.ctl], options.newest, options.topic or topics, options.verbose)
+    same = compare(options.server, [etcdctl, options.ctl], options.newest, options.topic or topics, options.verbose,
+                   options.timing)
     return 0 if same else 1
 
 

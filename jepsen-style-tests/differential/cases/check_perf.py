@@ -2,7 +2,8 @@
 
 import re
 
-from differential.steps import COMMAND_TIMEOUT_S, Case, Run
+from cluster import HANG_LIMIT_S
+from differential.steps import Case, Run
 
 BY_NAME = True  # it takes a minute
 
@@ -21,4 +22,4 @@ class Verdicts(Run):
         return "".join(f"{line}: {rest.strip()}\n" for line, (_, rest) in zip(lines, verdicts)) + f"-- ended {code < 2}\n"
 
 
-CASES = [Case("small", [Verdicts("check perf --load s", timeout_s=60 + 2 * COMMAND_TIMEOUT_S)])]
+CASES = [Case("small", [Verdicts("check perf --load s", timeout_s=60 + 2 * HANG_LIMIT_S)])]

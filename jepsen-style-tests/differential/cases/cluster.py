@@ -1,17 +1,19 @@
 """etcdctl endpoint, member, move-leader, alarm and defrag. An Alarm answer has a header since 3.5, so no JSON of it."""
 
-from differential.steps import Case, ctl
+from differential.steps import UNUSED, Case, ctl
 
 WRITERS = ("simple", "table", "json", "fields")
+# A linearizable read returns only once its member has applied the put.
+PUT_EVERYWHERE = [ctl("put a 1"), *[ctl("get a", endpoints=f"{{client{i}}}") for i in range(3)]]
 
 CASES = [
-    Case("endpoint", [ctl("put a 1")] + [
+    Case("endpoint", PUT_EVERYWHERE + [
         ctl(f"endpoint {command} -w {writer}", any_order=command == "health")
         for command in ("status", "health", "hashkv")
         for writer in WRITERS
     ], via="all"),
     Case("endpoint --cluster", [
-        ctl("put a 1"),
+        *PUT_EVERYWHERE,
         ctl("endpoint status --cluster"),
         ctl("endpoint health --cluster", any_order=True),
         ctl("endpoint hashkv --cluster"),
@@ -22,7 +24,7 @@ CASES = [
         ctl("endpoint hashkv --rev {rev}"),
     ], via="follower"),
     Case("endpoint of nobody", [
-        ctl("endpoint health --dial-timeout 500ms --command-timeout 1s", endpoints="127.0.0.1:1"),
+        ctl("endpoint health --dial-timeout 500ms --command-timeout 1s", endpoints=UNUSED[0]),
     ]),
     Case("member list", [ctl(f"member list -w {writer}") for writer in WRITERS], via="follower"),
     Case("member errors", [
@@ -31,13 +33,13 @@ CASES = [
         ctl("member remove 1234abcd"),
         ctl("member promote 1234abcd"),
         ctl("member promote {member1}"),
-        ctl("member update 1234abcd --peer-urls=http://127.0.0.1:1"),
-        ctl("member add m9 --peer-urls=ftp://127.0.0.1:1"),
-        ctl("member add m9 --peer-urls=http://127.0.0.1:1/path"),
+        ctl(f"member update 1234abcd --peer-urls=http://{UNUSED[0]}"),
+        ctl(f"member add m9 --peer-urls=ftp://{UNUSED[0]}"),
+        ctl(f"member add m9 --peer-urls=http://{UNUSED[0]}/path"),
     ], via="follower"),
     Case("move-leader", [
         ctl("move-leader {member1}", endpoints="{all}"),
-        ctl("endpoint status", endpoints="{all}"),
+        ctl("endpoint status", endpoints="{all}", until=r"(?s)\A(?!.*no leader)"),
         ctl("put after move"),
         ctl("move-leader {member0}", endpoints="{client1}"),
         ctl("put after move again -w json"),

@@ -1,6 +1,6 @@
 """Each etcdctl command in each output format. For tools on one kind of server: how servers answer, other topics ask."""
 
-from differential.steps import Case, Decoded, ctl
+from differential.steps import UNUSED, Case, Decoded, ctl
 
 BY_NAME = True
 TEXTS = ("simple", "json", "fields", "table")
@@ -44,9 +44,9 @@ CASES = [
     ]),
     Case("members", [
         *[step for writer in TEXTS for step in (
-            ctl(f"member add new --learner --peer-urls=http://127.0.0.1:9,http://127.0.0.1:10 -w {writer}"),
+            ctl(f"member add new --learner --peer-urls=http://{UNUSED[0]},http://{UNUSED[1]} -w {writer}"),
             ctl("member list", saves={"new": r"([0-9a-f]+), unstarted"}, any_order=True),
-            ctl(f"member update {{new}} --peer-urls=http://127.0.0.1:11 -w {writer}"),
+            ctl(f"member update {{new}} --peer-urls=http://{UNUSED[2]} -w {writer}"),
             ctl("member promote {new}"),
             ctl(f"member remove {{new}} -w {writer}"),
         )],
@@ -56,7 +56,7 @@ CASES = [
         "move-leader", "move-leader zz", "move-leader 1 2", "alarm list x", "alarm disarm x",
         "member add", "member add x", "member add x y", "member remove", "member remove zz", "member remove 1 2",
         "member update 1", "member update zz", "member promote", "member promote zz", "member promote 1",
-        "make-mirror", "make-mirror a b", "make-mirror --no-dest-prefix --dest-prefix=a 127.0.0.1:1",
+        "make-mirror", "make-mirror a b", f"make-mirror --no-dest-prefix --dest-prefix=a {UNUSED[0]}",
         "check perf --load x", "check datascale --load x",
         "snapshot save", "snapshot save a b", "downgrade enable", "downgrade enable 1 2", "downgrade validate",
     )]),

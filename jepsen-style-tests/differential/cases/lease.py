@@ -1,6 +1,6 @@
 """etcdctl lease."""
 
-from differential.steps import Await, Case, End, Silent, Start, ctl
+from differential.steps import Await, Case, End, PutExpiring, Silent, Start, ctl
 
 GRANT = ctl("lease grant 300", saves={"lease": r"lease (\w+) granted"})
 
@@ -67,29 +67,34 @@ CASES = [
         ctl("get r/ --prefix -w json"),
     ], via="follower"),
     Case("expiry", [
-        ctl("lease grant 2", saves={"lease": r"lease (\w+) granted"}),
-        ctl("put x 1 --lease={lease}"),
+        PutExpiring("x"),
         Start("watch", "watch x --rev {rev+2}"),
         Await("watch", 3),
         End("watch"),
         ctl("get x -w json"),
         ctl("lease timetolive {lease}"),
         ctl("lease list"),
-    ]),
+    ], short_leases=True),
     Case("keep-alive", [
         GRANT,
         ctl("lease keep-alive {lease} --once"),
         ctl("lease keep-alive {lease} --once -w json"),
         ctl("lease keep-alive {lease} --once -w fields"),
+        Start("alive", "lease keep-alive {lease}"),
+        Await("alive", 1),
+        End("alive", lines=1),
+        ctl("lease revoke {lease}"),
+        ctl("lease keep-alive {lease} --once"),
+        Start("dead", "lease keep-alive {lease}"),
+        End("dead", by=None),
+    ], via="follower"),
+    Case("keep-alive renews again and again", [
         ctl("lease grant 3", saves={"short": r"lease (\w+) granted"}),
         Start("alive", "lease keep-alive {short}"),
         Await("alive", 2),
         End("alive", lines=2),
         ctl("lease revoke {short}"),
-        ctl("lease keep-alive {short} --once"),
-        Start("dead", "lease keep-alive {short}"),
-        End("dead", by=None),
-    ], via="follower"),
+    ], via="follower", short_leases=True, timing=True),
     Case("keep-alive outlives the lease's time", [
         ctl("lease grant 2", saves={"lease": r"lease (\w+) granted"}),
         ctl("put kept 1 --lease={lease}"),
@@ -101,7 +106,7 @@ CASES = [
         End("alive", lines=5),
         Await("watch", 3),
         End("watch"),
-    ]),
+    ], short_leases=True, timing=True),
     Case("unknown leases and bad arguments", [
         ctl("lease revoke 1234abcd"),
         ctl("lease timetolive 1234abcd"),

@@ -1,7 +1,7 @@
 """What users may do, with and without the permission for it, by etcdctl's own commands."""
 
 from differential.cases.formats import each
-from differential.steps import Await, Call, Case, End, Meant, Run, Send, Start, call, ctl
+from differential.steps import UNUSED, Await, Call, Case, End, Meant, Run, Send, Start, call, ctl
 
 
 def granted(kind: str, key: str, range_end: str = "") -> Call:
@@ -113,8 +113,8 @@ CASES = [
     ], via) for via in ("leader", "follower")],
     Case("the cluster", [
         *USERS,
-        *by("ada", "member add m3 --peer-urls http://127.0.0.1:1", "member remove 1",
-            "member update 1 --peer-urls http://127.0.0.1:1", "alarm disarm", "alarm list", "endpoint status",
+        *by("ada", f"member add m3 --peer-urls http://{UNUSED[0]}", "member remove 1",
+            f"member update 1 --peer-urls http://{UNUSED[0]}", "alarm disarm", "alarm list", "endpoint status",
             "endpoint health"),
         ctl("endpoint health"),
         Meant(ctl("member list"), "user name is empty", "3.4 answers anybody"),
@@ -149,8 +149,8 @@ CASES = [
     ], via="all"),
     Case("locks", [
         *USERS,
-        *[ctl(f"lock --user {user}:p app/l echo held") for user in ("ada", "bob")],
-        Start("lock", "lock app/l --user ada:p"),
+        *[ctl(f"lock --ttl 600 --user {user}:p app/l echo held") for user in ("ada", "bob")],
+        Start("lock", "lock app/l --ttl 600 --user ada:p"),
         Await("lock", 1),
         End("lock"),
     ]),

@@ -1,9 +1,9 @@
 """The Lock and Election services by gRPC, beside etcdctl's own recipes on the same names."""
 
 from cluster.rpc import election_pb, lock_pb
-from differential.steps import Answered, Ask, Await, Call, Case, End, GiveUp, Meant, Silent, Start, call, ctl
+from differential.steps import Answered, Ask, Await, Call, Case, End, GiveUp, Meant, Run, Silent, Start, call, ctl
 
-SOON_S = 0.7
+SOON_S = 0.3
 
 
 def lock(name: str, lease: int) -> Ask:
@@ -12,6 +12,11 @@ def lock(name: str, lease: int) -> Ask:
 
 def campaign(name: str, lease: int) -> Ask:
     return Ask(name, "Election.Campaign", election_pb.CampaignRequest(name=b"q", lease=lease, value=name.encode()))
+
+
+def queued(count: int) -> Run:
+    """Waits until the queue has so many keys."""
+    return ctl("get q --prefix --keys-only", until=f"(?s)(q/.*){{{count}}}", any_order=True)
 
 
 def by_leader(method: str, note: str, key: bytes, rev: str, **fields) -> Call:
@@ -36,8 +41,10 @@ CASES = [
         Answered("first"),
         EVERYTHING,
         lock("second", 34),
+        queued(2),
         Answered("second", SOON_S),
         lock("third", 51),
+        queued(3),
         Answered("third", SOON_S),
         EVERYTHING,
         GiveUp("second"),
@@ -54,14 +61,16 @@ CASES = [
     ], via="follower"),
     Case("a lock beside etcdctl's", [
         *LEASES,
-        Start("etcdctl", "lock q"),
+        Start("etcdctl", "lock q --ttl 600"),
         Await("etcdctl", 1),
         lock("first", 17),
+        queued(2),
         Answered("first", SOON_S),
         End("etcdctl"),
         Answered("first"),
-        Start("next", "lock q"),
-        Silent("next", 0),
+        Start("next", "lock q --ttl 600"),
+        queued(2),
+        Silent("next", 0, SOON_S),
         call("Lock.Unlock", "the first", key=b"q/11"),
         Await("next", 1),
         End("next"),
@@ -78,6 +87,7 @@ CASES = [
         Call("Election.Proclaim", lambda _: election_pb.ProclaimRequest(value=b"x"), "who"),
         Call("Election.Resign", lambda _: election_pb.ResignRequest(), "who"),
         campaign("second", 34),
+        queued(2),
         Answered("second", SOON_S),
         leader("still the first"),
         by_leader("Resign", "the first", b"q/11", "rev"),

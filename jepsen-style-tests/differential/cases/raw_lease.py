@@ -5,9 +5,9 @@ from differential.steps import Case, Reply, Stream, call, ctl
 
 CASES = [
     Case("chosen ids", [
-        call("Lease.LeaseGrant", "grant", ID=4242, TTL=100),
-        call("Lease.LeaseGrant", "again", ID=4242, TTL=100),
-        call("Lease.LeaseGrant", "negative id", ID=-7, TTL=100),
+        call("Lease.LeaseGrant", "grant", ID=4242, TTL=1000),
+        call("Lease.LeaseGrant", "again", ID=4242, TTL=1000),
+        call("Lease.LeaseGrant", "negative id", ID=-7, TTL=1000),
         call("Lease.LeaseGrant", "too long", ID=4343, TTL=9_000_000_001),
         call("Lease.LeaseGrant", "too short", ID=4343, TTL=-3),
         call("Lease.LeaseRevoke", "the short one", ID=4343),
@@ -33,15 +33,15 @@ CASES = [
         call("KV.Range", "everything", key=b"\0", range_end=b"\0"),
     ], via="follower"),
     Case("keep-alive stream", [
-        call("Lease.LeaseGrant", "grant", ID=11, TTL=50),
-        call("Lease.LeaseGrant", "grant another", ID=12, TTL=60),
+        call("Lease.LeaseGrant", "grant", ID=11, TTL=500),
+        call("Lease.LeaseGrant", "grant another", ID=12, TTL=600),
         Stream("Lease.LeaseKeepAlive", lambda _: [
             pb.LeaseKeepAliveRequest(ID=11), Reply(), pb.LeaseKeepAliveRequest(ID=12), Reply(),
             pb.LeaseKeepAliveRequest(ID=13), Reply(), pb.LeaseKeepAliveRequest(ID=11),
             pb.LeaseKeepAliveRequest(ID=12), pb.LeaseKeepAliveRequest(ID=-1), Reply(3)], "known and unknown"),
     ], via="follower"),
     Case("keep-alive stream at the leader", [
-        call("Lease.LeaseGrant", "grant", ID=21, TTL=50),
+        call("Lease.LeaseGrant", "grant", ID=21, TTL=500),
         ctl("put k v --lease=15"),
         Stream("Lease.LeaseKeepAlive", lambda _: [
             pb.LeaseKeepAliveRequest(ID=21), Reply(), pb.LeaseKeepAliveRequest(ID=22), Reply(),

@@ -1,7 +1,7 @@
 """Watch by gRPC: ids of one's own choice, filters, progress, fragments, and creations that fail."""
 
 from cluster.rpc import pb
-from differential.steps import Case, Reply, Stream, ctl
+from differential.steps import SYNCED, Case, Reply, Stream, ctl
 
 HISTORY = [ctl("put w/a 1"), ctl("put w/b 1"), ctl("put w/a 2"), ctl("del w/b"), ctl("put v 1")]
 
@@ -48,14 +48,14 @@ CASES = [
                "no puts, twice"),
         Stream("Watch.Watch", lambda held: [create(held, 2, prev_kv=True), Reply(2)], "previous pairs"),
         Stream("Watch.Watch", lambda held: [
-            create(held, 1, filters=["NOPUT", "NODELETE"]), Reply(), 0.4, PROGRESS, Reply()], "nothing at all"),
+            create(held, 1, filters=["NOPUT", "NODELETE"]), Reply(), SYNCED, PROGRESS, Reply()], "nothing at all"),
     ]),
     Case("progress on request", HISTORY + [
-        Stream("Watch.Watch", lambda held: [create(), Reply(), 0.4, PROGRESS, Reply()], "one watcher"),
-        Stream("Watch.Watch", lambda held: [create(), Reply(), create(), Reply(), 0.4, PROGRESS, Reply()],
+        Stream("Watch.Watch", lambda held: [create(), Reply(), SYNCED, PROGRESS, Reply()], "one watcher"),
+        Stream("Watch.Watch", lambda held: [create(), Reply(), create(), Reply(), SYNCED, PROGRESS, Reply()],
                "two watchers"),
         Stream("Watch.Watch", lambda held: [
-            create(held, 1), Reply(2), 0.4, PROGRESS, Reply(), PROGRESS, Reply()], "after history"),
+            create(held, 1), Reply(2), SYNCED, PROGRESS, Reply(), PROGRESS, Reply()], "after history"),
     ]),
     Case("compacted history", HISTORY + [
         ctl("compaction {rev+3}"),

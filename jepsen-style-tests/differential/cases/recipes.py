@@ -6,17 +6,17 @@ from differential.steps import Await, Case, End, Silent, Start, ctl
 
 CASES = [
     Case("lock around a command", [
-        ctl("lock m -- sh -c 'echo inside; test -n \"$ETCD_LOCK_KEY\" && echo with a key'"),
-        ctl("lock m -- sh -c 'exit 3'"),
+        ctl("lock m --ttl 600 -- sh -c 'echo inside; test -n \"$ETCD_LOCK_KEY\" && echo with a key'"),
+        ctl("lock m --ttl 600 -- sh -c 'exit 3'"),
         ctl("get m --prefix -w json"),
         ctl("lease list", any_order=True),
     ]),
     Case("lock held, and two who want it", [
-        Start("first", "lock m"),
+        Start("first", "lock m --ttl 600"),
         Await("first", 1),
         ctl("get m --prefix --keys-only"),
         ctl("get m --prefix -w json"),
-        Start("second", "lock m"),
+        Start("second", "lock m --ttl 600"),
         ctl("get m --prefix --keys-only", until="(?s)m/.*m/"),
         Silent("second", 0),
         End("first"),
@@ -27,7 +27,7 @@ CASES = [
         ctl("lease list", any_order=True),
     ], via="follower"),
     Case("lock --ttl", [
-        Start("lock", "lock n --ttl 30"),
+        Start("lock", "lock n --ttl 300"),
         Await("lock", 1),
         ctl("lease list", saves={"lease": r"(?m)^([0-9a-f]{12,16})$"}),
         ctl("lease timetolive {lease}"),
