@@ -9,6 +9,7 @@ endif()
 include(compiler)
 include(dependencies)
 include(targets)
+include(tests)
 include(precompiled)
 
 enable_testing()

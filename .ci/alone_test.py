@@ -84,11 +84,17 @@ class AloneTest(unittest.TestCase):
             self.said("a/god.cc")
         self.assertIn("a/god.cc", said.getvalue())
 
-    def test_what_the_newest_commits_changed_is_compiled_every_day(self):
+    def test_changed_files_are_compiled_every_day(self):
         status, said = self.said("--day", "2026-12-22")
         self.assertEqual(1, status)
         self.assertIn("`.ci/alone --day 2026-12-22`", said)
         self.assertIn("alone: 2 of 4 files", said)
+
+    def test_changed_takes_no_share_of_the_day(self):
+        with mock.patch.object(alone, "share_of", return_value={"a/lacking.cc"}):
+            with mock.patch.object(alone.changed, "among", return_value=["a/good.h"]):
+                self.assertEqual((0, "alone: 1 of 1 files compile by themselves\n"), self.said("--changed"))
+                self.assertIn("alone: 1 of 2 files", self.said()[1])
 
     def test_every_file_has_its_turn_once(self):
         units = {f"a/{number}.cc" for number in range(1000)}

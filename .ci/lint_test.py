@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests of the lint step: each tool reports a bug in a new file, passes a good one, and old files are left alone.
 
-Run it as .ci/lint_test.py, after scripts/install-deps --tests.
+Run it as .ci/lint_test.py, after scripts/install-deps --ci.
 """
 
 import contextlib
@@ -34,7 +34,7 @@ class LintTest(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.memory = folder.name
 
-    def said(self, files: dict[str, str], old: str = "") -> tuple[int, str]:
+    def said(self, files: dict[str, str], old: str = "", arguments: tuple[str, ...] = ()) -> tuple[int, str]:
         """The status and the output of a run in a repository that holds the files."""
         before = os.getcwd()
         with tempfile.TemporaryDirectory() as root, contextlib.redirect_stdout(io.StringIO()) as said:
@@ -47,7 +47,7 @@ class LintTest(unittest.TestCase):
                     pathlib.Path(path).write_text(text)
                 memory = mock.patch.dict(os.environ, XDG_CACHE_HOME=self.memory)
                 with memory, mock.patch.multiple(lint, prepare_cpp=self.write_database, RUFF=str(ROOT / lint.RUFF)):
-                    return lint.main([]), said.getvalue()
+                    return lint.main(list(arguments)), said.getvalue()
             finally:
                 os.chdir(before)
 
@@ -66,6 +66,8 @@ class LintTest(unittest.TestCase):
             ("a/a.py", "print(a)\n", "a/a.py:1:7: F821 Undefined name"),
             ("a/a_test.py", "print(a)\n", "a/a_test.py:1:7: F821 Undefined name"),
             ("a/a.py", "def f(x):\n    return x\n", "a/a.py:1: error: Function is missing a type annotation"),
+            ("jepsen-style-tests/chaos/a.py", "def f(x):\n    return x\n", "a.py:1: error: Function is missing a type"),
+            ("jepsen-style-tests/cluster/a.py", "def f(x):\n    return x\n", "a.py:1: error: Function is missing a type"),
         ):
             with self.subTest(path=path, text=text):
                 status, said = self.said({path: text})
@@ -99,6 +101,14 @@ class LintTest(unittest.TestCase):
             for _ in range(2):
                 self.assertEqual(1, self.said({**files, "a/a.cc": files["a/a.cc"] + USED})[0])
             self.assertEqual(["clang-tidy-16"] * 4, looked)
+
+    def test_changed_leaves_out_only_unchanged_cpp(self):
+        files = {"a/a.cc": MOVED + USED, "a/b.cc": MOVED + USED, "a/a.py": "print(a)\n"}
+        with mock.patch.object(lint.changed, "among", return_value=["a/b.cc"]):
+            _, said = self.said(files, arguments=("--changed",))
+        self.assertNotIn("a/a.cc", said)
+        self.assertIn("a/b.cc:5:10: warning", said)
+        self.assertIn("a/a.py:1:7: F821", said)
 
     def test_old_files_are_left_alone(self):
         files = {"a/a.cc": "no C++", "a/a.py": "print(a)\n", "a/b.py": "print(b)\n"}

@@ -5,6 +5,7 @@ Run it as .ci/tidy_test.py. Words that tidy bans are put together here from halv
 """
 
 import contextlib
+import hashlib
 import importlib.machinery
 import importlib.util
 import os
@@ -170,6 +171,8 @@ class Bans(TidyTest):
     def test_small_things(self):
         self.check("banned", "kvstore/a.h", HEADER + "using namespace absl;\n", line=4)
         self.check("banned", "server/a.cc", "void F() { out << std::endl; }\n")
+        self.check("banned", "server/a.cc", 'auto text = fmt::join(words, " ");\n')
+        self.passes("server/a.cc", '#include <fmt/ranges.h>\n\nauto text = fmt::join(words, " ");\n')
         self.check("banned", "docs/a.md", "Text.\nTO" + "DO: more\n", line=2)
         self.check("banned", "scripts/a.sh", "# FIX" + "ME\n")
         self.passes("kvstore/a.cc", "using namespace absl;\n")
@@ -346,6 +349,23 @@ class Averages(unittest.TestCase):
         self.assertEqual([], self.found("test-lines", {"kvstore/a.cc": "int a;\n"}))
 
 
+class Console(unittest.TestCase):
+    def test_the_site_must_be_built_from_the_present_sources(self):
+        source, site, new = "server/console/src/a.ts", "server/console/site/a.js", "server/console/src/b.ts"
+        built = {source: "source\n", site: "site\n"}
+        sums = "".join(f"{hashlib.sha256(text.encode()).hexdigest()}  {path}\n" for path, text in built.items())
+        for files, stale in (
+            (built, []),
+            ({**built, source: "changed\n"}, [source]),
+            ({**built, site: "changed\n"}, [site]),
+            ({**built, new: "new\n"}, [new]),
+            ({site: built[site]}, [tidy.CONSOLE_SUMS]),
+        ):
+            with self.subTest(files=files), repository({**files, tidy.CONSOLE_SUMS: sums}):
+                findings = tidy.findings_in(tidy.read_text_files())
+                self.assertEqual(stale, [path for path, _, rule, _ in findings if rule == "console"])
+
+
 class Program(TidyTest):
     def run_tidy(self, *options: str, path: str = os.environ["PATH"]) -> tuple[int, str]:
         result = subprocess.run([sys.executable, TIDY, *options], capture_output=True, text=True,
@@ -358,7 +378,7 @@ class Program(TidyTest):
             self.assertEqual(1, code)
             self.assertRegex(output, r"^kvstore/a\.cc:1: format: .*\n$")
             code, output = self.run_tidy("--fix")
-            self.assertEqual((0, "tidy: 2 files keep 15 rules\n"), (code, output))
+            self.assertEqual((0, "tidy: 2 files keep 16 rules\n"), (code, output))
             self.assertEqual("int a;\n", pathlib.Path("kvstore/a.cc").read_text())
 
     def test_a_missing_clang_format_is_said(self):

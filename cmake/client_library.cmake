@@ -37,16 +37,11 @@ set(libconclave_targets "")
 conclave_collect_objects(conclave_client_library libconclave_targets)
 
 # The public headers make visible what they declare; all the rest is hidden.
-set(libconclave_code
+set_target_properties(${libconclave_targets} PROPERTIES
   POSITION_INDEPENDENT_CODE ON
   CXX_VISIBILITY_PRESET hidden
-  VISIBILITY_INLINES_HIDDEN ON)
-set_target_properties(${libconclave_targets} PROPERTIES ${libconclave_code})
-if(CONCLAVE_PRECOMPILED_HEADERS)
-  conclave_precompiled_header(conclave_precompiled_libconclave)
-  set_target_properties(conclave_precompiled_libconclave PROPERTIES ${libconclave_code})
-  set_target_properties(${libconclave_targets} PROPERTIES CONCLAVE_PRECOMPILED_KIND libconclave)
-endif()
+  VISIBILITY_INLINES_HIDDEN ON
+  CONCLAVE_PRECOMPILED_KIND libconclave)
 
 # The objects, and what they need that is not ours.
 set(libconclave_objects "")

@@ -5,6 +5,9 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 set(CONCLAVE_SANITIZE "" CACHE STRING "Sanitizers to build with, as in -fsanitize= (empty: none)")
 
+option(CONCLAVE_OPTIMISE_TOOLS "Optimise the client, the tools and the test drivers too, not only the server and the simulator" ON)
+option(CONCLAVE_MOLD "Link with mold where it is installed" OFF)
+
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
@@ -13,15 +16,27 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin")
 # Our own CHECK is on in every build; -DNDEBUG would only hide assertions of the libraries' headers. Link-time optimisation
 # saves up to 6 % of the instructions, but no time that could be measured.
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -fno-omit-frame-pointer")
-# Lines are all that a report of a sanitizer needs of the symbols, and cost half the time.
-set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g1 -fno-omit-frame-pointer")
-# The sources of a test need not be fast, only what they test.
-set(CONCLAVE_TEST_OPTIONS -O0)
+# Debian's hardening flags. A packager's own level of _FORTIFY_SOURCE takes precedence.
+string(APPEND CMAKE_CXX_FLAGS_RELEASE " -fstack-protector-strong -Wformat-security")
+if(NOT CMAKE_CXX_FLAGS MATCHES _FORTIFY_SOURCE)
+  string(APPEND CMAKE_CXX_FLAGS_RELEASE " -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2")
+endif()
+add_link_options("$<$<CONFIG:Release>:LINKER:-z,relro,-z,now>")
+# A sanitizer's report needs only line numbers, which take half the time of full symbols.
+set(CMAKE_CXX_FLAGS_DEBUG "-Og -g1 -fno-omit-frame-pointer")
+# For code that need not be fast, such as the sources of tests. _FORTIFY_SOURCE requires optimisation.
+set(CONCLAVE_UNOPTIMISED_OPTIONS -O0 -U_FORTIFY_SOURCE)
 
-add_compile_options(-pthread -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Werror)
+# The development presets turn warnings into errors. A release must also build with compilers that have new warnings.
+add_compile_options(-pthread -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual)
 if(CONCLAVE_SANITIZE)
   add_compile_options(-fsanitize=${CONCLAVE_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CONCLAVE_SANITIZE})
+endif()
+
+find_program(MOLD_PROGRAM mold)
+if(CONCLAVE_MOLD AND MOLD_PROGRAM)
+  add_link_options(-fuse-ld=mold)
 endif()
 
 # Joined sources are included by their full paths. In __FILE__ those would make every checkout compile them again.

@@ -8,24 +8,6 @@
 
 option(CONCLAVE_PRECOMPILED_HEADERS "Read the headers that nearly every file includes only once" ON)
 
-# conclave_precompiled_header(<name> HEADERS <a> ... DEPS lib ... [OPTIONS -x ...]): one such header and nothing else. Who reuses
-# it must be compiled with the same options, and with the same definitions for the libraries in it (-Winvalid-pch tells).
-function(conclave_precompiled_header name)
-  cmake_parse_arguments(ARG "" "" "HEADERS;DEPS;OPTIONS" ${ARGN})
-  set(no_source "${PROJECT_BINARY_DIR}/precompiled/none.cc")
-  if(NOT EXISTS "${no_source}")
-    file(WRITE "${no_source}" "")
-  endif()
-  add_library(${name} OBJECT EXCLUDE_FROM_ALL "${no_source}")
-  target_link_libraries(${name} PRIVATE absl::any_invocable absl::flat_hash_map absl::statusor fmt::fmt ${ARG_DEPS})
-  target_compile_options(${name} PRIVATE ${ARG_OPTIONS})
-  target_precompile_headers(${name} PRIVATE
-    <algorithm> <array> <atomic> <charconv> <chrono> <cstddef> <cstdint> <deque> <functional> <limits> <map> <memory>
-    <optional> <set> <string> <string_view> <utility> <variant> <vector>
-    <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/status.h> <absl/status/statusor.h>
-    <fmt/format.h> ${ARG_HEADERS})
-endfunction()
-
 # conclave_precompile(<target> KIND library|test DEPS lib ...): has the target use the precompiled header that fits.
 function(conclave_precompile target)
   cmake_parse_arguments(ARG "" "KIND" "DEPS" ${ARGN})
@@ -40,42 +22,81 @@ function(conclave_reuse_precompiled_headers)
   endif()
   get_property(targets GLOBAL PROPERTY CONCLAVE_PRECOMPILE)
   foreach(target IN LISTS targets)
-    get_target_property(kind ${target} CONCLAVE_PRECOMPILED_KIND)
-    conclave_links_protos(${target} links_protos)
-    if(links_protos)
-      set(kind ${kind}_with_protos)
-    endif()
+    conclave_precompiled_header_for(${target} header)
     # All that the headers take from a target's definitions; not every target links fmt.
     target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:fmt::fmt,INTERFACE_COMPILE_DEFINITIONS>)
-    target_precompile_headers(${target} REUSE_FROM conclave_precompiled_${kind})
+    target_precompile_headers(${target} REUSE_FROM ${header})
   endforeach()
 endfunction()
 
-# conclave_links_protos(<target> <variable>): whether conclave_protos is among what the target links, directly or not.
-function(conclave_links_protos target variable)
-  get_target_property(links ${target} CONCLAVE_LINKS_PROTOS)
+# conclave_precompiled_header_for(<target> <variable>): returns the name of the precompiled header that suits the target, and
+# defines that header on first use. GCC accepts it only if it was compiled with the target's options (-Winvalid-pch reports that).
+function(conclave_precompiled_header_for target variable)
+  get_target_property(kind ${target} CONCLAVE_PRECOMPILED_KIND)
+  set(name conclave_precompiled_${kind})
+  set(headers
+    <algorithm> <array> <atomic> <charconv> <chrono> <cstddef> <cstdint> <deque> <functional> <limits> <map> <memory>
+    <optional> <set> <string> <string_view> <utility> <variant> <vector>
+    <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/status.h> <absl/status/statusor.h>
+    <fmt/format.h> <nlohmann/json.hpp>)
+  set(deps absl::any_invocable absl::flat_hash_map absl::statusor fmt::fmt nlohmann_json::nlohmann_json)
+  if(kind STREQUAL test)
+    list(APPEND headers <gmock/gmock.h> <gtest/gtest.h>)
+    list(APPEND deps GTest::gmock)
+  endif()
+
+  conclave_links(${target} conclave_protos server_messages)
+  conclave_links(${target} conclave_client_protos client_messages)
+  if(server_messages)
+    string(APPEND name _with_protos)
+    list(APPEND headers <kvstore/proto/rpc.pb.h>)
+    list(APPEND deps conclave_protos)
+  elseif(client_messages)
+    string(APPEND name _with_client_protos)
+    list(APPEND headers <client/proto/rpc.pb.h>)
+    list(APPEND deps conclave_client_protos)
+  endif()
+
+  set(options "")
+  get_target_property(target_options ${target} COMPILE_OPTIONS)
+  if(-O0 IN_LIST target_options)
+    string(APPEND name _unoptimised)
+    set(options ${CONCLAVE_UNOPTIMISED_OPTIONS})
+  endif()
+
+  set(${variable} ${name} PARENT_SCOPE)
+  if(TARGET ${name})
+    return()
+  endif()
+  set(no_source "${PROJECT_BINARY_DIR}/precompiled/none.cc")
+  file(CONFIGURE OUTPUT "${no_source}" CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL "${no_source}")
+  target_link_libraries(${name} PRIVATE ${deps})
+  target_compile_options(${name} PRIVATE ${options})
+  target_precompile_headers(${name} PRIVATE ${headers})
+  foreach(property IN ITEMS POSITION_INDEPENDENT_CODE CXX_VISIBILITY_PRESET VISIBILITY_INLINES_HIDDEN)
+    get_property(value TARGET ${target} PROPERTY ${property})
+    set_property(TARGET ${name} PROPERTY ${property} ${value})
+  endforeach()
+endfunction()
+
+# conclave_links(<target> <library> <variable>): returns true if the target links the library, directly or not.
+function(conclave_links target library variable)
+  get_target_property(links ${target} CONCLAVE_LINKS_${library})
   if(links STREQUAL links-NOTFOUND)
     set(links FALSE)
     get_target_property(deps ${target} CONCLAVE_DEPS)
+    if(NOT deps AND target MATCHES "^conclave_")  # an interface library
+      get_target_property(deps ${target} INTERFACE_LINK_LIBRARIES)
+    endif()
     foreach(dep IN LISTS deps)
-      if(dep STREQUAL conclave_protos)
+      if(dep STREQUAL library)
         set(links TRUE)
       elseif(TARGET ${dep} AND NOT links)
-        conclave_links_protos(${dep} links)
+        conclave_links(${dep} ${library} links)
       endif()
     endforeach()
-    set_target_properties(${target} PROPERTIES CONCLAVE_LINKS_PROTOS ${links})
+    set_target_properties(${target} PROPERTIES CONCLAVE_LINKS_${library} ${links})
   endif()
   set(${variable} ${links} PARENT_SCOPE)
 endfunction()
-
-if(CONCLAVE_PRECOMPILED_HEADERS)
-  set(messages <kvstore/proto/rpc.pb.h>)
-  set(test_headers <gmock/gmock.h> <gtest/gtest.h>)
-  conclave_precompiled_header(conclave_precompiled_library)
-  conclave_precompiled_header(conclave_precompiled_library_with_protos HEADERS ${messages} DEPS conclave_protos)
-  conclave_precompiled_header(conclave_precompiled_test
-    HEADERS ${test_headers} DEPS GTest::gmock OPTIONS ${CONCLAVE_TEST_OPTIONS})
-  conclave_precompiled_header(conclave_precompiled_test_with_protos
-    HEADERS ${test_headers} ${messages} DEPS GTest::gmock conclave_protos OPTIONS ${CONCLAVE_TEST_OPTIONS})
-endif()

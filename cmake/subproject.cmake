@@ -23,6 +23,7 @@ foreach(wanted IN ITEMS absl:absl::status fmt:fmt::fmt nlohmann_json:nlohmann_js
 endforeach()
 
 include(targets)
+include(tests)
 include(precompiled)
 add_subdirectory(raft/base EXCLUDE_FROM_ALL)
 add_subdirectory(client EXCLUDE_FROM_ALL)

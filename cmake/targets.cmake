@@ -17,7 +17,7 @@ function(conclave_library name)
     add_library(${name}_same OBJECT EXCLUDE_FROM_ALL ${one_form})
     target_include_directories(${name}_same PUBLIC "${PROJECT_SOURCE_DIR}")
     target_link_libraries(${name}_same PRIVATE ${ARG_DEPS} ${ARG_OWN})
-    conclave_join_sources(${name}_same)
+    conclave_join_sources(${name}_same 6)
     conclave_precompile(${name}_same KIND library DEPS ${ARG_DEPS})
     set(same_objects $<TARGET_OBJECTS:${name}_same>)
   endif()
@@ -33,7 +33,7 @@ function(conclave_library name)
   target_link_libraries(${name}_sim PUBLIC ${sim_deps} PRIVATE ${ARG_OWN})
   foreach(form IN ITEMS ${name} ${name}_sim)
     set_target_properties(${form} PROPERTIES LINKER_LANGUAGE CXX)  # all of its sources may be in ${name}_same
-    conclave_join_sources(${form})
+    conclave_join_sources(${form} 6)
     conclave_precompile(${form} KIND library DEPS ${ARG_DEPS})
   endforeach()
 endfunction()
@@ -58,11 +58,12 @@ function(conclave_split_sources two_forms one_form)
   set(${one_form} ${one} PARENT_SCOPE)
 endfunction()
 
-# What tests run: the unit tests, which is all that the sanitizer presets build, and what every other test needs.
-if(PROJECT_IS_TOP_LEVEL)
-  add_custom_target(unit_tests)
-  add_custom_target(system_tests)
-endif()
+# conclave_tools_folder(): marks the current folder and its subfolders as code that the dev preset does not optimise.
+function(conclave_tools_folder)
+  if(PROJECT_IS_TOP_LEVEL AND NOT CONCLAVE_OPTIMISE_TOOLS)
+    add_compile_options(${CONCLAVE_UNOPTIMISED_OPTIONS})
+  endif()
+endfunction()
 
 # conclave_program(<name> SOURCES a_main.cc ... DEPS lib ...): an executable in bin. Its allocations are jemalloc's, but a
 # sanitizer must see them itself.
@@ -83,73 +84,25 @@ endfunction()
 # the files are compiled some at a time. The debug preset goes without: each must also compile by itself.
 option(CONCLAVE_JOINED_SOURCES "Compile the sources of a target some at a time" ON)
 
-function(conclave_join_sources target)
+function(conclave_join_sources target batch_size)
   if(CONCLAVE_JOINED_SOURCES)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 6)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${batch_size})
   endif()
-endfunction()
-
-# conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [ONE_THREAD] [SHARDS n]): one GoogleTest
-# program, one ctest entry per test suite program. APART are sources whose names would meet those of the others. Label "unit" (the default) marks what the sanitizer presets run too; the thread sanitizer
-# leaves out what has ONE_THREAD, for it would find nothing there. The tests of a long program are shared out to n entries.
-function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD" "TIMEOUT;SHARDS" "SOURCES;APART;DEPS;LABELS" ${ARGN})
-  if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
-    return()
-  endif()
-  if(NOT ARG_LABELS)
-    set(ARG_LABELS unit)
-  endif()
-  if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 120)
-  endif()
-  if(CONCLAVE_SANITIZE)  # at -O0, and up to fifteen times as slow; the limit is for what hangs
-    math(EXPR ARG_TIMEOUT "5 * ${ARG_TIMEOUT}")
-  endif()
-  add_executable(${name} ${ARG_SOURCES} ${ARG_APART})
-  target_link_libraries(${name} PRIVATE ${ARG_DEPS} GTest::gmock GTest::gtest_main)
-  target_compile_options(${name} PRIVATE ${CONCLAVE_TEST_OPTIONS})
-  conclave_join_sources(${name})
-  set_source_files_properties(${ARG_APART} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-  conclave_precompile(${name} KIND test DEPS ${ARG_DEPS})
-  set(entries ${name})
-  if(ARG_SHARDS)
-    list(TRANSFORM entries APPEND _1)
-    foreach(shard RANGE 2 ${ARG_SHARDS})
-      list(APPEND entries ${name}_${shard})
-    endforeach()
-  endif()
-  list(LENGTH entries shards)
-  if("unit" IN_LIST ARG_LABELS)
-    add_dependencies(unit_tests ${name})
-  else()
-    add_dependencies(system_tests ${name})
-  endif()
-  set(shard 0)
-  # The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
-  # without the list, what gRPC does takes seconds instead of many minutes.
-  foreach(entry IN LISTS entries)
-    add_test(NAME ${entry} COMMAND ${name})
-    set_tests_properties(${entry} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT}
-      ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/tsan.supp:suppress_equal_addresses=0;LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/lsan.supp:print_suppressions=0;GTEST_TOTAL_SHARDS=${shards};GTEST_SHARD_INDEX=${shard}")
-    math(EXPR shard "${shard} + 1")
-  endforeach()
-endfunction()
-
-# conclave_long_test(<name> PROGRAM test FILTER tests SCALE n): random tests of a program for n times as long (raft/base/test_scale.h), which
-# is a million operations of each module or more. As released only: under a sanitizer the usual length must do.
-function(conclave_long_test name)
-  cmake_parse_arguments(ARG "" "PROGRAM;FILTER;SCALE" "" ${ARGN})
-  if(CONCLAVE_SANITIZE)
-    return()
-  endif()
-  add_dependencies(system_tests ${ARG_PROGRAM})
-  add_test(NAME ${name} COMMAND ${ARG_PROGRAM} --gtest_filter=${ARG_FILTER} --gtest_brief=1)
-  set_tests_properties(${name} PROPERTIES LABELS slow TIMEOUT 300 ENVIRONMENT "CONCLAVE_TEST_SCALE=${ARG_SCALE}")
 endfunction()
 
 # The headers of all messages, and nothing compiled: enough for tools that read the sources (.ci/lint).
 add_custom_target(conclave_generated_headers)
+
+# conclave_generated_code(<target>): compiles protoc's output without warnings. Sanitizers check its memory accesses only.
+function(conclave_generated_code target)
+  target_compile_options(${target} PRIVATE -w)
+  if(CONCLAVE_SANITIZE)
+    target_compile_options(${target} PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
+  endif()
+  if(CONCLAVE_SANITIZE MATCHES undefined)
+    target_compile_options(${target} PRIVATE -fno-sanitize=undefined)
+  endif()
+endfunction()
 
 # conclave_protos(<name> FILES a.proto ... [GRPC]): the messages of the files, generated as if in the source tree, so that
 # they are included as "kvstore/proto/a.pb.h". With GRPC, the stubs of grpc++ as well.
@@ -179,8 +132,5 @@ function(conclave_protos name)
   add_library(${name} STATIC ${generated})
   target_include_directories(${name} SYSTEM PUBLIC "${PROJECT_BINARY_DIR}/generated")
   target_link_libraries(${name} PUBLIC protobuf::libprotobuf ${ARG_DEPS})
-  target_compile_options(${name} PRIVATE -w)
-  if(CONCLAVE_SANITIZE MATCHES undefined)  # the generators' business; memory is checked there, too
-    target_compile_options(${name} PRIVATE -fno-sanitize=undefined)
-  endif()
+  conclave_generated_code(${name})
 endfunction()

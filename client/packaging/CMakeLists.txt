@@ -1,7 +1,7 @@
 # Each way in which users get Conclave. Most of the time goes into the subproject, which builds the client without optimisation.
 if(TARGET conclavectl AND NOT CONCLAVE_SANITIZE)
   foreach(way IN ITEMS prefix subproject debian)
-    conclave_script_test(packaging_${way} LABELS e2e slow TIMEOUT 600 COMMAND run.py --build ${PROJECT_BINARY_DIR} ${way})
+    conclave_script_test(packaging_${way} LABELS e2e slow full packaging COMMAND run.py --build ${PROJECT_BINARY_DIR} ${way})
   endforeach()
 endif()
 

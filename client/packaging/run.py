@@ -102,11 +102,21 @@ def must_show_only_the_public_interface(library: str) -> None:
     assert any(symbol.startswith("conclave::Client::Put(") for symbol in symbols), symbols
 
 
+def must_be_hardened(installed: Installation) -> None:
+    """Checks the stack protector, FORTIFY and BIND_NOW in the server, the command line and the shared library."""
+    for path in (installed.program("conclave"), installed.program("conclavectl"), os.path.join(installed.libraries, "libconclave.so")):
+        assert "BIND_NOW" in run("readelf", "-d", path), f"{path}: no BIND_NOW"
+        assert "GNU_RELRO" in run("readelf", "-l", path), f"{path}: no RELRO"
+        assert "__stack_chk_fail" in run("nm", "-D", path), f"{path}: no stack protector"
+    assert re.search(r" U __\w+_chk@", run("nm", "-D", installed.program("conclave"))), "conclave: no fortified call"
+
+
 def way_prefix(build: str, folder: str) -> None:
     """`cmake --install`, and a program with each form of the library."""
     run("cmake", "--install", build, "--prefix", f"{folder}/usr")
     installed = Installation(f"{folder}/usr")
     must_show_only_the_public_interface(os.path.join(installed.libraries, "libconclave.so"))
+    must_be_hardened(installed)
     programs = {
         form: configure_and_build(EXAMPLE, f"{folder}/{form}", f"-DFORM={form}", f"-DCMAKE_PREFIX_PATH={installed.prefix}",
                                   # What many programs do: it must not hide what they use of ours.

@@ -26,7 +26,4 @@ add_dependencies(conclave_generated_headers conclave_client_protos_headers)
 add_library(conclave_client_protos STATIC ${outputs})
 target_include_directories(conclave_client_protos SYSTEM PUBLIC "${generated}")
 target_link_libraries(conclave_client_protos PUBLIC protobuf::libprotobuf)
-target_compile_options(conclave_client_protos PRIVATE -w)
-if(CONCLAVE_SANITIZE MATCHES undefined)  # the generator's business; memory is checked there, too
-  target_compile_options(conclave_client_protos PRIVATE -fno-sanitize=undefined)
-endif()
+conclave_generated_code(conclave_client_protos)

@@ -5,8 +5,5 @@ conclave_library(conclave_client_transport
 conclave_test(client_transport_test
   SOURCES boot_clock_test.cc endpoint_test.cc grpc_connection_test.cc grpc_transport_test.cc proxy_test.cc
   DEPS conclave_client_transport)
-if(TEST client_transport_test)  # its time limits want the processors for themselves
-  set_tests_properties(client_transport_test PROPERTIES PROCESSORS 2)
-endif()
 # Needs the etcd of the machine.
 conclave_test(client_transport_tls_test SOURCES tls_test.cc DEPS conclave_client_transport LABELS e2e)

@@ -1,3 +1,5 @@
+conclave_tools_folder()
+
 # Configurations in a simulated cluster.
 conclave_test(dynamic_config_test
   SOURCES config_seeded_bugs_test.cc last_good_test.cc publish_test.cc reading_test.cc roll_out_test.cc

@@ -10,26 +10,31 @@ set(sources front_end.cc restore_file.cc take_message.cc target.cc)
 
 list(TRANSFORM targets APPEND .cc OUTPUT_VARIABLE target_sources)
 
+# The inputs that long searches have found (search.py). They are thousands of files, so they are unpacked only when they change.
+set(kept "${CMAKE_CURRENT_BINARY_DIR}/kept")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS corpus.tar.xz)
+file(SHA256 "${CMAKE_CURRENT_SOURCE_DIR}/corpus.tar.xz" corpus_hash)
+if(NOT EXISTS "${kept}/${corpus_hash}")
+  file(REMOVE_RECURSE "${kept}")
+  file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/corpus.tar.xz" DESTINATION "${kept}")
+  file(TOUCH "${kept}/${corpus_hash}")
+endif()
+
 if(CONCLAVE_SANITIZE MATCHES fuzzer)
   add_executable(conclave-fuzz fuzz_main.cc ${sources} ${target_sources})
   target_link_libraries(conclave-fuzz PRIVATE ${deps})
   target_link_options(conclave-fuzz PRIVATE -fsanitize=fuzzer)
-  conclave_join_sources(conclave-fuzz)
-  # What long searches have found (search.py).
-  set(kept "${CMAKE_CURRENT_BINARY_DIR}/kept")
-  file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/corpus.tar.xz" DESTINATION "${kept}")
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS corpus.tar.xz)
+  conclave_join_sources(conclave-fuzz 6)
   # The same inputs each time, so that a failure is one that a change has brought; by hand, seeds and time are free.
   set(CONCLAVE_FUZZ_RUNS 20000 CACHE STRING "How many inputs ctest gives each fuzz target")
   foreach(target IN LISTS targets)
     set(corpus "${CMAKE_CURRENT_BINARY_DIR}/corpus/${target}")
     file(MAKE_DIRECTORY "${corpus}" "${kept}/${target}")
-    add_test(NAME fuzz_${target}
+    conclave_add_test(fuzz_${target} LABELS fuzz
       COMMAND conclave-fuzz ${target} ${corpus} -seed=1 -runs=${CONCLAVE_FUZZ_RUNS} -max_total_time=60 -timeout=10 -rss_limit_mb=1024
         -entropic=0 -print_final_stats=1 -artifact_prefix=${corpus}-)
-    add_test(NAME fuzz_${target}_kept
+    conclave_add_test(fuzz_${target}_kept LABELS fuzz
       COMMAND conclave-fuzz ${target} ${kept}/${target} -runs=0 -timeout=10 -entropic=0 -artifact_prefix=${corpus}-)
-    set_tests_properties(fuzz_${target} fuzz_${target}_kept PROPERTIES LABELS fuzz TIMEOUT 120)
   endforeach()
 else()
   conclave_test(fuzz_seeds_test SOURCES seeds_test.cc ${sources} ${target_sources} DEPS ${deps} ONE_THREAD)

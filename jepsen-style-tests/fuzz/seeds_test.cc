@@ -1,7 +1,11 @@
-// Runs every fuzz target without a fuzzer: on its seeds, and on copies of them that are cut, joined
-// and damaged at random.
+// Runs every fuzz target without a fuzzer: on its seeds, on copies of them that are cut, joined and
+// damaged at random, and on the inputs of corpus.tar.xz.
 #include <gtest/gtest.h>
 
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,6 +48,20 @@ TEST_P(FuzzSeedsTest, DamagedSeedsAreDecodedOrRefused) {
   for (const std::string& seed : seeds) GetParam().run(seed);
   Random random(1);
   for (int i = 0; i < Scaled(1000); ++i) GetParam().run(Damaged(seeds, random));
+}
+
+TEST_P(FuzzSeedsTest, KeptInputsAreDecodedOrRefused) {
+  // CMake unpacks the archive into the folder in which ctest runs this program.
+  const std::filesystem::path folder = std::filesystem::path("kept") / GetParam().name;
+  ASSERT_TRUE(std::filesystem::is_directory(folder))
+      << folder << " is missing: run this test with ctest, and add inputs with search.py --keep";
+  const std::set<std::filesystem::path> files(std::filesystem::directory_iterator(folder), {});
+  ASSERT_FALSE(files.empty());
+  for (const std::filesystem::path& file : files) {
+    std::ifstream stream(file, std::ios::binary);
+    ASSERT_TRUE(stream) << file;
+    GetParam().run(std::string(std::istreambuf_iterator<char>(stream), {}));
+  }
 }
 
 INSTANTIATE_TEST_SUITE_P(Targets, FuzzSeedsTest, ::testing::ValuesIn(Targets()),

@@ -1,3 +1,5 @@
+conclave_tools_folder()
+
 conclave_library(conclave_links
   SOURCES commands.cc flow.cc link.cc passage.cc relay.cc socket_owner.cc
   DEPS conclave_net absl::any_invocable absl::statusor fmt::fmt

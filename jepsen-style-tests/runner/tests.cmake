@@ -5,3 +5,4 @@ conclave_test(sim_runner_test
   APART partition_test.cc run_test.cc swarm_options_test.cc
   DEPS conclave_sim_runner_sim
   LABELS sim)
+target_compile_definitions(sim_runner_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")

@@ -1,1 +1,3 @@
+conclave_tools_folder()
+
 conclave_program(conclave-client-driver SOURCES driver_main.cc DEPS conclave_client_library)

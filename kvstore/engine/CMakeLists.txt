@@ -8,9 +8,8 @@ conclave_library(conclave_kv_engine
   DEPS conclave_base absl::strings absl::time fmt::fmt leveldb::leveldb)
 conclave_test(kv_engine_test
   SOURCES cached_only_test.cc engine_home_test.cc engine_test.cc leveldb_compaction_test.cc leveldb_damage_test.cc leveldb_engine_test.cc leveldb_full_disk_test.cc
-    leveldb_manifest_test.cc leveldb_room_test.cc memory_engine_test.cc read_ahead_test.cc snapshot_test.cc write_buffer_test.cc
-  APART leveldb_home_test.cc
-  DEPS conclave_kv_engine
-  TIMEOUT 300)
+    leveldb_manifest_test.cc leveldb_room_test.cc memory_engine_test.cc read_ahead_test.cc write_buffer_test.cc
+  APART leveldb_home_test.cc snapshot_test.cc
+  DEPS conclave_kv_engine)
 # On a drained engine, whose threads take turns with the caller's.
-conclave_test(engine_crash_images_test SOURCES leveldb_crash_images_test.cc DEPS conclave_kv_engine TIMEOUT 300 ONE_THREAD)
+conclave_test(engine_crash_images_test SOURCES leveldb_crash_images_test.cc DEPS conclave_kv_engine ONE_THREAD)

@@ -1,3 +1,5 @@
+conclave_tools_folder()
+
 # The workloads of the simulator on real servers, and their judges.
 conclave_library(conclave_chaos_clients
   SOURCES compare.cc event_recorder.cc judge.cc lines.cc load.cc members.cc meter.cc real_process.cc real_site.cc run.cc

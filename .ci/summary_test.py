@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""Tests that .ci/summary finds every kind of skip in the reports of a real ctest."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+SUMMARY = pathlib.Path(__file__).resolve().parent / "summary"
+UNITTEST = """import unittest
+class A(unittest.TestCase):
+    def test_runs(self): pass
+    def test_skips(self): self.skipTest("no fish")
+unittest.main()
+"""
+
+
+def summarise(script):
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        (folder / "one.py").write_text(script)
+        (folder / "CTestTestfile.cmake").write_text(
+            f'add_test(one "{sys.executable}" one.py)\nset_tests_properties(one PROPERTIES SKIP_RETURN_CODE 77)\n')
+        subprocess.run(["ctest", "--output-junit", "dev.xml"], cwd=folder, check=True, capture_output=True)
+        done = subprocess.run([SUMMARY, folder / "dev.xml"], capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout
+
+
+class SummaryTest(unittest.TestCase):
+    def test_a_test_that_skips_nothing_passes(self):
+        status, said = summarise(r"import os; os.write(1, b'3 records were skipped <\x1b\x00\xff>')")
+        self.assertEqual(0, status)
+        self.assertRegex(said, r"s  one \(dev\)\nNothing was skipped.\n$")
+
+    def test_every_kind_of_skip_is_listed(self):
+        for script, listed in (
+            ("raise SystemExit(77)", "the whole test"),
+            ("print('SKIPPED: console: no Chromium'); raise SystemExit(77)", "console: no Chromium"),
+            ("print('SKIPPED: zsh: not installed')", "zsh: not installed"),
+            ("print('[  SKIPPED ] Suite.Name (0 ms)')", "Suite.Name"),
+            (UNITTEST, "skipped=1"),
+        ):
+            with self.subTest(script=script):
+                status, said = summarise(script)
+                self.assertEqual(77, status)
+                self.assertTrue(said.endswith(f"Skipped:\n  one (dev): {listed}\n"), said)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,112 @@
+# Declares tests. A test's labels say what it is and in which tier of scripts/test it runs (docs/testing.md):
+#   unit, sim, e2e, fuzz   its kind
+#   ci                     tiers 2 and 3 only
+#   full                   tier 3 only
+#   timing                 tier 3 only: it checks real latency, and runs alone
+#   load                   it keeps the machine busy, and runs alone
+
+# Targets that build what the tests need: the unit tests, those of them that CI runs under TSan, and all other tests.
+if(PROJECT_IS_TOP_LEVEL)
+  add_custom_target(unit_tests)
+  add_custom_target(thread_tests)
+  add_custom_target(system_tests)
+endif()
+
+# conclave_add_test(<name> LABELS label ... [COST seconds] [ENVIRONMENT NAME=value ...] COMMAND program argument ...): a ctest entry.
+# Tests with a high COST start first. A test that cannot run here exits with 77.
+function(conclave_add_test name)
+  cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;COMMAND" ${ARGN})
+  add_test(NAME ${name} COMMAND ${ARG_COMMAND})
+  # The time limit only ends a test that hangs. It must never fail a test on a slow machine.
+  set_tests_properties(${name} PROPERTIES
+    LABELS "${ARG_LABELS}" ENVIRONMENT "${ARG_ENVIRONMENT}" SKIP_RETURN_CODE 77 TIMEOUT 1200)
+  if(ARG_COST)
+    set_tests_properties(${name} PROPERTIES COST ${ARG_COST})
+  endif()
+  if("load" IN_LIST ARG_LABELS OR "timing" IN_LIST ARG_LABELS)
+    set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
+  endif()
+endfunction()
+
+# conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
+# [ONE_THREAD | WHOLE_SERVER]): a GoogleTest program and its ctest entry, or n entries that share its tests.
+#   APART          sources whose names would collide with those of the others
+#   ONE_THREAD     it starts no thread, so the TSan build leaves it out
+#   WHOLE_SERVER   it links most of the server, so only tier 3 builds it with TSan
+# Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
+function(conclave_test name)
+  cmake_parse_arguments(ARG "ONE_THREAD;WHOLE_SERVER" "COST;SHARDS" "SOURCES;APART;DEPS;LABELS" ${ARGN})
+  if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
+    return()
+  endif()
+  add_executable(${name} ${ARG_SOURCES} ${ARG_APART})
+  target_link_libraries(${name} PRIVATE ${ARG_DEPS} GTest::gmock GTest::gtest_main)
+  target_compile_options(${name} PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
+  conclave_join_sources(${name} 12)
+  set_source_files_properties(${ARG_APART} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  conclave_precompile(${name} KIND test DEPS ${ARG_DEPS})
+
+  if(NOT ARG_LABELS)
+    set(ARG_LABELS unit)
+  endif()
+  if(NOT "unit" IN_LIST ARG_LABELS)
+    add_dependencies(system_tests ${name})
+  else()
+    add_dependencies(unit_tests ${name})
+    if(NOT ARG_ONE_THREAD AND NOT ARG_WHOLE_SERVER)
+      add_dependencies(thread_tests ${name})
+      list(APPEND ARG_LABELS threads)
+    endif()
+  endif()
+
+  # The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
+  # without the list, what gRPC does takes seconds instead of many minutes.
+  set(sanitizers
+    "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/tsan.supp:suppress_equal_addresses=0"
+    "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/lsan.supp:print_suppressions=0")
+  if(NOT ARG_SHARDS)
+    set(ARG_SHARDS 1)
+  endif()
+  foreach(shard RANGE 1 ${ARG_SHARDS})
+    set(entry ${name})
+    if(ARG_SHARDS GREATER 1)
+      set(entry ${name}_${shard})
+    endif()
+    math(EXPR index "${shard} - 1")
+    conclave_add_test(${entry} LABELS ${ARG_LABELS} COST ${ARG_COST}
+      ENVIRONMENT ${sanitizers} GTEST_TOTAL_SHARDS=${ARG_SHARDS} GTEST_SHARD_INDEX=${index}
+      COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
+  endforeach()
+  foreach(ending IN ITEMS Timing Full)
+    conclave_has_suite(${ending} found ${ARG_SOURCES} ${ARG_APART})
+    if(found)
+      string(TOLOWER ${ending} label)
+      conclave_add_test(${name}_${label} LABELS ${label} ENVIRONMENT ${sanitizers} COMMAND ${name} --gtest_filter=*${ending}.*)
+    endif()
+  endforeach()
+endfunction()
+
+# conclave_has_suite(<ending> <variable> a_test.cc ...): returns true if the name of a suite in the sources has this ending.
+function(conclave_has_suite ending variable)
+  set(${variable} FALSE PARENT_SCOPE)
+  foreach(source IN LISTS ARGN)
+    file(REAL_PATH "${source}" source)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${source}")
+    file(STRINGS "${source}" tests REGEX "^[A-Z_]*TEST[A-Z_]*\\([A-Za-z0-9]*${ending}," LIMIT_COUNT 1)
+    if(tests)
+      set(${variable} TRUE PARENT_SCOPE)
+    endif()
+  endforeach()
+endfunction()
+
+# conclave_long_test(<name> PROGRAM test FILTER tests SCALE n): runs random tests of a program n times as long
+# (raft/base/test_scale.h), which is a million operations of each module or more. Too slow under a sanitizer.
+function(conclave_long_test name)
+  cmake_parse_arguments(ARG "" "PROGRAM;FILTER;SCALE" "" ${ARGN})
+  if(CONCLAVE_SANITIZE)
+    return()
+  endif()
+  add_dependencies(system_tests ${ARG_PROGRAM})
+  conclave_add_test(${name} LABELS slow full ENVIRONMENT CONCLAVE_TEST_SCALE=${ARG_SCALE}
+    COMMAND ${ARG_PROGRAM} --gtest_filter=${ARG_FILTER} --gtest_brief=1)
+endfunction()

@@ -1,0 +1,112 @@
+# The tests that are written in Python. cmake/tests.cmake explains their labels.
+
+# The interpreter whose Debian packages `scripts/install-deps --tests` installs. A machine that only builds and runs Conclave needs none.
+find_program(CONCLAVE_PYTHON NAMES python3 PATHS /usr/bin NO_DEFAULT_PATH)
+
+# conclave_script_test(<name> LABELS label ... [COST seconds] [ENVIRONMENT NAME=value ...] COMMAND script.py [argument ...])
+function(conclave_script_test name)
+  cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;COMMAND" ${ARGN})
+  if(CONCLAVE_PYTHON)
+    list(POP_FRONT ARG_COMMAND script)
+    conclave_add_test(${name} LABELS ${ARG_LABELS} script COST ${ARG_COST} ENVIRONMENT PYTHONDONTWRITEBYTECODE=1 ${ARG_ENVIRONMENT}
+      COMMAND ${CONCLAVE_PYTHON} "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARG_COMMAND})
+  endif()
+endfunction()
+
+# conclave_scenario_test(<name> LABELS label ... SCENARIO name [option ...]): a scenario of conclave-chaos.
+function(conclave_scenario_test name)
+  cmake_parse_arguments(ARG "" "" "LABELS;SCENARIO" ${ARGN})
+  if(CONCLAVE_PYTHON)
+    conclave_add_test(${name} LABELS e2e load ${ARG_LABELS}
+      COMMAND $<TARGET_FILE_DIR:conclave>/conclave-chaos run --server $<TARGET_FILE:conclave> --seed 1 --scenario ${ARG_SCENARIO})
+  endif()
+endfunction()
+
+set(server --server $<TARGET_FILE:conclave>)
+set(subject --subject $<TARGET_FILE:conclave>)
+set(ctl --ctl $<TARGET_FILE:conclavectl>)
+set(bench --bench $<TARGET_FILE:conclave-bench>)
+set(driver --driver $<TARGET_FILE:conclave-client-driver>)
+
+# ---- tier 1 ----
+
+# A sanitizer has nothing to check in these.
+if(NOT CONCLAVE_SANITIZE)
+  conclave_script_test(cluster_test LABELS unit COMMAND cluster/cluster_test.py)
+  conclave_script_test(preload_test LABELS unit COMMAND cluster/preload_test.py $<TARGET_FILE:conclave_faults>)
+  foreach(topic IN ITEMS normalise duplicate_keys random_replies)
+    conclave_script_test(${topic}_test LABELS unit COMMAND differential/${topic}_test.py)
+  endforeach()
+  conclave_script_test(crash_gaps_test LABELS unit COMMAND crash/gaps_test.py)
+  conclave_script_test(bench_judge_test LABELS unit COMMAND bench/judge_test.py)
+  foreach(topic IN ITEMS schedule nemesis judging run trial report)
+    conclave_script_test(chaos_${topic}_test LABELS unit COMMAND chaos/${topic}_test.py)
+  endforeach()
+endif()
+
+conclave_script_test(differential LABELS e2e COMMAND differential/run.py ${subject})
+conclave_script_test(released LABELS e2e COMMAND released/run.py ${server})
+conclave_script_test(services LABELS e2e COMMAND services/run.py ${server} ${driver})
+conclave_script_test(dynamic_config LABELS e2e
+  COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
+conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
+
+# ---- tier 2 ----
+
+conclave_script_test(ctl_guard LABELS e2e ci COMMAND ctl/guard_test.py $<TARGET_FILE:conclave-guard-player>)
+foreach(topic IN ITEMS run terminal mirror migrate)
+  conclave_script_test(ctl_${topic} LABELS e2e ci COMMAND ctl/${topic}_test.py ${server} ${ctl})
+endforeach()
+conclave_script_test(ctl_differential LABELS e2e ci COMMAND differential/tool_run.py ${server} ${ctl})
+conclave_script_test(tls LABELS e2e ci COMMAND tls/run.py ${server} ${ctl})
+conclave_script_test(restore LABELS e2e ci COMMAND restore/run.py ${server} ${ctl})
+conclave_script_test(auth LABELS e2e ci COMMAND auth/run.py ${server} ${driver} --wal $<TARGET_FILE:conclave-wal>)
+foreach(topic IN ITEMS metrics gateway starting)
+  conclave_script_test(${topic} LABELS e2e ci COMMAND ${topic}/run.py ${server})
+endforeach()
+foreach(topic IN ITEMS serving hostile)
+  conclave_script_test(${topic} LABELS e2e ci load COMMAND ${topic}/run.py ${server})
+endforeach()
+conclave_script_test(backup_save LABELS e2e ci load COMMAND backup/save.py ${server})
+conclave_script_test(ranges LABELS e2e ci load COMMAND ranges/run.py ${server} ${bench} --seconds 1)
+conclave_script_test(differential_random LABELS e2e ci COMMAND differential/random_run.py ${subject} --seed 1 --requests 5000)
+conclave_script_test(differential_random_users LABELS e2e ci COMMAND differential/random_users.py ${subject} --seed 1 --requests 2500)
+conclave_script_test(cluster_faults LABELS e2e ci
+  COMMAND cluster/faults_test.py $<TARGET_FILE:conclave> $<TARGET_FILE_DIR:conclave>/conclave-cluster)
+# On Linux 5.10, so to speak: no newer system call.
+conclave_script_test(bench_smoke LABELS e2e ci load
+  COMMAND cluster/old_kernel.py ${CONCLAVE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke.py ${server} ${bench})
+conclave_script_test(chaos LABELS e2e ci load COMMAND chaos/whole_test.py --programs $<TARGET_FILE_DIR:conclave>)
+conclave_script_test(chaos_clients LABELS e2e ci load
+  COMMAND chaos/clients/run_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)
+conclave_scenario_test(damage LABELS ci SCENARIO damage --alone)
+conclave_scenario_test(crash_compaction LABELS ci SCENARIO compaction --kills 15)
+conclave_scenario_test(membership LABELS ci slow SCENARIO membership --no-timing)
+conclave_scenario_test(catchup LABELS ci SCENARIO catchup --no-timing)
+
+# ---- tier 3 ----
+
+conclave_script_test(console LABELS e2e full load COMMAND console/run.py ${server})
+foreach(client IN ITEMS jetcd etcd3)
+  conclave_script_test(client_${client} LABELS e2e full COMMAND clients/run.py ${server} --client ${client})
+endforeach()
+conclave_script_test(ctl_differential_newest LABELS e2e full COMMAND differential/tool_run.py --newest ${server} ${ctl})
+conclave_script_test(instructions LABELS e2e full load COMMAND bench/instructions.py ${server} ${bench})
+# Clients must see no difference where connections have threads of their own, which few test machines have cores for.
+set(lanes LABELS e2e full ENVIRONMENT CONCLAVE_IO_LANES=2)
+conclave_script_test(hostile_lanes ${lanes} COMMAND hostile/run.py ${server})
+conclave_script_test(differential_lanes ${lanes} COMMAND differential/run.py ${subject})
+conclave_script_test(differential_random_fresh ${lanes} COMMAND differential/random_run.py ${subject} --requests 4000)
+
+# ---- tier 3: latency and throughput, with the documented bounds ----
+
+conclave_script_test(preload_timing LABELS timing COMMAND cluster/preload_test.py $<TARGET_FILE:conclave_faults> --timing)
+conclave_script_test(chaos_report_browser LABELS e2e timing COMMAND chaos/report_browser_test.py --timing)
+conclave_script_test(chaos_timing LABELS e2e timing COMMAND chaos/whole_test.py --programs $<TARGET_FILE_DIR:conclave> --timing)
+conclave_script_test(bench_smoke_timing LABELS e2e timing COMMAND bench/smoke.py ${server} ${bench} --timing)
+conclave_script_test(differential_check_perf LABELS e2e slow timing COMMAND differential/run.py ${subject} --topic check_perf)
+conclave_script_test(ranges_timing LABELS e2e timing COMMAND ranges/run.py ${server} ${bench} --timing)
+conclave_script_test(disk LABELS e2e timing COMMAND disk/run.py ${server} --seed 1)
+conclave_scenario_test(crash_timing LABELS timing SCENARIO crash --exchange $<TARGET_FILE:conclave>)
+conclave_scenario_test(membership_timing LABELS timing slow SCENARIO membership)
+conclave_scenario_test(catchup_timing LABELS timing SCENARIO catchup)
