@@ -43,7 +43,7 @@ function jsonKeepsItsText(): void {
 
 function differencesAreFew(): void {
   const before = Array.from({ length: 50 }, (_, i) => `line ${i}`);
-  const after = before.with(20, "another").toSpliced(40, 1);
+  const after = [...before.slice(0, 20), "another", ...before.slice(21, 40), ...before.slice(41)];
   const lines = diffLines(before.join("\n"), after.join("\n"));
   assert.deepEqual(lines.filter((line) => line.mark !== " ").map((line) => line.mark + line.text),
     ["-line 20", "+another", "-line 40"]);
