@@ -44,23 +44,24 @@ if(NOT CONCLAVE_SANITIZE)
   endforeach()
 endif()
 
-conclave_script_test(differential LABELS e2e COMMAND differential/run.py ${subject})
+conclave_script_test(differential LABELS e2e COST 60 COMMAND differential/run.py ${subject})
 conclave_script_test(released LABELS e2e COMMAND released/run.py ${server})
-conclave_script_test(services LABELS e2e COMMAND services/run.py ${server} ${driver})
-conclave_script_test(dynamic_config LABELS e2e
+conclave_script_test(services LABELS e2e load COMMAND services/run.py ${server} ${driver})
+conclave_script_test(dynamic_config LABELS e2e COST 30
   COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
 
 # ---- tier 2 ----
 
 conclave_script_test(ctl_guard LABELS e2e ci COMMAND ctl/guard_test.py $<TARGET_FILE:conclave-guard-player>)
-foreach(topic IN ITEMS run terminal mirror migrate)
+foreach(topic IN ITEMS run terminal mirror)
   conclave_script_test(ctl_${topic} LABELS e2e ci COMMAND ctl/${topic}_test.py ${server} ${ctl})
 endforeach()
-conclave_script_test(ctl_differential LABELS e2e ci COMMAND differential/tool_run.py ${server} ${ctl})
-conclave_script_test(tls LABELS e2e ci COMMAND tls/run.py ${server} ${ctl})
+conclave_script_test(ctl_migrate LABELS e2e ci load COMMAND ctl/migrate_test.py ${server} ${ctl})
+conclave_script_test(ctl_differential LABELS e2e ci COST 90 COMMAND differential/tool_run.py ${server} ${ctl})
+conclave_script_test(tls LABELS e2e ci load COMMAND tls/run.py ${server} ${ctl})
 conclave_script_test(restore LABELS e2e ci COMMAND restore/run.py ${server} ${ctl})
-conclave_script_test(auth LABELS e2e ci COMMAND auth/run.py ${server} ${driver} --wal $<TARGET_FILE:conclave-wal>)
+conclave_script_test(auth LABELS e2e ci load COMMAND auth/run.py ${server} ${driver} --wal $<TARGET_FILE:conclave-wal>)
 foreach(topic IN ITEMS metrics gateway starting)
   conclave_script_test(${topic} LABELS e2e ci COMMAND ${topic}/run.py ${server})
 endforeach()
@@ -101,6 +102,14 @@ conclave_script_test(differential_random_fresh ${lanes} COMMAND differential/ran
 # ---- tier 3: latency and throughput, with the documented bounds ----
 
 conclave_script_test(preload_timing LABELS timing COMMAND cluster/preload_test.py $<TARGET_FILE:conclave_faults> --timing)
+conclave_script_test(ctl_guard_timing LABELS e2e timing COMMAND ctl/guard_test.py $<TARGET_FILE:conclave-guard-player> --timing)
+foreach(topic IN ITEMS run terminal migrate)
+  conclave_script_test(ctl_${topic}_timing LABELS e2e timing COMMAND ctl/${topic}_test.py ${server} ${ctl} --timing)
+endforeach()
+conclave_script_test(services_timing LABELS e2e timing COMMAND services/run.py ${server} ${driver} --timing)
+conclave_script_test(auth_timing LABELS e2e timing COMMAND auth/run.py ${server} ${driver} --wal $<TARGET_FILE:conclave-wal> --timing)
+conclave_script_test(differential_timing LABELS e2e timing COMMAND differential/run.py ${subject} --timing)
+conclave_script_test(ctl_differential_timing LABELS e2e timing COMMAND differential/tool_run.py ${server} ${ctl} --timing)
 conclave_script_test(chaos_report_browser LABELS e2e timing COMMAND chaos/report_browser_test.py --timing)
 conclave_script_test(chaos_timing LABELS e2e timing COMMAND chaos/whole_test.py --programs $<TARGET_FILE_DIR:conclave> --timing)
 conclave_script_test(bench_smoke_timing LABELS e2e timing COMMAND bench/smoke.py ${server} ${bench} --timing)
