@@ -34,10 +34,10 @@ conclave_test(checker_test
     verdict_test.cc
   APART bank_test.cc bank_mutators_test.cc permission_rules_test.cc register_mutators_test.cc transaction_mutators_test.cc transactions_test.cc
   DEPS conclave_checker
-  TIMEOUT 240
   ONE_THREAD)
 conclave_test(checker_etcd_test
   SOURCES
+    config_rules_test.cc
     generated_history.cc
     generated_history_test.cc
     generated_watchers.cc
@@ -47,5 +47,4 @@ conclave_test(checker_etcd_test
     watch_rules_test.cc
   APART lease_damage_test.cc revision_oracle_test.cc
   DEPS conclave_checker conclave_kvstore conclave_kv_store_oracle
-  TIMEOUT 240
   ONE_THREAD)
