@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "raft/base/manual_executor.h"
-#include "raft/base/posix_clock.h"
 #include "server/config/command_line.h"
 #include "server/peer/peer_network.h"
 #include "server/proto/peer.pb.h"
@@ -71,6 +70,16 @@ class JoinTest : public ::testing::Test {
   JoinTest() {
     const std::string test = ::testing::UnitTest::GetInstance()->current_test_info()->name();
     url_ = "unix://" + ::testing::TempDir() + "join_" + test + ".sock";
+    options_.stop_wanted = [this] {
+      PassAMillisecond();
+      return false;
+    };
+  }
+
+  // Called before each turn that joining makes, so that its timeouts count turns and not real time.
+  void PassAMillisecond() {
+    clock_.Advance(Milliseconds(1));
+    loop_.Post([] {});  // the turn does not sleep
   }
 
   // Of member m9 that starts a cluster with m1, or joins it.
@@ -96,7 +105,7 @@ class JoinTest : public ::testing::Test {
     return std::string(status.message());
   }
 
-  PosixClock clock_;
+  ManualExecutor clock_;
   EventLoop loop_{&clock_};
   ManualExecutor background_;
   std::string url_;
@@ -241,7 +250,10 @@ TEST_F(JoinTest, AMisledMemberIsToldSoWhileItsFlagIsWrong) {
 TEST_F(JoinTest, ItStopsWhenToldTo) {
   options_.patience_of_joining = Seconds(60);
   bool stop = false;
-  options_.stop_wanted = [&stop] { return stop; };
+  options_.stop_wanted = [&] {
+    PassAMillisecond();
+    return stop;
+  };
   loop_.RunTurn(Duration::zero());
   const Instant began = loop_.Now();
   loop_.RunAt(began + Milliseconds(100), [&stop] { stop = true; });

@@ -2,6 +2,8 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -35,11 +37,6 @@ std::string Received(const server::ScopedFd& socket) {
   }
 }
 
-void Send(const server::ScopedFd& socket, const std::string& bytes) {
-  ASSERT_EQ(::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL),
-            static_cast<ssize_t>(bytes.size()));
-}
-
 // This process is the member "m1" and dials "m0", for which a listener of the test stands.
 class RelayTest : public ::testing::Test {
  protected:
@@ -66,6 +63,23 @@ class RelayTest : public ::testing::Test {
     ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
   }
 
+  // Sends `bytes`, waits until the kernel has delivered them, and lets the relay handle them.
+  void Send(const server::ScopedFd& socket, const std::string& bytes) {
+    ASSERT_EQ(::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL),
+              static_cast<ssize_t>(bytes.size()));
+    ASSERT_TRUE(loop_.RunUntil([&] {
+      int unacknowledged = 0;
+      return ::ioctl(socket.get(), SIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
+    }));
+    loop_.RunUntilQuiet();
+  }
+  // Waits until `socket` has received `expected`. The relay's clock does not move meanwhile.
+  ::testing::AssertionResult Receives(const server::ScopedFd& socket, const std::string& expected) {
+    std::string all;
+    loop_.RunUntil([&] { return (all += Received(socket)).size() >= expected.size(); });
+    return ::testing::AssertionResult(all == expected) << "received: " << all;
+  }
+
   server::TestLoop loop_;
   std::unique_ptr<server::Listener> m0_;
   server::ScopedFd accepted_;
@@ -77,23 +91,19 @@ class RelayTest : public ::testing::Test {
 TEST_F(RelayTest, PassesBothWaysAndBothEnds) {
   Connect();
   Send(dialled_, "ping");
-  loop_.RunUntilQuiet();
-  EXPECT_EQ(Received(accepted_), "ping");
+  EXPECT_TRUE(Receives(accepted_, "ping"));
   Send(accepted_, "pong");
   server::EndOutput(accepted_.get());
-  loop_.RunUntilQuiet();
-  EXPECT_EQ(Received(dialled_), std::string("pong") + kEnd);
+  EXPECT_TRUE(Receives(dialled_, std::string("pong") + kEnd));
   Send(dialled_, "more");
-  loop_.RunUntilQuiet();
-  EXPECT_EQ(Received(accepted_), "more") << "only one way has ended";
+  EXPECT_TRUE(Receives(accepted_, "more")) << "only one way has ended";
   ResetOnClose(accepted_.get());
   accepted_.Reset();
   loop_.RunUntilQuiet();
   Connect();
   ResetOnClose(accepted_.get());
   accepted_.Reset();
-  loop_.RunUntilQuiet();
-  EXPECT_EQ(Received(dialled_), kReset);
+  EXPECT_TRUE(Receives(dialled_, kReset));
 }
 
 TEST_F(RelayTest, BytesArriveWholeOverSlowAndLossyLinks) {
@@ -120,18 +130,16 @@ TEST_F(RelayTest, DelayAndLossTakeTime) {
   Connect();
   relay_.SetFaults("m1", "m0", {.delay = Milliseconds(500)});
   Send(dialled_, "late");
-  loop_.RunUntilQuiet();
   loop_.Skip(Milliseconds(400));
   EXPECT_THAT(Received(accepted_), IsEmpty());
   loop_.Skip(Milliseconds(101));
-  EXPECT_EQ(Received(accepted_), "late");
+  EXPECT_TRUE(Receives(accepted_, "late"));
   relay_.SetFaults("m1", "m0", {.lost_permille = 1000});
   Send(dialled_, "lost");
-  loop_.RunUntilQuiet();
   loop_.Skip(Milliseconds(199));
   EXPECT_THAT(Received(accepted_), IsEmpty());
   relay_.Heal();
-  EXPECT_EQ(Received(accepted_), "lost") << "nothing waits for a link that is whole again";
+  EXPECT_TRUE(Receives(accepted_, "lost")) << "nothing waits for a link that is whole again";
 }
 
 TEST_F(RelayTest, ACutIsSilentAndLosesNothing) {
@@ -148,14 +156,13 @@ TEST_F(RelayTest, ACutIsSilentAndLosesNothing) {
   const server::ScopedFd patient = Dial(peer_port_);
   Dial(peer_port_);  // gives up at once
   Send(patient, "anybody?");
-  loop_.RunUntilQuiet();
   EXPECT_FALSE(accepted_.valid()) << "a new connection must not come through";
   EXPECT_THAT(Received(patient), IsEmpty());
 
   relay_.Heal();
-  loop_.RunUntilQuiet();
-  EXPECT_EQ(Received(dialled_), std::string("news") + kEnd);
-  EXPECT_EQ(Received(accepted_), "anybody?");
+  EXPECT_TRUE(Receives(dialled_, std::string("news") + kEnd));
+  ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+  EXPECT_TRUE(Receives(accepted_, "anybody?"));
 }
 
 TEST_F(RelayTest, OneWayOnly) {
@@ -163,8 +170,7 @@ TEST_F(RelayTest, OneWayOnly) {
   relay_.SetFaults("m1", "m0", {.cut = true});
   Send(dialled_, "question");
   Send(accepted_, "news");
-  loop_.RunUntilQuiet();
-  EXPECT_EQ(Received(dialled_), "news");
+  EXPECT_TRUE(Receives(dialled_, "news"));
   EXPECT_THAT(Received(accepted_), IsEmpty());
 }
 

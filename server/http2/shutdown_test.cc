@@ -16,6 +16,13 @@ class ShutdownTest : public ServerTest {
   void Shutdown(Duration limit = Seconds(10)) {
     server_->Shutdown(loop_->Now() + limit, [this] { done_ = true; });
   }
+  // An nghttp2 client without calls does not answer the ping after a GOAWAY, so the server waits
+  // for its timeout of one second.
+  void ShutdownWithIdleClient() {
+    Shutdown();
+    loop_.RunUntilQuiet();
+    loop_.Skip(Seconds(1));
+  }
   bool done_ = false;
 };
 
@@ -29,7 +36,7 @@ TEST_F(ShutdownTest, WithoutConnectionsItIsDoneAtOnce) {
 TEST_F(ShutdownTest, IdleClientsAreToldAndClosed) {
   auto client = NewClient();
   loop_.RunUntilQuiet();
-  Shutdown();
+  ShutdownWithIdleClient();
   ASSERT_TRUE(loop_.RunUntil([&] { return client->disconnected(); }));
   EXPECT_EQ(client->goaway(), 0u);
   EXPECT_TRUE(loop_.RunUntil([&] { return done_; }));
@@ -115,12 +122,12 @@ TEST_F(ShutdownTest, ItNoLongerListens) {
   ASSERT_TRUE(loop_.RunUntil([&] { return client != nullptr; }));
   const int32_t id = client->Call(kEcho, "over TCP");
   ASSERT_TRUE(RunUntilClosed(*client, id));
-  Shutdown();
+  ShutdownWithIdleClient();
   ASSERT_TRUE(loop_.RunUntil([&] { return done_; }));
   absl::Status status;
   Connector second(loop_.get(), address, Seconds(5),
                    [&](absl::StatusOr<ScopedFd> socket) { status = socket.status(); });
-  loop_.RunUntilQuiet();
+  ASSERT_TRUE(loop_.RunUntil([&] { return !status.ok(); }));
   EXPECT_EQ(status.code(), absl::StatusCode::kUnavailable);
 }
 

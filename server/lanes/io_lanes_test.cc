@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/posix_clock.h"
 #include "server/http2/server_test_fixture.h"
 
 namespace conclave::server {
@@ -32,7 +31,7 @@ class IoLanesTest : public ServerTest {
     context.routes = routes_;
     context.http2 = http2_;
     context.observer = &observer_;
-    lanes_ = std::make_unique<IoLanes>(kLanes, &clock_, context);
+    lanes_ = std::make_unique<IoLanes>(kLanes, loop_.clock(), context);
   }
   ScopedFd ConnectToLane() {
     if (lanes_ == nullptr) Start();
@@ -51,7 +50,6 @@ class IoLanesTest : public ServerTest {
     });
   }
 
-  PosixClock clock_;
   std::unique_ptr<IoLanes> lanes_;
 };
 
@@ -122,9 +120,11 @@ TEST_F(IoLanesTest, AReaderThatDoesNotReadStopsTheProducer) {
 TEST_F(IoLanesTest, ADeadlineEndsTheCallOnBothLanes) {
   auto client = NewLaneClient();
   const int32_t id = client->Call(kHold, "x", {{"grpc-timeout", "50m"}});
+  ASSERT_TRUE(loop_.RunUntil([&] { return held_.size() == 1; }));
+  loop_.Skip(Milliseconds(50));
   ASSERT_TRUE(RunUntilClosed(*client, id));
   EXPECT_EQ(client->call(id).status(), 4);
-  ASSERT_TRUE(loop_.RunUntil([&] { return held_.size() == 1 && !held_.at(0)->open(); }));
+  ASSERT_TRUE(loop_.RunUntil([&] { return !held_.at(0)->open(); }));
   EXPECT_NE(held_.at(0)->deadline(), kNever);
   held_.at(0)->SendBytes("too late");
   held_.at(0)->Finish(absl::OkStatus());
@@ -149,7 +149,7 @@ TEST_F(IoLanesTest, ShutdownLetsCallsEnd) {
   const int32_t id = client->Call(kHold, "x");
   ASSERT_TRUE(loop_.RunUntil([&] { return held_.size() == 1; }));
   bool done = false;
-  lanes_->Shutdown(clock_.Now() + Seconds(60), [&] { done = true; });
+  lanes_->Shutdown(loop_->Now() + Seconds(60), [&] { done = true; });
   ASSERT_TRUE(loop_.RunUntil([&] { return client->goaway().has_value(); }));
   EXPECT_FALSE(done);
   held_.at(0)->Finish(absl::OkStatus());
@@ -162,7 +162,8 @@ TEST_F(IoLanesTest, AfterItsLimitShutdownCutsCallsOff) {
   client->Open(kChat);
   ASSERT_TRUE(loop_.RunUntil([&] { return chats_.size() == 1; }));
   bool done = false;
-  lanes_->Shutdown(clock_.Now() + Milliseconds(20), [&] { done = true; });
+  lanes_->Shutdown(loop_->Now() + Milliseconds(20), [&] { done = true; });
+  loop_.Skip(Milliseconds(20));
   EXPECT_TRUE(loop_.RunUntil([&] { return done && closed_ == 1; }));
 }
 

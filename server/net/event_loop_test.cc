@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
@@ -97,8 +96,19 @@ TEST(EventLoop, TimersRunWhenDueAndNotBefore) {
   const Instant start = loop->Now();
   Instant ran_at = kNever;
   loop->RunAt(start + Milliseconds(20), [&] { ran_at = loop->Now(); });
-  ASSERT_TRUE(loop.RunUntil([&] { return ran_at != kNever; }));
-  EXPECT_GE(ran_at - start, Milliseconds(20));
+  loop.Skip(Milliseconds(19));
+  EXPECT_EQ(ran_at, kNever);
+  loop.Skip(Milliseconds(1));
+  EXPECT_EQ(ran_at, start + Milliseconds(20));
+}
+
+TEST(EventLoop, ATimerEndsTheWait) {
+  PosixClock clock;
+  EventLoop loop(&clock);
+  const Instant start = loop.Now();
+  loop.RunAt(start + Milliseconds(20), [&] { loop.Stop(); });
+  loop.Run();
+  EXPECT_GE(clock.Now() - start, Milliseconds(20));
 }
 
 TEST(EventLoop, ACancelledTimerDoesNotRun) {
@@ -111,17 +121,18 @@ TEST(EventLoop, ACancelledTimerDoesNotRun) {
 }
 
 TEST(EventLoop, NowIsTheSameThroughoutATurn) {
-  TestLoop loop;
+  SkippingClock clock;
+  EventLoop loop(&clock);
   Instant first, second;
-  loop->Post([&] {
-    first = loop->Now();
-    std::this_thread::sleep_for(std::chrono::milliseconds(2));
-    second = loop->Now();
+  loop.Post([&] {
+    first = loop.Now();
+    clock.Skip(Milliseconds(2));
+    second = loop.Now();
   });
-  loop->RunTurn(Duration::zero());
+  loop.RunTurn(Duration::zero());
   EXPECT_EQ(first, second);
-  loop->RunTurn(Duration::zero());
-  EXPECT_GE(loop->Now() - first, Milliseconds(2));
+  loop.RunTurn(Duration::zero());
+  EXPECT_EQ(loop.Now() - first, Milliseconds(2));
 }
 
 TEST(EventLoop, ReportsReadinessAsLongAsItLasts) {
@@ -214,9 +225,9 @@ TEST(TurnEnd, TwoThatFeedEachOtherDoNotHoldUpTheLoop) {
   const int in_one_turn = runs;
   EXPECT_LT(in_one_turn, 10);
   const Instant before = PosixClock().Now();
-  loop->RunTurn(Seconds(5));
+  loop->RunTurn(Seconds(60));
   EXPECT_GT(runs, in_one_turn);
-  EXPECT_LT(PosixClock().Now() - before, Seconds(2)) << "work was waiting: no sleep";
+  EXPECT_LT(PosixClock().Now() - before, Seconds(60)) << "work was waiting: no sleep";
 }
 
 TEST(TurnEnd, ADestroyedListenerIsForgotten) {

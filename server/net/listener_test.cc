@@ -40,26 +40,10 @@ class ListenerTest : public ::testing::Test {
                                                connector_.reset();
                                              });
   }
-  static std::string UnixPath() {
-    return ::testing::TempDir() + "listener_test." + std::to_string(::getpid()) + ".sock";
-  }
-
-  TestLoop loop_;
-  std::unique_ptr<Listener> listener_;
-  std::vector<ScopedFd> accepted_;
-  std::string exhausted_;  // what the system said
-  std::unique_ptr<Connector> connector_;
-  std::optional<absl::StatusOr<ScopedFd>> result_;
-};
-
-TEST_F(ListenerTest, AcceptsOnEveryKindOfAddress) {
-  for (const SocketAddress& address :
-       {*SocketAddress::FromIp("127.0.0.1", 0), *SocketAddress::FromIp("::1", 0),
-        *SocketAddress::FromUnixPath(UnixPath())}) {
+  void ExpectAcceptsOn(const SocketAddress& address) {
     accepted_.clear();
     result_.reset();
     const absl::Status status = Listen(address);
-    if (!status.ok() && address.ToString() == "[::1]:0") continue;  // a machine without IPv6
     ASSERT_TRUE(status.ok()) << status;
     EXPECT_EQ(listener_->address().port() == 0, !address.unix_path().empty());
     Connect(listener_->address());
@@ -72,6 +56,26 @@ TEST_F(ListenerTest, AcceptsOnEveryKindOfAddress) {
         loop_.RunUntil([&] { return ::read(accepted_[0].get(), bytes, sizeof(bytes)) == 2; }));
     EXPECT_EQ(std::string(bytes, 2), "hi");
   }
+  static std::string UnixPath() {
+    return ::testing::TempDir() + "listener_test." + std::to_string(::getpid()) + ".sock";
+  }
+
+  TestLoop loop_;
+  std::unique_ptr<Listener> listener_;
+  std::vector<ScopedFd> accepted_;
+  std::string exhausted_;  // what the system said
+  std::unique_ptr<Connector> connector_;
+  std::optional<absl::StatusOr<ScopedFd>> result_;
+};
+
+// Needs the IPv6 loopback address, which many containers lack.
+using ListenerFull = ListenerTest;
+
+TEST_F(ListenerFull, AcceptsOnIpv6) { ExpectAcceptsOn(*SocketAddress::FromIp("::1", 0)); }
+
+TEST_F(ListenerTest, AcceptsOnIpv4AndUnixSockets) {
+  ExpectAcceptsOn(*SocketAddress::FromIp("127.0.0.1", 0));
+  ExpectAcceptsOn(*SocketAddress::FromUnixPath(UnixPath()));
 }
 
 TEST_F(ListenerTest, SaysWhichAddressIsTaken) {
@@ -153,6 +157,7 @@ TEST_F(ListenerTest, OutOfDescriptorsItPausesAndGoesOn) {
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &tight), 0);
   const SocketAddress address = listener_->address();
   (void)::connect(client.get(), address.kernel(), static_cast<socklen_t>(address.kernel_size()));
+  ASSERT_TRUE(loop_.RunUntil([&] { return !exhausted_.empty(); }));
   loop_.RunUntilQuiet();  // would not end if the listener span
   EXPECT_TRUE(accepted_.empty());
   EXPECT_THAT(exhausted_, HasSubstr("too many open files"));

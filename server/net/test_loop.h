@@ -1,10 +1,11 @@
-// An event loop for tests, with a clock that can be moved forward: a timeout of seconds passes at
-// once, while the sockets are real ones. Server and client of a test share the loop, so there is
-// one thread and no sleep. Test code only.
+// An event loop for tests, with a clock that only the test moves: a timeout of seconds passes at
+// once and never by itself, while the sockets are real ones. Server and client of a test share the
+// loop, so there is one thread and no sleep. Test code only.
 #pragma once
 
 #include <sys/socket.h>
 
+#include <atomic>
 #include <functional>
 #include <utility>
 
@@ -16,18 +17,19 @@
 
 namespace conclave::server {
 
-// The real time plus what the test has added.
+// A clock that stands still until the test calls Skip. Any thread may read it.
 class SkippingClock : public Clock {
  public:
-  Instant Now() const override { return real_.Now() + skipped_; }
+  Instant Now() const override { return Instant(Duration(now_)); }
   int64_t WallMilliseconds() const override {
-    return real_.WallMilliseconds() + ToMilliseconds(skipped_);
+    return kWallBaseMs + ToMilliseconds(Now().time_since_epoch());
   }
-  void Skip(Duration duration) { skipped_ += duration; }
+  void Skip(Duration duration) { now_ += duration.count(); }
 
  private:
-  PosixClock real_;
-  Duration skipped_{0};
+  static constexpr int64_t kWallBaseMs = 1'700'000'000'000;
+
+  std::atomic<Duration::rep> now_{Duration(Seconds(1000)).count()};
 };
 
 // Two sockets connected to each other, nonblocking.
@@ -46,10 +48,12 @@ class TestLoop {
 
   EventLoop* get() { return &loop_; }
   EventLoop* operator->() { return &loop_; }
+  // Returns the loop's clock, for other threads whose timeouts the test controls too.
+  const Clock* clock() const { return &clock_; }
 
-  // Runs turns until `done`; false if that takes more than ten seconds.
+  // Runs turns until `done`; false if that hangs for 60 s of real time. The clock does not move.
   bool RunUntil(const std::function<bool()>& done) {
-    const Instant limit = PosixClock().Now() + Seconds(10);
+    const Instant limit = PosixClock().Now() + Seconds(60);
     while (!done()) {
       if (PosixClock().Now() > limit) return false;
       loop_.RunTurn(Milliseconds(10));

@@ -217,9 +217,7 @@ TEST_F(HostilePeerTest, AfterAStandstillProposalsWaitForAnAnswer) {
   RunUntil([&] { return !end.received.empty(); });
   EXPECT_FALSE(refused());
 
-  const Instant resumed = clock_.Now() + Milliseconds(150);
-  while (clock_.Now() < resumed) {
-  }
+  clock_.Advance(Milliseconds(150));
   loop_.Post([&] {
     end.received.clear();
     a_->network->Send({ProposalOf(kA, kB), HeartbeatOf(kA, kB, 1)});
@@ -273,7 +271,7 @@ TEST_F(HostilePeerTest, WhoDialledIsPingedOnlyIfItHearsNothingElse) {
   const Instant until = clock_.Now() + Milliseconds(200);
   while (clock_.Now() < until) {
     end->connection->Write(FrameOf(FrameKind::kPing, "12345678"));
-    loop_.RunTurn(Milliseconds(5));
+    RunFor(Milliseconds(2));
     ASSERT_FALSE(IsPinged(*end));
   }
   RunUntil([&] { return IsPinged(*end); });
@@ -351,7 +349,7 @@ TEST_F(HostilePeerTest, FullQueueDropsBulkReportsOnceAndStillTakesHeartbeats) {
   options.queue_bytes_max = 1 << 20;
   options.queue_bytes_reserve = 10'000;
   options.message_bytes_max = 400'000;
-  options.election_timeout = Seconds(10);  // a slow machine must not take the pause for silence
+  options.election_timeout = Seconds(10);  // the pause must not count as silence
   ForeignEnd& end = StartLinked(std::move(options));
   end.connection->PauseReading();
   const std::string payload(300'000, 'x');

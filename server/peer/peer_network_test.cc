@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "server/peer/peer_test_members.h"
@@ -230,7 +229,7 @@ TEST_F(PeerNetworkTest, IdleConnectionsLast) {
 
 TEST_F(PeerNetworkTest, PauseOfThisProcessIsNotTakenForSilenceOfItsPeers) {
   StartPair();
-  std::this_thread::sleep_for(Milliseconds(600));  // three election timeouts
+  clock_.Advance(Milliseconds(600));  // three election timeouts
   RunFor(Milliseconds(100));
   EXPECT_THAT(a_->unreachable, IsEmpty());
   EXPECT_TRUE(a_->Connected(kB));

@@ -1,6 +1,7 @@
 #include "server/peer/peer_test_members.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 
 namespace conclave::server {
@@ -66,17 +67,24 @@ void PeerNetworkTest::StartPair() {
   RunUntil([&] { return a_->Connected(kB) && b_->Connected(kA); });
 }
 
+void PeerNetworkTest::Step() {
+  // An idle turn waits in real time too, so that the clock does not outrun the kernel's TCP.
+  constexpr Duration kIdleTurn = Milliseconds(1);
+  constexpr Duration kBusyTurn = std::chrono::microseconds(10);
+  clock_.Advance(loop_.RunTurn(kIdleTurn) ? kBusyTurn : kIdleTurn);
+}
+
 void PeerNetworkTest::RunUntil(const std::function<bool()>& done, Duration limit) {
   const Instant deadline = clock_.Now() + limit;
   while (!done()) {
     ASSERT_LT(clock_.Now(), deadline) << "waited in vain";
-    loop_.RunTurn(Milliseconds(5));
+    Step();
   }
 }
 
 void PeerNetworkTest::RunFor(Duration duration) {
   const Instant end = clock_.Now() + duration;
-  while (clock_.Now() < end) loop_.RunTurn(Milliseconds(5));
+  while (clock_.Now() < end) Step();
 }
 
 std::unique_ptr<ForeignEnd> PeerNetworkTest::Dial(const TestMember& member) {

@@ -29,16 +29,6 @@ inline constexpr raft::NodeId kA{0xa};
 inline constexpr raft::NodeId kB{0xb};
 inline constexpr raft::NodeId kC{0xc};
 
-// The kernel's monotonic clock; server/peer may not include more of the system than this.
-class SteadyClock : public Clock {
- public:
-  Instant Now() const override {
-    return Instant(
-        std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now().time_since_epoch()));
-  }
-  int64_t WallMilliseconds() const override { return 0; }
-};
-
 // A PeerNetwork and what it told its owner.
 struct TestMember {
   std::unique_ptr<PeerNetwork> network;
@@ -81,8 +71,11 @@ class PeerNetworkTest : public ::testing::Test {
   // Two members that can talk.
   void StartPair();
 
+  // Runs one turn of the loop and moves `clock_`, which does not follow real time: a slow or
+  // descheduled process causes no timeouts. All durations in these tests are on that clock.
+  void Step();
   // Runs the loop until `done`, or fails the test after `limit`.
-  void RunUntil(const std::function<bool()>& done, Duration limit = Seconds(10));
+  void RunUntil(const std::function<bool()>& done, Duration limit = Seconds(60));
   void RunFor(Duration duration);
 
   // A foreign end that dialled `member`, and one that did and shook hands as `from`.
@@ -93,7 +86,7 @@ class PeerNetworkTest : public ::testing::Test {
   // A foreign listener for members to dial; its connections are appended to `accepted`.
   std::string ListenAsForeigner(std::vector<std::unique_ptr<ForeignEnd>>& accepted);
 
-  SteadyClock clock_;
+  ManualExecutor clock_;
   EventLoop loop_{&clock_};
   ManualExecutor background_;
   std::unique_ptr<Listener> foreign_listener_;

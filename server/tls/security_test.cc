@@ -4,10 +4,11 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <latch>
+#include <memory>
 #include <mutex>
 #include <optional>
 
-#include "raft/base/posix_clock.h"
 #include "raft/base/posix_file_system.h"
 #include "server/net/connector.h"
 #include "server/net/listener.h"
@@ -83,8 +84,14 @@ class TlsSecurityTest : public ::testing::Test {
     const std::lock_guard<std::mutex> lock(mutex_);
     return log_;
   }
+  // A refusal may be logged only after a timeout. The clock moves once for each turn of the
+  // handshake thread, so that a slow thread does not run into other timeouts.
   bool Logs(const std::string& words) {
     return loop_.RunUntil([&] {
+      const auto turned = std::make_shared<std::latch>(1);
+      lane_.Post([turned] { turned->count_down(); });
+      turned->wait();
+      loop_.Skip(Milliseconds(50));
       for (const std::string& line : log()) {
         if (line.find(words) != std::string::npos) return true;
       }
@@ -93,14 +100,13 @@ class TlsSecurityTest : public ::testing::Test {
   }
 
   const std::string directory_ = ::testing::TempDir() + "tls_security_test";
-  PosixClock clock_;
   PosixFileSystem files_;
   TestAuthority authority_{"the authority"};
   TlsSettings settings_;
   std::mutex mutex_;
   std::vector<std::string> log_;  // guarded by mutex_
   TestLoop loop_;
-  HandshakeLane lane_{&clock_, "tls"};
+  HandshakeLane lane_{loop_.clock(), "tls"};
   std::unique_ptr<TlsSecurity> security_;
   std::unique_ptr<SecureAccepts> accepts_;
   std::unique_ptr<Listener> listener_;
