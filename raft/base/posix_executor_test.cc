@@ -7,6 +7,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <ctime>
 #include <future>
 #include <latch>
 #include <memory>
@@ -37,7 +39,8 @@ TEST(PosixExecutorTest, TasksRunInOrderOnAThreadOfItsOwn) {
 }
 
 TEST(PosixExecutorTest, BulkWorkYieldsToOthersAndNobodyInheritsBeingPrompt) {
-  if (sched_getscheduler(0) != SCHED_OTHER) GTEST_SKIP() << "run with a policy that is left alone";
+  // A process that was started with another policy keeps its scheduling as it is.
+  const bool adjusted = sched_getscheduler(0) == SCHED_OTHER;
   const auto nice_of = [](PosixExecutor& lane) {
     std::promise<int> nice;
     lane.Post([&] { nice.set_value(getpriority(PRIO_PROCESS, static_cast<id_t>(gettid()))); });
@@ -47,8 +50,12 @@ TEST(PosixExecutorTest, BulkWorkYieldsToOthersAndNobodyInheritsBeingPrompt) {
   PosixExecutor bulk("bulk", Scheduling::kBulk);
   PosixExecutor prompt("prompt", Scheduling::kPrompt);
   PosixExecutor yielding("yielding", Scheduling::kYielding);
-  EXPECT_EQ(nice_of(bulk), nice_of(usual) + 5);
-  EXPECT_EQ(nice_of(yielding), nice_of(usual) + 10);
+  const auto nicer_by = [&](int steps) {
+    constexpr int kNicest = 19;
+    return std::min(nice_of(usual) + (adjusted ? steps : 0), kNicest);
+  };
+  EXPECT_EQ(nice_of(bulk), nicer_by(5));
+  EXPECT_EQ(nice_of(yielding), nicer_by(10));
   EXPECT_EQ(nice_of(prompt), nice_of(usual));
   const auto made_on = [](PosixExecutor& lane, Scheduling scheduling) {
     std::promise<std::unique_ptr<PosixExecutor>> made;
@@ -68,8 +75,7 @@ TEST(PosixExecutorTest, BulkWorkYieldsToOthersAndNobodyInheritsBeingPrompt) {
     return slice.get_future().get();
   };
   const uint64_t usual_slice = slice_of(usual);
-  if (usual_slice == 0) GTEST_SKIP() << "the kernel has no slices to set";
-  EXPECT_EQ(slice_of(prompt), 100'000u);
+  EXPECT_EQ(slice_of(prompt), adjusted && usual_slice != 0 ? 100'000u : usual_slice);
   EXPECT_EQ(slice_of(bulk), usual_slice);
   EXPECT_EQ(slice_of(*made_on(prompt, Scheduling::kUsual)), usual_slice);
 }
@@ -126,7 +132,7 @@ TEST(PosixExecutorTest, TheEndDoesNotWaitForTimers) {
   EXPECT_FALSE(ran);
 }
 
-TEST(PosixClockTest, InstantsNeverGoBackAndWallTimeIsOfThisCentury) {
+TEST(PosixClockTest, InstantsNeverGoBackAndWallTimeIsTheSystemsTime) {
   const PosixClock clock;
   Instant last = clock.Now();
   for (int i = 0; i < 1000; ++i) {
@@ -134,8 +140,8 @@ TEST(PosixClockTest, InstantsNeverGoBackAndWallTimeIsOfThisCentury) {
     ASSERT_GE(now, last);
     last = now;
   }
-  EXPECT_GT(clock.WallMilliseconds(), int64_t{1'600'000'000'000});
-  EXPECT_LT(clock.WallMilliseconds(), int64_t{4'200'000'000'000});
+  EXPECT_NEAR(static_cast<double>(clock.WallMilliseconds()) / 1000,
+              static_cast<double>(std::time(nullptr)), 60);
 }
 
 }  // namespace
