@@ -16,6 +16,8 @@ namespace {
 
 using testing::ElementsAre;
 
+constexpr std::chrono::seconds kHangLimit{60};
+
 // A store of one member, simple enough to be judged by eye: latest values only, an error on
 // request.
 class FakeKv : public etcdserverpb::KV::Service {
@@ -181,8 +183,7 @@ class FakeMember {
 };
 
 std::unique_ptr<Client> ClientOf(std::vector<std::string> endpoints) {
-  return *Client::Connect(
-      {.endpoints = std::move(endpoints), .call_timeout = std::chrono::milliseconds(20'000)});
+  return *Client::Connect({.endpoints = std::move(endpoints), .call_timeout = kHangLimit});
 }
 
 etcdserverpb::WatchCreateRequest WatchOf(const std::string& key) {
@@ -296,8 +297,9 @@ TEST(ClientTest, AnErrorOfTheRequestIsAResult) {
 TEST(ClientTest, WithoutRetriesAWriteIsMadeOnce) {
   FakeMember first;
   FakeMember second;
-  const auto client =
-      *Client::Connect({.endpoints = {first.address(), second.address()}, .retry_writes = false});
+  const auto client = *Client::Connect({.endpoints = {first.address(), second.address()},
+                                        .call_timeout = kHangLimit,
+                                        .retry_writes = false});
   first.kv().FailWith({grpc::StatusCode::UNAVAILABLE, "etcdserver: request timed out"});
   EXPECT_EQ(client->Put("k", "v").status().code(), absl::StatusCode::kUnavailable);
   EXPECT_EQ(first.kv().puts(), 1);

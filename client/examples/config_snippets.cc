@@ -3,6 +3,7 @@
 #include <conclave/config.h>
 #include <conclave/config_store.h>
 
+#include <chrono>
 #include <cstdlib>
 #include <iostream>
 #include <string>
@@ -56,7 +57,7 @@ absl::Status Open(const conclave::Client& client, const std::string& cache) {
 
 int main(int argc, char** argv) {
   if (argc != 3) return 2;
-  const conclave::Client client(argv[1]);
+  const auto client = conclave::Client(argv[1]).WithTimeout(std::chrono::seconds(60));
   Expect(Publish(client), "publish");
   Expect(Open(client, argv[2]), "open");
   return 0;

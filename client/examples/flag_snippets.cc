@@ -2,6 +2,7 @@
 // .ci/tidy sees to it that the page says the same, and this program runs it.
 #include <conclave/flags.h>
 
+#include <chrono>
 #include <cstdlib>
 #include <future>
 #include <iostream>
@@ -54,7 +55,7 @@ absl::Status Test() {
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
-  const conclave::Client client(argv[1]);
+  const auto client = conclave::Client(argv[1]).WithTimeout(std::chrono::seconds(60));
   const char* const document = R"({"flags": {
     "new-checkout": {"variants": {"on": true, "off": false}, "defaultVariant": "on"},
     "button-color": {"variants": {"blue": "#00f", "red": "#f00"},

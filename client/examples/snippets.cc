@@ -151,7 +151,7 @@ absl::Status Fence(const conclave::Client& client) {
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
-  const conclave::Client client(argv[1]);
+  const auto client = conclave::Client(argv[1]).WithTimeout(std::chrono::seconds(60));
   Expect(PutAndGet(client), "put-and-get");
   Expect(ThreeStyles(client), "three-styles");
   Expect(Transaction(client), "transaction");

@@ -168,9 +168,9 @@ class TestCall : public Http2Call {
   std::vector<absl::Status> ends;
 };
 
-// Turns the loop until it is so, or ten seconds have passed.
+// Turns the loop until it is so, or 60 s have passed.
 bool TurnUntil(Http2Loop& loop, const std::function<bool()>& so) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   while (!so() && std::chrono::steady_clock::now() < deadline) {
     loop.Turn(std::chrono::milliseconds(20));
   }

@@ -32,7 +32,7 @@ TEST(ProcessUsageTest, OwnTimeGrowsWithWork) {
   const std::vector<int> self{static_cast<int>(getpid())};
   const auto before = CpuTimeOf(self);
   ASSERT_TRUE(before.ok());
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   auto after = before;
   while (after.ok() && *after <= *before && std::chrono::steady_clock::now() < deadline) {
     after = CpuTimeOf(self);

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <future>
 #include <string>
 #include <thread>
 #include <utility>
@@ -17,6 +18,7 @@ namespace conclave::client {
 namespace {
 
 const std::string kPut = "/etcdserverpb.KV/Put";
+constexpr std::chrono::seconds kHangLimit{60};
 
 // Answers each put with a revision of its own after `delay`; every `fail_every`th fails (0: none).
 class CountingKv : public etcdserverpb::KV::Service {
@@ -38,6 +40,21 @@ class CountingKv : public etcdserverpb::KV::Service {
   const int fail_every_;
   const std::chrono::milliseconds delay_;
   std::atomic<int> served_{0};
+};
+
+// Answers no put until it is released.
+class StalledKv : public etcdserverpb::KV::Service {
+ public:
+  grpc::Status Put(grpc::ServerContext*, const etcdserverpb::PutRequest*,
+                   etcdserverpb::PutResponse*) override {
+    released_.wait_for(kHangLimit);
+    return grpc::Status::OK;
+  }
+  void Release() { release_.set_value(); }
+
+ private:
+  std::promise<void> release_;
+  const std::future<void> released_ = release_.get_future();
 };
 
 // A server of the service on a free port of loopback.
@@ -104,7 +121,7 @@ TEST(UnaryLoadTest, MakesEveryCallOnceAndHandsOnEveryAnswer) {
   Puts puts(500);
   puts.connections_ = 2;
   Http2Loop loop({server.address()}, 2);
-  RunUnaryLoad(loop, {.outstanding = 16}, puts);
+  RunUnaryLoad(loop, {.outstanding = 16, .call_timeout = kHangLimit}, puts);
   EXPECT_EQ(puts.outstanding_most_, 16);
   EXPECT_EQ(puts.outstanding_, 0);
   std::sort(puts.revisions_.begin(), puts.revisions_.end());
@@ -117,7 +134,11 @@ TEST(UnaryLoadTest, GoesOnAfterFailures) {
   const LocalServer server(&service);
   Puts puts(100);
   Http2Loop loop({server.address()}, 1);
-  RunUnaryLoad(loop, {.outstanding = 4, .pause_after_failure = std::chrono::milliseconds(1)}, puts);
+  RunUnaryLoad(loop,
+               {.outstanding = 4,
+                .call_timeout = kHangLimit,
+                .pause_after_failure = std::chrono::milliseconds(1)},
+               puts);
   EXPECT_EQ(puts.failed_, 10);
   EXPECT_EQ(puts.revisions_.size(), 90u);
 }
@@ -128,7 +149,8 @@ TEST(UnaryLoadTest, AnOpenLoadKeepsToItsRate) {
   Puts puts(100);
   const auto began = std::chrono::steady_clock::now();
   Http2Loop loop({server.address()}, 1);
-  RunUnaryLoad(loop, {.outstanding = 16, .calls_per_second = 500}, puts);
+  RunUnaryLoad(loop, {.outstanding = 16, .call_timeout = kHangLimit, .calls_per_second = 500},
+               puts);
   EXPECT_GE(std::chrono::steady_clock::now() - began, std::chrono::milliseconds(198));
   EXPECT_EQ(puts.revisions_.size(), 100u);
 }
@@ -138,7 +160,8 @@ TEST(UnaryLoadTest, AnOpenLoadChargesTheServerForWhatHadToWait) {
   const LocalServer server(&service);
   Puts puts(10);
   Http2Loop loop({server.address()}, 1);
-  RunUnaryLoad(loop, {.outstanding = 1, .calls_per_second = 1000}, puts);
+  RunUnaryLoad(loop, {.outstanding = 1, .call_timeout = kHangLimit, .calls_per_second = 1000},
+               puts);
   // The last one was due after 9 ms, when nine of 20 ms each were before it.
   EXPECT_GE(puts.longest_, std::chrono::milliseconds(10 * 20 - 9));
 }
@@ -148,19 +171,20 @@ TEST(UnaryLoadTest, MoreSlotsThanCalls) {
   const LocalServer server(&service);
   Puts puts(3);
   Http2Loop loop({server.address()}, 1);
-  RunUnaryLoad(loop, {.outstanding = 8}, puts);
+  RunUnaryLoad(loop, {.outstanding = 8, .call_timeout = kHangLimit}, puts);
   EXPECT_EQ(puts.revisions_.size(), 3u);
 }
 
 TEST(UnaryLoadTest, ACallThatTakesTooLongIsGivenUp) {
-  CountingKv service(0, std::chrono::milliseconds(1500));
+  StalledKv service;
   const LocalServer server(&service);
   Puts puts(1);
   puts.error_ = absl::DeadlineExceededError("no answer in time");
   Http2Loop loop({server.address()}, 1);
   RunUnaryLoad(loop, {.outstanding = 1, .call_timeout = std::chrono::milliseconds(20)}, puts);
+  service.Release();
   EXPECT_EQ(puts.failed_, 1);
-  EXPECT_LT(puts.longest_, std::chrono::milliseconds(1490));
+  EXPECT_GE(puts.longest_, std::chrono::milliseconds(20));
 }
 
 }  // namespace

@@ -22,8 +22,12 @@ using core::FakeStore;
 using core::SilentPort;
 using std::chrono::steady_clock;
 
-// Generous: the machine may be busy, and the limit is for what hangs.
-constexpr std::chrono::seconds kHangs{20};
+constexpr std::chrono::seconds kHangs{60};
+
+// Returns a client whose calls time out only if they hang.
+Client PatientClient(const FakeStore& store) {
+  return Client(ClientOptions{.endpoints = {store.endpoint()}, .timeout = kHangs});
+}
 
 // A client with a watch, a session and an election, which ends in the middle of things.
 class Service {
@@ -52,12 +56,13 @@ class Service {
 };
 
 // A hundred at once. The one that ends is drawn, so some come far before it, and others do not.
-TEST(RoundsTest, ClientsBeginAndEnd) {
+// Returns how long the slowest end took. --gtest_random_seed chooses another order.
+steady_clock::duration BeginAndEndClients() {
   constexpr size_t kAtOnce = 100;
   const FakeStore alive;
   const SilentPort dead(/*listens=*/false), stalled(/*listens=*/true);
   const std::string endpoints[] = {alive.endpoint(), dead.endpoint(), stalled.endpoint()};
-  Random random(testing::UnitTest::GetInstance()->random_seed());
+  Random random(testing::FLAGS_gtest_random_seed);
   std::vector<std::unique_ptr<Service>> services;
   steady_clock::duration slowest{};
   const int rounds = Scaled(200);
@@ -71,16 +76,22 @@ TEST(RoundsTest, ClientsBeginAndEnd) {
     services.pop_back();
     slowest = std::max(slowest, steady_clock::now() - begun);
   }
-  EXPECT_LT(slowest, kHangs);
   std::cout << rounds << " rounds, the slowest end took "
             << std::chrono::duration_cast<std::chrono::milliseconds>(slowest).count() << " ms\n";
+  return slowest;
+}
+
+TEST(RoundsTest, ClientsBeginAndEnd) { EXPECT_LT(BeginAndEndClients(), kHangs); }
+
+TEST(RoundsTiming, AClientEndsWithinASecond) {
+  EXPECT_LT(BeginAndEndClients(), std::chrono::seconds(1));
 }
 
 TEST(RoundsTest, AHoldOutlivesItsClientAndLock) {
   const FakeStore store;
   // So long that no machine is too slow for it.
   const HoldOptions options{.ttl = std::chrono::minutes(10)};
-  absl::StatusOr<Hold> hold = Mutex(Client(store.endpoint()), "lock", options).Lock().Wait();
+  absl::StatusOr<Hold> hold = Mutex(PatientClient(store), "lock", options).Lock().Wait();
   ASSERT_TRUE(hold.ok()) << hold.status();
   EXPECT_TRUE(hold->Holds());
   EXPECT_GT(hold->TimeLeft(), std::chrono::seconds(5));
@@ -95,7 +106,7 @@ TEST(RoundsTest, TheEndWaitsForCallbacksThoughASessionHasJustCome) {
   std::atomic<bool> over = false;
   std::thread other;
   {
-    const Client client(store.endpoint());
+    const Client client = PatientClient(store);
     client.Get("key").Then([&](const absl::StatusOr<std::optional<KeyValue>>&) {
       begun.set_value();
       go_on.get_future().wait();
@@ -117,7 +128,7 @@ TEST(RoundsTest, TheEndWaitsForCallbacksThoughASessionHasJustCome) {
 TEST(RoundsTest, TheLastHandleMayGoInACallback) {
   const FakeStore store;
   std::atomic<bool> gone = false;
-  auto client = std::make_unique<Client>(store.endpoint());
+  auto client = std::make_unique<Client>(PatientClient(store));
   Client& used = *client;
   used.Put("key", "value")
       .Then([client = std::move(client), &gone](const absl::StatusOr<Written>& put) mutable {
@@ -133,7 +144,7 @@ TEST(RoundsTest, TheLastHandleMayGoInACallback) {
 // A callback may wait for another call, which may itself need the user's code.
 TEST(RoundsTest, ACallbackMayWait) {
   const FakeStore store;
-  const Client client(store.endpoint());
+  const Client client = PatientClient(store);
   std::atomic<bool> done = false;
   client.Get("key").Then([&](const absl::StatusOr<std::optional<KeyValue>>&) {
     const absl::StatusOr<Written> updated =
@@ -152,6 +163,7 @@ TEST(RoundsTest, CallbacksRunOnTheUsersExecutor) {
   std::mutex mutex;
   std::vector<absl::AnyInvocable<void()>> posted;
   const Client client(ClientOptions{.endpoints = {store.endpoint()},
+                                    .timeout = kHangs,
                                     .executor = [&](absl::AnyInvocable<void()> task) {
                                       const std::lock_guard lock(mutex);
                                       posted.push_back(std::move(task));

@@ -32,6 +32,8 @@ class GenericTestServer {
   int port() const { return port_; }
   // Messages of all floods that grpc++ has taken for sending.
   int flooded() const { return flooded_; }
+  // Calls of "/test/Silence" that have arrived.
+  int silent_calls() const { return silent_calls_; }
   // Ends all connections and calls.
   void Stop() { server_->Shutdown(std::chrono::system_clock::now()); }
 
@@ -102,7 +104,10 @@ class GenericTestServer {
         grpc::GenericCallbackServerContext* context) override {
       if (context->method() == "/test/Echo") return new Echo;
       if (context->method() == "/test/Flood") return new Flood(&server_->flooded_);
-      if (context->method() == "/test/Silence") return new Silence;
+      if (context->method() == "/test/Silence") {
+        ++server_->silent_calls_;
+        return new Silence;
+      }
       if (context->method() == "/test/Refuse") return new Refuse(*context);
       return CallbackGenericService::CreateReactor(context);  // Unimplemented
     }
@@ -113,6 +118,7 @@ class GenericTestServer {
 
   int port_ = 0;
   std::atomic<int> flooded_ = 0;
+  std::atomic<int> silent_calls_ = 0;
   Service service_;
   std::unique_ptr<grpc::Server> server_;
 };

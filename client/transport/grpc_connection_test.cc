@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <functional>
+
 #include "client/transport/generic_test_server.h"
 #include "client/transport/silent_port.h"
 #include "client/transport/transport_for_test.h"
@@ -32,7 +34,8 @@ TEST(GrpcConnectionTest, TellsThatNobodyListens) {
 TEST(GrpcConnectionTest, GivesUpAServerThatSaysNothing) {
   const SilentPort port(/*listens=*/true);
   TransportForTest client;
-  const Happening down = client.ConnectAndWait(port.endpoint());
+  client.Connect(port.endpoint());
+  const Happening down = client.Next();
   EXPECT_EQ(down.what, "down");
   EXPECT_EQ(down.status.code(), absl::StatusCode::kUnavailable);
 }
@@ -42,7 +45,10 @@ TEST(GrpcConnectionTest, TellsThatItIsLost) {
   TransportForTest client;
   ASSERT_EQ(client.ConnectAndWait(server.endpoint()).what, "up");
   client.Begin({.method = "/test/Silence", .more = true});
-  EXPECT_EQ(client.Next(std::chrono::milliseconds(300)).what, "nothing");
+  for (int look = 0; look < 600 && server.silent_calls() == 0; ++look) {
+    ASSERT_EQ(client.Next(std::chrono::milliseconds(100)).what, "nothing");
+  }
+  ASSERT_EQ(server.silent_calls(), 1);
   server.Stop();
   std::vector<std::string> told;
   for (int i = 0; i < 2; ++i) {
@@ -87,8 +93,17 @@ TEST(GrpcConnectionTest, ReachesUnixSocketsNamesAndIpv6) {
     TransportForTest client;
     EXPECT_EQ(client.ConnectAndWait("localhost:" + std::to_string(server.port())).what, "up");
   }
+  // An IPv4-mapped address works on a machine without IPv6 too.
+  const GenericTestServer server;
+  TransportForTest client;
+  EXPECT_EQ(client.ConnectAndWait("[::ffff:127.0.0.1]:" + std::to_string(server.port())).what,
+            "up");
+}
+
+// Needs the IPv6 loopback address, which many containers lack.
+TEST(GrpcConnectionFull, ReachesIpv6Loopback) {
   const GenericTestServer server("[::1]:0");
-  if (server.port() == 0) GTEST_SKIP() << "no IPv6 here";
+  ASSERT_NE(server.port(), 0) << "cannot listen on [::1]";
   TransportForTest client;
   ASSERT_EQ(client.ConnectAndWait("[::1]:" + std::to_string(server.port())).what, "up");
   client.Begin({.method = "/test/Echo", .message = "hello"});
@@ -100,6 +115,7 @@ TEST(GrpcConnectionTest, EndsWithinItsOwnEvents) {
   GenericTestServer server;
   const SilentPort nobody(/*listens=*/false);
   for (const std::string last : {"up", "down", "message", "end"}) {
+    std::function<void()> connect;
     TransportForTest client;
     const auto end_at = [&](const std::string& now) {
       if (now != last) return;
@@ -108,9 +124,10 @@ TEST(GrpcConnectionTest, EndsWithinItsOwnEvents) {
       client.transport().reset();
       client.Tell({last});
     };
-    client.OnLane([&] {
+    connect = [&] {
       client.connection() = client.transport()->Connect(
           last == "down" ? nobody.endpoint() : server.endpoint(), [&](const absl::Status& state) {
+            if (!state.ok() && last != "down") return connect();  // timed out on a slow machine
             if (last == "message" || last == "end") {
               client.call() = client.connection()->Begin(
                   {.method = "/test/Echo"},
@@ -119,7 +136,8 @@ TEST(GrpcConnectionTest, EndsWithinItsOwnEvents) {
             }
             end_at(state.ok() ? "up" : "down");
           });
-    });
+    };
+    client.OnLane(connect);
     EXPECT_EQ(client.Next().what, last);
     EXPECT_EQ(client.Next(std::chrono::milliseconds(50)).what, "nothing");
   }
@@ -130,9 +148,11 @@ TEST(GrpcConnectionTest, EndsAtAnyTime) {
   const SilentPort silent(/*listens=*/true);
   for (int round = 0; round < 40; ++round) {
     TransportForTest client;
-    client.Connect(round % 10 == 0 ? silent.endpoint() : server.endpoint());
-    if (round % 10 < 3) continue;
-    ASSERT_EQ(client.Next().what, "up");
+    if (round % 10 < 3) {
+      client.Connect(round % 10 == 0 ? silent.endpoint() : server.endpoint());
+      continue;
+    }
+    ASSERT_EQ(client.ConnectAndWait(server.endpoint()).what, "up");
     std::vector<std::unique_ptr<TransportCall>> calls;
     client.OnLane([&] {
       for (const char* method : {"/test/Echo", "/test/Silence", "/test/Refuse"}) {

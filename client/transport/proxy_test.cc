@@ -4,7 +4,7 @@
 #include <poll.h>
 
 #include <cstdlib>
-#include <future>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
@@ -16,7 +16,7 @@
 namespace conclave::core {
 namespace {
 
-// Takes one connection and leads it to a port of loopback, whatever it is asked for.
+// Takes one connection at a time and leads it to a port of loopback, whatever it is asked for.
 class Proxy {
  public:
   explicit Proxy(int port) : port_(port), thread_([this] { Run(); }) {}
@@ -25,17 +25,25 @@ class Proxy {
     thread_.join();
   }
   const std::string& endpoint() const { return entry_.endpoint(); }
-  // Waits for a connection. Once.
-  std::string request() { return request_.get_future().get(); }
+  // Returns the request of the latest connection.
+  std::string request() {
+    const std::lock_guard lock(mutex_);
+    return request_;
+  }
 
  private:
   void Run() {
-    const int client = accept(entry_.socket(), nullptr, nullptr);
-    if (client < 0) return;
+    for (int client; (client = accept(entry_.socket(), nullptr, nullptr)) >= 0;) Serve(client);
+  }
+
+  void Serve(int client) {
     char byte = 0;
     std::string request;
     while (!request.ends_with("\r\n\r\n") && read(client, &byte, 1) == 1) request += byte;
-    request_.set_value(std::move(request));
+    {
+      const std::lock_guard lock(mutex_);
+      request_ = std::move(request);
+    }
     const int server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
@@ -43,7 +51,7 @@ class Proxy {
     address.sin_port = htons(static_cast<uint16_t>(port_));
     const std::string done = "HTTP/1.1 200 Connected\r\n\r\n";
     if (connect(server, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0 &&
-        write(client, done.data(), done.size()) == static_cast<ssize_t>(done.size())) {
+        send(client, done.data(), done.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(done.size())) {
       while (Pass(client, server)) {
       }
     }
@@ -59,14 +67,15 @@ class Proxy {
       if (ends[i].revents == 0) continue;
       char bytes[4096];
       const ssize_t size = read(ends[i].fd, bytes, sizeof(bytes));
-      if (size <= 0 || write(ends[1 - i].fd, bytes, size) != size) return false;
+      if (size <= 0 || send(ends[1 - i].fd, bytes, size, MSG_NOSIGNAL) != size) return false;
     }
     return true;
   }
 
   const SilentPort entry_{/*listens=*/true};
   const int port_;
-  std::promise<std::string> request_;
+  std::mutex mutex_;
+  std::string request_;  // guarded by mutex_
   std::thread thread_;
 };
 

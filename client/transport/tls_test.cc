@@ -22,8 +22,13 @@ using testing::HasSubstr;
 
 constexpr char kEtcd[] = "/usr/bin/etcd";
 
-// Free now; etcd has to be quick.
-std::string FreeEndpoint() { return SilentPort(/*listens=*/false).endpoint(); }
+// Returns the endpoint of `port` and lets etcd listen there. The port stays bound, so the kernel
+// gives it to no other process meanwhile.
+std::string ShareWithEtcd(const SilentPort& port) {
+  const int on = 1;
+  EXPECT_EQ(setsockopt(port.socket(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
+  return port.endpoint();
+}
 
 // A process that ends with this object.
 class Process {
@@ -53,7 +58,8 @@ class Process {
 class TlsTest : public testing::Test {
  protected:
   void SetUp() override {
-    if (!std::filesystem::exists(kEtcd)) GTEST_SKIP() << "there is no " << kEtcd << " here";
+    ASSERT_TRUE(std::filesystem::exists(kEtcd))
+        << "there is no " << kEtcd << "; run scripts/install-deps --tests";
     std::string pattern = testing::TempDir() + "/transport_tls.XXXXXX";
     ASSERT_NE(mkdtemp(pattern.data()), nullptr);
     folder_ = pattern;
@@ -77,8 +83,8 @@ class TlsTest : public testing::Test {
   }
 
   void StartEtcd(const std::vector<std::string>& more) {
-    endpoint_ = "https://" + FreeEndpoint();
-    const std::string peers = "http://" + FreeEndpoint();
+    endpoint_ = "https://" + ShareWithEtcd(client_port_);
+    const std::string peers = "http://" + ShareWithEtcd(peer_port_);
     std::vector<std::string> arguments = {kEtcd,
                                           "--data-dir=" + File("data"),
                                           "--listen-client-urls=" + endpoint_,
@@ -96,7 +102,7 @@ class TlsTest : public testing::Test {
   void ExpectServed(const TlsOptions& tls) {
     TransportForTest client({.tls = tls});
     Happening state = client.ConnectAndWait(endpoint_);
-    for (int i = 0; i < 300 && !state.status.ok(); ++i) {
+    for (int i = 0; i < 600 && !state.status.ok(); ++i) {
       usleep(100'000);
       state = client.ConnectAndWait(endpoint_);
     }
@@ -113,6 +119,8 @@ class TlsTest : public testing::Test {
     return std::string(MessageOf(down.status));
   }
 
+  const SilentPort client_port_{/*listens=*/false};
+  const SilentPort peer_port_{/*listens=*/false};
   std::string folder_;
   std::string endpoint_;
   std::unique_ptr<Process> etcd_;

@@ -2,6 +2,7 @@
 // one connection and one call at a time.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <future>
 #include <memory>
@@ -53,10 +54,20 @@ class TransportForTest {
       });
     });
   }
-  // Connects, and waits for what comes of it.
+  // Connects and returns the result. The transport aborts an attempt after a second at the
+  // earliest, so a failure that took as long may be due to a slow machine. Then it reconnects as a
+  // client does, for 60 s at most. A quicker failure is returned at once.
   Happening ConnectAndWait(const std::string& endpoint) {
-    Connect(endpoint);
-    return Next();
+    using std::chrono::steady_clock;
+    const steady_clock::time_point hangs = steady_clock::now() + std::chrono::seconds(60);
+    while (true) {
+      const steady_clock::time_point begun = steady_clock::now();
+      Connect(endpoint);
+      Happening state = Next();
+      const steady_clock::time_point now = steady_clock::now();
+      if (state.what != "down" || now - begun < std::chrono::seconds(1) || now > hangs)
+        return state;
+    }
   }
   void Begin(CallStart start) {
     OnLane([&] { call_ = connection_->Begin(std::move(start), Events()); });

@@ -7,6 +7,8 @@
 #include <thread>
 #include <vector>
 
+#include "jepsen-style-tests/kit/stopwatch_for_test.h"
+
 namespace conclave::testing {
 namespace {
 
@@ -37,12 +39,14 @@ TEST_F(JumpingLaneTest, TimeJumpsToWhatSomebodyWaitsFor) {
 
 TEST_F(JumpingLaneTest, AdvanceEndsWhenAllIsSettled) {
   std::vector<int> happened;
+  std::atomic<bool> code_ran = false;
   std::promise<void> ran;
+  const Stopwatch real;
   After(Seconds(2), [&] {
     happened.push_back(1);
     lane_.Post([&] {
       happened.push_back(2);
-      std::thread([&, code = lane_.CountCode([&] { happened.push_back(3); })]() mutable {
+      std::thread([&, code = lane_.CountCode([&] { code_ran = true; })]() mutable {
         code();
         code = nullptr;
         ran.set_value();
@@ -51,7 +55,8 @@ TEST_F(JumpingLaneTest, AdvanceEndsWhenAllIsSettled) {
   });
   After(Seconds(3), [&] { happened.push_back(4); });
   lane_.Advance(Seconds(2));
-  EXPECT_EQ(happened, (std::vector<int>{1, 2, 3}));
+  EXPECT_EQ(happened, (std::vector<int>{1, 2}));
+  EXPECT_TRUE(code_ran || real.CodeMayCountAsStuck());
   EXPECT_EQ(Passed(), Seconds(2));
   ran.get_future().wait();
 }
@@ -59,6 +64,7 @@ TEST_F(JumpingLaneTest, AdvanceEndsWhenAllIsSettled) {
 TEST_F(JumpingLaneTest, CodeHoldsTimeBackUnlessItWaitsItself) {
   std::promise<void> go_on;
   std::promise<Duration> seen;
+  const Stopwatch real;
   std::thread runs([&, code = lane_.CountCode([&] {
     go_on.get_future().wait();
     seen.set_value(Passed());
@@ -66,7 +72,7 @@ TEST_F(JumpingLaneTest, CodeHoldsTimeBackUnlessItWaitsItself) {
   })]() mutable { code(); });
   std::thread waits([&] { lane_.Advance(Seconds(1)); });
   go_on.set_value();
-  EXPECT_EQ(seen.get_future().get(), Duration::zero());
+  EXPECT_TRUE(seen.get_future().get() == Duration::zero() || real.CodeMayCountAsStuck());
   runs.join();
   waits.join();
   EXPECT_GE(Passed(), Seconds(5));

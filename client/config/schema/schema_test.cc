@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include <chrono>
+#include <ctime>
 #include <string>
 
 #include "raft/base/text.h"
@@ -12,7 +12,6 @@ namespace conclave::config {
 namespace {
 
 using nlohmann::json;
-using std::chrono::steady_clock;
 
 // "/pointer: message" for each fault, or why the schema is refused.
 std::string Check(const json& schema, const json& value) {
@@ -175,10 +174,9 @@ TEST(SchemaTest, ChecksTakeBoundedTime) {
        ": must match the pattern \"(x+x+)+y\", but is \"" + std::string(60, 'x') + "\"..."},
   };
   for (const auto& [schema, value, faults] : cases) {
-    const steady_clock::time_point begun = steady_clock::now();
+    const std::clock_t begun = std::clock();  // CPU time, which other processes do not affect
     EXPECT_EQ(Check(schema, value), faults);
-    const std::chrono::duration<double> took = steady_clock::now() - begun;
-    EXPECT_LT(took.count(), 30) << schema.dump().substr(0, 100);
+    EXPECT_LT((std::clock() - begun) / CLOCKS_PER_SEC, 30) << schema.dump().substr(0, 100);
   }
 }
 
@@ -191,12 +189,12 @@ TEST(SchemaTest, SchemasTakeBoundedTime) {
   for (int i = 0; i < 5000; ++i)
     patterns["a{" + std::to_string(i % 1000) + "}" + std::to_string(i)] = true;
   for (int i = 0; i < 100; ++i) nested = {{"not", nested}};
-  const steady_clock::time_point begun = steady_clock::now();
+  const std::clock_t begun = std::clock();  // CPU time, which other processes do not affect
   EXPECT_NE(Check(chain, 1).find("more than 64 $ref lead from one to the next"), std::string::npos);
   EXPECT_NE(Check({{"patternProperties", patterns}}, 1).find("too large together"),
             std::string::npos);
   EXPECT_NE(Check(nested, 1).find("is nested in more than 64 schemas"), std::string::npos);
-  EXPECT_LT(steady_clock::now() - begun, std::chrono::seconds(30));
+  EXPECT_LT((std::clock() - begun) / CLOCKS_PER_SEC, 30);
 }
 
 }  // namespace

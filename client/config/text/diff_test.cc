@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include <chrono>
+#include <ctime>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -12,8 +12,6 @@
 
 namespace conclave::config {
 namespace {
-
-using std::chrono::steady_clock;
 
 // What `patch` does: lines of the text, with the diff's in their places.
 std::string Patched(const std::string& text, const std::string& diff) {
@@ -97,9 +95,9 @@ TEST(DiffTest, LargeTextsTakeBoundedTime) {
   };
   for (const std::uint64_t kinds : {1, 2, 10, 1000, 100'000, 1'000'000'000}) {
     const std::string before = text(kinds), after = text(kinds) + "x\n";
-    const steady_clock::time_point begun = steady_clock::now();
+    const std::clock_t begun = std::clock();  // CPU time, which other processes do not affect
     const std::string diff = DiffLines(before, after, "x", "y");
-    EXPECT_LT(steady_clock::now() - begun, std::chrono::seconds(30)) << kinds;
+    EXPECT_LT((std::clock() - begun) / CLOCKS_PER_SEC, 30) << kinds;
     EXPECT_EQ(Patched(before, diff), after) << kinds;
   }
 }

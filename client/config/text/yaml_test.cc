@@ -1,7 +1,7 @@
 // YAML: its types, its aliases, and what is refused because readers would differ about it.
 #include <gtest/gtest.h>
 
-#include <chrono>
+#include <ctime>
 #include <string>
 
 #include "client/config/text/document.h"
@@ -11,7 +11,6 @@ namespace conclave::config {
 namespace {
 
 using nlohmann::json;
-using std::chrono::steady_clock;
 
 // The value as JSON, or the fault.
 std::string Read(std::string_view text) {
@@ -246,10 +245,10 @@ TEST(YamlTest, TimeGrowsNoFasterThanTheText) {
       "- &a b\n" + repeated("- *a\n", kSize - 7),
   };
   for (const std::string& text : texts) {
-    const steady_clock::time_point begun = steady_clock::now();
+    const std::clock_t begun = std::clock();  // CPU time, which other processes do not affect
     const std::string read = Read(text);
-    const std::chrono::duration<double> took = steady_clock::now() - begun;
-    EXPECT_LT(took.count(), 10) << text.substr(0, 40) << " gave " << read.substr(0, 100);
+    EXPECT_LT((std::clock() - begun) / CLOCKS_PER_SEC, 10)
+        << text.substr(0, 40) << " gave " << read.substr(0, 100);
   }
 }
 
