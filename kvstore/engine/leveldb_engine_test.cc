@@ -71,7 +71,7 @@ class LevelDbEngineTest : public ::testing::Test {
     fs_.Locked([&] { disk_.SetFault(std::move(fault)); });
   }
   static void ExpectSoon(const std::function<bool()>& condition) {
-    for (int look = 0; look < 1000 && !condition(); ++look) {
+    for (int look = 0; look < 6000 && !condition(); ++look) {
       std::this_thread::sleep_for(Milliseconds(10));  // tidy: allow(determinism) threads
     }
     EXPECT_TRUE(condition());

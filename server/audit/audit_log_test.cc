@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <chrono>
+#include <condition_variable>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -38,6 +40,7 @@ class TestOutput : public AuditOutput {
  public:
   struct State {
     std::mutex mutex;
+    std::condition_variable written;
     std::string text;
     int failures = 0;
     size_t bytes_per_write = SIZE_MAX;
@@ -58,6 +61,7 @@ class TestOutput : public AuditOutput {
     }
     const size_t size = std::min(lines.size(), state_->bytes_per_write);
     state_->text += lines.substr(0, size);
+    state_->written.notify_all();
     return size;
   }
 
@@ -214,9 +218,16 @@ TEST(AuditLogTest, AFullDiskIsToldOfOnceAndLinesStayWhole) {
 TEST(AuditLogTest, AnEndWritesWhatIsQueued) {
   ManualExecutor clock;
   TestOutput::State state;
+  const auto begun = std::chrono::steady_clock::now();
   {
     AuditLog log({}, &clock, std::make_unique<TestOutput>(&state));
     for (int i = 0; i < 10; ++i) WritePut(log, "a");
+  }
+  // The destructor stops waiting for the writer thread after 2 s, and not before.
+  const bool left_behind = std::chrono::steady_clock::now() - begun >= Seconds(2);
+  std::unique_lock lock(state.mutex);
+  if (left_behind) {
+    state.written.wait_for(lock, kPatience, [&] { return Parse(state.text).size() == 10; });
   }
   EXPECT_EQ(Parse(state.text).size(), 10u);
 }

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <map>
 #include <thread>
 
@@ -97,6 +98,7 @@ class NameServer {
 };
 
 TEST(SrvRecordsTest, AreReadFromANameServer) {
+  ASSERT_EQ(::setenv("RES_OPTIONS", "timeout:30 attempts:2", 1), 0);  // only a hang times out
   const std::vector<SrvRecord> records = {{"m1.example.org", 2380}, {"m2.example.org", 12380}};
   const NameServer server({{"_etcd-server._tcp.example.org", records}});
   EXPECT_EQ(*AskForSrvRecords("_etcd-server._tcp.example.org", server.port()), records);

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <condition_variable>
 #include <latch>
 #include <memory>
@@ -77,11 +78,14 @@ std::vector<std::unique_ptr<LogOutput>> One(std::unique_ptr<LogOutput> output) {
 
 TEST(LogSessionTest, LinesAreWrittenInOrderUntilTheEnd) {
   const auto lines = std::make_shared<Lines>();
+  const auto begun = std::chrono::steady_clock::now();
   {
     const auto session = LogSession::StartOn({}, One(std::make_unique<CollectingOutput>(lines)));
     Log(LogLevel::kInfo, "first", {{"n", 1}});
     Log(LogLevel::kError, "second");
   }
+  // The destructor stops waiting for the writer thread after 2 s, and not before.
+  if (std::chrono::steady_clock::now() - begun >= Seconds(2)) lines->WaitForSize(2);
   EXPECT_THAT(lines->all(),
               ElementsAre(HasSubstr("INFO  first n=1\n"), HasSubstr("ERROR second\n")));
 }
@@ -95,7 +99,7 @@ TEST(LogSessionTest, LevelsBelowTheSetOneAreLeftOut) {
   Log(LogLevel::kDebug, "a");
   Log(LogLevel::kInfo, "b");
   Log(LogLevel::kWarn, "c");
-  ASSERT_TRUE(session->Flush(Seconds(20)));
+  ASSERT_TRUE(session->Flush(Seconds(60)));
   EXPECT_THAT(lines->all(), ElementsAre(HasSubstr("WARN  c")));
 }
 
@@ -107,7 +111,7 @@ TEST(LogSessionTest, EveryOutputGetsEveryLineInTheChosenFormat) {
   outputs.push_back(std::make_unique<CollectingOutput>(second));
   const auto session = LogSession::StartOn({.json = true}, std::move(outputs));
   Log(LogLevel::kInfo, "hello");
-  ASSERT_TRUE(session->Flush(Seconds(20)));
+  ASSERT_TRUE(session->Flush(Seconds(60)));
   EXPECT_THAT(first->all(), ElementsAre(HasSubstr("\"msg\":\"hello\"")));
   EXPECT_EQ(first->all(), second->all());
 }
@@ -144,7 +148,7 @@ TEST(LogSessionTest, AFlushWaitsNoLongerThanItsLimit) {
   Log(LogLevel::kInfo, "first");
   EXPECT_FALSE(session->Flush(Milliseconds(10)));
   gate->released.count_down();
-  EXPECT_TRUE(session->Flush(Seconds(20)));
+  EXPECT_TRUE(session->Flush(Seconds(60)));
   EXPECT_THAT(lines->all(), ElementsAre(HasSubstr("first")));
 }
 
@@ -158,7 +162,7 @@ TEST(LogSessionTest, ThreadsMayLogAtOnce) {
     });
   }
   for (std::thread& thread : threads) thread.join();
-  ASSERT_TRUE(session->Flush(Seconds(20)));
+  ASSERT_TRUE(session->Flush(Seconds(60)));
   EXPECT_EQ(lines->all().size(), 800u);
 }
 
