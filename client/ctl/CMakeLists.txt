@@ -10,24 +10,24 @@ conclave_library(conclave_ctl_print
   DEPS conclave_client_protos absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)
 conclave_test(ctl_print_test SOURCES go_text_test.cc terminal_text_test.cc typed_lines_test.cc print/printer_test.cc
-  DEPS conclave_ctl_print)
+  DEPS conclave_ctl_print ONE_THREAD)
 
 conclave_library(conclave_ctl_line
   SOURCES choose_command.cc context_file.cc key_requests.cc options.cc use_context.cc
   DEPS conclave_client_headers conclave_ctl_print CLI11::CLI11 absl::strings fmt::fmt
   OWN yaml-cpp)
-conclave_test(ctl_line_test SOURCES command_line_test.cc context_file_test.cc use_context_test.cc DEPS conclave_ctl_line)
+conclave_test(ctl_line_test SOURCES command_line_test.cc context_file_test.cc use_context_test.cc DEPS conclave_ctl_line ONE_THREAD)
 
 conclave_library(conclave_ctl_completion
   SOURCES completion/shell_line.cc completion/suggest.cc
   DEPS conclave_ctl_line)
-conclave_test(ctl_completion_test SOURCES completion/completion_test.cc DEPS conclave_ctl_completion)
+conclave_test(ctl_completion_test SOURCES completion/completion_test.cc DEPS conclave_ctl_completion ONE_THREAD)
 
 conclave_library(conclave_ctl_top
   SOURCES top/cluster_view.cc top/metrics_page.cc
   DEPS conclave_ctl_line
   OWN nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto)
-conclave_test(ctl_top_test SOURCES top/top_test.cc DEPS conclave_ctl_top)
+conclave_test(ctl_top_test SOURCES top/top_test.cc DEPS conclave_ctl_top ONE_THREAD)
 
 # What asks the store for them.
 conclave_library(conclave_ctl_live
@@ -35,7 +35,7 @@ conclave_library(conclave_ctl_live
   DEPS conclave_client_library conclave_ctl_completion conclave_ctl_top)
 
 conclave_library(conclave_ctl_batches SOURCES mirror/batched_writer.cc DEPS conclave_client_protos absl::status)
-conclave_test(ctl_batches_test SOURCES mirror/batched_writer_test.cc DEPS conclave_ctl_batches)
+conclave_test(ctl_batches_test SOURCES mirror/batched_writer_test.cc DEPS conclave_ctl_batches ONE_THREAD)
 
 # What single commands need.
 conclave_library(conclave_ctl_work

@@ -13,7 +13,9 @@ conclave_test(base_test
   APART co_test.cc
   DEPS conclave_base)
 # The same headers as the simulator has them.
-conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim)
+conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD)
 foreach(test IN ITEMS base_test simulation_hooks_test)
-  target_compile_definitions(${test} PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+  if(TARGET ${test})
+    target_compile_definitions(${test} PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+  endif()
 endforeach()

@@ -5,7 +5,7 @@ conclave_library(conclave_flags
   OWN fmt::fmt)
 conclave_test(client_flag_set_test
   SOURCES flag_set_test.cc murmur3_test.cc rule_test.cc split_test.cc
-  DEPS conclave_flags)
+  DEPS conclave_flags ONE_THREAD)
 
 # <conclave/flags.h>
 conclave_library(conclave_client_flags SOURCES flags.cc DEPS conclave_client_config conclave_flags)
