@@ -71,7 +71,14 @@ class ListenerTest : public ::testing::Test {
 // Needs the IPv6 loopback address, which many containers lack.
 using ListenerFull = ListenerTest;
 
-TEST_F(ListenerFull, AcceptsOnIpv6) { ExpectAcceptsOn(*SocketAddress::FromIp("::1", 0)); }
+TEST_F(ListenerFull, AcceptsOnIpv6) {
+  const SocketAddress address = *SocketAddress::FromIp("::1", 0);
+  const ScopedFd probe(::socket(AF_INET6, SOCK_STREAM, 0));
+  if (::bind(probe.get(), address.kernel(), static_cast<socklen_t>(address.kernel_size())) != 0) {
+    GTEST_SKIP() << "no IPv6 here";
+  }
+  ExpectAcceptsOn(address);
+}
 
 TEST_F(ListenerTest, AcceptsOnIpv4AndUnixSockets) {
   ExpectAcceptsOn(*SocketAddress::FromIp("127.0.0.1", 0));
