@@ -9,6 +9,7 @@ SIGTERM arrives early enough to be handled.
 """
 
 import os
+import pathlib
 import pty
 import re
 import select
@@ -92,6 +93,16 @@ class Run:
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
+def armed_deadline(pid: int) -> int:
+    """Returns when the timerfd of the process fires, or 0 if it is not armed. A stall can only make the result earlier."""
+    now = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+    for path in pathlib.Path(f"/proc/{pid}/fdinfo").iterdir():
+        if match := re.search(r"^it_value: \((\d+), (\d+)\)", path.read_text(encoding="ascii"), re.MULTILINE):
+            left = int(match[1]) * 1000 * NS_PER_MS + int(match[2])
+            return left and now + left
+    return 0
+
+
 class GuardTest(unittest.TestCase):
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory(prefix="conclave-guard-")
@@ -133,7 +144,7 @@ class GuardTest(unittest.TestCase):
         self.assertEqual(self.play("--no-input", "cat", input="hello").stdout, "")
 
     def test_renewals_postpone_the_end(self) -> None:
-        run = self.run_heart()
+        run = self.run_heart(on_term="go on")
         wait_until(lambda: len(run.lease_ends()) >= 3 or run.process.poll() is not None, HANG_LIMIT_S, "two renewals")
         run.process.send_signal(signal.SIGUSR1)
         # On a busy machine the last renewal may reach the guardian too late.
@@ -161,6 +172,18 @@ class GuardTest(unittest.TestCase):
                 self.assertEqual(process.wait(HANG_LIMIT_S), 6)
 
     # ---- the hold runs out ----
+
+    def test_deadlines_precede_the_expiry_of_the_lease(self) -> None:
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, on_term="go on")
+        guardian = run.guardian()
+        self.addCleanup(os.killpg, guardian, signal.SIGKILL)
+        (expiry,) = run.lease_ends()
+        expiry += NS_PER_MS  # the player rounds to milliseconds
+        sigterm_by = expiry - LONG_TTL_MS * NS_PER_MS // 3
+        self.assertLessEqual(wait_until(lambda: armed_deadline(guardian), HANG_LIMIT_S, "the deadline for SIGTERM"), sigterm_by)
+        run.process.kill()
+        wait_until(lambda: armed_deadline(guardian) > sigterm_by, HANG_LIMIT_S, "the deadline for SIGKILL")
+        self.assertLessEqual(armed_deadline(guardian), expiry - KILL_MARGIN_MS * NS_PER_MS)
 
     def test_tool_is_killed(self) -> None:
         run = self.run_heart(ttl_ms=LONG_TTL_MS, children=3)

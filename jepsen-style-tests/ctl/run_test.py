@@ -22,6 +22,7 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
 from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, tool_environment, wait_unlocked  # noqa: E402
 
 TTL_S = 5
+RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall
 LONG_TTL = f"--ttl={LONG_TTL_S}"
 
 # Two of them must never run at once: each line of the file is a begin, a sign of life or an end. Each keeps a
@@ -139,6 +140,26 @@ class RunTest(unittest.TestCase):
         waiting.send_signal(signal.SIGINT)
         self.assertEqual(waiting.wait(HANG_LIMIT_S), 128 + signal.SIGINT)
         wait_until(lambda: re.search(r'"Count" : 1', self.ctl(*count).stdout), HANG_LIMIT_S, "one in the queue")
+
+    def test_lock_run_renews_its_lease(self) -> None:
+        self.start_runner("lock", "renewed", "first", RENEWED_TTL_S, on_term="exit")
+        self.wait_for("first begins")
+        lease = self.first_key().removeprefix("renewed/")
+        seen = []
+
+        def has_risen() -> bool:
+            said = self.ctl("lease", "timetolive", lease).stdout
+            self.assertNotIn("expired", said)
+            seen.extend(map(int, re.findall(r"remaining\((\d+)s\)", said)))
+            return bool(seen) and seen[-1] > min(seen)
+        wait_until(has_risen, HANG_LIMIT_S, "a renewal", every_s=0.25)
+
+    def test_keep_alive_renews_again_and_again(self) -> None:
+        lease = self.ctl("lease", "grant", str(RENEWED_TTL_S)).stdout.split()[1]
+        with open(self.log, "w", encoding="ascii") as log:
+            self.start("lease", "keep-alive", lease, stdout=log)
+        renewal = f"lease {lease} keepalived with TTL({RENEWED_TTL_S})"
+        wait_until(lambda: self.lines().count(renewal) >= 2, HANG_LIMIT_S, "a second renewal")
 
     # ---- something dies ----
 

@@ -137,7 +137,7 @@ class TerminalTest(unittest.TestCase):
                                 PATH=":".join([os.path.dirname(OPTIONS.ctl), self.directory, os.environ["PATH"]]))
 
     def start(self, *command: str, columns: int = 200) -> Terminal:
-        self.assertIsNotNone(shutil.which(command[0]), f"{command[0]} is not installed: run scripts/install-deps --tests")
+        self.assertIsNotNone(shutil.which(command[0]), f"{command[0]} is not installed: run scripts/install-deps --ci")
         terminal = Terminal(list(command), self.directory, self.environment, columns)
         self.addCleanup(terminal.close)
         return terminal
