@@ -49,7 +49,7 @@ absl::Status Faults() {
 absl::Status RealServers() {
   // [cluster]
   conclave::testing::Cluster cluster({.members = 3});
-  conclave::Client client = cluster.Connect();
+  conclave::Client client = cluster.Connect().WithTimeout(60s);
   auto put = client.Put("greeting", "hello").Wait();
   cluster.leader().Kill();
   auto found = client.Get("greeting").Wait();  // from the next leader
