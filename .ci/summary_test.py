@@ -31,7 +31,7 @@ class SummaryTest(unittest.TestCase):
     def test_a_test_that_skips_nothing_passes(self):
         status, said = summarise(r"import os; os.write(1, b'3 records were skipped <\x1b\x00\xff>')")
         self.assertEqual(0, status)
-        self.assertRegex(said, r"s  one \(dev\)\nNothing was skipped.\n$")
+        self.assertRegex(said, r"s  one \(dev\)\nNo test was skipped.\n$")
 
     def test_every_kind_of_skip_is_listed(self):
         for script, listed in (
