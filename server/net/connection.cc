@@ -181,6 +181,11 @@ bool Connection::Fail(const absl::Status& why) {
   return Notify([&] { handler_->OnClosed(why); });
 }
 
+// GCC cannot see that the pointer is left set only in a connection that no longer exists.
+#pragma GCC diagnostic push
+#ifndef __clang__
+#pragma GCC diagnostic ignored "-Wdangling-pointer"
+#endif
 template <typename Callback>
 bool Connection::Notify(Callback callback) {
   bool destroyed = false;
@@ -190,6 +195,7 @@ bool Connection::Notify(Callback callback) {
   destroyed_ = nullptr;
   return true;
 }
+#pragma GCC diagnostic pop
 
 void Connection::UpdateWatch() {
   if (stream_ == nullptr) return;
