@@ -106,7 +106,6 @@ function(conclave_long_test name)
   if(CONCLAVE_SANITIZE)
     return()
   endif()
-  add_dependencies(system_tests ${ARG_PROGRAM})
   conclave_add_test(${name} LABELS slow full ENVIRONMENT CONCLAVE_TEST_SCALE=${ARG_SCALE}
     COMMAND ${ARG_PROGRAM} --gtest_filter=${ARG_FILTER} --gtest_brief=1)
 endfunction()
