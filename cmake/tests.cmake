@@ -29,13 +29,13 @@ function(conclave_add_test name)
 endfunction()
 
 # conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
-# [ONE_THREAD | WHOLE_SERVER]): a GoogleTest program and its ctest entry, or n entries that share its tests.
-#   APART          sources whose names would collide with those of the others
-#   ONE_THREAD     it starts no thread, so the TSan build leaves it out
-#   WHOLE_SERVER   it links most of the server, so only tier 3 builds it with TSan
+# [ONE_THREAD | SLOW_UNDER_TSAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
+#   APART             sources whose names would collide with those of the others
+#   ONE_THREAD        it starts no thread, so the TSan build leaves it out
+#   SLOW_UNDER_TSAN   it takes long to build or to run with TSan, so only tier 3 and `scripts/test --tsan` do that
 # Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
 function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD;WHOLE_SERVER" "COST;SHARDS" "SOURCES;APART;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN" "COST;SHARDS" "SOURCES;APART;DEPS;LABELS" ${ARGN})
   if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
     return()
   endif()
@@ -53,7 +53,7 @@ function(conclave_test name)
     add_dependencies(system_tests ${name})
   else()
     add_dependencies(unit_tests ${name})
-    if(NOT ARG_ONE_THREAD AND NOT ARG_WHOLE_SERVER)
+    if(NOT ARG_ONE_THREAD AND NOT ARG_SLOW_UNDER_TSAN)
       add_dependencies(thread_tests ${name})
       list(APPEND ARG_LABELS threads)
     endif()

@@ -32,4 +32,4 @@ conclave_program(conclave
 
 conclave_test(conclave_join_test
   SOURCES join.cc join_test.cc
-  DEPS conclave_bootstrap conclave_config conclave_logging conclave_net conclave_peer conclave_peer_protos)
+  DEPS conclave_bootstrap conclave_config conclave_logging conclave_net conclave_peer conclave_peer_protos SLOW_UNDER_TSAN)

@@ -16,4 +16,4 @@ add_dependencies(system_tests testing_snippets)
 conclave_add_test(testing_snippets LABELS e2e
   ENVIRONMENT "CONCLAVE_CLUSTER_PROGRAM=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/conclave-cluster"
   COMMAND testing_snippets --cluster)
-conclave_test(backups_test SOURCES backups_test.cc DEPS conclave_testing_kit WHOLE_SERVER)
+conclave_test(backups_test SOURCES backups_test.cc DEPS conclave_testing_kit SLOW_UNDER_TSAN)

@@ -14,11 +14,11 @@ conclave_test(wal_test
     record_test.cc wal_crash_images_test.cc wal_crash_test.cc wal_posix_test.cc wal_recovery_test.cc wal_reserve_test.cc
     wal_round_trip_test.cc wal_test.cc
   APART replay_test.cc wal_failed_sync_test.cc wal_segments_test.cc wal_unreadable_test.cc
-  DEPS conclave_raft_wal)
+  DEPS conclave_raft_wal SLOW_UNDER_TSAN)
 target_compile_definitions(wal_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 conclave_test(wal_damage_test SOURCES wal_damage_test.cc DEPS conclave_raft_wal ONE_THREAD SHARDS 3)
 # The same code with the bugs that can be switched on.
-conclave_test(wal_seeded_bugs_test SOURCES wal_seeded_bugs_test.cc DEPS conclave_raft_wal_sim ONE_THREAD)
-conclave_test(wal_dump_test SOURCES wal_dump_test.cc DEPS conclave_raft_wal_dump)
+conclave_test(wal_seeded_bugs_test SOURCES wal_seeded_bugs_test.cc DEPS conclave_raft_wal_sim LABELS sim ONE_THREAD)
+conclave_test(wal_dump_test SOURCES wal_dump_test.cc DEPS conclave_raft_wal_dump SLOW_UNDER_TSAN)
 add_dependencies(wal_dump_test conclave-wal)
 target_compile_definitions(wal_dump_test PRIVATE CONCLAVE_WAL_PROGRAM="$<TARGET_FILE:conclave-wal>")

@@ -3,4 +3,4 @@ conclave_library(conclave_restore
   DEPS conclave_bootstrap conclave_config conclave_kv_restore conclave_raft_wal conclave_storage fmt::fmt
   OWN OpenSSL::Crypto)
 conclave_program(conclave-snapshot SOURCES snapshot_main.cc DEPS conclave_net conclave_restore nlohmann_json::nlohmann_json)
-conclave_test(restore_test SOURCES restore_member_test.cc DEPS conclave_restore conclave_kv_backup)
+conclave_test(restore_test SOURCES restore_member_test.cc DEPS conclave_restore conclave_kv_backup SLOW_UNDER_TSAN)
