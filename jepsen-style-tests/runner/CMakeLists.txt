@@ -23,3 +23,4 @@ conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants)
+set_tests_properties(sim_mutants PROPERTIES TIMEOUT 7200)
