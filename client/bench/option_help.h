@@ -22,6 +22,7 @@ class OptionHelp : public CLI::Formatter {
     std::string text = option->get_description();
     if (const std::string values = ValuesOf(option); !values.empty()) text += ": " + values;
     std::string value = option->get_default_str();
+    if (value == "{}") value.clear();  // how CLI11 2.4 shows an empty list
     if (value.starts_with('[')) value = value.substr(1, value.size() - 2);  // a list
     return value.empty() ? text : text + "; default " + value;
   }
