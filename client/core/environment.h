@@ -37,6 +37,10 @@ class Environment {
   // store. Keeps that until the process ends.
   virtual void Keep(std::shared_ptr<void> rest) = 0;
 
+  // Returns true in a child of fork, where the threads of the client and of gRPC do not exist.
+  // No other function may be called then, and the environment must not be destroyed. Any thread.
+  virtual bool InForkedChild() const { return false; }
+
   // For an environment whose time goes on only when all that could happen has happened. Any thread.
 
   // A thread waits for the lane for as long as it, or the lane, keeps what this returns.

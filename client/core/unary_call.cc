@@ -111,7 +111,8 @@ void UnaryCall::Begin() {
   Attempt& attempt = attempts_.emplace_back(Attempt{.link = link, .begun = calls_->lane().Now()});
   CallStart start{.method = spec_.method,
                   .metadata = calls_->Metadata(spec_.needs_leader, token_, progress_.request_id),
-                  .message = spec_.message};
+                  .message = spec_.message,
+                  .unary = true};
   attempt.call = link->connection().Begin(
       std::move(start), {.message =
                              [this, &attempt](std::string message) {

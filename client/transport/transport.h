@@ -19,6 +19,7 @@ struct CallStart {
   std::vector<std::pair<std::string, std::string>> metadata = {};
   std::string message = {};  // serialized; the first one
   bool more = false;         // further messages may follow: a method that takes a stream
+  bool unary = false;        // the method has one response, so a transport may use a cheaper path
 };
 
 struct CallEnd {
@@ -59,6 +60,9 @@ class Transport {
 
   virtual ~Transport() = default;
   virtual std::unique_ptr<Connection> Connect(const std::string& endpoint, Told told) = 0;
+  // Returns the number of addresses that the endpoint's name had when it was last resolved, at
+  // least 1. Each Connect to such an endpoint prefers another address than the one before.
+  virtual size_t CountAddresses(const std::string& /*endpoint*/) const { return 1; }
 };
 
 }  // namespace conclave::core
