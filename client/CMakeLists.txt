@@ -15,15 +15,18 @@ add_subdirectory(config)
 add_library(conclave_client_library INTERFACE)
 target_link_libraries(conclave_client_library INTERFACE conclave_client_flags conclave_client_recipes conclave_client_threads)
 
+# The older, blocking client (client/client.h). A parent project may have a gRPC without the code generator, which only this needs.
+if(TARGET gRPC::grpc_cpp_plugin)
+  conclave_protos(conclave_grpc_stubs GRPC FILES kvstore/proto/rpc.proto DEPS conclave_protos gRPC::grpc++)
+  conclave_library(conclave_client
+    SOURCES client.cc watch_stream.cc
+    DEPS conclave_base conclave_protos conclave_grpc_stubs gRPC::grpc++ absl::statusor fmt::fmt)
+endif()
+
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()  # other programs' builds need no more
 endif()
 
-conclave_protos(conclave_grpc_stubs GRPC FILES kvstore/proto/rpc.proto DEPS conclave_protos gRPC::grpc++)
-
-conclave_library(conclave_client
-  SOURCES client.cc watch_stream.cc
-  DEPS conclave_base conclave_protos conclave_grpc_stubs gRPC::grpc++ absl::statusor fmt::fmt)
 conclave_test(client_test SOURCES client_test.cc DEPS conclave_client)
 
 add_subdirectory(examples)

@@ -1,6 +1,6 @@
-# Conclave within another program's build, by add_subdirectory or FetchContent: only conclave::client, built when something links
-# it. All that is set here stays here: the program keeps its warnings, its language level and its output folders, and the
-# libraries that it has brought itself are used.
+# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::client and the older conclave_client,
+# each built only when something links it. All that is set here stays here: the program keeps its warnings, its language level
+# and its output folders, and the libraries that it has brought itself are used.
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -26,5 +26,6 @@ include(targets)
 include(tests)
 include(precompiled)
 add_subdirectory(raft/base EXCLUDE_FROM_ALL)
+add_subdirectory(kvstore/proto EXCLUDE_FROM_ALL)
 add_subdirectory(client EXCLUDE_FROM_ALL)
 include(client_library)

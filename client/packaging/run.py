@@ -69,12 +69,12 @@ class Installation:
     def program(self, name: str) -> str:
         return os.path.join(self.prefix, "bin", name)
 
-    def build_with_pkg_config(self, folder: str, source: str = LEADER, package: str = "conclave") -> str:
+    def build_with_pkg_config(self, folder: str, package: str, *inputs: str) -> str:
         flags = run("pkg-config", "--cflags", "--libs", package,
                     environment={"PKG_CONFIG_PATH": os.path.join(self.libraries, "pkgconfig")}).split()
         os.makedirs(folder, exist_ok=True)
         program = os.path.join(folder, package)
-        run("g++", "-std=c++20", source, "-o", program, *flags)
+        run("g++", "-std=c++20", *inputs, "-o", program, *flags)
         return program
 
     def must_serve(self, *programs: str) -> None:
@@ -128,7 +128,7 @@ def way_prefix(build: str, folder: str) -> None:
             environment={"LD_LIBRARY_PATH": installed.libraries})
     needed = {form: "libconclave.so.0" in run("readelf", "-d", program) for form, program in programs.items()}
     assert needed == {"shared": True, "static": False}, needed
-    installed.must_serve(*programs.values(), installed.build_with_pkg_config(f"{folder}/pkg-config"))
+    installed.must_serve(*programs.values(), installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
 
 
 def way_subproject(build: str, folder: str) -> None:
@@ -161,8 +161,8 @@ def way_debian(build: str, folder: str) -> None:
         depends = run("dpkg-deb", "-f", packages[name], "Depends")
         assert "libc6" in depends and "libabsl" in depends, f"{name} depends on {depends}"
     installed = Installation(f"{folder}/unpacked/usr")
-    installed.must_serve(installed.build_with_pkg_config(f"{folder}/pkg-config"))
-    run(installed.build_with_pkg_config(f"{folder}/pkg-config", TESTS, "conclave-testing"), timeout_s=RUN_MAX_S,
+    installed.must_serve(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
+    run(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave-testing", TESTS), timeout_s=RUN_MAX_S,
         environment={"LD_LIBRARY_PATH": installed.libraries})
     installed.must_test()
 
