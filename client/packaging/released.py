@@ -17,7 +17,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 
-from run import RUN_MAX_S, SOURCE, Binary, Cluster, Installation, configure_and_build, run
+from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
 
 RELEASED = os.path.join(SOURCE, "jepsen-style-tests", "released")
 # For each release, a library that its project must build, and one that only the other release needs.
@@ -31,7 +31,7 @@ FORMS = ("shared", "static")
 
 def must_run(build: str, program: str, library_path: str = "") -> None:
     """Runs a program against a new server."""
-    with Cluster(Binary.of(os.path.join(build, "bin", "conclave"))) as cluster:
+    with cluster_of(build) as cluster:
         run(program, cluster.endpoints[0], timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": library_path})
 
 

@@ -49,6 +49,11 @@ def configure_and_build(source: str, folder: str, *settings: str, target: str = 
     return os.path.join(folder, target)
 
 
+def cluster_of(build: str) -> Cluster:
+    """Returns a cluster of one member that runs the server of this build folder."""
+    return Cluster(Binary.of(os.path.join(build, "bin", "conclave")))
+
+
 def must_lead(program: str, endpoint: str, library_path: str = "") -> None:
     """The example must become the leader and say so."""
     said = run(program, endpoint, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": library_path})
@@ -144,7 +149,7 @@ def way_subproject(build: str, folder: str) -> None:
     run(*git, "commit", "--quiet", "--message=As it is")
     program = configure_and_build(os.path.join(HERE, "example_subproject"), f"{folder}/build",
                                   f"-DCONCLAVE_REPOSITORY=file://{repository}", "-DCONCLAVE_TAG=main")
-    with Cluster(Binary.of(os.path.join(build, "bin", "conclave"))) as cluster:
+    with cluster_of(build) as cluster:
         must_lead(program, cluster.endpoints[0])
 
 
