@@ -5,6 +5,8 @@
 #include <stdexcept>
 #include <thread>
 
+#include "client/core/outcome.h"
+#include "client/core/runtime.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
 
@@ -94,6 +96,28 @@ class List : public Command {
   }
 };
 
+// Sends one keepalive and returns the response. Authenticates again if the token is rejected.
+Co<absl::StatusOr<std::string>> SendKeepAlive(core::Core& core, core::StreamSpec spec,
+                                              Duration timeout) {
+  constexpr int kAttemptsMax = 3;
+  for (int attempt = 1;; ++attempt) {
+    Co<absl::StatusOr<std::unique_ptr<core::Stream>>> open = core.calls().Open(spec, timeout);
+    const absl::StatusOr<std::unique_ptr<core::Stream>> stream = co_await open;
+    if (!stream.ok()) co_return stream.status();
+    Co<absl::StatusOr<std::optional<std::string>>> next = (*stream)->Next(timeout);
+    const absl::StatusOr<std::optional<std::string>> message = co_await next;
+    if (message.ok() && message->has_value()) co_return **message;
+    if (message.ok()) co_return absl::UnavailableError("the member ended the stream");
+    if (core::IsMembersOwn(message.status())) {
+      core.calls().endpoints().PreferAnother((*stream)->link());
+    }
+    if (!core::IsTokenEnded(message.status()) || attempt == kAttemptsMax ||
+        !core.calls().sign_in().Renew((*stream)->token())) {
+      co_return message.status();
+    }
+  }
+}
+
 class KeepAlive : public Command {
  public:
   void AddFlags(Flags& flags) override {
@@ -104,24 +128,39 @@ class KeepAlive : public Command {
     const std::int64_t id =
         LeaseOf(OnlyWord(words, "lease keep-alive command needs lease ID as argument"));
     Printer& printer = tool.printer();
-    auto alive_until = std::chrono::steady_clock::now() + std::chrono::hours(24);
+    auto alive_until = Clock::now() + std::chrono::hours(24);
+    std::chrono::nanoseconds timeout = tool.options().command_timeout;
+    bool renewed = false;
+    absl::Status failure;  // of the previous attempt
     while (true) {
-      const auto asked = std::chrono::steady_clock::now();
-      const absl::StatusOr<wire::LeaseKeepAliveResponse> answer = Renew(tool, id);
+      const auto asked = Clock::now();
+      const absl::StatusOr<wire::LeaseKeepAliveResponse> answer = Renew(tool, id, timeout);
       if (answer.ok() && answer->ttl() > 0) {
         printer.KeepAlive(*answer);
         if (once_) return kDone;
-        alive_until = asked + std::chrono::seconds(answer->ttl());
-        std::this_thread::sleep_until(asked + std::chrono::milliseconds(answer->ttl() * 1000 / 3));
+        const std::chrono::milliseconds ttl = std::chrono::seconds(answer->ttl());
+        alive_until = asked + ttl;
+        // A member that hangs must leave time to ask another one.
+        timeout = std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl / 3);
+        renewed = true;
+        failure = absl::OkStatus();
+        std::this_thread::sleep_until(asked + ttl / 3);
         continue;
       }
       if (once_) {
         if (answer.ok()) throw Failure(kBadConnection, kNotFound);
         tool.Fail(answer.status(), kBadConnection);
       }
-      const bool worth_it = !answer.ok() && (absl::IsUnavailable(answer.status()) ||
-                                             absl::IsDeadlineExceeded(answer.status()));
-      if (!worth_it || std::chrono::steady_clock::now() > alive_until) break;
+      const bool overdue = Clock::now() > alive_until;
+      if (answer.ok() && (failure.ok() || !overdue)) break;
+      if (!answer.ok() && failure.ok() && !renewed && core::IsPassing(answer.status())) {
+        Warn(fmt::format("cannot renew lease {:016x} ({}); retrying", id,
+                         Tool::TextOf(answer.status())));
+      }
+      if (!answer.ok()) failure = answer.status();
+      if (overdue || !core::IsPassing(failure)) {
+        tool.Fail(failure, kBadConnection, fmt::format("cannot renew lease {:016x}: {{}}", id));
+      }
       std::this_thread::sleep_for(std::chrono::milliseconds(500));
     }
     if (printer.format() == "simple") Print(fmt::format("lease {:016x} expired or revoked.\n", id));
@@ -129,17 +168,22 @@ class KeepAlive : public Command {
   }
 
  private:
-  static absl::StatusOr<wire::LeaseKeepAliveResponse> Renew(Tool& tool, std::int64_t id) {
+  using Clock = std::chrono::steady_clock;
+
+  static absl::StatusOr<wire::LeaseKeepAliveResponse> Renew(Tool& tool, std::int64_t id,
+                                                            std::chrono::nanoseconds timeout) {
     wire::LeaseKeepAliveRequest request;
     request.set_id(id);
-    MessageStream stream =
-        tool.client().Stream("/etcdserverpb.Lease/LeaseKeepAlive", request.SerializeAsString());
-    const auto message = stream.Next().Wait();
+    const core::StreamSpec spec{.method = "/etcdserverpb.Lease/LeaseKeepAlive",
+                                .message = request.SerializeAsString()};
+    const auto send = [spec, timeout](core::Core& core) {
+      return SendKeepAlive(core, spec, timeout);
+    };
+    const absl::StatusOr<std::string> message =
+        tool.client().runtime()->Run<std::string>(send).Wait();
     if (!message.ok()) return message.status();
     wire::LeaseKeepAliveResponse answer;
-    if (!message->has_value() || !answer.ParseFromString(**message)) {
-      return absl::UnavailableError("the member ended the stream");
-    }
+    if (!answer.ParseFromString(*message)) return absl::InternalError("cannot parse the response");
     return answer;
   }
 

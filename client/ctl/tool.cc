@@ -2,10 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <cstdio>
+
 #include "absl/strings/str_replace.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
+
+void PrintNotice(std::string_view text) { std::fputs((Visible(text) + "\n").c_str(), stderr); }
 
 std::string Tool::TextOf(const absl::Status& status) {
   if (absl::IsDeadlineExceeded(status)) return "context deadline exceeded";

@@ -15,6 +15,10 @@
 
 namespace conclave::ctl {
 
+// Writes a line to the standard error, with escapes for control characters. Ignores write errors.
+void PrintNotice(std::string_view text);
+inline void Warn(const std::string& text) { PrintNotice("Warning: " + text); }
+
 class Tool {
  public:
   explicit Tool(GlobalOptions options) : options_(std::move(options)) {}

@@ -28,6 +28,8 @@ namespace conclave::ctl {
 namespace {
 
 constexpr std::chrono::milliseconds kPauseAfterLoss{200};
+// A new token can be rejected too if users change meanwhile, but not many times in a row.
+constexpr int kRejectedTokensMax = 5;
 
 std::string Variable(const char* name) {
   const char* const value = std::getenv(name);
@@ -85,15 +87,18 @@ class Following {
         command_(std::move(command)) {}
 
   void Run() {
+    int rejected_tokens = 0;
     while (true) {
       const std::shared_ptr<WatchStream> stream = Open();
       while (true) {
         const auto message = stream->Next();
+        if (absl::IsCancelled(message.status())) return;  // the tool ends
+        if (stream->TokenWasRejected() && ++rejected_tokens <= kRejectedTokensMax) break;
         if (message.ok() && message->has_value()) {
+          rejected_tokens = 0;
           if (!Tell(**message)) return;
           continue;
         }
-        if (absl::IsCancelled(message.status())) return;  // the tool ends
         if (!message.ok() && !IsLoss(message.status())) tool_.Fail(message.status());
         break;
       }

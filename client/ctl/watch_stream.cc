@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/core/outcome.h"
 #include "client/core/runtime.h"
 
 namespace conclave::ctl {
@@ -13,13 +14,26 @@ std::string ProgressRequest() {
   return request.SerializeAsString();
 }
 
+// Returns the error of the stream, or the reason for which the server has canceled the watch.
+absl::Status FailureOf(const absl::StatusOr<std::optional<std::string>>& message) {
+  if (!message.ok() || !message->has_value()) return message.status();
+  constexpr std::size_t kCancellationSizeMax = 1024;  // avoids parsing large batches twice
+  wire::WatchResponse response;
+  if ((*message)->size() > kCancellationSizeMax || !response.ParseFromString(**message) ||
+      !response.canceled()) {
+    return absl::OkStatus();
+  }
+  return absl::UnknownError(response.cancel_reason());
+}
+
 }  // namespace
 
 // Lane only.
 struct WatchStream::Opened {
   core::StreamSpec spec;
   std::unique_ptr<core::Stream> stream = nullptr;
-  int asked_before = 0;  // the stream was there
+  int asked_before = 0;         // the stream was there
+  bool token_rejected = false;  // also read by the thread that has waited for Next
 
   static Co<absl::StatusOr<std::optional<std::string>>> Next(core::Core& core,
                                                              std::shared_ptr<Opened> opened) {
@@ -33,6 +47,12 @@ struct WatchStream::Opened {
       }
     }
     absl::StatusOr<std::optional<std::string>> message = co_await opened->stream->Next();
+    opened->token_rejected = core::IsTokenEnded(FailureOf(message)) &&
+                             core.calls().sign_in().Renew(opened->stream->token());
+    // Cancelled is reserved for a client that is closed. Here it comes from a member that exits.
+    if (core::IsPassing(message.status())) {
+      co_return absl::UnavailableError(message.status().message());
+    }
     co_return message;
   }
 };
@@ -56,6 +76,8 @@ Result<std::optional<std::string>> WatchStream::Next() {
           [opened = opened_](core::Core& core) { return Opened::Next(core, opened); })
       .Wait();
 }
+
+bool WatchStream::TokenWasRejected() const { return opened_->token_rejected; }
 
 void WatchStream::AskProgress() {
   client_.runtime()->core()->Post([opened = opened_] {

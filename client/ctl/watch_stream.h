@@ -18,8 +18,11 @@ class WatchStream {
   WatchStream(const WatchStream&) = delete;
   WatchStream& operator=(const WatchStream&) = delete;
 
-  // The next serialized response. None: that was all.
+  // Returns the next serialized response, or nothing at the end of the stream. Discards a token
+  // that the server rejects, so that the next stream authenticates again.
   Result<std::optional<std::string>> Next();
+  // Returns true if the last result of Next was the rejection of a token that can be replaced.
+  bool TokenWasRejected() const;
   // A response without events will come once there is nothing left to tell up to its revision.
   void AskProgress();
 

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import unittest
 
 from cluster import HANG_LIMIT_S, wait_until
@@ -28,16 +29,55 @@ def pause(process: subprocess.Popen) -> None:
     os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
+def is_unlocked(path: str) -> bool:
+    """Returns true if no process holds an flock on the file."""
+    with open(path, "rb") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False
+    return True
+
+
 def wait_unlocked(path: str) -> None:
     """Blocks until every process that holds an flock on the file has exited. Raises TimeoutError."""
-    def is_unlocked() -> bool:
-        with open(path, "rb") as file:
-            try:
-                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                return False
-        return True
-    wait_until(is_unlocked, HANG_LIMIT_S, "the command and its children to exit")
+    wait_until(lambda: is_unlocked(path), HANG_LIMIT_S, "the command and its children to exit")
+
+
+class Started(subprocess.Popen):
+    """A process whose output can be read while it runs."""
+
+    def __init__(self, command: list[str], environment: dict[str, str]):
+        self._output = tempfile.TemporaryFile("a+b")
+        super().__init__(command, env=environment, stdin=subprocess.DEVNULL, stdout=self._output, stderr=self._output)
+
+    def output(self) -> str:
+        return os.pread(self._output.fileno(), 1 << 20, 0).decode()
+
+    def expect(self, text: str, count: int = 1) -> None:
+        """Blocks until the output contains the text `count` times. Fails if the process exits before that."""
+        wait_until(lambda: self.poll() is not None or self.output().count(text) >= count, HANG_LIMIT_S, text)
+        assert self.output().count(text) >= count, f"exited with {self.returncode} without {text!r}: {self.output()}"
+
+    def close(self) -> None:
+        self.kill()
+        self.wait()
+        self._output.close()
+
+
+class ToolTest(unittest.TestCase):
+    """A test that runs conclavectl with `environment`."""
+
+    environment: dict[str, str]
+
+    def ctl(self, *arguments: str, wrapper: tuple[str, ...] = ()) -> subprocess.CompletedProcess:
+        return subprocess.run([*wrapper, OPTIONS.ctl, *arguments], env=self.environment, text=True, capture_output=True,
+                              timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
+
+    def start(self, *arguments: str, wrapper: tuple[str, ...] = ()) -> Started:
+        process = Started([*wrapper, OPTIONS.ctl, *arguments], self.environment)
+        self.addCleanup(process.close)
+        return process
 
 
 def main(*programs: str) -> None:
