@@ -51,7 +51,7 @@ conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> -
 # ---- tier 2 ----
 
 conclave_script_test(ctl_guard LABELS e2e ci COMMAND ctl/guard_test.py $<TARGET_FILE:conclave-guard-player>)
-foreach(topic IN ITEMS run terminal mirror)
+foreach(topic IN ITEMS run wait token terminal mirror)
   conclave_script_test(ctl_${topic} LABELS e2e ci COMMAND ctl/${topic}_test.py ${server} ${ctl})
 endforeach()
 conclave_script_test(ctl_migrate LABELS e2e ci load COMMAND ctl/migrate_test.py ${server} ${ctl})
@@ -100,7 +100,7 @@ conclave_script_test(differential_random_fresh ${lanes} COMMAND differential/ran
 
 conclave_script_test(preload_timing LABELS timing COMMAND cluster/preload_test.py $<TARGET_FILE:conclave_faults> --timing)
 conclave_script_test(ctl_guard_timing LABELS e2e timing COMMAND ctl/guard_test.py $<TARGET_FILE:conclave-guard-player> --timing)
-foreach(topic IN ITEMS run terminal migrate)
+foreach(topic IN ITEMS run token terminal migrate)
   conclave_script_test(ctl_${topic}_timing LABELS e2e timing COMMAND ctl/${topic}_test.py ${server} ${ctl} --timing)
 endforeach()
 conclave_script_test(services_timing LABELS e2e timing COMMAND services/run.py ${server} ${driver} --timing)

@@ -13,6 +13,7 @@ namespace {
 // do, for here it is not known yet which command it is.
 bool TakesNext(const std::string& flag, CLI::App& globals) {
   if (flag.find('=') != std::string::npos) return false;
+  if (flag == "--try") return false;                    // `lock run --try NAME` must keep its name
   if (flag[1] != '-' && flag.size() > 2) return false;  // -wjson
   const CLI::Option* const option = globals.get_option_no_throw(flag);
   return option == nullptr || option->get_expected_max() != 0;

@@ -55,6 +55,7 @@ TEST(ChooseCommandTest, TheBeginningOfANameWillDo) {
 TEST(ChooseCommandTest, RunNeedsANameAndASeparator) {
   EXPECT_EQ(Choice("lock run jobs -- sleep 1"), "lock run: jobs -- sleep 1");
   EXPECT_EQ(Choice("elect --ttl 5 run jobs -- sleep 1"), "elect run: --ttl 5 jobs -- sleep 1");
+  EXPECT_EQ(Choice("lock run --try jobs -- true"), "lock run: --try jobs -- true");
   EXPECT_EQ(Choice("lock run --ttl 5 jobs -- sleep 1"), "lock run: --ttl 5 jobs -- sleep 1");
   // etcdctl's: a lock that is called "run".
   EXPECT_EQ(Choice("lock run"), "lock: run");

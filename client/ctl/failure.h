@@ -16,6 +16,7 @@ enum ExitStatus : int {
   kBadFeature = 4,   // a value or a combination that is not supported
   kInterrupted = 5,  // and: the hold of `elect run` or `lock run` was lost
   kIo = 6,
+  kNotAcquired = 75,  // EX_TEMPFAIL: the lock of `run --try` or `run --wait` is held
   kBadArguments = 128,
 };
 

@@ -1,3 +1,4 @@
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 #include "client/ctl/guard/guarded_command.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/wait.h"
+#include "client/ctl/wait_for_hold.h"
 #include "conclave/election.h"
 #include "conclave/locks.h"
 
@@ -57,10 +59,17 @@ CommandEnd RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold,
                         std::chrono::milliseconds ttl, const CommandToGuard& command) {
   const auto end = RunGuarded(command, signals, ttl, [&hold] { return hold.TimeLeft(); });
   if (!end.ok()) tool.Fail(end.status());
+  if (end->survivors) {
+    Warn(
+        "cannot kill some processes of the command: they belong to another user, or are blocked "
+        "in the kernel");
+  } else if (end->cut_short) {
+    Warn("terminated processes that were still running after the command had exited");
+  }
   if (end->lost) return *end;
   if (const absl::Status released = hold.Release().Wait(); !released.ok()) {
-    fmt::print(stderr, "Warning: {} could not be deleted ({}); it goes within {} s\n",
-               hold.fence().key, Tool::TextOf(released), ttl.count() / 1000);
+    Warn(fmt::format("{} could not be deleted ({}); it goes within {} s", hold.fence().key,
+                     Tool::TextOf(released), ttl.count() / 1000));
   }
   return *end;
 }
@@ -71,13 +80,34 @@ CommandEnd RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold,
                 "stand in the queue once more.");
 }
 
+using Variables = std::vector<std::pair<std::string, std::string>>;
+
 // The variables of etcdctl's `lock`, and the fence.
-std::vector<std::pair<std::string, std::string>> LockEnvironment(Tool& tool, const Hold& hold) {
-  const auto key = ReadKey(tool, hold.fence().key);
-  if (!key.ok()) tool.Fail(key.status());
+Variables LockEnvironment(const Hold& hold, std::int64_t revision) {
   return {{"CONCLAVE_FENCE", hold.fence().ToString()},
           {"ETCD_LOCK_KEY", hold.fence().key},
-          {"ETCD_LOCK_REV", std::to_string(key->header().revision())}};
+          {"ETCD_LOCK_REV", std::to_string(revision)}};
+}
+
+// Keeps connections from taking the number of a closed standard stream, where warnings would be
+// written to them. The streams are still closed in the command.
+void ReserveStandardDescriptors() {
+  int fd = 0;
+  do {
+    fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+  } while (fd >= 0 && fd <= STDERR_FILENO);
+  if (fd >= 0) close(fd);
+}
+
+std::string HostName() {
+  std::array<char, 256> name{};
+  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
+}
+
+void CheckNotNegative(std::string_view flag, std::optional<std::chrono::nanoseconds> value) {
+  if (value && value->count() < 0) {
+    throw Failure(kBadArguments, fmt::format("{} must not be negative", flag));
+  }
 }
 
 class Elect : public Command {
@@ -149,10 +179,13 @@ class Lock : public Command {
         WaitOrSignal(Mutex(tool.client(), words[0], {.ttl = ttl}).Lock(), signals, signal);
     if (!hold.ok()) tool.Fail(hold.status());
     if (words.size() == 1) return KeepUntilSignal(tool, signals, *hold, "session expired");
-    const CommandEnd end = RunWhileHeld(tool, signals, *hold, ttl,
-                                        {.arguments = {words.begin() + 1, words.end()},
-                                         .environment = LockEnvironment(tool, *hold),
-                                         .has_input = false});
+    const auto key = ReadKey(tool, hold->fence().key);
+    if (!key.ok()) tool.Fail(key.status());
+    const CommandEnd end =
+        RunWhileHeld(tool, signals, *hold, ttl,
+                     {.arguments = {words.begin() + 1, words.end()},
+                      .environment = LockEnvironment(*hold, key->header().revision()),
+                      .has_input = false});
     if (end.lost) FailLost(*hold);
     if (end.status > kSignalBase) {
       throw Failure(end.status, fmt::format("signal: {}", strsignal(end.status - kSignalBase)));
@@ -165,11 +198,13 @@ class Lock : public Command {
   std::int64_t ttl_s_ = kDefaultTtlS;
 };
 
-// `elect run` and `lock run`: the command is all that counts, so nothing is printed but its output.
+// `elect run` and `lock run`: transparent wrappers, which print nothing unless something is wrong.
 class RunCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Number("--ttl", ttl_s_, "seconds after which another may hold if this machine is lost");
+    flags.Seconds("--ttl", ttl_, "time after which another may hold if this machine is lost");
+    flags.Seconds("--wait", wait_, "give up after this time, such as 30 or 1m30s");
+    flags.Number("-E,--conflict-exit-code", conflict_status_, "exit status after giving up");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -177,45 +212,93 @@ class RunCommand : public Command {
       throw Failure(kBadArguments, "`run` takes a name, -- and a command",
                     "For example: conclavectl lock run backups -- rsync -a /data /backup");
     }
-    const std::chrono::milliseconds ttl = TtlOf(ttl_s_);
-    const Signals signals;
-    std::optional<int> signal;
-    const auto hold = WaitOrSignal(Take(tool.client(), words.before[0], ttl), signals, signal);
-    if (signal && !hold.ok()) return kSignalBase + *signal;
-    if (!hold.ok()) tool.Fail(hold.status());
-    const CommandEnd end =
-        RunWhileHeld(tool, signals, *hold, ttl,
-                     {.arguments = words.after, .environment = Environment(tool, *hold)});
+    const auto ttl = TtlOf(std::chrono::ceil<std::chrono::seconds>(*ttl_).count());
+    CheckNotNegative("--wait", wait_);
+    if (conflict_status_ < 0 || conflict_status_ > 255) {
+      throw Failure(kBadArguments, "--conflict-exit-code must be between 0 and 255");
+    }
+    ReserveStandardDescriptors();
+    const Signals signals(Signals::Set::kForwarded);
+    tool.client();  // may prompt for a password, which does not count as waiting
+    HoldWaiter waiter(tool, signals, words.before[0], wait_);
+    CommandToGuard command{.arguments = words.after, .environment = {}};
+    const std::optional<Hold> hold = Acquire(tool, waiter, ttl, command.environment);
+    if (waiter.signal()) return kSignalBase + *waiter.signal();
+    if (!hold) return static_cast<int>(conflict_status_);
+    const CommandEnd end = RunWhileHeld(tool, signals, *hold, ttl, command);
     if (end.lost) FailLost(*hold);
     return end.status;
   }
 
  protected:
-  virtual Future<Hold> Take(const Client& client, const std::string& name,
-                            std::chrono::milliseconds ttl) const = 0;
-  virtual std::vector<std::pair<std::string, std::string>> Environment(Tool& tool,
-                                                                       const Hold& hold) const = 0;
+  // Returns the hold and sets the command's variables, or returns nothing if the waiter gave up.
+  virtual std::optional<Hold> Acquire(Tool& tool, HoldWaiter& waiter, std::chrono::milliseconds ttl,
+                                      Variables& variables) const = 0;
+
+  std::optional<std::chrono::nanoseconds> wait_;
 
  private:
-  std::int64_t ttl_s_ = kDefaultTtlS;
+  std::optional<std::chrono::nanoseconds> ttl_ = std::chrono::seconds(kDefaultTtlS);
+  std::int64_t conflict_status_ = kNotAcquired;
 };
 
+// --hold-at-least puts a second key into the lock's queue, on a lease that is never renewed. That
+// key keeps the lock taken whatever happens to this process.
 class LockRun : public RunCommand {
- protected:
-  Future<Hold> Take(const Client& client, const std::string& name,
-                    std::chrono::milliseconds ttl) const override {
-    return Mutex(client, name, {.ttl = ttl}).Lock();
+ public:
+  void AddFlags(Flags& flags) override {
+    RunCommand::AddFlags(flags);
+    flags.Switch("--try", try_, "give up at once if the lock is held, as --wait 0 does");
+    flags.Seconds("--hold-at-least", at_least_,
+                  "keep the lock taken for this time after the command starts, even if it exits");
   }
-  std::vector<std::pair<std::string, std::string>> Environment(Tool& tool,
-                                                               const Hold& hold) const override {
-    return LockEnvironment(tool, hold);
-  }
-};
 
-std::string HostName() {
-  std::array<char, 256> name{};
-  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
-}
+  int Run(Tool& tool, const Words& words) override {
+    if (try_ && wait_) throw Failure(kBadArguments, "--try and --wait cannot be combined");
+    if (try_) wait_.emplace(0);
+    CheckNotNegative("--hold-at-least", at_least_);
+    return RunCommand::Run(tool, words);
+  }
+
+ protected:
+  std::optional<Hold> Acquire(Tool& tool, HoldWaiter& waiter, std::chrono::milliseconds ttl,
+                              Variables& variables) const override {
+    const Mutex mutex(tool.client(), waiter.name(), {.ttl = ttl});
+    const std::string reservation = waiter.name() + "/hold-at-least";
+    const bool once = wait_ && wait_->count() == 0;
+    while (true) {
+      std::optional<Hold> hold = once ? waiter.Try(mutex.TryLock()) : waiter.Wait(mutex.Lock());
+      if (!hold) return std::nullopt;
+      const auto reserved = ReadKey(tool, reservation);
+      if (!reserved.ok()) tool.Fail(reserved.status());
+      if (reserved->kvs().empty() || reserved->kvs(0).lease() == 0) {
+        if (at_least_ && at_least_->count() > 0) Reserve(tool, *hold, reservation);
+        variables = LockEnvironment(*hold, reserved->header().revision());
+        return hold;
+      }
+      // This process was in the queue before the previous holder made its reservation.
+      Release(tool, *hold);
+    }
+  }
+
+ private:
+  void Reserve(Tool& tool, const Hold& hold, const std::string& key) const {
+    wire::LeaseGrantRequest grant;
+    grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(*at_least_).count());
+    const std::int64_t lease = tool.Call<wire::LeaseGrantResponse>("Lease/LeaseGrant", grant).id();
+    const auto put = hold.Put(key, HostName(), {.lease = lease}).Wait();
+    if (put.ok()) return;
+    // The put may have been applied, and would keep other machines from running the command.
+    wire::LeaseRevokeRequest revoke;
+    revoke.set_id(lease);
+    static_cast<void>(
+        Tool::CallOn<wire::LeaseRevokeResponse>(tool.client(), "Lease/LeaseRevoke", revoke));
+    tool.Fail(put.status(), kError, "cannot reserve the lock for --hold-at-least: {}");
+  }
+
+  bool try_ = false;
+  std::optional<std::chrono::nanoseconds> at_least_;
+};
 
 class ElectRun : public RunCommand {
  public:
@@ -225,13 +308,12 @@ class ElectRun : public RunCommand {
   }
 
  protected:
-  Future<Hold> Take(const Client& client, const std::string& name,
-                    std::chrono::milliseconds ttl) const override {
-    return Election(client, name, {.value = value_, .ttl = ttl}).Campaign();
-  }
-  std::vector<std::pair<std::string, std::string>> Environment(Tool&,
-                                                               const Hold& hold) const override {
-    return {{"CONCLAVE_FENCE", hold.fence().ToString()}};
+  std::optional<Hold> Acquire(Tool& tool, HoldWaiter& waiter, std::chrono::milliseconds ttl,
+                              Variables& variables) const override {
+    const Election election(tool.client(), waiter.name(), {.value = value_, .ttl = ttl});
+    std::optional<Hold> hold = waiter.Wait(election.Campaign());
+    if (hold) variables = {{"CONCLAVE_FENCE", hold->fence().ToString()}};
+    return hold;
   }
 
  private:

@@ -69,12 +69,14 @@ constexpr std::pair<std::string_view, std::string_view> kStatuses[] = {
     {"3", "Input cannot be read."},
     {"4", "A value is not supported."},
     {"5", "The watch was ended by the store, or the hold of `run` was lost."},
+    {"75", "`run --try` or `run --wait` did not get the lock. See --conflict-exit-code."},
     {"128", "The arguments are wrong."}};
 
 constexpr char kExamples[] = R"(.nf
 conclavectl \-\-endpoints db1:2379,db2:2379 put greeting hello
 conclavectl get \-\-prefix jobs/ \-w json
 conclavectl lock run backups \-\- rsync \-a /data /backup
+conclavectl lock run \-\-try \-\-hold\-at\-least 5m nightly \-\- ./report
 conclavectl context use production
 .fi
 )";

@@ -113,6 +113,16 @@ CLI::Option* Flags::Duration(const std::string& name, std::chrono::nanoseconds& 
                  [&value](const std::string& text) { value = ParseDuration(text); });
 }
 
+CLI::Option* Flags::Seconds(const std::string& name, std::optional<std::chrono::nanoseconds>& value,
+                            const std::string& help) {
+  return AddRead(
+      app_, name, help, value ? DurationText(*value) : "", [&value](const std::string& text) {
+        const bool is_number =
+            !text.empty() && text.find_first_not_of("+-.0123456789") == std::string::npos;
+        value = ParseDuration(is_number ? text + "s" : text);
+      });
+}
+
 Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments) {
   Words words;
   // CLI11 takes them from the end.

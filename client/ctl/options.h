@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -60,6 +61,9 @@ class Flags {
   CLI::Option* Number(const std::string& name, std::int64_t& value, const std::string& help);
   CLI::Option* Duration(const std::string& name, std::chrono::nanoseconds& value,
                         const std::string& help);
+  // Adds a duration that may also be a number of seconds: "10", "10s", "1m30s".
+  CLI::Option* Seconds(const std::string& name, std::optional<std::chrono::nanoseconds>& value,
+                       const std::string& help);
 
  private:
   CLI::App& app_;

@@ -23,12 +23,13 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, wait_until  # noqa: E402
-from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, wait_unlocked  # noqa: E402
+from ctl.harness import LONG_TTL_S, OPTIONS, is_unlocked, main, pause, wait_unlocked  # noqa: E402
 
 TTL_MS = 3000
 LONG_TTL_MS = 1000 * LONG_TTL_S
 NS_PER_MS = 1_000_000
 KILL_MARGIN_MS = 500
+CUT_OFF, DELETE_KEY = signal.SIGXCPU, signal.SIGXFSZ  # commands for the player
 
 # Appends "NAME NANOSECONDS" to a file, again and again. The second argument says what it does on SIGTERM, the third
 # how many children do the same. The file is locked until all of them have exited.
@@ -53,14 +54,59 @@ while True:
     time.sleep(0.01)
 """
 
+# Starts processes that ignore SIGTERM and leave the process group in every way, then runs its arguments. They lock the
+# same file as HEART, and exit by themselves some time after the hang limit.
+ESCAPES = f"""
+import fcntl, os, signal, sys, time
+out = os.open(sys.argv[4], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+fcntl.flock(out, fcntl.LOCK_SH)
+until = time.monotonic() + {HANG_LIMIT_S + 10}
+def orphan():
+    if os.fork():
+        os._exit(0)
+def daemon():
+    os.setsid()
+    orphan()
+def chain():
+    for _ in range(10):
+        os.setsid()
+        if os.fork():
+            return
+def stopped():
+    os.setsid()
+    if child := os.fork():
+        while time.monotonic() < until:
+            os.kill(child, signal.SIGSTOP)
+            time.sleep(0.01)
+        os.kill(child, signal.SIGKILL)
+def fork_loop():
+    while time.monotonic() < until:
+        daemon()
+ready, all_ready = os.pipe()
+for escape in (os.setpgrp, os.setsid, daemon, chain, stopped, fork_loop):
+    if os.fork() == 0:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        os.close(all_ready)
+        escape()
+        while time.monotonic() < until:
+            os.write(out, b"beat %d\\n" % time.clock_gettime_ns(time.CLOCK_BOOTTIME))
+            time.sleep(0.05)
+        os._exit(0)
+os.close(all_ready)
+os.read(ready, 1)
+os.execv(sys.argv[1], sys.argv[1:])
+"""
+WITH_ESCAPES = (sys.executable, "-c", ESCAPES)
+
 
 class Run:
     """The player with the heart as its command."""
 
-    def __init__(self, directory: str, ttl_ms: int = TTL_MS, on_term: str = "end", children: int = 0):
+    def __init__(self, directory: str, ttl_ms: int = TTL_MS, on_term: str = "end", children: int = 0,
+                 wrapper: tuple[str, ...] = ()):
         self._beats = os.path.join(directory, "beats")
         self._lease = os.path.join(directory, "lease")
-        heart = [sys.executable, "-c", HEART, self._beats, on_term, str(children)]
+        heart = [*wrapper, sys.executable, "-c", HEART, self._beats, on_term, str(children)]
         self.process = subprocess.Popen([OPTIONS.player, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease},
                                         stdin=subprocess.DEVNULL, start_new_session=True)
         wait_until(lambda: self.count("started") == children + 1, HANG_LIMIT_S, "the command to run")
@@ -91,6 +137,13 @@ class Run:
         """Blocks until all processes of the command have exited, and returns the time at which that was noticed."""
         wait_unlocked(self._beats)
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+
+
+def is_running(pid: int) -> bool:
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()[0] != "Z"
+    except FileNotFoundError:
+        return False
 
 
 def armed_deadline(pid: int) -> int:
@@ -146,7 +199,7 @@ class GuardTest(unittest.TestCase):
     def test_renewals_postpone_the_end(self) -> None:
         run = self.run_heart(on_term="go on")
         wait_until(lambda: len(run.lease_ends()) >= 3 or run.process.poll() is not None, HANG_LIMIT_S, "two renewals")
-        run.process.send_signal(signal.SIGUSR1)
+        run.process.send_signal(CUT_OFF)
         # On a busy machine the last renewal may reach the guardian too late.
         self.assertGreaterEqual(self.check_exits(run), min(run.lease_ends()[-2:]) - TTL_MS // 3 * NS_PER_MS)
 
@@ -156,20 +209,61 @@ class GuardTest(unittest.TestCase):
     def test_what_the_command_leaves_behind_ends_with_it(self) -> None:
         heart = [sys.executable, "-c", HEART, os.path.join(self.directory, "beats"), "end", "0"]
         script = '"$@" & while ! [ -s "$4" ]; do sleep 0.05; done; exit 4'
-        done = self.play("sh", "-c", script, "sh", *heart)
+        done = self.play("sh", "-c", script, "sh", *heart, env={**os.environ, "PLAYED_LINGER_MS": "0"})
         self.assertEqual(done.returncode, 4)
         with open(os.path.join(self.directory, "beats"), encoding="ascii") as stream:
             self.assertIn("asked", stream.read().splitlines()[-1])
 
+    def test_log_filter_finishes(self) -> None:
+        log = pathlib.Path(self.directory, "log")
+        done = self.play("bash", "-c", 'exec > >(text=$(cat); sleep 0.2; echo "$text" >"$0"); echo last; exit 4', str(log),
+                         env={**os.environ, "PLAYED_LINGER_MS": str(LONG_TTL_MS)})
+        self.assertEqual((done.returncode, log.read_text(encoding="ascii")), (4, "last\n"))
+
+    def test_daemon_survives_only_a_command_that_exits_by_itself(self) -> None:
+        for last, survives in (("exit 0", True), ("kill -KILL $$", False)):
+            script = f"echo $(setsid -f sh -c 'echo $$; exec sleep {HANG_LIMIT_S} >&- 2>&-'); {last}"
+            daemon = int(self.play("sh", "-c", script, env={**os.environ, "PLAYED_LINGER_MS": "0"}).stdout)
+            self.assertEqual(is_running(daemon), survives)
+            if survives:
+                os.kill(daemon, signal.SIGKILL)
+
+    def start_script(self, script: str, *wrapper: str) -> subprocess.Popen:
+        """Starts a shell script, and blocks until it has printed "ready"."""
+        process = subprocess.Popen([OPTIONS.player, str(LONG_TTL_MS), *wrapper, "bash", "-c", script], stdout=subprocess.PIPE,
+                                   stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        self.assertEqual(process.stdout.readline(), "ready\n")
+        return process
+
     def test_signals_go_to_the_command(self) -> None:
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            script = f"trap 'echo got; exit 6' {int(number)}; echo ready; while :; do sleep 0.05; done"
-            with subprocess.Popen([OPTIONS.player, str(LONG_TTL_MS), "sh", "-c", script], stdout=subprocess.PIPE,
-                                  text=True) as process:
-                self.assertEqual(process.stdout.readline(), "ready\n")
-                process.send_signal(number)
-                self.assertEqual(process.stdout.readline(), "got\n")
-                self.assertEqual(process.wait(HANG_LIMIT_S), 6)
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2,
+                       signal.SIGWINCH, signal.SIGALRM, signal.SIGRTMIN + 3):
+            for wrapper in ((), ("setsid",)):
+                with self.subTest(signal=number, wrapper=wrapper):
+                    script = f"ulimit -c 0; trap 'exit 6' {int(number)}; echo ready; while :; do sleep 0.01; done"
+                    process = self.start_script(script, *wrapper)
+                    process.send_signal(number)
+                    self.assertEqual(process.wait(HANG_LIMIT_S), 6)
+
+    def test_user_signal_does_not_reach_the_children_of_the_command(self) -> None:
+        process = self.start_script(f"sleep {LONG_TTL_S} & trap 'kill $!; wait $!; exit $?' USR1; "
+                                    "until [ $(cat /proc/$!/comm) = sleep ]; do :; done; echo ready; while :; do sleep 0.01; done")
+        process.send_signal(signal.SIGUSR1)
+        self.assertEqual(process.wait(HANG_LIMIT_S), 128 + signal.SIGTERM)
+
+    def test_command_inherits_ignored_and_blocked_signals(self) -> None:
+        start = ("env", "--ignore-signal=HUP,CHLD,PIPE", "--block-signal=USR2,TERM")
+        show = ("env", "--list-signal-handling", "true")
+        direct, wrapped = (subprocess.run([*start, *wrapper, *show], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=True)
+                           for wrapper in ((), (OPTIONS.player, str(LONG_TTL_MS))))
+        self.assertIn("CHLD", direct.stderr)
+        self.assertEqual(wrapped.stderr, direct.stderr)
+
+    def test_socket_activation_names_the_command(self) -> None:
+        command = ["sh", "-c", 'LISTEN_PID=$$ exec "$@"', "sh", OPTIONS.player, str(LONG_TTL_MS), "sh", "-c", 'test "$LISTEN_PID" = $$']
+        self.assertEqual(subprocess.run(command, timeout=HANG_LIMIT_S).returncode, 0)
 
     # ---- the hold runs out ----
 
@@ -211,14 +305,14 @@ class GuardTest(unittest.TestCase):
 
     def test_store_is_out_of_reach(self) -> None:
         run = self.run_heart()
-        run.process.send_signal(signal.SIGUSR1)
+        run.process.send_signal(CUT_OFF)
         self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
         exited = self.check_exits(run, sigterms=1)
         self.assertGreaterEqual(run.last("asked") or exited, run.lease_ends()[0] - TTL_MS // 3 * NS_PER_MS)
 
     def test_key_is_deleted(self) -> None:
         run = self.run_heart(ttl_ms=LONG_TTL_MS, on_term="go on")
-        run.process.send_signal(signal.SIGUSR2)
+        run.process.send_signal(DELETE_KEY)
         self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
         self.check_exits(run, sigterms=1)
 
@@ -231,9 +325,47 @@ class GuardTest(unittest.TestCase):
     def test_command_and_guardian_are_stopped(self) -> None:
         run = self.run_heart(on_term="go on")
         os.killpg(run.guardian(), signal.SIGSTOP)
-        run.process.send_signal(signal.SIGUSR1)
+        run.process.send_signal(CUT_OFF)
         self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
         self.check_exits(run)
+
+    # ---- processes leave the command's group ----
+
+    def test_sigterm_reaches_other_groups_and_sessions(self) -> None:
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, children=2, wrapper=("timeout", "1h", "setsid", "--fork", "--wait"))
+        run.process.kill()
+        self.check_exits(run)
+        self.assertGreaterEqual(run.count("asked"), 3)
+
+    def test_escaped_processes_are_killed_after_the_tool_was_killed(self) -> None:
+        run = self.run_heart(wrapper=WITH_ESCAPES)
+        run.process.kill()
+        self.check_exits(run)
+
+    def test_escaped_processes_are_gone_when_the_tool_exits(self) -> None:
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, wrapper=WITH_ESCAPES)
+        run.process.send_signal(DELETE_KEY)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 5)
+        self.assertTrue(is_unlocked(os.path.join(self.directory, "beats")))
+
+    def test_escaped_processes_are_killed_after_the_guardian_was_killed(self) -> None:
+        run = self.run_heart(ttl_ms=LONG_TTL_MS, wrapper=WITH_ESCAPES)
+        os.kill(run.guardian(), signal.SIGKILL)
+        self.assertEqual(run.process.wait(HANG_LIMIT_S), 128 + signal.SIGKILL)
+        self.assertTrue(is_unlocked(os.path.join(self.directory, "beats")))
+
+    def timing_escaped_processes_are_killed_while_the_guardian_is_stopped(self) -> None:
+        run = self.run_heart(wrapper=WITH_ESCAPES)
+        os.killpg(run.guardian(), signal.SIGSTOP)
+        run.process.send_signal(CUT_OFF)
+        self.check_exits(run)
+
+    def test_children_that_the_tool_inherited_are_not_killed(self) -> None:
+        script = f'sleep {HANG_LIMIT_S} >&- & echo $!; exec "$0" {LONG_TTL_MS} sh -c "kill -KILL 0"'
+        done = subprocess.run(["sh", "-c", script, OPTIONS.player], stdout=subprocess.PIPE, timeout=HANG_LIMIT_S)
+        self.assertEqual(done.returncode, 128 + signal.SIGKILL)
+        self.assertTrue(is_running(int(done.stdout)))
+        os.kill(int(done.stdout), signal.SIGKILL)
 
 
 class Shell:
@@ -282,6 +414,12 @@ class TerminalTest(unittest.TestCase):
         self.shell.type("\x03")
         self.shell.expect("status=130")
         self.shell.expect(r"ready\$ ")
+
+    def test_ctrl_c_reaches_a_command_in_its_own_group(self) -> None:
+        self.shell.type(f"$PLAYER {LONG_TTL_MS} timeout 1h sh -c 'echo be''gun; exec sleep {LONG_TTL_S}'; echo \"status=$?\"\n")
+        self.shell.expect("begun")
+        self.shell.type("\x03")
+        self.shell.expect("status=130")
 
     def test_interactive_program(self) -> None:
         self.shell.type(f"$PLAYER {LONG_TTL_MS} env PS1='inn''er> ' bash --norc --noprofile --noediting -i\n")

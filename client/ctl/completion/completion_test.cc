@@ -29,7 +29,7 @@ const std::vector<CommandEntry> kKnown{
     {"lease grant", "<ttl>", "", nullptr},
     {"lease revoke", "<leaseID>", "Revokes", nullptr},
     {"lock", "<name> [command ...]", "", nullptr},
-    {"lock run", "<name> -- command ...", "Runs", nullptr},
+    {"lock run", "<name> -- command ...", "Runs", Make<Sorted>},
     {"config publish", "<file> ...", "", nullptr},
     {"config status", "<name>", "", nullptr},
     {"user add", "<user name>", "", nullptr},
@@ -78,6 +78,8 @@ TEST(SuggestTest, Words) {
 TEST(SuggestTest, CommandsThatRun) {
   EXPECT_EQ(Next({"lock", ""}), "holds:run");
   EXPECT_EQ(Next({"lock", "run", ""}), "holds:");
+  EXPECT_EQ(Next({"lock", "run", "--or"}), ":--order");
+  EXPECT_EQ(Next({"lock", "run", "--order", "ASCEND", ""}), "holds:");
   EXPECT_EQ(Next({"lock", "run", "a", "--", ""}), "command:");
   EXPECT_EQ(Next({"lock", "run", "a", "--", "ls", ""}), "files:");
   EXPECT_EQ(Next({"lock", "a", ""}), "command:");

@@ -79,6 +79,8 @@ class Line {
   Line(const std::vector<CommandEntry>& commands, std::vector<std::string> words)
       : commands_(commands) {
     if (!words.empty() && words[0] == "help") words.erase(words.begin());
+    // With --help, `lock run` is chosen without its `--`, which may still come.
+    words.insert(words.begin(), "--help");
     Chosen chosen = ChooseCommand(commands, words, group_);
     entry_ = chosen.command;
     arguments_ = entry_ == nullptr ? std::move(words) : std::move(chosen.arguments);
@@ -89,7 +91,6 @@ class Line {
     }
     AddGlobalFlags(app_, options_);
     Walk();
-    TakeInner();
   }
 
   Suggestion Next(const std::string& last) {
@@ -132,17 +133,6 @@ class Line {
         if (option != nullptr && option->get_expected_max() != 0) pending_ = option;
       }
     }
-  }
-
-  // `lock run NAME` is only that with a `--`, which may still come.
-  void TakeInner() {
-    if (entry_ == nullptr || words_.empty()) return;
-    const std::string name = std::string(entry_->name) + " " + words_[0];
-    const auto inner = std::find_if(commands_.begin(), commands_.end(),
-                                    [&name](const auto& each) { return each.name == name; });
-    if (inner == commands_.end()) return;
-    entry_ = &*inner;
-    words_.erase(words_.begin());
   }
 
   static void OfValue(const CLI::Option& option, Suggestion& next) {

@@ -2,10 +2,11 @@
 //
 //   guard_player TTL_MS [--no-input] COMMAND [ARGUMENT ...]
 //
-// The lease is renewed every third of its TTL, until SIGUSR1 cuts the player off from its store.
-// SIGUSR2: somebody has deleted its key. A lease that was not renewed in time is lost for good.
+// The lease is renewed every third of its TTL, until SIGXCPU cuts the player off from its store.
+// SIGXFSZ: somebody has deleted its key. A lease that was not renewed in time is lost for good.
 // Each renewal appends to the file that PLAYED_LEASE names, if it is set, when the lease will end:
-// nanoseconds on CLOCK_BOOTTIME. The exit status is the command's, or 5.
+// nanoseconds on CLOCK_BOOTTIME. The exit status is the command's, or 5. PLAYED_LINGER_MS sets
+// CommandToGuard::linger.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -70,9 +71,12 @@ int main(int argc, char** argv) {
   command.has_input = std::string_view(argv[2]) != "--no-input";
   command.arguments.assign(argv + (command.has_input ? 2 : 3), argv + argc);
   command.environment = {{"CONCLAVE_FENCE", "played@7"}};
-  std::signal(SIGUSR1, [](int) { cut_off = true; });
-  std::signal(SIGUSR2, [](int) { deleted = true; });
-  const conclave::ctl::Signals signals;
+  std::signal(SIGXCPU, [](int) { cut_off = true; });
+  std::signal(SIGXFSZ, [](int) { deleted = true; });
+  if (const char* const linger = std::getenv("PLAYED_LINGER_MS")) {
+    command.linger = milliseconds(std::atoi(linger));
+  }
+  const conclave::ctl::Signals signals(conclave::ctl::Signals::Set::kForwarded);
   PlayedLease lease(ttl);
   const auto end =
       conclave::ctl::RunGuarded(command, signals, ttl, [&] { return lease.TimeLeft(); });

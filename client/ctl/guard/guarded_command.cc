@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include <optional>
 #include <string_view>
 
+#include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
 #include "client/ctl/guard/terminal.h"
 
@@ -26,9 +28,6 @@ using std::chrono::nanoseconds;
 
 // How often the hold is looked at. A loss is passed on this much later at most.
 constexpr milliseconds kLookEvery{100};
-// Once the hold is lost the guardian has half a second at most. If it is late it is stopped, which
-// only a signal to the command's whole group can do.
-constexpr nanoseconds kGuardianLateAfter = std::chrono::seconds(1);
 
 std::vector<std::string> EnvironmentOf(const CommandToGuard& command) {
   std::vector<std::string> all;
@@ -68,6 +67,11 @@ class Supervisor {
       return absl::ErrnoToStatus(errno, "cannot make a socket pair");
     }
     link_ = ends[0];
+    // If the guardian is killed, this process adopts the command's processes and kills them.
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    unrelated_ = Descendants([](const Process&) { return false; });
+    Send(GuardianSetup{.signals = signals_.inherited(),
+                       .linger_ns = nanoseconds(command.linger).count()});
     LookAtHold();  // the guardian begins once it knows how long the hold lasts
     const int error = Spawn(command, ends[1]);
     close(ends[1]);
@@ -81,32 +85,38 @@ class Supervisor {
       poll(events, std::size(events), static_cast<int>(kLookEvery.count()));
       LookAtHold();
       while (const std::optional<int> signal = signals_.Take()) {
-        Send({.kind = ToGuardian::kSignal, .signal = *signal});
+        Send(ToGuardian{.kind = ToGuardian::kSignal, .signal = *signal});
       }
       FromGuardian message;
       const ssize_t size = recv(link_, &message, sizeof message, MSG_DONTWAIT);
-      if (size < 0 && (errno == EAGAIN || errno == EINTR)) continue;
-      if (size != sizeof message) {  // it was killed: nobody guards the command
-        return Finish({.status = 128 + SIGKILL, .lost = lost_at_.has_value()});
+      if (size < 0 && (errno == EAGAIN || errno == EINTR)) {
+        if (GuardianIsLate()) return KillAll(/*lost=*/true);
+        continue;
       }
+      // The guardian can exit with unread messages. That error precedes its last message.
+      if (size < 0 && errno == ECONNRESET) continue;
+      if (size != sizeof message) return KillAll(lost_at_.has_value());  // the guardian was killed
       if (message.kind == FromGuardian::kEnded) {
-        return Finish({.status = message.status, .lost = message.lost != 0});
+        kill(guardian_, SIGKILL);  // it has nothing left to do, and might be stopped
+        waitpid(guardian_, nullptr, 0);
+        return message.end;
       }
       // All of the tool's group stop, as if the terminal had told them. It goes on here when the
       // shell says so; at once, if there is no shell that could.
       kill(0, SIGTSTP);
-      Send({.kind = ToGuardian::kContinue});
+      Send(ToGuardian{.kind = ToGuardian::kContinue});
     }
   }
 
  private:
   int Spawn(const CommandToGuard& command, int link) {
-    std::vector<std::string> arguments{"conclavectl", "guard"};
+    // With another name, it survives a signal to all processes that are called conclavectl.
+    std::vector<std::string> arguments{"conclave-guardian", "guard", std::to_string(link)};
     arguments.insert(arguments.end(), command.arguments.begin(), command.arguments.end());
     std::vector<std::string> environment = EnvironmentOf(command);
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, link, kGuardianLink);
+    posix_spawn_file_actions_adddup2(&files, link, link);  // clears FD_CLOEXEC
     if (!command.has_input) {
       posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     }
@@ -114,7 +124,10 @@ class Supervisor {
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
     posix_spawnattr_setpgroup(&attributes, 0);
-    posix_spawnattr_setsigmask(&attributes, &signals_.before());
+    // Signals for the command's group reach the guardian too, and must not terminate it.
+    sigset_t all;
+    sigfillset(&all);
+    posix_spawnattr_setsigmask(&attributes, &all);
     const int error = posix_spawn(&guardian_, "/proc/self/exe", &files, &attributes,
                                   Pointers(arguments).data(), Pointers(environment).data());
     posix_spawnattr_destroy(&attributes);
@@ -131,30 +144,38 @@ class Supervisor {
       if (until <= told_until_ + milliseconds(1)) return;  // no keepalive since
       told_until_ = until;
       ttl_ = std::max(ttl_, left);  // the store may have raised it
-      Send({.kind = ToGuardian::kHeld,
-            .until_ns = until.count(),
-            .ttl_ns = nanoseconds(ttl_).count()});
+      Send(ToGuardian{.kind = ToGuardian::kHeld,
+                      .until_ns = until.count(),
+                      .ttl_ns = nanoseconds(ttl_).count()});
     } else if (!lost_at_) {
       lost_at_ = now;
-      Send({.kind = ToGuardian::kLost});
-    } else if (now > *lost_at_ + kGuardianLateAfter) {
-      kill(-guardian_, SIGKILL);
+      Send(ToGuardian{.kind = ToGuardian::kLost});
     }
   }
 
-  void Send(const ToGuardian& message) {
+  // Returns true once the guardian should have sent SIGKILL. It may be stopped, so this process
+  // does not wait for it.
+  bool GuardianIsLate() const {
+    const nanoseconds margin = MarginsOf(ttl_).kill;
+    const nanoseconds now = BootTime();
+    return now > told_until_ - margin || (lost_at_ && now > *lost_at_ + margin);
+  }
+
+  template <typename Message>
+  void Send(const Message& message) {
     send(link_, &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
   }
 
-  CommandEnd Finish(CommandEnd end) {
-    // Until it is waited for, no other group can have its number.
-    siginfo_t info{};
-    waitid(P_PID, static_cast<id_t>(guardian_), &info, WEXITED | WNOWAIT);
-    kill(-guardian_, SIGKILL);  // whoever it has left behind, above all if it was killed itself
-    waitpid(guardian_, nullptr, 0);
+  // Kills the guardian and all processes of the command.
+  CommandEnd KillAll(bool lost) {
+    kill(-guardian_, SIGKILL);  // it has not been reaped, so no other group can have its number
+    const bool all_gone = KillDescendants([this](const Process& child) {
+      return std::any_of(unrelated_.begin(), unrelated_.end(),
+                         [&child](const Process& other) { return other.IsSame(child); });
+    });
     const Terminal terminal;
     if (terminal.InForeground(guardian_)) terminal.PutInForeground(getpgrp());
-    return end;
+    return {.status = 128 + SIGKILL, .lost = lost, .survivors = !all_gone};
   }
 
   const Signals& signals_;
@@ -162,6 +183,7 @@ class Supervisor {
   const std::function<milliseconds()>& time_left_;
   int link_ = -1;
   pid_t guardian_ = -1;
+  std::vector<Process> unrelated_;  // inherited through exec, such as the log filter of a script
   nanoseconds told_until_{0};
   std::optional<nanoseconds> lost_at_;
 };

@@ -17,11 +17,15 @@ struct CommandToGuard {
   std::vector<std::string> arguments;                            // the program first
   std::vector<std::pair<std::string, std::string>> environment;  // beside the tool's own
   bool has_input = true;  // false: its standard input is empty
+  // How long the processes that the command leaves behind, such as log filters, may take to finish.
+  std::chrono::milliseconds linger = std::chrono::seconds(5);
 };
 
 struct CommandEnd {
-  int status = 0;     // its exit status, or 128 and the signal
-  bool lost = false;  // it was made to end, for the hold was running out
+  int status = 0;          // its exit status, or 128 and the signal
+  bool lost = false;       // it was made to end, for the hold was running out
+  bool cut_short = false;  // processes that it left behind did not finish, and were terminated
+  bool survivors = false;  // some of its processes could not be killed
 };
 
 // `time_left` says how long the hold certainly lasts; 0 once it is lost. It is asked often. Signals

@@ -12,9 +12,13 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <optional>
+#include <string>
+#include <vector>
 
+#include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
 #include "client/ctl/guard/terminal.h"
 
@@ -23,62 +27,87 @@ namespace {
 
 using std::chrono::nanoseconds;
 
-// What a command leaves behind in its group has this long to end, while the hold lasts.
+// The time between SIGTERM and SIGKILL for the processes that the command has left behind.
 constexpr nanoseconds kLeftoversEndWithin = std::chrono::seconds(5);
+// A leftover process that becomes a daemon causes no event, so leftovers are polled.
+constexpr int kPollLeftoversMs = 50;
 
 constexpr int kCannotRun = 126;  // as shells have it
 constexpr int kNotFound = 127;
 constexpr int kSignalBase = 128;
 
+// Returns true for signals that a terminal or `timeout` sends to a whole process group. Any other
+// signal would terminate the children of a command that handles it.
+bool IsForGroup(int signal) {
+  return signal == SIGINT || signal == SIGTERM || signal == SIGHUP || signal == SIGQUIT ||
+         signal == SIGWINCH;
+}
+
+// Moves this process out of its process group. Returns false if no process can be created.
+bool LeaveGroup() {
+  // The leader of a group can only join another group that exists.
+  const pid_t other = fork();
+  if (other == 0) _exit(0);
+  return other > 0 && setpgid(other, other) == 0 && setpgid(0, other) == 0;
+}
+
 class Guardian {
  public:
-  explicit Guardian(char* const* command)
-      : command_(command), own_group_(getpgrp()), tool_group_(getpgid(getppid())) {}
+  Guardian(int link, char* const* command) : link_(link), command_(command) {}
 
+  // Needs all signals blocked.
   int Run() {
-    // A signal that goes to the whole group reaches this process, too; it must not end it.
-    sigset_t all;
-    sigfillset(&all);
-    sigprocmask(SIG_BLOCK, &all, &before_);
-    sigset_t child;
-    sigemptyset(&child);
-    sigaddset(&child, SIGCHLD);
-    const int children = signalfd(-1, &child, SFD_NONBLOCK | SFD_CLOEXEC);
+    sigset_t taken;
+    sigemptyset(&taken);
+    for (const int signal : {SIGCHLD, SIGINT, SIGQUIT, SIGHUP}) sigaddset(&taken, signal);
+    const int signals = signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC);
     const int timer = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
-    // Whoever of the group loses its parent becomes a child of this process, so that it is seen.
+    // Orphans become children of this process, so every process of the command stays a descendant.
     prctl(PR_SET_CHILD_SUBREAPER, 1);
 
+    if (recv(link_, &setup_, sizeof setup_, 0) != sizeof setup_) return 0;
     Receive();
     if (tool_gone_ || lost_) return 0;
     if (!Start()) return Finish(kCannotRun);
-    while (!command_status_ || GroupHasOthers()) {
-      const nanoseconds next = asked_to_end_ ? KillAt() : AskAt();
+    while (true) {
+      const nanoseconds next = asked_to_end_ ? KillAt() : std::min(AskAt(), linger_until_);
       itimerspec at{};
       at.it_value.tv_sec = next.count() / 1'000'000'000;
       at.it_value.tv_nsec = next.count() % 1'000'000'000;
       timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, nullptr);
       pollfd events[] = {
-          {timer, POLLIN, 0}, {children, POLLIN, 0}, {tool_gone_ ? -1 : kGuardianLink, POLLIN, 0}};
-      poll(events, std::size(events), -1);
+          {timer, POLLIN, 0}, {signals, POLLIN, 0}, {tool_gone_ ? -1 : link_, POLLIN, 0}};
+      poll(events, std::size(events), command_status_ ? kPollLeftoversMs : -1);
       if (events[2].revents != 0) Receive();
-      signalfd_siginfo ignored{};
-      while (read(children, &ignored, sizeof ignored) > 0) {
-      }
+      TakeSignal(signals);
       Reap();
-      Enforce();
+      if (command_status_ && Remaining().empty()) break;
+      AskToEndIfDue();
+      if (asked_to_end_ && BootTime() >= KillAt()) {
+        KillAll();
+        break;
+      }
     }
-    return Finish(*command_status_);
+    return Finish(command_status_.value_or(kSignalBase + SIGKILL));
   }
 
  private:
   nanoseconds AskAt() const { return until_ - MarginsOf(ttl_).ask; }
   nanoseconds KillAt() const { return std::min(until_ - MarginsOf(ttl_).kill, end_by_); }
+  bool HoldIsEnding() const { return tool_gone_ || lost_ || BootTime() >= AskAt(); }
+
+  // Selects the daemons of a command that has exited by itself, such as a service that it started.
+  Spared Daemons() const {
+    const bool spare = exited_ && !interrupted_ && !end_.lost && !HoldIsEnding();
+    return [this, spare](const Process& child) { return spare && child.session != self_.session; };
+  }
+  std::vector<Process> Remaining() const { return Descendants(Daemons()); }
 
   void Receive() {
     ToGuardian message;
     ssize_t size = 0;
     do {
-      size = recv(kGuardianLink, &message, sizeof message, 0);
+      size = recv(link_, &message, sizeof message, 0);
     } while (size < 0 && errno == EINTR);
     if (size != sizeof message) {
       tool_gone_ = true;
@@ -94,12 +123,42 @@ class Guardian {
         lost_ = true;
         break;
       case ToGuardian::kSignal:
-        kill(0, message.signal);
+        if (IsForGroup(message.signal)) kill(0, message.signal);
+        Deliver(message.signal, /*group_has_it=*/IsForGroup(message.signal));
         break;
       case ToGuardian::kContinue:
         if (terminal_.InForeground(tool_group_)) terminal_.PutInForeground(own_group_);
         kill(0, SIGCONT);
         break;
+    }
+  }
+
+  // Sends the signal to the command, unless it has received it as a member of this group.
+  void Deliver(int signal, bool group_has_it) {
+    if (signal == SIGINT || signal == SIGTERM || signal == SIGQUIT) interrupted_ = true;
+    if (signal == SIGTERM) setup_.linger_ns = 0;  // log filters have received it too
+    if (command_status_) return;                  // its pid may have been reused
+    if (!group_has_it || getpgid(pid_) != own_group_) kill(pid_, signal);
+  }
+
+  // Passes the terminal's signals on to a command that has left the group, as `timeout` does.
+  void TakeSignal(int signals) {
+    signalfd_siginfo info{};
+    if (read(signals, &info, sizeof info) == sizeof info && info.ssi_code == SI_KERNEL) {
+      Deliver(static_cast<int>(info.ssi_signo), /*group_has_it=*/true);
+    }
+  }
+
+  // Gives the calling process the state that the tool was started with.
+  void Inherit() const {
+    for (int signal = 1; signal < NSIG; ++signal) {
+      std::signal(signal, sigismember(&setup_.signals.ignored, signal) == 1 ? SIG_IGN : SIG_DFL);
+    }
+    sigprocmask(SIG_SETMASK, &setup_.signals.blocked, nullptr);
+    // A service accepts the sockets of systemd only if this variable names its process.
+    const char* const listener = std::getenv("LISTEN_PID");
+    if (listener != nullptr && listener == std::to_string(tool_)) {
+      setenv("LISTEN_PID", std::to_string(getpid()).c_str(), 1);
     }
   }
 
@@ -116,24 +175,31 @@ class Guardian {
     // Should even this process be killed, the command must not run on unguarded.
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != guardian) _exit(kCannotRun);
-    sigprocmask(SIG_SETMASK, &before_, nullptr);
+    Inherit();
     execvp(command_[0], command_);
     const int why = errno;
     std::fprintf(stderr, "Error: cannot run %s: %s\n", command_[0], std::strerror(why));
     _exit(why == ENOENT ? kNotFound : kCannotRun);
   }
 
+  // Reaps a limited number of children, so that a fork loop cannot delay the deadlines.
   void Reap() {
-    int state = 0;
-    for (pid_t child = 0; (child = waitpid(-1, &state, WNOHANG | WUNTRACED)) > 0;) {
-      if (child != pid_) continue;
+    constexpr int kBatch = 64;
+    for (int i = 0; i < kBatch; ++i) {
+      int state = 0;
+      const pid_t child = waitpid(-1, &state, WNOHANG | WUNTRACED);
+      if (child <= 0) return;
+      if (child != pid_ || command_status_) continue;
       if (WIFSTOPPED(state)) {
         CommandStopped(WSTOPSIG(state));
       } else {
-        command_status_ = WIFSIGNALED(state) ? kSignalBase + WTERMSIG(state) : WEXITSTATUS(state);
-        end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
+        exited_ = WIFEXITED(state);
+        command_status_ = exited_ ? WEXITSTATUS(state) : kSignalBase + WTERMSIG(state);
+        linger_until_ = BootTime() + nanoseconds(setup_.linger_ns);
+        if (asked_to_end_) end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
       }
     }
+    raise(SIGCHLD);  // there may be more
   }
 
   void CommandStopped(int signal) {
@@ -147,42 +213,35 @@ class Guardian {
     Send({.kind = FromGuardian::kStopped});
   }
 
-  void Enforce() {
-    const nanoseconds now = BootTime();
-    // Once the command is over, what it started must not keep the hold.
-    if (command_status_ && !asked_to_end_) AskToEnd();
-    if (!asked_to_end_ && (tool_gone_ || lost_ || now >= AskAt())) {
-      ended_for_hold_ = true;
-      AskToEnd();
-    }
-    if (asked_to_end_ && now >= KillAt()) KillGroup();
-  }
-
-  void AskToEnd() {
+  void AskToEndIfDue() {
+    if (asked_to_end_ || (!HoldIsEnding() && BootTime() < linger_until_)) return;
     asked_to_end_ = true;
-    kill(0, SIGTERM);
-    kill(0, SIGCONT);  // who is stopped could not follow
+    if (command_status_) {
+      end_.cut_short = !interrupted_;
+      end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
+    } else {
+      end_.lost = true;
+    }
+    const std::vector<Process> remaining = Remaining();
+    for (const int signal : {SIGTERM, SIGCONT}) {  // a stopped process could not handle SIGTERM
+      kill(0, signal);
+      for (const Process& process : remaining) {
+        if (process.group != self_.group) SendSignal(process, signal);
+      }
+    }
   }
 
-  // One signal for all, so that none can start another in between; so this process goes as well.
-  void KillGroup() {
-    Report(command_status_.value_or(kSignalBase + SIGKILL));
-    kill(0, SIGKILL);
-  }
-
-  bool GroupHasOthers() const {
-    siginfo_t info{};
-    return waitid(P_PGID, static_cast<id_t>(own_group_), &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+  void KillAll() {
+    // One signal for the whole group leaves its members no time to fork.
+    if (LeaveGroup()) kill(-own_group_, SIGKILL);
+    end_.survivors = !KillDescendants(Daemons());
   }
 
   int Finish(int status) {
-    Report(status);
-    return 0;
-  }
-
-  void Report(int status) {
     ReturnTerminal();
-    Send({.kind = FromGuardian::kEnded, .status = status, .lost = ended_for_hold_ ? 1 : 0});
+    end_.status = status;
+    Send({.kind = FromGuardian::kEnded, .end = end_});
+    return 0;
   }
 
   void ReturnTerminal() {
@@ -190,39 +249,46 @@ class Guardian {
   }
 
   void Send(const FromGuardian& message) {
-    if (!tool_gone_) send(kGuardianLink, &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (!tool_gone_) send(link_, &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
   }
 
+  const int link_;
   char* const* const command_;
-  const pid_t own_group_;
-  const pid_t tool_group_;
+  const Process self_ = ThisProcess();
+  const pid_t own_group_ = getpgrp();
+  const pid_t tool_ = getppid();
+  const pid_t tool_group_ = getpgid(tool_);
   const Terminal terminal_;
-  sigset_t before_{};
+  GuardianSetup setup_;
   pid_t pid_ = -1;
   std::optional<int> command_status_;
   nanoseconds until_{0};
   nanoseconds ttl_{0};
   nanoseconds end_by_ = nanoseconds::max();  // also if the hold lasts longer
+  nanoseconds linger_until_ = nanoseconds::max();
   bool tool_gone_ = false;
   bool lost_ = false;
   bool asked_to_end_ = false;
-  bool ended_for_hold_ = false;
+  bool exited_ = false;       // the command was not terminated by a signal
+  bool interrupted_ = false;  // the user has asked the command to exit
+  CommandEnd end_;
 };
 
 }  // namespace
 
-int RunGuardian(char* const* command) {
+int RunGuardian(char* const* arguments) {
+  const int link = arguments[0] == nullptr ? -1 : std::atoi(arguments[0]);
   int type = 0;
   socklen_t size = sizeof type;
-  const bool started_by_tool = getsockopt(kGuardianLink, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
+  const bool started_by_tool = getsockopt(link, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
                                type == SOCK_SEQPACKET && getpgrp() == getpid();
-  if (!started_by_tool || command[0] == nullptr) {
+  if (!started_by_tool || arguments[1] == nullptr) {
     std::fputs("Error: `guard` is a part of `elect run` and `lock run`, not a command of its own\n",
                stderr);
     return kCannotRun;
   }
-  fcntl(kGuardianLink, F_SETFD, FD_CLOEXEC);
-  return Guardian(command).Run();
+  fcntl(link, F_SETFD, FD_CLOEXEC);
+  return Guardian(link, arguments + 1).Run();
 }
 
 }  // namespace conclave::ctl

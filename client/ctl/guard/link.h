@@ -7,10 +7,16 @@
 #include <cstdint>
 #include <ctime>
 
+#include "client/ctl/guard/guarded_command.h"
+#include "client/ctl/guard/signals.h"
+
 namespace conclave::ctl {
 
-// The guardian finds its end of the socket here.
-inline constexpr int kGuardianLink = 3;
+// The first message to the guardian.
+struct GuardianSetup {
+  InheritedSignals signals;
+  std::int64_t linger_ns = 0;  // see CommandToGuard::linger
+};
 
 struct ToGuardian {
   enum Kind : std::int32_t {
@@ -31,8 +37,7 @@ struct FromGuardian {
     kEnded,    // the last message
   };
   Kind kind = kEnded;
-  std::int32_t status = 0;  // of the command: its exit status, or 128 and the signal
-  std::int32_t lost = 0;    // 1: it was made to end, for the hold was running out
+  CommandEnd end = {};
 };
 
 // How long before the end of a hold its command is asked to end, and is killed.

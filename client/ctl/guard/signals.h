@@ -1,5 +1,6 @@
-// SIGINT, SIGTERM and SIGHUP as something to wait for, instead of the end of the process. Make it
-// before any thread: threads inherit that these signals are blocked. One thread.
+// Turns signals into events on a descriptor. Create it before any thread, because threads inherit
+// the signal mask. It also restores the default action of SIGCHLD, so that children can be waited
+// for. One thread.
 #pragma once
 
 #include <csignal>
@@ -7,22 +8,35 @@
 
 namespace conclave::ctl {
 
+// The signal state that this process was started with, and that its command must inherit.
+struct InheritedSignals {
+  sigset_t blocked{};
+  sigset_t ignored{};
+};
+
 class Signals {
  public:
-  Signals();
+  enum class Set {
+    kInterrupts,  // SIGINT, SIGTERM, and SIGHUP unless it is ignored
+    kForwarded,   // all signals that a wrapper forwards; they stay blocked until the process exits
+  };
+
+  explicit Signals(Set set = Set::kInterrupts);
   ~Signals();
   Signals(const Signals&) = delete;
   Signals& operator=(const Signals&) = delete;
 
-  // Readable once there is a signal.
+  // Returns a descriptor that is readable while a signal is pending.
   int fd() const { return fd_; }
-  // The next one, if there is one.
+  // Returns the next pending signal, if there is one.
   std::optional<int> Take() const;
-  // What was blocked before: for programs that are started.
-  const sigset_t& before() const { return before_; }
+  // Returns true if the signal would have terminated this process in its inherited state.
+  bool IsFatal(int signal) const;
+  const InheritedSignals& inherited() const { return inherited_; }
 
  private:
-  sigset_t before_{};
+  const Set set_;
+  InheritedSignals inherited_;
   int fd_ = -1;
 };
 
