@@ -5,17 +5,22 @@
 #include <mutex>
 #include <utility>
 
+#include "client/transport/blocked_signals.h"
+
 namespace conclave::core {
 
 struct Callbacks::Queue {
   std::mutex mutex;
-  std::condition_variable changed;
+  std::condition_variable work;  // wakes the own thread
+  std::condition_variable idle;  // wakes Drain
   std::deque<Task> tasks;
   bool busy = false;
   std::thread::id runner;  // while busy
   bool stopping = false;
 
-  void RunAll(std::unique_lock<std::mutex>& lock) {
+  // An exception must not reach the user's executor or Drain's caller. If one of them caught it,
+  // the operation that waits for the callback would never finish.
+  void RunAll(std::unique_lock<std::mutex>& lock) noexcept {
     while (!tasks.empty()) {
       Task task = std::move(tasks.front());
       tasks.pop_front();
@@ -26,21 +31,21 @@ struct Callbacks::Queue {
     }
   }
 
-  // Unless somebody does so already.
+  // Runs all tasks, unless another thread is already running them.
   void RunAsRunner(std::unique_lock<std::mutex>& lock) {
     if (busy) return;
     busy = true;
     runner = std::this_thread::get_id();
     RunAll(lock);
     busy = false;
-    changed.notify_all();
+    idle.notify_all();
   }
 
   void RunUntilStopped() {
     std::unique_lock lock(mutex);
     while (!stopping || !tasks.empty()) {
       RunAsRunner(lock);
-      changed.wait(lock, [this] { return stopping || !tasks.empty(); });
+      work.wait(lock, [this] { return stopping || !tasks.empty(); });
     }
   }
 };
@@ -54,7 +59,7 @@ Callbacks::~Callbacks() {
   {
     std::lock_guard lock(queue_->mutex);
     queue_->stopping = true;
-    queue_->changed.notify_all();
+    queue_->work.notify_one();
   }
   if (thread_.get_id() == std::this_thread::get_id()) {
     thread_.detach();
@@ -64,26 +69,31 @@ Callbacks::~Callbacks() {
 }
 
 void Callbacks::Run(Task task) {
-  {
-    std::lock_guard lock(queue_->mutex);
-    queue_->tasks.push_back(std::move(task));
-    queue_->changed.notify_all();
-    if (!executor_ && !thread_.joinable()) {
-      thread_ = std::thread([queue = queue_] { queue->RunUntilStopped(); });
-    }
+  // The task may destroy this object as soon as the mutex is released.
+  std::shared_ptr<Queue> queue = queue_;
+  std::unique_lock lock(queue->mutex);
+  queue->tasks.push_back(std::move(task));
+  if (queue->busy) return;  // the runner takes it
+  if (executor_) {
+    lock.unlock();
+    return executor_([queue = std::move(queue)] {
+      std::unique_lock runner_lock(queue->mutex);
+      queue->RunAsRunner(runner_lock);
+    });
   }
-  if (!executor_) return;
-  executor_([queue = queue_] {
-    std::unique_lock lock(queue->mutex);
-    queue->RunAsRunner(lock);
-  });
+  if (!thread_.joinable()) {
+    const BlockedSignals blocked;
+    thread_ = std::thread([queue] { queue->RunUntilStopped(); });
+  } else if (queue->tasks.size() == 1) {
+    lock.unlock();  // or the thread would wake only to wait for the mutex
+    queue->work.notify_one();
+  }
 }
 
 void Callbacks::Drain() {
   std::unique_lock lock(queue_->mutex);
   if (queue_->busy && queue_->runner == std::this_thread::get_id()) return queue_->RunAll(lock);
-  queue_->changed.wait(lock,
-                       [this] { return !queue_->busy && (queue_->tasks.empty() || executor_); });
+  queue_->idle.wait(lock, [this] { return !queue_->busy && (queue_->tasks.empty() || executor_); });
   // The user's executor may wait for this very thread.
   queue_->RunAsRunner(lock);
 }

@@ -1,5 +1,6 @@
-// Runs the user's callbacks one at a time, in order: on a thread that is made with the first of
-// them, or wherever the user's executor runs them. They may block. Any thread.
+// Runs the user's callbacks one at a time, in order: on a thread that starts with the first of them
+// and blocks asynchronous signals, or on the user's executor. They may block. An exception that
+// escapes a callback calls std::terminate, as it does in a std::thread. Any thread.
 #pragma once
 
 #include <functional>
@@ -12,15 +13,16 @@ namespace conclave::core {
 
 class Callbacks {
  public:
-  // Empty: a thread of its own.
+  // Uses its own thread if `executor` is empty.
   explicit Callbacks(std::function<void(Task)> executor);
-  // Runs all that are left. May be called in a callback.
+  // Runs the remaining callbacks. May be called in a callback.
   ~Callbacks();
   Callbacks(const Callbacks&) = delete;
   Callbacks& operator=(const Callbacks&) = delete;
 
+  // Queues `task`.
   void Run(Task task);
-  // Returns once all have run that were there, but for one that calls this.
+  // Blocks until all queued callbacks have run, except the one that calls this.
   void Drain();
 
  private:
