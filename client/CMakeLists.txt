@@ -29,6 +29,8 @@ endif()
 
 conclave_test(client_test SOURCES client_test.cc DEPS conclave_client)
 
+conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc DEPS conclave_client_threads)
+
 add_subdirectory(examples)
 add_subdirectory(load)
 add_subdirectory(bench)

@@ -1,5 +1,5 @@
-// The client's environment in a real process: a thread for I/O and leases, one for callbacks once
-// there are any, and grpc++ with its own.
+// The client's environment in a real process: one thread for I/O and timers, one for callbacks once
+// there are any, and gRPC's own. All of them block asynchronous signals.
 #pragma once
 
 #include <memory>
@@ -9,6 +9,8 @@
 
 namespace conclave::core {
 
+// Returns a new environment. If this process was forked from one that had created an environment,
+// starts no thread and returns one whose InForkedChild is true. Any thread.
 std::unique_ptr<Environment> MakeThreads(const ClientOptions& options);
 
 }  // namespace conclave::core

@@ -19,7 +19,8 @@ inline constexpr std::size_t kFloodMessageBytes = 64 << 10;
 
 class GenericTestServer {
  public:
-  explicit GenericTestServer(const std::string& address = "127.0.0.1:0") : service_(this) {
+  explicit GenericTestServer(const std::string& address = "127.0.0.1:0")
+      : address_(address), service_(this) {
     grpc::ServerBuilder builder;
     builder.AddListeningPort(address, grpc::InsecureServerCredentials(), &port_);
     builder.SetMaxReceiveMessageSize(-1);
@@ -34,6 +35,8 @@ class GenericTestServer {
   int flooded() const { return flooded_; }
   // Calls of "/test/Silence" that have arrived.
   int silent_calls() const { return silent_calls_; }
+  // Returns how many of those have been cancelled.
+  int cancelled_calls() const { return cancelled_calls_; }
   // Ends all connections and calls.
   void Stop() { server_->Shutdown(std::chrono::system_clock::now()); }
 
@@ -81,7 +84,22 @@ class GenericTestServer {
   // "/test/Silence" says nothing until the call is given up.
   class Silence : public grpc::ServerGenericBidiReactor {
    public:
-    void OnCancel() override { Finish(grpc::Status::CANCELLED); }
+    explicit Silence(std::atomic<int>* cancelled) : cancelled_(cancelled) {}
+    void OnCancel() override {
+      ++*cancelled_;
+      Finish(grpc::Status::CANCELLED);
+    }
+    void OnDone() override { delete this; }
+
+   private:
+    std::atomic<int>* const cancelled_;
+  };
+
+  // Fails with a text that describes the call: "/test/Authority" with its :authority, "/test/Peer"
+  // with the client's address and port, and "/test/Server" with the server's own address.
+  class Describe : public grpc::ServerGenericBidiReactor {
+   public:
+    explicit Describe(const std::string& text) { Finish({grpc::StatusCode::ABORTED, text}); }
     void OnDone() override { delete this; }
   };
 
@@ -106,9 +124,12 @@ class GenericTestServer {
       if (context->method() == "/test/Flood") return new Flood(&server_->flooded_);
       if (context->method() == "/test/Silence") {
         ++server_->silent_calls_;
-        return new Silence;
+        return new Silence(&server_->cancelled_calls_);
       }
       if (context->method() == "/test/Refuse") return new Refuse(*context);
+      if (context->method() == "/test/Authority") return new Describe(context->host());
+      if (context->method() == "/test/Peer") return new Describe(context->peer());
+      if (context->method() == "/test/Server") return new Describe(server_->address_);
       return CallbackGenericService::CreateReactor(context);  // Unimplemented
     }
 
@@ -116,9 +137,11 @@ class GenericTestServer {
     GenericTestServer* const server_;
   };
 
+  const std::string address_;
   int port_ = 0;
   std::atomic<int> flooded_ = 0;
   std::atomic<int> silent_calls_ = 0;
+  std::atomic<int> cancelled_calls_ = 0;
   Service service_;
   std::unique_ptr<grpc::Server> server_;
 };

@@ -4,18 +4,32 @@
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
+#include <algorithm>
 #include <limits>
 
-#include "client/transport/endpoint.h"
 #include "client/transport/tls_files.h"
 #include "fmt/format.h"
 
 namespace conclave::core {
 namespace {
 
-constexpr int kConnectMilliseconds = 2000;
-constexpr int kKeepaliveMilliseconds = 6000;  // etcd ends connections that ping more than every 5 s
-constexpr int kKeepaliveTimeoutMilliseconds = 1000;
+// etcd closes connections that ping more often than every 5 s.
+constexpr Duration kPingInterval = Seconds(6);
+
+struct ChannelLimits {
+  Duration connect;
+  // gRPC also sets TCP_USER_TIMEOUT to this.
+  Duration ping;
+  Duration idle;
+};
+
+// An idle watcher notices a dead peer after kPingInterval plus this ping limit.
+constexpr ChannelLimits kMainLimits = {
+    .connect = Seconds(2), .ping = Seconds(4), .idle = Duration::max()};
+// The server's largest default request, 1.5 MiB, takes 40 s at 40 kB/s. The channel closes when it
+// is idle, because no pings check it then.
+constexpr ChannelLimits kBulkLimits = {
+    .connect = Seconds(10), .ping = Seconds(60), .idle = Seconds(10)};
 
 absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> MakeCredentials(const TlsOptions& tls) {
   absl::StatusOr<TlsFiles> files = ReadTlsFiles(tls);
@@ -33,56 +47,87 @@ absl::Status CheckProxy(const std::string& proxy) {
   return absl::InvalidArgumentError(fmt::format("proxy \"{}\": host:port is needed", proxy));
 }
 
-grpc::ChannelArguments MakeArguments(const GrpcTransportOptions& options) {
+grpc::ChannelArguments MakeArguments(const ChannelLimits& limits) {
   grpc::ChannelArguments arguments;
+  const auto set_time = [&](const char* name, Duration time) {
+    constexpr int64_t kUnlimited = std::numeric_limits<int>::max();
+    arguments.SetInt(name, static_cast<int>(std::min(ToMilliseconds(time), kUnlimited)));
+  };
   // Connections of another channel have other files, and may be lost already.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // The client retries calls itself. With gRPC's retries on, a contended lock crashes inside gRPC.
+  // The client retries calls itself, and the retry filter of gRPC 1.51 can crash. After a GOAWAY it
+  // replays the streams that the server has not seen, and queues new writes behind the replay. If
+  // the response arrives before the replay completes, MaybeSwitchToFastPath ignores the queued
+  // write and moves `lb_call_` away. OnComplete then starts the write on that null pointer. This
+  // setting removes the filter. kHeadersWritten in grpc_call.cc describes one cause of a GOAWAY.
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectMilliseconds);
-  arguments.SetInt(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, kConnectMilliseconds);
+  // Statistics, deadlines, compression and size limits are unused, and cost CPU time in each call.
+  // The minimal stack omits the last three, but also the idle timeout.
+  arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
+  arguments.SetInt(GRPC_ARG_MINIMAL_STACK, limits.idle == Duration::max() ? 1 : 0);
+  set_time(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, limits.connect);
+  set_time(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, kLookupLimit);  // for the name of a proxy
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-  arguments.SetInt(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, std::numeric_limits<int>::max());
+  set_time(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, limits.idle);
   arguments.SetMaxReceiveMessageSize(-1);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMilliseconds);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMilliseconds);
+  set_time(GRPC_ARG_KEEPALIVE_TIME_MS, kPingInterval);
+  set_time(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, limits.ping);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // without limit
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, options.proxy.empty() ? 0 : 1);
-  if (!options.proxy.empty()) {
-    arguments.SetString(GRPC_ARG_HTTP_PROXY, "http://" + options.proxy);
-  }
-  if (!options.tls.server_name.empty()) {
-    arguments.SetSslTargetNameOverride(options.tls.server_name);
-  }
   return arguments;
-}
-
-// An IPv6 address as a URL's path has it.
-std::string Target(const Endpoint& endpoint) {
-  if (!endpoint.path.empty()) return "unix:" + endpoint.path;
-  if (endpoint.host.find(':') == std::string::npos) {
-    return fmt::format("dns:///{}:{}", endpoint.host, endpoint.port);
-  }
-  return fmt::format("ipv6:%5B{}%5D:{}", endpoint.host, endpoint.port);
 }
 
 }  // namespace
 
-absl::StatusOr<std::shared_ptr<grpc::Channel>> MakeChannel(const std::string& endpoint,
-                                                           const GrpcTransportOptions& options) {
-  const absl::StatusOr<Endpoint> parsed = ParseEndpoint(endpoint);
+absl::StatusOr<ChannelFactory> ChannelFactory::For(const std::string& endpoint,
+                                                   const GrpcTransportOptions& options) {
+  absl::StatusOr<Endpoint> parsed = ParseEndpoint(endpoint);
   if (!parsed.ok()) return parsed.status();
   const absl::Status proxy = CheckProxy(options.proxy);
   if (!proxy.ok()) return proxy;
-  std::shared_ptr<grpc::ChannelCredentials> credentials;
+  ChannelFactory factory;
   if (parsed->tls) {
-    auto made = MakeCredentials(options.tls);
-    if (!made.ok()) return made.status();
-    credentials = *std::move(made);
+    auto credentials = MakeCredentials(options.tls);
+    if (!credentials.ok()) return credentials.status();
+    factory.credentials_ = *std::move(credentials);
   } else {
-    credentials = grpc::InsecureChannelCredentials();
+    factory.credentials_ = grpc::InsecureChannelCredentials();
   }
-  return grpc::CreateCustomChannel(Target(*parsed), credentials, MakeArguments(options));
+  factory.endpoint_ = *std::move(parsed);
+  factory.proxy_ = options.proxy;
+  factory.server_name_ = options.tls.server_name;
+  return factory;
+}
+
+bool ChannelFactory::NeedsLookup() const {
+  return endpoint_.path.empty() && !has_proxy() && !IsNumericAddress(endpoint_.host);
+}
+
+std::shared_ptr<grpc::Channel> ChannelFactory::Make(const std::string& address,
+                                                    ChannelUse use) const {
+  grpc::ChannelArguments arguments =
+      MakeArguments(use == ChannelUse::kMain ? kMainLimits : kBulkLimits);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, has_proxy() ? 1 : 0);
+  if (has_proxy()) arguments.SetString(GRPC_ARG_HTTP_PROXY, "http://" + proxy_);
+  if (!server_name_.empty()) {
+    arguments.SetSslTargetNameOverride(server_name_);  // also sets :authority
+  } else if (NeedsLookup()) {
+    // gRPC checks the certificate against the authority.
+    arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY,
+                        fmt::format("{}:{}", endpoint_.host, endpoint_.port));
+  }
+  return grpc::CreateCustomChannel(Target(address), credentials_, arguments);
+}
+
+std::string ChannelFactory::Target(const std::string& address) const {
+  if (!endpoint_.path.empty()) return "unix:" + endpoint_.path;
+  if (address.find(':') == std::string::npos) {
+    return fmt::format("{}{}:{}", has_proxy() ? "dns:///" : "ipv4:", address, endpoint_.port);
+  }
+  // The target is a URI, so the brackets and the % before a resolved zone are escaped.
+  std::string escaped = address;
+  const size_t zone = escaped.find('%');
+  if (zone != std::string::npos && NeedsLookup()) escaped.insert(zone + 1, "25");
+  return fmt::format("ipv6:%5B{}%5D:{}", escaped, endpoint_.port);
 }
 
 }  // namespace conclave::core

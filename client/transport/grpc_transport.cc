@@ -3,16 +3,21 @@
 #include <grpc/grpc.h>
 #include <grpcpp/channel.h>
 
+#include <algorithm>
+
 #include "client/transport/grpc_call.h"
 #include "client/transport/grpc_channel.h"
+#include "client/transport/grpc_dial.h"
 #include "fmt/format.h"
 #include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {
 
-constexpr Duration kConnectLimit = Seconds(5);
-constexpr Duration kReasonLimit = Seconds(1);
+// How long one address of a name has before the next is tried concurrently.
+constexpr Duration kAddressHeadStart = Milliseconds(250);
+// An error message lists the failures of this many addresses at most.
+constexpr size_t kReportedFailures = 3;
 
 // What grpc++ would end the process for.
 absl::Status CheckStart(const CallStart& start) {
@@ -36,13 +41,6 @@ absl::Status CheckStart(const CallStart& start) {
   return absl::OkStatus();
 }
 
-// What grpc++ says, without what it says first each time.
-std::string_view LastError(std::string_view text) {
-  constexpr std::string_view kBefore = "last error: ";
-  const std::size_t at = text.find(kBefore);
-  return at == std::string_view::npos ? text : text.substr(at + kBefore.size());
-}
-
 // A call that was not begun.
 class RefusedCall final : public TransportCall {
  public:
@@ -60,67 +58,90 @@ class RefusedCall final : public TransportCall {
   TimerId timer_;
 };
 
+// Connects to the first address of an endpoint that answers, and then stays with that address.
 class GrpcConnection final : public Connection {
  public:
-  GrpcConnection(Executor* lane, std::shared_ptr<GrpcCalls> calls, std::string endpoint,
+  GrpcConnection(GrpcLoop* loop, std::shared_ptr<Resolver> resolver, std::string endpoint,
                  const GrpcTransportOptions& options, Transport::Told told)
-      : lane_(lane),
-        calls_(std::move(calls)),
+      : loop_(loop),
+        resolver_(std::move(resolver)),
         endpoint_(std::move(endpoint)),
-        told_(std::move(told)) {
-    auto channel = MakeChannel(endpoint_, options);
-    const absl::Status made = channel.status();
-    if (made.ok()) channel_ = *std::move(channel);
-    timer_ = lane_->RunAt(lane_->Now(), [this, status = made] {
-      if (!status.ok()) return TellLast(status);
-      LimitTo(kConnectLimit, "no answer");
-      Look();
-    });
+        factory_(ChannelFactory::For(endpoint_, options)),
+        told_(std::move(told)),
+        calls_(loop) {
+    timer_ = loop_->RunAt(loop_->Now(), [this] { Start(); });
   }
-  ~GrpcConnection() override { lane_->CancelTimer(timer_); }
+  ~GrpcConnection() override { loop_->CancelTimer(timer_); }
 
   std::unique_ptr<TransportCall> Begin(CallStart start, CallEvents events) override {
     absl::Status status = CheckStart(start);
-    if (status.ok() && (!up_ || channel_->GetState(false) != GRPC_CHANNEL_READY)) {
-      status = Lost();
-    }
+    if (status.ok() && (main_ == nullptr || !main_->IsReady())) status = Lost();
     if (!status.ok()) {
-      return std::make_unique<RefusedCall>(lane_, std::move(status), std::move(events));
+      return std::make_unique<RefusedCall>(loop_, std::move(status), std::move(events));
     }
-    return calls_->Begin(channel_, start, std::move(events));
+    const bool bulk = start.message.size() > kBulkRequestBytes;
+    return calls_.Begin(bulk ? BulkChannel() : main_->channel(), start, std::move(events));
   }
 
  private:
-  // Asks for the channel's state, now and whenever it has changed, and has it connect.
-  void Look() {
-    const grpc_connectivity_state state = channel_->GetState(/*try_to_connect=*/!up_);
-    if (up_ && state != GRPC_CHANNEL_READY) return TellLast(Lost());
-    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE) return AskWhy();
-    calls_->WhenStateChanges(*channel_, state, [this, looking = std::weak_ptr<bool>(looking_)] {
-      if (!looking.expired()) Look();
-    });
-    if (up_ || state != GRPC_CHANNEL_READY) return;
-    up_ = true;
-    lane_->CancelTimer(timer_);
-    const Transport::Told told = told_;  // outlives this connection, if that ends here
+  void Start() {
+    if (!factory_.ok()) return Fail(absl::Status(factory_.status()));
+    if (!factory_->NeedsLookup()) return HandleAddresses(Addresses{factory_->endpoint().host});
+    timer_ = loop_->RunAt(loop_->Now() + kLookupLimit,
+                          [this] { Fail(CannotConnect("DNS resolution timed out")); });
+    resolved_ = std::make_shared<Resolver::Resolved>(
+        [this](absl::StatusOr<Addresses> addresses) { HandleAddresses(std::move(addresses)); });
+    resolver_->Resolve(factory_->endpoint().host, resolved_);
+  }
+
+  void HandleAddresses(absl::StatusOr<Addresses> addresses) {
+    if (!addresses.ok()) return Fail(CannotConnect(MessageOf(addresses.status())));
+    addresses_ = *std::move(addresses);
+    DialNext();
+  }
+
+  void DialNext() {
+    loop_->CancelTimer(timer_);
+    const size_t index = dials_.size();
+    if (index == addresses_.size()) return;
+    // gRPC resolves the name of a proxy while it connects.
+    const Duration extra_time = factory_->has_proxy() ? kLookupLimit : Duration::zero();
+    dials_.push_back(
+        std::make_unique<GrpcDial>(loop_, factory_->Make(addresses_[index], ChannelUse::kMain),
+                                   extra_time, [this, index](const absl::Status& state) {
+                                     if (main_ != nullptr) return Fail(Lost());
+                                     if (state.ok()) return HandleUp(index);
+                                     HandleDialFailure(index, MessageOf(state));
+                                   }));
+    timer_ = loop_->RunAt(loop_->Now() + kAddressHeadStart, [this] { DialNext(); });
+  }
+
+  void HandleUp(size_t index) {
+    loop_->CancelTimer(timer_);
+    main_ = std::move(dials_[index]);
+    dials_.clear();
+    address_ = addresses_[index];
+    resolver_->SetUsed(factory_->endpoint().host, address_);
+    const Transport::Told told = told_;  // the event may destroy this connection
     told(absl::OkStatus());
   }
 
-  // Only a call is told why a channel has failed; it ends at once. Should the server come up just
-  // now, it has no such method.
-  void AskWhy() {
-    lane_->CancelTimer(timer_);
-    LimitTo(kReasonLimit, "no reason given");
-    why_ = calls_->Begin(channel_, {.method = "/conclave.None/Why"},
-                         {.message = [](const std::string&) {},
-                          .end =
-                              [this](const CallEnd& end) {
-                                TellLast(CannotConnect(LastError(MessageOf(end.status))));
-                              }});
+  void HandleDialFailure(size_t index, std::string_view why) {
+    dials_[index].reset();
+    if (++failures_ <= kReportedFailures) {
+      if (failures_ > 1) reasons_ += "; ";
+      reasons_ += why;
+    }
+    if (failures_ == addresses_.size()) return Fail(CannotConnect(reasons_));
+    DialNext();
   }
 
-  void LimitTo(Duration time, const char* why) {
-    timer_ = lane_->RunAt(lane_->Now() + time, [this, why] { TellLast(CannotConnect(why)); });
+  const std::shared_ptr<grpc::Channel>& BulkChannel() {
+    // A failed channel would reject calls until its backoff ends.
+    if (bulk_ == nullptr || bulk_->GetState(false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
+      bulk_ = factory_->Make(address_, ChannelUse::kBulk);
+    }
+    return bulk_;
   }
 
   absl::Status CannotConnect(std::string_view why) const {
@@ -130,45 +151,62 @@ class GrpcConnection final : public Connection {
     return absl::UnavailableError(fmt::format("the connection to {} is lost", endpoint_));
   }
 
-  void TellLast(const absl::Status& status) {
-    up_ = false;
-    lane_->CancelTimer(timer_);
-    looking_.reset();
-    why_.reset();
+  // Reports the last event, which may destroy this connection.
+  void Fail(const absl::Status& status) {
+    loop_->CancelTimer(timer_);
+    resolved_.reset();
+    main_.reset();
     const Transport::Told told = std::move(told_);
     told(status);
   }
 
-  Executor* const lane_;
-  const std::shared_ptr<GrpcCalls> calls_;
+  GrpcLoop* const loop_;
+  const std::shared_ptr<Resolver> resolver_;
   const std::string endpoint_;
+  const absl::StatusOr<ChannelFactory> factory_;
   Transport::Told told_;
-  std::shared_ptr<bool> looking_ = std::make_shared<bool>();  // none: there is no more to tell
-  std::shared_ptr<grpc::Channel> channel_;
-  bool up_ = false;
-  std::unique_ptr<TransportCall> why_;
   TimerId timer_ = 0;
+
+  // While connecting.
+  std::shared_ptr<Resolver::Resolved> resolved_;
+  Addresses addresses_;
+  std::vector<std::unique_ptr<GrpcDial>> dials_;  // by address; nullptr after a failure
+  size_t failures_ = 0;
+  std::string reasons_;
+
+  // Once connected.
+  std::string address_;
+  std::unique_ptr<GrpcDial> main_;
+  std::shared_ptr<grpc::Channel> bulk_;
+  GrpcCalls calls_;
 };
 
 class GrpcTransport final : public Transport {
  public:
-  GrpcTransport(Executor* lane, GrpcTransportOptions options)
-      : lane_(lane), options_(std::move(options)), calls_(std::make_shared<GrpcCalls>(lane)) {}
+  GrpcTransport(GrpcLoop* loop, GrpcTransportOptions options)
+      : loop_(loop),
+        options_(std::move(options)),
+        resolver_(std::make_shared<Resolver>(loop, options_.look_up)) {}
 
   std::unique_ptr<Connection> Connect(const std::string& endpoint, Told told) override {
-    return std::make_unique<GrpcConnection>(lane_, calls_, endpoint, options_, std::move(told));
+    return std::make_unique<GrpcConnection>(loop_, resolver_, endpoint, options_, std::move(told));
+  }
+
+  size_t CountAddresses(const std::string& endpoint) const override {
+    const absl::StatusOr<Endpoint> parsed = ParseEndpoint(endpoint);
+    return parsed.ok() ? std::max<size_t>(1, resolver_->Count(parsed->host)) : 1;
   }
 
  private:
-  Executor* const lane_;
+  GrpcLoop* const loop_;
   const GrpcTransportOptions options_;
-  const std::shared_ptr<GrpcCalls> calls_;
+  const std::shared_ptr<Resolver> resolver_;
 };
 
 }  // namespace
 
-std::unique_ptr<Transport> MakeGrpcTransport(Executor* lane, GrpcTransportOptions options) {
-  return std::make_unique<GrpcTransport>(lane, std::move(options));
+std::unique_ptr<Transport> MakeGrpcTransportOnLoop(GrpcLoop* loop, GrpcTransportOptions options) {
+  return std::make_unique<GrpcTransport>(loop, std::move(options));
 }
 
 }  // namespace conclave::core

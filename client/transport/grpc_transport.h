@@ -1,9 +1,11 @@
-// Carries the client's calls over grpc++: the only files of the library that know it. One channel
-// a connection. Made on any thread; all else on the lane, which must outlive it.
+// Carries the client's calls over grpc++. No other folder of the library uses gRPC.
+// client/transport/transport.h states the guarantees.
 #pragma once
 
 #include <memory>
 
+#include "client/transport/grpc_loop.h"
+#include "client/transport/resolver.h"
 #include "client/transport/transport.h"
 #include "conclave/client.h"
 #include "raft/base/executor.h"
@@ -13,8 +15,15 @@ namespace conclave::core {
 struct GrpcTransportOptions {
   TlsOptions tls = {};
   std::string proxy = {};  // as ClientOptions::proxy
+  LookUpFunction look_up = LookUpInSystem;
 };
 
+// Returns a transport that is used and destroyed on `loop`. The loop must outlive it and its
+// connections. Any thread.
+std::unique_ptr<Transport> MakeGrpcTransportOnLoop(GrpcLoop* loop, GrpcTransportOptions options);
+
+// Returns a transport for any other executor, which must outlive it. The transport has its own
+// loop, so each call costs two more thread switches. Any thread.
 std::unique_ptr<Transport> MakeGrpcTransport(Executor* lane, GrpcTransportOptions options);
 
 }  // namespace conclave::core

@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "client/transport/generic_test_server.h"
+#include "client/transport/grpc_channel.h"
 #include "client/transport/transport_for_test.h"
+#include "raft/base/posix_executor.h"
 
 namespace conclave::core {
 namespace {
@@ -17,12 +19,85 @@ TEST(GrpcTransportTest, CarriesAUnaryCall) {
   ASSERT_EQ(client.ConnectAndWait(server.endpoint()).what, "up");
   for (const std::string& text :
        {std::string("hello"), std::string(), std::string(kLongMessage, 'x')}) {
-    client.Begin({.method = "/test/Echo", .message = text});
-    EXPECT_TRUE(client.Next().message == text) << text.size();  // EXPECT_EQ prints megabytes
-    const Happening end = client.Next();
-    EXPECT_EQ(end.what, "end");
-    EXPECT_EQ(end.status, absl::OkStatus());
+    for (const bool unary : {false, true}) {
+      client.Begin({.method = "/test/Echo", .message = text, .unary = unary});
+      const Happening answer = client.Next();
+      EXPECT_EQ(answer.what, "message");
+      EXPECT_TRUE(answer.message == text) << text.size();  // EXPECT_EQ prints megabytes
+      const Happening end = client.Next();
+      EXPECT_EQ(end.what, "end");
+      EXPECT_EQ(end.status, absl::OkStatus());
+    }
   }
+}
+
+TEST(GrpcTransportTest, SendsLargeRequestsOverASecondConnection) {
+  GenericTestServer server;
+  TransportForTest client;
+  ASSERT_EQ(client.ConnectAndWait(server.endpoint()).what, "up");
+  const std::string main = client.Ask("/test/Peer");
+  EXPECT_EQ(client.Ask("/test/Peer", std::string(kBulkRequestBytes, 'x')), main);
+  const std::string bulk = client.Ask("/test/Peer", std::string(kBulkRequestBytes + 1, 'x'));
+  EXPECT_THAT(bulk, testing::HasSubstr("127.0.0.1"));
+  EXPECT_NE(bulk, main);
+}
+
+// A contended lock does this with its watches.
+TEST(GrpcTransportTest, StartsAndCancelsManyStreams) {
+  constexpr int kRounds = 20;
+  constexpr int kCalls = 32;
+  GenericTestServer server;
+  TransportForTest client;
+  ASSERT_EQ(client.ConnectAndWait(server.endpoint()).what, "up");
+  const std::string peer = client.Ask("/test/Peer");
+  std::vector<std::unique_ptr<TransportCall>> calls;
+  for (int round = 0; round < kRounds; ++round) {
+    client.OnLane([&] {
+      calls.clear();
+      for (int i = 0; i < kCalls; ++i) {
+        const bool unary = i % 4 == 0;
+        auto call = client.connection()->Begin(
+            {.method = "/test/Silence", .more = !unary, .unary = unary}, client.Events());
+        if (!unary) call->Send("second");
+        if (i % 3 != 0) calls.push_back(std::move(call));
+      }
+    });
+  }
+  client.OnLane([&] { calls.clear(); });
+  // The server sees a call that was sent before this one, or never.
+  EXPECT_EQ(client.Ask("/test/Peer"), peer);
+  EXPECT_TRUE(Eventually([&] {
+    return server.silent_calls() > 0 && server.cancelled_calls() == server.silent_calls();
+  }));
+}
+
+TEST(GrpcTransportTest, WorksOnAnotherExecutor) {
+  GenericTestServer server;
+  std::promise<std::string> result;
+  std::string answers;
+  std::unique_ptr<Transport> transport;
+  std::unique_ptr<Connection> connection;
+  std::unique_ptr<TransportCall> call;
+  const auto on_message = [&](const std::string& message) {
+    answers += message;
+    if (message == "a") return call->ReadNext();
+    transport.reset();
+    call.reset();
+    connection.reset();
+    result.set_value(answers);
+  };
+  std::function<void()> connect = [&] {
+    connection = transport->Connect(server.endpoint(), [&](const absl::Status& state) {
+      if (!state.ok()) return connect();  // timed out on a slow machine
+      call = connection->Begin({.method = "/test/Echo", .message = "a", .more = true},
+                               {.message = on_message, .end = [](const CallEnd&) { FAIL(); }});
+      call->Send("b");
+    });
+  };
+  PosixExecutor lane("client");
+  transport = MakeGrpcTransport(&lane, {});
+  lane.Post(connect);
+  EXPECT_EQ(result.get_future().get(), "ab");
 }
 
 TEST(GrpcTransportTest, CarriesStreamsBothWays) {

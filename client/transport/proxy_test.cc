@@ -100,6 +100,17 @@ TEST_F(ProxyTest, IsUsedIfItIsInTheOptions) {
   EXPECT_THAT(proxy.request(), testing::StartsWith("CONNECT " + nobody.endpoint() + " HTTP/1."));
 }
 
+TEST_F(ProxyTest, ResolvesTheEndpointsName) {
+  GenericTestServer server;
+  Proxy proxy(server.port());
+  TransportForTest client({.proxy = proxy.endpoint(), .look_up = [](const std::string&) {
+                             return absl::NotFoundError("only the proxy knows the name");
+                           }});
+  ASSERT_EQ(client.ConnectAndWait("store.test:2379").what, "up");
+  EXPECT_EQ(client.Ask("/test/Authority"), "store.test:2379");
+  EXPECT_THAT(proxy.request(), testing::StartsWith("CONNECT store.test:2379 HTTP/1."));
+}
+
 TEST_F(ProxyTest, IsNotTakenFromTheEnvironment) {
   GenericTestServer server;
   const SilentPort nobody(/*listens=*/false);

@@ -137,6 +137,17 @@ TEST_F(TlsTest, ChecksTheServer) {
   EXPECT_THAT(WhyRefused({"", "", "", "store.test"}), unknown);
 }
 
+TEST_F(TlsTest, ChecksTheNameAndNotItsAddress) {
+  StartEtcd({});
+  ExpectServed({File("ours.pem"), "", "", "store.test"});
+  TransportForTest client({.tls = {File("ours.pem"), "", "", ""},
+                           .look_up = [](const std::string&) { return Addresses{"127.0.0.1"}; }});
+  const std::string port = endpoint_.substr(endpoint_.rfind(':'));
+  EXPECT_EQ(client.ConnectAndWait("https://store.test" + port).status, absl::OkStatus());
+  EXPECT_THAT(std::string(MessageOf(client.ConnectAndWait("https://other.test" + port).status)),
+              HasSubstr("other.test is not in peer certificate"));
+}
+
 TEST_F(TlsTest, ShowsTheClient) {
   StartEtcd({"--client-cert-auth", "--trusted-ca-file=" + File("ours.pem")});
   ExpectServed({File("ours.pem"), File("client.pem"), File("client.key"), "store.test"});

@@ -8,11 +8,12 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "client/transport/grpc_transport.h"
-#include "raft/base/posix_executor.h"
+#include "raft/base/text.h"
 
 namespace conclave::core {
 
@@ -24,10 +25,21 @@ struct Happening {
   bool never_left = false;
 };
 
+// Waits until `condition` is true. Returns false after 60 s.
+template <typename Condition>
+bool Eventually(Condition condition) {
+  const auto hangs = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > hangs) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+  return true;
+}
+
 class TransportForTest {
  public:
   explicit TransportForTest(GrpcTransportOptions options = {}) {
-    OnLane([&] { transport_ = MakeGrpcTransport(&lane_, std::move(options)); });
+    OnLane([&] { transport_ = MakeGrpcTransportOnLoop(loop_.get(), std::move(options)); });
   }
   ~TransportForTest() {
     OnLane([&] {
@@ -40,7 +52,7 @@ class TransportForTest {
   template <typename Function>
   void OnLane(Function function) {
     std::promise<void> done;
-    lane_.Post([&] {
+    loop_->Post([&] {
       function();
       done.set_value();
     });
@@ -71,6 +83,11 @@ class TransportForTest {
   }
   void Begin(CallStart start) {
     OnLane([&] { call_ = connection_->Begin(std::move(start), Events()); });
+  }
+  // Makes a unary call that fails without an answer, and returns the text of its error.
+  std::string Ask(const std::string& method, std::string message = {}) {
+    Begin({.method = method, .message = std::move(message), .unary = true});
+    return std::string(MessageOf(Next().status));
   }
   CallEvents Events() {
     return {.message =
@@ -113,7 +130,7 @@ class TransportForTest {
   std::mutex mutex_;
   std::condition_variable told_;
   std::vector<Happening> happenings_;  // guarded by mutex_
-  PosixExecutor lane_{"client"};
+  const GrpcLoop::Handle loop_ = GrpcLoop::Start();
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<Connection> connection_;
   std::unique_ptr<TransportCall> call_;
