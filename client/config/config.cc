@@ -25,6 +25,7 @@ std::string HostName() {
 
 Future<ConfigHandle> ConfigHandle::Open(const Client& client, ConfigRequest request) {
   if (request.instance.empty()) request.instance = HostName();
+  request.start_timeout = core::Bounded(request.start_timeout);
   return client.runtime()->Run<ConfigHandle>(
       [request = std::move(request)](Core& core, PendingBase::Impl* pending) {
         return Reader::Open(core, request, pending);
@@ -41,8 +42,9 @@ ConfigHandle::ConfigHandle(std::shared_ptr<Reader> reader, Client client)
     : client_(std::move(client)), reader_(std::move(reader)) {}
 ConfigHandle::ConfigHandle(ConfigHandle&& other) noexcept = default;
 ConfigHandle& ConfigHandle::operator=(ConfigHandle&& other) noexcept {
-  std::swap(client_, other.client_);
-  std::swap(reader_, other.reader_);
+  ConfigHandle previous(std::move(other));
+  std::swap(client_, previous.client_);
+  std::swap(reader_, previous.reader_);
   return *this;
 }
 ConfigHandle::~ConfigHandle() {

@@ -93,8 +93,8 @@ Co<bool> Reporter::Reported(Duration longest) {
 
 Co<absl::Status> Reporter::Leave(std::string text, Duration longest) {
   const std::shared_ptr<State> state = state_;
-  // The store has never heard of this process.
-  if (state->lease == nullptr) co_return absl::OkStatus();
+  // The store has never heard of this process, or cannot any more.
+  if (state->lease == nullptr || core_->closed()) co_return absl::OkStatus();
   const Instant end = After(core_->lane().Now(), longest);
   Report(std::move(text));
   Co<bool> report = Reported(longest);

@@ -3,8 +3,9 @@ conclave_library(conclave_client_values SOURCES values.cc DEPS conclave_client_h
 # Without threads and network: what the simulator runs, too.
 conclave_library(conclave_client_core
   SOURCES
-    calls.cc client.cc core.cc endpoints.cc follow_members.cc key_calls.cc lease.cc message_stream.cc operation.cc outcome.cc runtime.cc sign_in.cc stream.cc
-    unary_call.cc watch.cc watcher.cc wire.cc
+    calls.cc client.cc connection_monitor.cc core.cc endpoints.cc feed_handles.cc follow_members.cc key_calls.cc
+    key_namespace.cc lease.cc operation.cc outcome.cc page_reader.cc runtime.cc shared_keepalive_stream.cc
+    shared_watch_stream.cc sign_in.cc stream.cc unary_call.cc update.cc watch.cc wire.cc
   DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_values
   OWN fmt::fmt)
 # The same for a real process.

@@ -11,6 +11,7 @@ namespace conclave::internal {
 
 // A client in another environment than a process of its own (core/threads.h).
 __attribute__((visibility("default"))) Client BeginIn(
-    std::shared_ptr<core::Environment> environment, const ClientOptions& options);
+    std::shared_ptr<core::Environment> environment, const ClientOptions& options,
+    const Namespace& keys = Namespace());
 
 }  // namespace conclave::internal

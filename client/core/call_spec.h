@@ -2,6 +2,7 @@
 // coroutine of the lane passes on.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string>
 
@@ -27,6 +28,7 @@ struct CallSpec {
   bool needs_leader = true;   // to be refused by a member that knows no leader
   bool anonymous = false;     // goes without a token: the call that fetches one
   Duration timeout = Seconds(5);
+  size_t expected_bytes = 0;  // of the response, if that is known to be large
 };
 
 struct Reply {

@@ -3,15 +3,17 @@
 #include <fmt/format.h>
 
 #include "client/core/outcome.h"
+#include "client/core/patience.h"
 #include "client/core/unary_call.h"
 #include "client/proto/features.pb.h"
 #include "client/proto/rpc.pb.h"
+#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {
 
-// How often a call signs in anew: each time should be enough, but users may change meanwhile.
-constexpr int kSignInsMax = 3;
+// Not Cancelled, which the library would retry.
+absl::Status ClosedError() { return absl::FailedPreconditionError("the client is closed"); }
 
 }  // namespace
 
@@ -54,7 +56,7 @@ Calls::Calls(Environment* environment, const ClientOptions& options, Random rand
                  random.Stream("endpoints"),
                  [this](const std::shared_ptr<Link>& link) { Ask(link); }),
       sign_in_(
-          options.token,
+          &environment->lane(), options.token,
           options.user.empty() ? SignIn::Fetch() : [this] { return Authenticate(); }) {}
 
 void Calls::Ask(const std::shared_ptr<Link>& link) {
@@ -73,6 +75,7 @@ std::vector<std::pair<std::string, std::string>> Calls::Metadata(
 }
 
 Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
+  if (closed_) co_return ClosedError();
   const Instant begun = lane().Now();
   const Instant deadline = After(begun, spec.timeout);
   UnaryCall::Progress progress;
@@ -81,7 +84,7 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
   for (int sign_ins = 0; sign_ins < kSignInsMax; ++sign_ins) {
     std::string token;
     if (!spec.anonymous) {
-      absl::StatusOr<std::string> signed_in = co_await sign_in_.Token();
+      absl::StatusOr<std::string> signed_in = co_await Token(deadline);
       if (!signed_in.ok()) {
         answer = signed_in.status();
         break;
@@ -104,6 +107,15 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
   co_return Reply{.message = *std::move(answer), .sent = *progress.sent};
 }
 
+Co<absl::StatusOr<std::string>> Calls::Token(Instant deadline) {
+  absl::StatusOr<std::optional<std::string>> token = co_await sign_in_.Token(deadline);
+  if (!token.ok()) co_return token.status();
+  if (token->has_value()) co_return **std::move(token);
+  if (endpoints_.current() == nullptr) co_return NotSentError();
+  if (!sign_in_failure_.ok()) co_return sign_in_failure_;
+  co_return absl::DeadlineExceededError("no answer in time to the authentication of " + user_);
+}
+
 Co<absl::StatusOr<std::string>> Calls::Authenticate() {
   wire::AuthenticateRequest request;
   request.set_name(user_);
@@ -113,6 +125,7 @@ Co<absl::StatusOr<std::string>> Calls::Authenticate() {
                 .anonymous = true};
   Co<absl::StatusOr<Reply>> call = Call(std::move(spec));
   const absl::StatusOr<Reply> reply = co_await call;
+  sign_in_failure_ = IsPassing(reply.status()) ? reply.status() : absl::OkStatus();
   // A store without authentication asks for no token.
   if (Says(reply.status(), "authentication is not enabled")) {
     co_return std::string();
@@ -125,27 +138,62 @@ Co<absl::StatusOr<std::string>> Calls::Authenticate() {
   co_return response.token();
 }
 
-Co<absl::StatusOr<std::unique_ptr<Stream>>> Calls::Open(StreamSpec spec, Duration longest) {
+absl::Status Calls::NotSentError() const {
+  if (endpoints_.current() != nullptr) {
+    return absl::DeadlineExceededError("the time limit passed before the request was sent");
+  }
+  const absl::Status& last = endpoints_.last_failure();
+  return last.ok() ? absl::DeadlineExceededError("no member could be reached in time") : last;
+}
+
+absl::Status Calls::TimeoutError(const std::string& message) const {
+  if (endpoints_.current() != nullptr) return absl::DeadlineExceededError(message);
+  return absl::DeadlineExceededError(fmt::format("{}: {}", message, MessageOf(NotSentError())));
+}
+
+Co<absl::StatusOr<std::string>> Calls::Connect(Duration longest) {
+  if (closed_) co_return ClosedError();
   const Instant until = After(lane().Now(), longest);
-  absl::StatusOr<std::string> token = co_await sign_in_.Token();
-  if (!token.ok()) co_return token.status();
+  absl::StatusOr<std::string> token = co_await Token(until);
+  if (!token.ok()) co_return token;
   Signal changed(&lane());
   const Endpoints::Waiter waiter(&endpoints_, [&changed] { changed.Set(); });
   while (endpoints_.current() == nullptr) {
     if (absl::Status hopeless = endpoints_.hopeless(); !hopeless.ok()) co_return hopeless;
-    if (until != kNever && lane().Now() >= until) {
-      const absl::Status& last = endpoints_.last_failure();
-      co_return last.ok() ? absl::DeadlineExceededError("no member could be reached in time")
-                          : last;
-    }
-    co_await changed.Wait(until == kNever ? Duration::max() : until - lane().Now());
+    if (lane().Now() >= until) co_return NotSentError();
+    co_await changed.WaitUntil(until);
   }
+  co_return token;
+}
+
+std::unique_ptr<Stream> Calls::Begin(StreamSpec spec, std::string token) {
   CallStart start{.method = std::move(spec.method),
-                  .metadata = Metadata(spec.needs_leader, *token, {}),
+                  .metadata = Metadata(spec.needs_leader, token, {}),
                   .message = std::move(spec.message),
                   .more = spec.more};
-  co_return std::make_unique<Stream>(&lane(), endpoints_.current(), std::move(start),
-                                     *std::move(token), clock().Now());
+  return std::make_unique<Stream>(&lane(), endpoints_.current(), std::move(start), std::move(token),
+                                  spec.grace);
+}
+
+Co<absl::StatusOr<std::unique_ptr<Stream>>> Calls::Open(StreamSpec spec, Duration longest) {
+  absl::StatusOr<std::string> token = co_await Connect(longest);
+  if (!token.ok()) co_return token.status();
+  co_return Begin(std::move(spec), *std::move(token));
+}
+
+absl::Status Calls::Discard(std::unique_ptr<Stream> stream, const absl::Status& failure) {
+  if (IsTokenEnded(failure) && sign_in_.Renew(stream->token())) {
+    return absl::UnavailableError(failure.message());
+  }
+  if (IsMembersOwn(failure)) endpoints_.PreferAnother(stream->link());
+  return failure;
+}
+
+void Calls::Close() {
+  closed_ = true;
+  sign_in_.Stop();
+  question_ = nullptr;
+  if (endpoints_.current() != nullptr) endpoints_.Leave(endpoints_.current());
 }
 
 }  // namespace conclave::core

@@ -28,9 +28,27 @@ class Calls {
   Calls& operator=(const Calls&) = delete;
 
   Co<absl::StatusOr<Reply>> Call(CallSpec spec);
-  // Waits until a member is connected, for `longest` at most.
+  // Waits for a token and a connected member, for `longest` at most. Returns the token.
+  Co<absl::StatusOr<std::string>> Connect(Duration longest);
+  // Opens a stream. Call it right after Connect.
+  std::unique_ptr<Stream> Begin(StreamSpec spec, std::string token);
+  // Connects and opens a stream.
   Co<absl::StatusOr<std::unique_ptr<Stream>>> Open(StreamSpec spec,
                                                    Duration longest = Duration::max());
+  // Destroys a failed stream, and prepares another token or member if that may help. Returns
+  // `failure`, or Unavailable in place of an expired token that will be replaced.
+  absl::Status Discard(std::unique_ptr<Stream> stream, const absl::Status& failure);
+  // Ends all streams and makes later calls fail.
+  void Close();
+
+  // Returns the error of a request whose time limit passed before it could be sent.
+  absl::Status NotSentError() const;
+  // Returns DeadlineExceeded with `message`, and with the cause if no member is connected.
+  absl::Status TimeoutError(const std::string& message) const;
+
+  // Counts writes that were cancelled after they may have reached a member.
+  void CountAbandonedWrite() { ++abandoned_writes_; }
+  uint64_t abandoned_writes() const { return abandoned_writes_; }
 
   Executor& lane() { return environment_->lane(); }
   const Clock& clock() { return environment_->clock(); }
@@ -48,6 +66,7 @@ class Calls {
   class Question;
 
   void Ask(const std::shared_ptr<Link>& link);
+  Co<absl::StatusOr<std::string>> Token(Instant deadline);
   Co<absl::StatusOr<std::string>> Authenticate();
   std::string NextRequestId();
 
@@ -56,6 +75,9 @@ class Calls {
   const std::function<void(const CallRecord&)> observer_;
   const std::string request_ids_;  // what all begin with
   uint64_t requests_ = 0;
+  uint64_t abandoned_writes_ = 0;
+  bool closed_ = false;
+  absl::Status sign_in_failure_;  // of the last authentication
   std::optional<bool> keeps_results_;
   Endpoints endpoints_;
   SignIn sign_in_;

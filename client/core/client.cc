@@ -5,9 +5,9 @@
 
 #include "client/core/key_calls.h"
 #include "client/core/lease.h"
-#include "client/core/message_stream.h"
+#include "client/core/patience.h"
 #include "client/core/runtime.h"
-#include "client/core/watcher.h"
+#include "client/core/update.h"
 
 namespace conclave {
 
@@ -20,7 +20,7 @@ Client::Client(std::shared_ptr<core::Runtime> runtime)
 
 Client Client::WithTimeout(std::chrono::milliseconds timeout) const {
   Client client = *this;
-  client.timeout_ = timeout;
+  client.timeout_ = core::Bounded(timeout);
   return client;
 }
 
@@ -50,6 +50,14 @@ Future<Written> Client::Put(std::string_view key, std::string_view value,
        timeout = timeout_](Core& core) { return core::Put(core, key, value, options, timeout); });
 }
 
+Future<Written> Client::PutWithTtl(std::string_view key, std::string_view value,
+                                   std::chrono::milliseconds ttl) const {
+  return runtime_->Run<Written>([key = std::string(key), value = std::string(value),
+                                 ttl = core::Bounded(ttl), timeout = timeout_](Core& core) {
+    return core::PutWithTtl(core, key, value, ttl, timeout);
+  });
+}
+
 Future<Deleted> Client::Delete(Keys keys) const {
   return runtime_->Run<Deleted>([keys = std::move(keys), timeout = timeout_](Core& core) {
     return core::Delete(core, keys, timeout);
@@ -70,13 +78,9 @@ Future<Written> Client::Update(std::string_view key, UpdateFunction update) cons
       });
 }
 
-Watcher Client::Watch(Keys keys, WatchOptions options) const {
-  return {std::make_shared<core::WatcherState>(runtime_.get(), std::move(keys), options), runtime_};
-}
-
 Future<Session> Client::OpenSession(SessionOptions options) const {
   return runtime_->Run<Session>(
-      [ttl = options.ttl, timeout = timeout_](Core& core) {
+      [ttl = core::Bounded(options.ttl), timeout = timeout_](Core& core) {
         return core::Lease::Grant(core, ttl, timeout);
       },
       [](const std::shared_ptr<core::Runtime>& runtime,
@@ -97,12 +101,6 @@ Future<std::string> Client::Call(std::string_view method, std::string_view messa
        timeout = timeout_](Core& core) { return core::CallAny(core, method, message, timeout); });
 }
 
-MessageStream Client::Stream(std::string_view method, std::string_view message) const {
-  core::StreamSpec spec{
-      .method = std::string(method), .message = std::string(message), .needs_leader = false};
-  return {std::make_shared<core::StreamState>(runtime_.get(), std::move(spec), timeout_), runtime_};
-}
-
 // ---- Session. ----
 
 Session::Session(std::shared_ptr<core::Lease> lease, std::shared_ptr<core::Runtime> runtime)
@@ -117,8 +115,7 @@ Future<void> Session::Lost() const {
   return runtime_->Run<void>([lease = lease_](Core&) { return lease->Lost(); });
 }
 Future<void> Session::Close() const {
-  return runtime_->Run<void>(
-      [lease = lease_](Core&) { return lease->Revoke(ClientOptions().timeout); });
+  return runtime_->Run<void>([lease = lease_](Core&) { return lease->Revoke(lease->timeout()); });
 }
 
 }  // namespace conclave

@@ -1,8 +1,12 @@
 #include "client/core/core.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "client/core/follow_members.h"
+#include "client/core/leak.h"
+#include "client/core/outcome.h"
 
 namespace conclave::core {
 namespace {
@@ -11,19 +15,29 @@ constexpr Duration kReconnected = Milliseconds(200);
 
 }  // namespace
 
-Core::Core(Environment* environment, const ClientOptions& options)
+Core::Core(Environment* environment, const ClientOptions& options, const Namespace& keys)
     : environment_(environment),
       random_(environment->seed()),
       calls_(environment, options, random_.Stream("calls")),
+      key_namespace_(keys.prefix()),
+      watches_(std::make_shared<SharedWatchStream>(&calls_, &key_namespace_, &restores_)),
+      keepalives_(&calls_),
       close_timer_(&environment->lane()) {}
 
 Core::~Core() {
   operations_.clear();
+  StopAll();
+}
+
+void Core::StopAll() {
   // What a coroutine's locals do when they go may start or stop others.
   while (!running_.empty()) running_.extract(running_.begin());
+  farewells_ = 0;
 }
 
 void Core::Post(Task task) {
+  // The task may own objects of the lane, which may have been in use during the fork.
+  if (environment_->InForkedChild()) return Leak(std::move(task));
   lane().Post([weak = weak_from_this(), task = std::move(task)]() mutable {
     if (const std::shared_ptr<Core> core = weak.lock()) {
       // What the task holds goes while the core is there.
@@ -41,7 +55,7 @@ Co<void> Core::Sleep(Duration duration) {
 }
 
 void Core::FollowMembers() {
-  if (!std::exchange(follows_members_, true)) Start(core::FollowMembers(*this));
+  if (!closing_ && !std::exchange(follows_members_, true)) Start(core::FollowMembers(*this));
 }
 
 Co<void> Core::RunToEnd(uint64_t id, Co<void> coroutine) {
@@ -59,7 +73,7 @@ uint64_t Core::Start(Co<void> coroutine) {
 
 Co<void> Core::SayFarewell(Co<void> coroutine) {
   co_await coroutine;
-  if (--farewells_ == 0) EndClose();
+  if (--farewells_ == 0) EndCloseSoon();
 }
 
 void Core::StartFarewell(Co<void> coroutine) {
@@ -67,24 +81,39 @@ void Core::StartFarewell(Co<void> coroutine) {
   Start(SayFarewell(std::move(coroutine)));
 }
 
-void Core::StartOperation(const void* key, Co<void> coroutine, std::function<void()> cancelled) {
-  if (closing_) return cancelled();
-  Operation& operation = operations_[key];
-  operation.cancelled = std::move(cancelled);
-  operation.number = ++last_id_;
-  const uint64_t id = Start(std::move(coroutine));
+void Core::StartOperation(uint64_t id, Co<void> coroutine,
+                          std::function<void(const absl::Status&)> cancelled) {
+  if (closing_) return cancelled(absl::CancelledError("the client is closed"));
+  operations_.try_emplace(id, &lane()).first->second.cancelled = std::move(cancelled);
+  const uint64_t started = Start(std::move(coroutine));
   // It may have ended at once.
-  const auto found = operations_.find(key);
-  if (found != operations_.end()) found->second.coroutine = id;
+  const auto found = operations_.find(id);
+  if (found != operations_.end()) found->second.coroutine = started;
 }
 
-void Core::EndOperation(const void* key) { operations_.erase(key); }
-
-void Core::CancelOperation(const void* key) {
-  auto operation = operations_.extract(key);
+void Core::CancelOperation(uint64_t id, absl::Status why) {
+  const auto operation = operations_.extract(id);
   if (operation.empty()) return;
+  const uint64_t abandoned_writes = calls_.abandoned_writes();
   Stop(operation.mapped().coroutine);
-  operation.mapped().cancelled();
+  if (calls_.abandoned_writes() != abandoned_writes) why = AsOpen(std::move(why));
+  operation.mapped().cancelled(why);
+}
+
+void Core::LimitOperation(uint64_t id, Duration timeout) {
+  const auto found = operations_.find(id);
+  const Instant deadline = After(lane().Now(), timeout);
+  if (found == operations_.end() || deadline >= found->second.deadline) return;
+  found->second.deadline = deadline;
+  found->second.limit.Start(timeout, [this, id, timeout] {
+    CancelOperation(id, calls_.TimeoutError(fmt::format("the operation did not end within {} ms",
+                                                        ToMilliseconds(timeout))));
+  });
+}
+
+void Core::RunDuringOperation(uint64_t id, Duration delay, Task task) {
+  const auto found = operations_.find(id);
+  if (found != operations_.end()) found->second.timer.Start(delay, std::move(task));
 }
 
 uint64_t Core::WhenClosing(std::function<void()> closing) {
@@ -94,23 +123,32 @@ uint64_t Core::WhenClosing(std::function<void()> closing) {
 
 void Core::Close(Duration longest, Task closed) {
   closing_ = true;
-  closed_ = std::move(closed);
+  when_closed_.push_back(std::move(closed));
+  if (close_timer_.running()) return;
   while (!operations_.empty()) {
-    const auto first = std::min_element(
-        operations_.begin(), operations_.end(),
-        [](const auto& a, const auto& b) { return a.second.number < b.second.number; });
-    CancelOperation(first->first);
+    CancelOperation(operations_.begin()->first, absl::CancelledError("the client is closed"));
   }
   for (const auto& [id, closing] : std::exchange(closing_functions_, {})) closing();
-  if (farewells_ == 0) return EndClose();
   // Without a connection hardly anything can be said.
   if (calls_.endpoints().current() == nullptr) longest = std::min(longest, kReconnected);
   close_timer_.Start(longest, [this] { EndClose(); });
+  EndCloseSoon();
+}
+
+// In a task of its own, because EndClose destroys coroutines, and earlier tasks may add farewells.
+void Core::EndCloseSoon() {
+  if (!close_timer_.running()) return;
+  Post([this] {
+    if (farewells_ == 0 && close_timer_.running()) EndClose();
+  });
 }
 
 void Core::EndClose() {
   close_timer_.Cancel();
-  if (closed_) std::exchange(closed_, nullptr)();
+  closed_ = true;
+  calls_.Close();
+  StopAll();
+  for (Task& closed : std::exchange(when_closed_, {})) closed();
 }
 
 }  // namespace conclave::core

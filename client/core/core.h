@@ -2,17 +2,24 @@
 // functions that say otherwise. It is destroyed on the lane.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/core/calls.h"
 #include "client/core/environment.h"
+#include "client/core/key_namespace.h"
+#include "client/core/key_queues.h"
 #include "client/core/operation.h"
+#include "client/core/restore_detector.h"
+#include "client/core/shared_keepalive_stream.h"
+#include "client/core/shared_watch_stream.h"
 #include "conclave/client.h"
 #include "raft/base/co.h"
 
@@ -20,7 +27,7 @@ namespace conclave::core {
 
 class Core : public std::enable_shared_from_this<Core> {
  public:
-  Core(Environment* environment, const ClientOptions& options);
+  Core(Environment* environment, const ClientOptions& options, const Namespace& keys);
   ~Core();
   Core(const Core&) = delete;
   Core& operator=(const Core&) = delete;
@@ -30,8 +37,13 @@ class Core : public std::enable_shared_from_this<Core> {
   const Clock& clock() { return environment_->clock(); }
   Random& random() { return random_; }
   Calls& calls() { return calls_; }
+  const KeyNamespace& key_namespace() const { return key_namespace_; }
+  RestoreDetector& restores() { return restores_; }
+  SharedWatchStream& watches() { return *watches_; }
+  SharedKeepAliveStream& keepalives() { return keepalives_; }
+  KeyQueues& update_queues() { return update_queues_; }
 
-  // Any thread: runs the task on the lane, unless the core has gone by then.
+  // Any thread: runs the task on the lane, unless the core has gone or the process has forked.
   void Post(Task task);
   Co<void> Sleep(Duration duration);
 
@@ -49,42 +61,62 @@ class Core : public std::enable_shared_from_this<Core> {
   // What the store should still be told when the client ends: Close gives it time.
   void StartFarewell(Co<void> coroutine);
 
-  // An operation that a Future stands for; `cancelled` completes it if it is given up.
-  void StartOperation(const void* key, Co<void> coroutine, std::function<void()> cancelled);
-  // It has ended, or is given up.
-  void EndOperation(const void* key);
-  void CancelOperation(const void* key);
+  // Any thread: returns the ID for a new operation, which is what a Future stands for.
+  uint64_t NextOperation() { return ++last_operation_; }
+  // `cancelled` completes the Future with an error if the operation is cancelled.
+  void StartOperation(uint64_t id, Co<void> coroutine,
+                      std::function<void(const absl::Status&)> cancelled);
+  // These do nothing for an operation that has ended.
+  void EndOperation(uint64_t id) { operations_.erase(id); }
+  void CancelOperation(uint64_t id, absl::Status why);
+  void LimitOperation(uint64_t id, Duration timeout);
+  // Runs `task` after `delay` unless the operation ends first. Replaces the previous task.
+  void RunDuringOperation(uint64_t id, Duration delay, Task task);
 
   // Asked of when the client ends, before farewells are waited for: what holds leases lets go.
   uint64_t WhenClosing(std::function<void()> closing);
   void ForgetClosing(uint64_t id) { closing_functions_.erase(id); }
-  // Everything under way ends with Cancelled; `closed` runs once the farewells are said, or
-  // `longest` is over.
+  // Cancels all operations and waits for the farewells, for `longest` at most. Then it stops all
+  // coroutines and runs `closed`. It may be called more than once.
   void Close(Duration longest, Task closed);
   bool closing() const { return closing_; }
+  bool closed() const { return closed_; }
 
  private:
   struct Operation {
+    explicit Operation(Executor* lane) : limit(lane), timer(lane) {}
+
     uint64_t coroutine = 0;
-    uint64_t number = 0;  // they end in the order in which they began
-    std::function<void()> cancelled;
+    std::function<void(const absl::Status&)> cancelled;
+    Instant deadline = kNever;
+    Timer limit;
+    Timer timer;  // of RunDuringOperation
   };
 
   Co<void> RunToEnd(uint64_t id, Co<void> coroutine);
   Co<void> SayFarewell(Co<void> coroutine);
+  void StopAll();
+  void EndCloseSoon();
   void EndClose();
 
   Environment* const environment_;
   Random random_;
   Calls calls_;
+  const KeyNamespace key_namespace_;
+  RestoreDetector restores_;
+  const std::shared_ptr<SharedWatchStream> watches_;
+  SharedKeepAliveStream keepalives_;
+  KeyQueues update_queues_;
   bool closing_ = false;
+  bool closed_ = false;
   bool follows_members_ = false;
   size_t farewells_ = 0;
-  Task closed_;
+  std::vector<Task> when_closed_;
   Timer close_timer_;
   std::map<uint64_t, std::function<void()>> closing_functions_;
   uint64_t last_id_ = 0;
-  std::map<const void*, Operation> operations_;
+  std::atomic<uint64_t> last_operation_ = 0;
+  std::map<uint64_t, Operation> operations_;
   // Last, for what they hold may refer to all of the above.
   std::map<uint64_t, std::unique_ptr<Co<void>>> running_;
 };

@@ -36,6 +36,12 @@ absl::Status Endpoints::hopeless() const {
   return faults_.at(endpoints_.front());
 }
 
+size_t Endpoints::count() const {
+  size_t addresses = 0;
+  for (const std::string& endpoint : endpoints_) addresses += transport_->CountAddresses(endpoint);
+  return addresses;
+}
+
 void Endpoints::SetOthers(const std::vector<std::string>& others) {
   endpoints_.resize(given_);
   for (const std::string& other : others) {

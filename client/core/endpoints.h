@@ -40,7 +40,7 @@ class Endpoints {
   void Leave(const std::shared_ptr<Link>& link);
   // Likewise if there is another endpoint: the connection is sound, but the member cannot help now.
   void PreferAnother(const std::shared_ptr<Link>& link) {
-    if (endpoints_.size() > 1) Leave(link);
+    if (count() > 1) Leave(link);
   }
 
   const std::vector<std::string>& all() const { return endpoints_; }
@@ -51,7 +51,8 @@ class Endpoints {
   absl::Status hopeless() const;
   // Why connecting failed last; OK if it has not.
   const absl::Status& last_failure() const { return last_failure_; }
-  size_t count() const { return endpoints_.size(); }
+  // Returns the number of members to choose from. One DNS name may stand for several.
+  size_t count() const;
 
  private:
   // A connection that is not up yet, or the current one's.

@@ -41,7 +41,10 @@ class FakeStore {
       return response.SerializeAsString();
     }
     if (method.ends_with("LeaseKeepAlive")) {
+      wire::LeaseKeepAliveRequest request;
+      request.ParseFromString(message);
       wire::LeaseKeepAliveResponse response;
+      response.set_id(request.id());
       response.set_ttl(10);
       return response.SerializeAsString();
     }

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "client/core/aside.h"
+#include "client/core/lease.h"
 #include "client/core/wire.h"
 
 namespace conclave::core {
@@ -40,13 +40,6 @@ bool Contains(const Names& names, std::string_view name) {
   return std::find(names.begin(), names.end(), name) != names.end();
 }
 
-CallSpec RangeSpec(const Keys& keys, const ListOptions& options, Duration timeout) {
-  return {.method = std::string(kRange),
-          .message = RangeOf(keys, options).SerializeAsString(),
-          .needs_leader = !options.serializable,
-          .timeout = timeout};
-}
-
 // How a method may be repeated.
 CallSpec SpecOf(std::string method, std::string message, Duration timeout) {
   CallSpec spec{.method = std::move(method),
@@ -67,14 +60,50 @@ CallSpec SpecOf(std::string method, std::string message, Duration timeout) {
   return spec;
 }
 
+// Sends a write in the client's namespace.
+template <typename Response, typename Request>
+Co<absl::StatusOr<Response>> Write(Core& core, std::string_view method, Request request,
+                                   Repeat repeat, Duration timeout) {
+  core.key_namespace().AddTo(request);
+  CallSpec spec = SpecOf(std::string(method), request.SerializeAsString(), timeout);
+  spec.repeat = repeat;
+  request = Request();  // the serialized copy is enough
+  Co<absl::StatusOr<Response>> call = core.Call<Response>(std::move(spec));
+  absl::StatusOr<Response> response = co_await call;
+  if (!response.ok()) co_return response;
+  core.restores().Observe(response->header());
+  core.key_namespace().RemoveFrom(*response);
+  co_return response;
+}
+
 }  // namespace
+
+Co<absl::StatusOr<wire::RangeResponse>> ReadRange(Core& core, wire::RangeRequest request,
+                                                  Duration timeout, size_t expected_bytes) {
+  core.key_namespace().AddTo(request);
+  CallSpec spec{.method = std::string(kRange),
+                .message = request.SerializeAsString(),
+                .needs_leader = !request.serializable(),
+                .timeout = timeout,
+                .expected_bytes = expected_bytes};
+  const RestoreDetector::Mark before = core.restores().mark();
+  Co<absl::StatusOr<wire::RangeResponse>> call = core.Call<wire::RangeResponse>(std::move(spec));
+  absl::StatusOr<wire::RangeResponse> response = co_await call;
+  if (!response.ok()) co_return response;
+  if (request.serializable()) {
+    core.restores().Observe(response->header());
+  } else {
+    core.restores().ObserveCurrent(before, response->header());
+  }
+  core.key_namespace().RemoveFrom(*response);
+  co_return response;
+}
 
 Co<absl::StatusOr<std::optional<KeyValue>>> Get(Core& core, std::string key, ReadOptions options,
                                                 Duration timeout) {
   const ListOptions list{.revision = options.revision, .serializable = options.serializable};
-  CallSpec spec = RangeSpec(key, list, timeout);
-  Co<absl::StatusOr<wire::RangeResponse>> call = core.Call<wire::RangeResponse>(std::move(spec));
-  absl::StatusOr<wire::RangeResponse> response = co_await call;
+  Co<absl::StatusOr<wire::RangeResponse>> read = ReadRange(core, RangeOf(key, list), timeout);
+  absl::StatusOr<wire::RangeResponse> response = co_await read;
   if (!response.ok()) co_return response.status();
   std::optional<KeyValue> pair;
   if (response->kvs_size() > 0) pair = PairOf(std::move(*response->mutable_kvs(0)));
@@ -83,39 +112,47 @@ Co<absl::StatusOr<std::optional<KeyValue>>> Get(Core& core, std::string key, Rea
 
 Co<absl::StatusOr<Listing>> List(Core& core, Keys keys, ListOptions options, Duration timeout) {
   if (absl::Status status = CheckKeys(keys); !status.ok()) co_return status;
-  CallSpec spec = RangeSpec(keys, options, timeout);
-  Co<absl::StatusOr<wire::RangeResponse>> call = core.Call<wire::RangeResponse>(std::move(spec));
-  absl::StatusOr<wire::RangeResponse> response = co_await call;
+  Co<absl::StatusOr<wire::RangeResponse>> read = ReadRange(core, RangeOf(keys, options), timeout);
+  absl::StatusOr<wire::RangeResponse> response = co_await read;
   if (!response.ok()) co_return response.status();
   co_return ListingOf(*std::move(response));
 }
 
 Co<absl::StatusOr<Written>> Put(Core& core, std::string key, std::string value, PutOptions options,
                                 Duration timeout) {
-  CallSpec spec =
-      SpecOf("/etcdserverpb.KV/Put", PutOf(key, value, options).SerializeAsString(), timeout);
-  Co<absl::StatusOr<wire::PutResponse>> call = core.Call<wire::PutResponse>(std::move(spec));
-  absl::StatusOr<wire::PutResponse> response = co_await call;
+  Co<absl::StatusOr<wire::PutResponse>> write = Write<wire::PutResponse>(
+      core, "/etcdserverpb.KV/Put", PutOf(key, value, options), Repeat::kByIdentity, timeout);
+  absl::StatusOr<wire::PutResponse> response = co_await write;
   if (!response.ok()) co_return response.status();
   co_return WrittenOf(*std::move(response));
 }
 
+Co<absl::StatusOr<Written>> PutWithTtl(Core& core, std::string key, std::string value, Duration ttl,
+                                       Duration timeout) {
+  if (ttl <= Duration::zero()) co_return absl::InvalidArgumentError("the TTL must be positive");
+  const Instant deadline = After(core.lane().Now(), timeout);
+  const int64_t lease = DrawLeaseId(core);
+  const absl::StatusOr<LeaseTerm> granted = co_await GrantLease(core, lease, ttl, timeout);
+  // Without the mark of MayBeApplied, because the key was not written.
+  if (!granted.ok()) co_return absl::Status(granted.status().code(), granted.status().message());
+  Co<absl::StatusOr<Written>> put =
+      Put(core, std::move(key), std::move(value), {.lease = lease}, deadline - core.lane().Now());
+  absl::StatusOr<Written> written = co_await put;
+  co_return written;
+}
+
 Co<absl::StatusOr<Deleted>> Delete(Core& core, Keys keys, Duration timeout) {
   if (absl::Status status = CheckKeys(keys); !status.ok()) co_return status;
-  CallSpec spec =
-      SpecOf("/etcdserverpb.KV/DeleteRange", DeleteOf(keys).SerializeAsString(), timeout);
-  Co<absl::StatusOr<wire::DeleteRangeResponse>> call =
-      core.Call<wire::DeleteRangeResponse>(std::move(spec));
-  const absl::StatusOr<wire::DeleteRangeResponse> response = co_await call;
+  Co<absl::StatusOr<wire::DeleteRangeResponse>> write = Write<wire::DeleteRangeResponse>(
+      core, "/etcdserverpb.KV/DeleteRange", DeleteOf(keys), Repeat::kByIdentity, timeout);
+  const absl::StatusOr<wire::DeleteRangeResponse> response = co_await write;
   if (!response.ok()) co_return response.status();
   co_return DeletedOf(*response);
 }
 
 Co<absl::StatusOr<wire::TxnResponse>> Commit(Core& core, wire::TxnRequest txn, Repeat repeat,
                                              Duration timeout) {
-  CallSpec spec = SpecOf(std::string(kTxn), txn.SerializeAsString(), timeout);
-  spec.repeat = repeat;
-  return core.Call<wire::TxnResponse>(std::move(spec));
+  return Write<wire::TxnResponse>(core, kTxn, std::move(txn), repeat, timeout);
 }
 
 Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duration timeout) {
@@ -124,29 +161,6 @@ Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duratio
   absl::StatusOr<wire::TxnResponse> response = co_await commit;
   if (!response.ok()) co_return response.status();
   co_return TxnResultOf(*std::move(response));
-}
-
-Co<absl::StatusOr<Written>> Update(Core& core, std::string key,
-                                   std::shared_ptr<UpdateFunction> update,
-                                   internal::PendingBase::Impl* pending, Duration timeout) {
-  const Instant deadline = After(core.lane().Now(), timeout);
-  while (true) {
-    const Duration left = deadline - core.lane().Now();
-    Co<absl::StatusOr<std::optional<KeyValue>>> get = Get(core, key, {}, left);
-    const absl::StatusOr<std::optional<KeyValue>> now = co_await get;
-    if (!now.ok()) co_return now.status();
-    Co<absl::StatusOr<std::string>> ask = Aside<absl::StatusOr<std::string>>(
-        core, AsideFor(pending), [update, now = *now] { return (*update)(now); });
-    const absl::StatusOr<std::string> value = co_await ask;
-    if (!value.ok()) co_return value.status();
-    Txn txn;
-    txn.If(now->has_value() ? Unchanged(**now) : Absent(key)).Then(PutOp(key, *value));
-    Co<absl::StatusOr<TxnResult>> commit =
-        Commit(core, std::move(txn), Repeat::kByIdentity, deadline - core.lane().Now());
-    const absl::StatusOr<TxnResult> done = co_await commit;
-    if (!done.ok()) co_return done.status();
-    if (done->succeeded) co_return Written{.revision = done->revision, .previous = *now};
-  }
 }
 
 Co<absl::StatusOr<bool>> Check(Core& core, Fence fence, Duration timeout) {

@@ -2,7 +2,6 @@
 // made of.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,21 +12,22 @@
 
 namespace conclave::core {
 
+// Sends a range request. `expected_bytes` is as in CallSpec.
+Co<absl::StatusOr<wire::RangeResponse>> ReadRange(Core& core, wire::RangeRequest request,
+                                                  Duration timeout, size_t expected_bytes = 0);
 Co<absl::StatusOr<std::optional<KeyValue>>> Get(Core& core, std::string key, ReadOptions options,
                                                 Duration timeout);
 Co<absl::StatusOr<Listing>> List(Core& core, Keys keys, ListOptions options, Duration timeout);
 Co<absl::StatusOr<Written>> Put(Core& core, std::string key, std::string value, PutOptions options,
                                 Duration timeout);
+Co<absl::StatusOr<Written>> PutWithTtl(Core& core, std::string key, std::string value, Duration ttl,
+                                       Duration timeout);
 Co<absl::StatusOr<Deleted>> Delete(Core& core, Keys keys, Duration timeout);
 // `repeat`: kFreely if the transaction does the same when it is done twice.
 Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duration timeout);
 // Likewise in the store's messages, for what Txn cannot say.
 Co<absl::StatusOr<wire::TxnResponse>> Commit(Core& core, wire::TxnRequest txn, Repeat repeat,
                                              Duration timeout);
-// `pending` is the operation that it is for: it says where the user's function runs.
-Co<absl::StatusOr<Written>> Update(Core& core, std::string key,
-                                   std::shared_ptr<UpdateFunction> update,
-                                   internal::PendingBase::Impl* pending, Duration timeout);
 
 // Whether the holder that showed the fence held.
 Co<absl::StatusOr<bool>> Check(Core& core, Fence fence, Duration timeout);

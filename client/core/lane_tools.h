@@ -2,6 +2,7 @@
 // given; nothing here resumes a coroutine before the function that wakes it has returned.
 #pragma once
 
+#include <list>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -65,6 +66,10 @@ class Signal {
     state_->set = false;
   }
 
+  Co<void> WaitUntil(Instant until) {
+    return Wait(until == kNever ? Duration::max() : until - lane_->Now());
+  }
+
  private:
   struct State {
     bool set = false;
@@ -77,6 +82,39 @@ class Signal {
 
   Executor* const lane_;
   const std::shared_ptr<State> state_ = std::make_shared<State>();
+};
+
+// Wakes all coroutines that wait at that moment. They check their condition in a loop.
+class Broadcast {
+ public:
+  explicit Broadcast(Executor* lane) : lane_(lane) {}
+
+  void Notify() {
+    for (Signal* signal : *waiting_) signal->Set();
+  }
+  Co<void> Wait() { return WaitUntil(kNever); }
+  Co<void> WaitUntil(Instant until) {
+    Signal signal(lane_);
+    const Entry entry(waiting_, &signal);
+    co_await signal.WaitUntil(until);
+  }
+
+ private:
+  class Entry {
+   public:
+    Entry(std::shared_ptr<std::list<Signal*>> list, Signal* signal)
+        : list_(std::move(list)), position_(list_->insert(list_->end(), signal)) {}
+    ~Entry() { list_->erase(position_); }
+    Entry(const Entry&) = delete;
+    Entry& operator=(const Entry&) = delete;
+
+   private:
+    const std::shared_ptr<std::list<Signal*>> list_;
+    const std::list<Signal*>::iterator position_;
+  };
+
+  Executor* const lane_;
+  const std::shared_ptr<std::list<Signal*>> waiting_ = std::make_shared<std::list<Signal*>>();
 };
 
 }  // namespace conclave::core

@@ -20,18 +20,37 @@ int64_t SecondsOf(Duration ttl) {
   return std::max<int64_t>(1, (ttl + Seconds(1) - Duration(1)) / Seconds(1));
 }
 
-std::string KeepAliveRequest(int64_t id) {
-  wire::LeaseKeepAliveRequest request;
-  request.set_id(id);
-  return request.SerializeAsString();
-}
-
 }  // namespace
+
+int64_t DrawLeaseId(Core& core) { return static_cast<int64_t>(core.random().Next() >> 1) | 1; }
+
+Co<absl::StatusOr<LeaseTerm>> GrantLease(Core& core, int64_t id, Duration ttl, Duration timeout) {
+  wire::LeaseGrantRequest request;
+  request.set_id(id);
+  request.set_ttl(SecondsOf(ttl));
+  CallSpec spec{.method = "/etcdserverpb.Lease/LeaseGrant",
+                .message = request.SerializeAsString(),
+                .repeat = Repeat::kFreely,
+                .has_identity = true,
+                .timeout = timeout};
+  const Instant begun = core.clock().Now();
+  Co<absl::StatusOr<Reply>> call = core.calls().Call(std::move(spec));
+  const absl::StatusOr<Reply> reply = co_await call;
+  // An earlier attempt has made it, perhaps the first.
+  if (Says(reply.status(), "lease already exists")) co_return LeaseTerm{begun, request.ttl()};
+  if (!reply.ok()) co_return reply.status();
+  wire::LeaseGrantResponse response;
+  if (!response.ParseFromString(reply->message)) {
+    co_return AsOpen(absl::InternalError("the answer to LeaseGrant cannot be read"));
+  }
+  co_return LeaseTerm{reply->sent, response.ttl()};
+}
 
 // ---- What is known of it. ----
 
-void Lease::State::Renew(Instant sent, int64_t ttl_s) {
-  const Duration ttl = Seconds(ttl_s);
+void Lease::State::Renew(const LeaseTerm& term) {
+  const Instant sent = SEEDED_BUG(kHorizonFromAnswer) ? core->clock().Now() : term.sent;
+  const Duration ttl = Seconds(term.ttl_s);
   ttl_ns = ttl.count();
   horizon_ns = std::max(horizon_ns.load(), Nanoseconds(After(sent, ttl - ttl / 100)));
   Tell();
@@ -73,34 +92,17 @@ Co<absl::StatusOr<std::shared_ptr<Lease>>> Lease::Grant(Core& core, Duration ttl
                                                         Duration timeout) {
   const auto state = std::make_shared<State>();
   state->core = &core;
-  // Drawn here, so that a repeated grant is the same lease.
-  state->id = static_cast<int64_t>(core.random().Next() >> 1) | 1;
+  state->id = DrawLeaseId(core);
+  state->timeout = timeout;
   // From here on the store may have it: who gives up has it revoked.
   std::shared_ptr<Lease> lease(new Lease(state));
-  wire::LeaseGrantRequest request;
-  request.set_id(state->id);
-  request.set_ttl(SecondsOf(ttl));
-  CallSpec spec{.method = "/etcdserverpb.Lease/LeaseGrant",
-                .message = request.SerializeAsString(),
-                .repeat = Repeat::kFreely,
-                .has_identity = true,
-                .timeout = timeout};
-  const Instant begun = core.clock().Now();
-  Co<absl::StatusOr<Reply>> call = core.calls().Call(std::move(spec));
-  const absl::StatusOr<Reply> reply = co_await call;
-  wire::LeaseGrantResponse response;
-  if (reply.ok()) {
-    if (!response.ParseFromString(reply->message)) {
-      co_return absl::InternalError("the answer to LeaseGrant cannot be read");
-    }
-    state->Renew(SEEDED_BUG(kHorizonFromAnswer) ? core.clock().Now() : reply->sent, response.ttl());
-  } else if (Says(reply.status(), "lease already exists")) {
-    // An earlier attempt has made it, perhaps the first.
-    state->Renew(begun, request.ttl());
-  } else {
-    state->lost = !MayBeApplied(reply.status());
-    co_return reply.status();
+  const absl::StatusOr<LeaseTerm> term = co_await GrantLease(core, state->id, ttl, timeout);
+  if (!term.ok()) {
+    state->gone = !MayBeApplied(term.status());
+    co_return term.status();
   }
+  state->Renew(*term);
+  if (core.closing()) co_return absl::FailedPreconditionError("the client is closed");
   state->closing = core.WhenClosing([state] { End(state); });
   state->keeper = core.Start(KeepAlive(state));
   co_return lease;
@@ -110,88 +112,71 @@ Co<void> Lease::KeepAlive(std::shared_ptr<State> state) {
   Core& core = *state->core;
   Backoff pause;
   co_await core.Sleep(Duration(state->ttl_ns / 3));
-  while (!state->lost) {
-    StreamSpec spec{.method = "/etcdserverpb.Lease/LeaseKeepAlive",
-                    .message = KeepAliveRequest(state->id),
-                    .more = true};
-    Co<absl::StatusOr<std::unique_ptr<Stream>>> open = core.calls().Open(std::move(spec));
-    absl::StatusOr<std::unique_ptr<Stream>> stream = co_await open;
-    if (stream.ok()) {
-      const int64_t horizon_ns = state->horizon_ns;
-      absl::Status ended = co_await KeepAliveOn(*state, **stream);
-      if (state->horizon_ns != horizon_ns) pause.Reset();
-      if (IsTokenEnded(ended)) core.calls().sign_in().Renew((*stream)->token());
-      if (absl::IsDeadlineExceeded(ended)) {
-        core.calls().endpoints().Leave((*stream)->link());
-      } else if (IsMembersOwn(ended)) {
-        core.calls().endpoints().PreferAnother((*stream)->link());
-      }
-    }
-    if (state->lost) co_return;
-    co_await core.Sleep(pause.Next());
-  }
-}
-
-Co<absl::Status> Lease::KeepAliveOn(State& state, Stream& stream) {
-  Core& core = *state.core;
-  Instant sent = stream.opened();
   while (true) {
-    const Duration patience = std::max(kPatienceMin, Duration(state.ttl_ns / 6));
-    Co<absl::StatusOr<std::optional<std::string>>> next = stream.Next(patience);
-    const absl::StatusOr<std::optional<std::string>> answer = co_await next;
-    if (!answer.ok()) co_return answer.status();
-    wire::LeaseKeepAliveResponse response;
-    if (!answer->has_value() || !response.ParseFromString(**answer)) {
-      co_return absl::UnavailableError("the member has ended the keepalives");
+    const Duration patience = std::max(kPatienceMin, Duration(state->ttl_ns / 6));
+    const absl::StatusOr<LeaseTerm> term = co_await core.keepalives().Renew(state->id, patience);
+    if (!term.ok()) {
+      co_await core.Sleep(pause.Next());
+      continue;
     }
-    if (response.ttl() <= 0) {
-      state.Lose();
-      co_return absl::OkStatus();
-    }
-    state.Renew(SEEDED_BUG(kHorizonFromAnswer) ? core.clock().Now() : sent, response.ttl());
-    const Duration wait = After(sent, Duration(state.ttl_ns / 3)) - core.clock().Now();
+    if (term->ttl_s <= 0) break;
+    pause.Reset();
+    state->Renew(*term);
+    const Duration wait = After(term->sent, Duration(state->ttl_ns / 3)) - core.clock().Now();
     if (wait > Duration::zero()) co_await core.Sleep(wait);
-    sent = core.clock().Now();
-    stream.Send(KeepAliveRequest(state.id));
   }
+  state->gone = true;
+  state->Lose();
 }
 
 // ---- Its end. ----
 
-Co<absl::Status> Lease::Revoke(std::shared_ptr<State> state, Duration longest) {
-  const Instant deadline = After(state->core->lane().Now(), longest);
-  state->Lose();
+Co<void> Lease::RevokeUntilAnswered(std::shared_ptr<State> state) {
   wire::LeaseRevokeRequest request;
   request.set_id(state->id);
-  while (true) {
+  while (state->revoking) {
     CallSpec spec{.method = "/etcdserverpb.Lease/LeaseRevoke",
                   .message = request.SerializeAsString(),
                   .repeat = Repeat::kFreely,
                   .has_identity = true,
-                  .timeout = std::min(kRepeatedCall, deadline - state->core->lane().Now())};
+                  .timeout = kRepeatedCall};
     Co<absl::StatusOr<Reply>> call = state->core->calls().Call(std::move(spec));
     const absl::StatusOr<Reply> reply = co_await call;
-    if (reply.ok() || absl::IsNotFound(reply.status())) co_return absl::OkStatus();
-    // Nobody has kept it alive since: it has ended by itself by then.
-    const int64_t now = Nanoseconds(state->core->clock().Now());
-    if (now > state->horizon_ns + state->ttl_ns) co_return absl::OkStatus();
-    if (!IsPassing(reply.status()) || state->core->lane().Now() >= deadline) {
-      co_return reply.status();
-    }
+    state->gone = reply.ok() || absl::IsNotFound(reply.status());
+    state->revoke_failure = reply.status();
+    // A lease whose grant was never answered has no keys, so it may as well expire.
+    state->revoking = IsPassing(reply.status()) && state->ttl_ns > 0;
+    state->Tell();
   }
 }
 
-Co<absl::Status> Lease::Revoke(Duration longest) { return Revoke(state_, longest); }
-
-Co<void> Lease::LetGo(std::shared_ptr<State> state) { co_await Revoke(state, Duration::max()); }
+Co<absl::Status> Lease::Revoke(Duration longest) {
+  const std::shared_ptr<State> state = state_;
+  Core& core = *state->core;
+  const Instant deadline = After(core.lane().Now(), longest);
+  Signal changed(&core.lane());
+  const Listener listener(*this, [&changed] { changed.Set(); });
+  End(state);
+  while (!state->gone) {
+    const bool late = core.lane().Now() >= deadline;
+    const bool expired = Nanoseconds(core.clock().Now()) - state->ttl_ns > state->horizon_ns;
+    if (expired && (late || !state->revoke_failure.ok())) break;
+    if (!state->revoking) co_return state->revoke_failure;
+    if (late) co_return AsOpen(core.calls().TimeoutError("cannot revoke the lease in time"));
+    co_await changed.WaitUntil(deadline);
+  }
+  co_return absl::OkStatus();
+}
 
 void Lease::End(const std::shared_ptr<State>& state) {
   Core& core = *state->core;
   core.ForgetClosing(std::exchange(state->closing, 0));
   core.Stop(std::exchange(state->keeper, 0));
-  if (state->lost) return;
   // Those who hold it learn of it before the request leaves.
-  core.StartFarewell(LetGo(state));
+  state->Lose();
+  if (state->gone || std::exchange(state->revoking, true)) return;
+  state->revoke_failure = absl::OkStatus();
+  core.StartFarewell(RevokeUntilAnswered(state));
 }
 
 Lease::~Lease() {

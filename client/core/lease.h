@@ -17,6 +17,11 @@
 
 namespace conclave::core {
 
+// Returns a random ID. The client chooses it, so that a repeated grant makes the same lease. Lane.
+int64_t DrawLeaseId(Core& core);
+// Grants a lease without keeping it alive. Lane.
+Co<absl::StatusOr<LeaseTerm>> GrantLease(Core& core, int64_t id, Duration ttl, Duration timeout);
+
 class Lease {
  public:
   // Asks the store for one, which keeps itself alive from then on. Lane.
@@ -34,6 +39,8 @@ class Lease {
   Duration TimeLeft() const;
   // As the store granted it.
   Duration ttl() const { return Duration(state_->ttl_ns.load()); }
+  // Returns the time limit with which it was granted.
+  Duration timeout() const { return state_->timeout; }
 
   // ---- Lane. ----
 
@@ -43,8 +50,9 @@ class Lease {
 
   // OK once it is lost.
   Co<absl::Status> Lost();
-  // Lost at once; then the store is told, until it answers or the lease is over by itself, or for
-  // `longest`.
+  // Marks the lease as lost and revokes it. Waits until the store confirms that or the lease is
+  // long expired, for `longest` at most. The client keeps trying afterwards, because a restarted
+  // store gives every lease its whole TTL again.
   Co<absl::Status> Revoke(Duration longest);
 
   // Names that a key on this lease stands under, each once. Listeners are told of those that become
@@ -64,17 +72,21 @@ class Lease {
   struct State {
     Core* core = nullptr;
     int64_t id = 0;
+    Duration timeout{};
     std::atomic<int64_t> horizon_ns{0};  // of the clock that counts the time asleep
     std::atomic<int64_t> ttl_ns{0};
     std::atomic<bool> lost{false};
     // Lane.
     uint64_t keeper = 0;   // the coroutine that keeps it alive
     uint64_t closing = 0;  // Core::WhenClosing
+    bool revoking = false;
+    bool gone = false;                 // the store certainly does not have it
+    absl::Status revoke_failure = {};  // of the last attempt
     std::map<uint64_t, std::function<void()>> listeners = {};
     uint64_t last_listener = 0;
     std::map<std::string, bool> names = {};  // whether the key is being removed
 
-    void Renew(Instant sent, int64_t ttl_s);
+    void Renew(const LeaseTerm& term);
     void Lose();
     void Tell();
   };
@@ -82,10 +94,7 @@ class Lease {
   explicit Lease(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
   static Co<void> KeepAlive(std::shared_ptr<State> state);
-  // On one stream, until that fails.
-  static Co<absl::Status> KeepAliveOn(State& state, Stream& stream);
-  static Co<void> LetGo(std::shared_ptr<State> state);
-  static Co<absl::Status> Revoke(std::shared_ptr<State> state, Duration longest);
+  static Co<void> RevokeUntilAnswered(std::shared_ptr<State> state);
   static void End(const std::shared_ptr<State>& state);
 
   const std::shared_ptr<State> state_;

@@ -3,6 +3,7 @@
 // only.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -27,23 +28,35 @@ class Link {
   Instant heard() const { return heard_; }
   void Heard(Instant now) { heard_ = now; }
 
-  // Streams say nothing for as long as nothing happens, so they end when a call has shown that the
-  // member is silent. `left` is called once, if the link is left before Forget.
-  int WhenLeft(std::function<void()> left) {
-    streams_.emplace(++last_stream_, std::move(left));
-    return last_stream_;
-  }
-  void Forget(int stream) { streams_.erase(stream); }
+  // Streams are silent while nothing happens, so they end when a call has shown that the member is
+  // silent. A Listener learns of that.
+  class Listener;
   void Leave() {
-    for (const auto& [stream, left] : std::exchange(streams_, {})) left();
+    for (const auto& [id, left] : std::exchange(listeners_, {})) left();
   }
 
  private:
   const std::string endpoint_;
   const std::unique_ptr<Connection> connection_;
   Instant heard_;
-  std::map<int, std::function<void()>> streams_;
-  int last_stream_ = 0;
+  std::map<uint64_t, std::function<void()>> listeners_;
+  uint64_t last_listener_ = 0;
+};
+
+// Calls `left` once if the link is left while this object exists.
+class Link::Listener {
+ public:
+  Listener(std::shared_ptr<Link> link, std::function<void()> left)
+      : link_(std::move(link)), id_(++link_->last_listener_) {
+    link_->listeners_.emplace(id_, std::move(left));
+  }
+  ~Listener() { link_->listeners_.erase(id_); }
+  Listener(const Listener&) = delete;
+  Listener& operator=(const Listener&) = delete;
+
+ private:
+  const std::shared_ptr<Link> link_;
+  const uint64_t id_;
 };
 
 }  // namespace conclave::core

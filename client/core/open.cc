@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/core/patience.h"
 #include "client/core/runtime.h"
 #include "client/core/threads.h"
 #include "conclave/client.h"
@@ -14,20 +15,23 @@ ClientOptions OptionsOf(std::string_view endpoints) {
   ClientOptions options;
   while (!endpoints.empty()) {
     const size_t comma = endpoints.find(',');
-    options.endpoints.emplace_back(endpoints.substr(0, comma));
+    std::string_view endpoint = endpoints.substr(0, comma);
     endpoints.remove_prefix(comma == std::string_view::npos ? endpoints.size() : comma + 1);
+    constexpr std::string_view kBlanks = " \t\r\n";
+    endpoint.remove_prefix(std::min(endpoint.find_first_not_of(kBlanks), endpoint.size()));
+    endpoint = endpoint.substr(0, endpoint.find_last_not_of(kBlanks) + 1);
+    if (!endpoint.empty()) options.endpoints.emplace_back(endpoint);
   }
   return options;
-}
-
-std::shared_ptr<core::Runtime> Start(const ClientOptions& options) {
-  return std::make_shared<core::Runtime>(core::MakeThreads(options), options);
 }
 
 }  // namespace
 
 Client::Client(std::string_view endpoints) : Client(OptionsOf(endpoints)) {}
-Client::Client(ClientOptions options)
-    : runtime_(Start(options)), timeout_(std::max(options.timeout, std::chrono::milliseconds(0))) {}
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is released
+Client::Client(ClientOptions options) : Client(options, Namespace()) {}
+Client::Client(const ClientOptions& options, const Namespace& keys)
+    : runtime_(std::make_shared<core::Runtime>(core::MakeThreads(options), options, keys)),
+      timeout_(core::Bounded(options.timeout)) {}
 
 }  // namespace conclave

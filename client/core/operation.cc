@@ -1,74 +1,183 @@
 #include "client/core/operation.h"
 
+#include <limits>
+#include <utility>
+
+#include "client/core/core.h"
+#include "client/core/patience.h"
+
 namespace conclave::internal {
+
+// ---- The Future's side. ----
 
 PendingBase::PendingBase() : impl_(std::make_shared<Impl>()) {}
 PendingBase::~PendingBase() = default;
 
-void PendingBase::Cancel() { impl_->cancel_(); }
+void PendingBase::Cancel() {
+  impl_->core_->Post([core = impl_->core_, operation = impl_->operation_] {
+    core->CancelOperation(operation, absl::CancelledError("the call was cancelled"));
+  });
+}
+
+void PendingBase::CancelAfter(std::chrono::milliseconds timeout) {
+  impl_->core_->Post([core = impl_->core_, operation = impl_->operation_, timeout] {
+    core->LimitOperation(operation, core::Bounded(timeout));
+  });
+}
 
 void PendingBase::Wait() {
   Impl& impl = *impl_;
-  std::unique_lock lock(impl.mutex_);
-  while (!impl.ended_) {
-    if (impl.user_code_.empty()) {
-      if (impl.wait_ == nullptr) impl.wait_ = impl.environment_->BeginWait();
-      impl.changed_.wait(lock);
-      continue;
-    }
-    Task code = std::move(impl.user_code_.front());
-    impl.user_code_.pop_front();
-    lock.unlock();
-    code();
-    lock.lock();
-  }
+  if (impl.environment_->InForkedChild()) return;
+  impl.Block(std::numeric_limits<uint64_t>::max());
+  if (impl.exception_) std::rethrow_exception(std::exchange(impl.exception_, nullptr));
+}
+
+bool PendingBase::WaitFor(std::chrono::milliseconds longest) {
+  Impl& impl = *impl_;
+  if (impl.environment_->InForkedChild() || impl.ended()) return true;
+  const uint64_t wait = ++impl.timed_waits_;
+  // The lane measures the time, because the time of a test's Fake is not the real one.
+  impl.core_->Post([self = impl_, wait, longest] {
+    self->core_->RunDuringOperation(self->operation_, core::Bounded(longest), [self, wait] {
+      const std::lock_guard lock(self->mutex_);
+      self->timed_out_ = wait;
+      self->wait_ = nullptr;
+      self->changed_.notify_all();
+    });
+  });
+  return impl.Block(wait);
 }
 
 void PendingBase::Then(Task done) {
   Impl& impl = *impl_;
+  if (impl.environment_->InForkedChild()) return done();
   {
-    std::lock_guard lock(impl.mutex_);
+    const std::lock_guard lock(impl.mutex_);
     if (!impl.ended_) {
       impl.done_ = std::move(done);
+      impl.MarkTaken();
       return;
     }
   }
   impl.environment_->RunCallback(std::move(done));
 }
 
+void PendingBase::Detach() {
+  if (impl_->environment_->InForkedChild()) return;
+  const std::lock_guard lock(impl_->mutex_);
+  impl_->MarkTaken();
+}
+
+// Marks the calling thread as the one that runs user code. When the thread stops waiting, even by
+// an exception, it hands the remaining code to the callback thread.
+class PendingBase::Impl::Waiter {
+ public:
+  Waiter(Impl* impl, std::unique_lock<std::mutex>* lock) : impl_(*impl), lock_(*lock) {
+    impl_.has_waiter_ = true;
+  }
+  ~Waiter() {
+    if (!lock_.owns_lock()) lock_.lock();
+    impl_.has_waiter_ = false;
+    const size_t left = impl_.user_code_.size();
+    lock_.unlock();
+    for (size_t i = 0; i < left; ++i) impl_.RunNextUserCodeAsCallback();
+  }
+  Waiter(const Waiter&) = delete;
+  Waiter& operator=(const Waiter&) = delete;
+
+ private:
+  Impl& impl_;
+  std::unique_lock<std::mutex>& lock_;
+};
+
+bool PendingBase::Impl::Block(uint64_t wait) {
+  std::unique_lock lock(mutex_);
+  const Waiter waiter(this, &lock);
+  MarkTaken();
+  while (!ended_ && timed_out_ != wait) {
+    if (user_code_.empty()) {
+      if (wait_ == nullptr) wait_ = environment_->BeginWait();
+      changed_.wait(lock);
+      continue;
+    }
+    Task code = std::move(user_code_.front());
+    user_code_.pop_front();
+    lock.unlock();
+    std::exchange(code, nullptr)();
+    lock.lock();
+  }
+  return ended_;
+}
+
+void PendingBase::Impl::MarkTaken() {
+  taken_ = true;
+  if (when_taken_) core_->Post(std::exchange(when_taken_, nullptr));
+}
+
+// ---- The operation's side. ----
+
+void PendingBase::Impl::Attach(core::Core* core, uint64_t operation) {
+  core_ = core;
+  environment_ = &core->environment();
+  operation_ = operation;
+}
+
 void PendingBase::Impl::End() {
   Task done;
   {
-    std::lock_guard lock(mutex_);
+    const std::lock_guard lock(mutex_);
     if (std::exchange(ended_, true)) return;
     wait_ = nullptr;
+    when_taken_ = nullptr;
     done = std::exchange(done_, nullptr);
-    changed_.notify_all();
   }
+  // After the unlock, so that the waiter does not wake only to block on the mutex.
+  changed_.notify_all();
   if (done) environment_->RunCallback(std::move(done));
+}
+
+bool PendingBase::Impl::ended() {
+  const std::lock_guard lock(mutex_);
+  return ended_;
+}
+
+bool PendingBase::Impl::WhenTaken(Task taken) {
+  const std::lock_guard lock(mutex_);
+  if (!taken_) when_taken_ = std::move(taken);
+  return !taken_;
+}
+
+void PendingBase::Impl::SetException(std::exception_ptr exception) {
+  const std::lock_guard lock(mutex_);
+  if (!ended_) exception_ = std::move(exception);
 }
 
 void PendingBase::Impl::RunUserCode(Task code) {
   code = environment_->CountCode(std::move(code));
   {
-    std::lock_guard lock(mutex_);
+    const std::lock_guard lock(mutex_);
     user_code_.push_back(std::move(code));
-    wait_ = nullptr;
-    changed_.notify_all();
+    if (has_waiter_) {
+      wait_ = nullptr;
+      changed_.notify_all();
+      return;
+    }
   }
-  // A callback may itself wait for this operation; then it has taken the code.
-  environment_->RunCallback([self = shared_from_this()] { self->RunNextUserCode(); });
+  RunNextUserCodeAsCallback();
 }
 
-void PendingBase::Impl::RunNextUserCode() {
-  Task code;
-  {
-    std::lock_guard lock(mutex_);
-    if (user_code_.empty()) return;
-    code = std::move(user_code_.front());
-    user_code_.pop_front();
-  }
-  code();
+void PendingBase::Impl::RunNextUserCodeAsCallback() {
+  environment_->RunCallback([self = shared_from_this()] {
+    Task code;
+    {
+      const std::lock_guard lock(self->mutex_);
+      // A thread that has begun to wait meanwhile takes the code.
+      if (self->user_code_.empty() || self->has_waiter_) return;
+      code = std::move(self->user_code_.front());
+      self->user_code_.pop_front();
+    }
+    code();
+  });
 }
 
 }  // namespace conclave::internal

@@ -28,6 +28,11 @@ bool IsNoServer(const absl::Status& status) {
   return Says(status, "rpc not supported for learner") || Says(status, "corrupt cluster");
 }
 
+// A proxy resets a stream that was idle for a while, or that has carried many bytes.
+bool IsStreamReset(const absl::Status& status) {
+  return absl::IsInternal(status) && Says(status, "RST_STREAM");
+}
+
 }  // namespace
 
 bool WasNeverBegun(const absl::Status& status) {
@@ -37,7 +42,7 @@ bool WasNeverBegun(const absl::Status& status) {
 }
 
 bool IsPassing(const absl::Status& status) {
-  if (IsNoServer(status)) return true;
+  if (IsNoServer(status) || IsStreamReset(status)) return true;
   switch (status.code()) {
     case absl::StatusCode::kUnavailable:
     case absl::StatusCode::kDeadlineExceeded:  // of the member's own patience
@@ -68,7 +73,8 @@ bool IsResult(const absl::Status& status) {
 }
 
 bool IsMembersOwn(const absl::Status& status) {
-  return IsPassing(status) && !Says(status, "leader changed") && !Says(status, "too many requests");
+  return IsPassing(status) && !IsStreamReset(status) && !Says(status, "leader changed") &&
+         !Says(status, "too many requests");
 }
 
 bool IsTokenEnded(const absl::Status& status) {

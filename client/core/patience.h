@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "raft/base/time.h"
@@ -18,6 +19,16 @@ inline constexpr Duration kReadAgain = Milliseconds(50);
 inline constexpr Duration kUntilSpace = Seconds(1);
 // What is left of a second, in which a handle may take its leave of the store.
 inline constexpr Duration kFarewell = Milliseconds(900);
+
+// How often a call authenticates. Once should be enough, but users may change meanwhile.
+inline constexpr int kSignInsMax = 3;
+
+// Returns a duration that the caller chose, limited to between 0 and 100 years. That fits in
+// nanoseconds, even when the library adds two of them.
+constexpr std::chrono::milliseconds Bounded(std::chrono::milliseconds duration) {
+  return std::clamp<std::chrono::milliseconds>(duration, std::chrono::milliseconds(0),
+                                               std::chrono::years(100));
+}
 
 // Longer pauses while nothing helps.
 class Backoff {

@@ -1,9 +1,9 @@
 #include "client/core/runtime.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "client/core/begin.h"
+#include "client/core/leak.h"
 
 namespace conclave::core {
 namespace {
@@ -13,20 +13,27 @@ constexpr Duration kFarewells = Milliseconds(800);
 
 }  // namespace
 
-Runtime::Runtime(std::shared_ptr<Environment> environment, const ClientOptions& options)
+Runtime::Runtime(std::shared_ptr<Environment> environment, const ClientOptions& options,
+                 const Namespace& keys)
     : environment_(std::move(environment)),
-      core_(std::make_shared<Core>(environment_.get(), options)) {}
+      core_(std::make_shared<Core>(environment_.get(), options, keys)) {}
 
 void Runtime::Close() {
+  if (environment_->InForkedChild()) return;
   if (!environment_->MayWait()) return core_->Close(kFarewells, [] {});
   const auto closed = std::make_shared<internal::Pending<void>>();
-  closed->impl().Attach(environment_.get(), [] {});
+  closed->impl().Attach(core_.get(), core_->NextOperation());
   core_->Post([this, closed] { core_->Close(kFarewells, [closed] { closed->impl().End(); }); });
   closed->Wait();
   environment_->EndCallbacks();
 }
 
 Runtime::~Runtime() {
+  if (environment_->InForkedChild()) {
+    Leak(std::move(core_));
+    Leak(std::move(environment_));
+    return;
+  }
   if (!environment_->MayWait()) {
     core_->Close(kFarewells, [] {});
     // The core goes first.
@@ -44,9 +51,10 @@ Runtime::~Runtime() {
 
 namespace conclave::internal {
 
-Client BeginIn(std::shared_ptr<core::Environment> environment, const ClientOptions& options) {
-  return Client(std::make_shared<core::Runtime>(std::move(environment), options))
-      .WithTimeout(std::max(options.timeout, std::chrono::milliseconds(0)));
+Client BeginIn(std::shared_ptr<core::Environment> environment, const ClientOptions& options,
+               const Namespace& keys) {
+  return Client(std::make_shared<core::Runtime>(std::move(environment), options, keys))
+      .WithTimeout(options.timeout);
 }
 
 }  // namespace conclave::internal

@@ -16,7 +16,8 @@ namespace conclave::core {
 
 class Runtime : public std::enable_shared_from_this<Runtime> {
  public:
-  Runtime(std::shared_ptr<Environment> environment, const ClientOptions& options);
+  Runtime(std::shared_ptr<Environment> environment, const ClientOptions& options,
+          const Namespace& keys = Namespace());
   // Within a second, whatever the store does.
   ~Runtime();
   Runtime(const Runtime&) = delete;
@@ -36,7 +37,8 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   }
 
   // Likewise where the result is a handle of its own, `handle(runtime, what the coroutine
-  // returns)`. No handle may end on the lane.
+  // returns)`. No handle may end on the lane. If `handle` takes no arguments, the result is
+  // `handle()`, which is called only if the Future is taken.
   template <typename T, typename Work, typename Handle>
   Future<T> Run(Work work, Handle handle) {
     return Start<T>(std::move(work), std::move(handle));
@@ -47,6 +49,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   std::shared_ptr<Function> Keep(Function function) {
     return std::shared_ptr<Function>(
         new Function(std::move(function)), [environment = environment_.get()](Function* kept) {
+          if (environment->InForkedChild()) return;
           environment->RunCallback([owned = std::unique_ptr<Function>(kept)] {});
         });
   }
@@ -57,7 +60,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   template <typename T, typename Work, typename Handle>
   Future<T> Start(Work work, Handle handle);
   template <typename T, typename Work, typename Handle>
-  static Co<void> Operate(Core& core, std::weak_ptr<Runtime> runtime,
+  static Co<void> Operate(Core& core, uint64_t id, std::weak_ptr<Runtime> runtime,
                           std::shared_ptr<internal::Pending<T>> pending, Work work, Handle handle);
 
   std::shared_ptr<Environment> environment_;
@@ -69,7 +72,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wsubobject-linkage"
 template <typename T, typename Work, typename Handle>
-Co<void> Runtime::Operate(Core& core, std::weak_ptr<Runtime> runtime,
+Co<void> Runtime::Operate(Core& core, uint64_t id, std::weak_ptr<Runtime> runtime,
                           std::shared_ptr<internal::Pending<T>> pending, Work work, Handle handle) {
   auto body = [&] {
     if constexpr (std::is_invocable_v<Work&, Core&, internal::PendingBase::Impl*>) {
@@ -79,9 +82,12 @@ Co<void> Runtime::Operate(Core& core, std::weak_ptr<Runtime> runtime,
     }
   }();
   auto result = co_await body;
-  core.EndOperation(pending.get());
+  core.EndOperation(id);
   if constexpr (std::is_same_v<Handle, Plain>) {
     pending->result.emplace(std::move(result));
+    pending->impl().End();
+  } else if constexpr (std::is_invocable_v<Handle&>) {
+    pending->make = std::move(handle);
     pending->impl().End();
   } else {
     pending->make = [runtime = std::move(runtime), handle = std::move(handle),
@@ -101,17 +107,16 @@ Co<void> Runtime::Operate(Core& core, std::weak_ptr<Runtime> runtime,
 template <typename T, typename Work, typename Handle>
 Future<T> Runtime::Start(Work work, Handle handle) {
   auto pending = std::make_shared<internal::Pending<T>>();
-  pending->impl().Attach(environment_.get(), [core = core_.get(), key = pending.get()] {
-    core->Post([core, key] { core->CancelOperation(key); });
-  });
-  core_->Post([core = core_.get(), runtime = weak_from_this(), pending, work = std::move(work),
+  const uint64_t id = core_->NextOperation();
+  pending->impl().Attach(core_.get(), id);
+  core_->Post([core = core_.get(), id, runtime = weak_from_this(), pending, work = std::move(work),
                handle = std::move(handle)]() mutable {
-    core->StartOperation(pending.get(),
-                         Operate<T>(*core, runtime, pending, std::move(work), std::move(handle)),
-                         [pending] {
-                           pending->result.emplace(absl::CancelledError("the call was cancelled"));
-                           pending->impl().End();
-                         });
+    core->StartOperation(
+        id, Operate<T>(*core, id, runtime, pending, std::move(work), std::move(handle)),
+        [pending](const absl::Status& why) {
+          pending->result.emplace(why);
+          pending->impl().End();
+        });
   });
   return Future<T>(std::move(pending), shared_from_this());
 }

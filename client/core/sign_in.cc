@@ -2,24 +2,12 @@
 
 #include <utility>
 
+#include "client/core/outcome.h"
+
 namespace conclave::core {
 
-// While one call fetches the token the others wait; also if it is given up.
-class SignIn::Turn {
- public:
-  explicit Turn(SignIn* owner) : owner_(owner) { owner->fetching_ = true; }
-  ~Turn() {
-    owner_->fetching_ = false;
-    for (const auto& done : std::exchange(owner_->waiting_, {})) done(true);
-  }
-  Turn(const Turn&) = delete;
-  Turn& operator=(const Turn&) = delete;
-
- private:
-  SignIn* const owner_;
-};
-
-SignIn::SignIn(std::string given, Fetch fetch) : fetch_(std::move(fetch)) {
+SignIn::SignIn(Executor* lane, std::string given, Fetch fetch)
+    : lane_(lane), fetch_(std::move(fetch)), fetched_(lane) {
   if (fetch_ == nullptr) token_ = std::move(given);
 }
 
@@ -29,19 +17,29 @@ bool SignIn::Renew(const std::string& ended) {
   return true;
 }
 
-Co<absl::StatusOr<std::string>> SignIn::Token() {
-  while (!token_.has_value()) {
-    if (fetching_) {
-      Callback<bool> over([this](const Callback<bool>::Done& done) { waiting_.push_back(done); });
-      co_await over;
-      continue;
-    }
-    const Turn turn(this);
-    absl::StatusOr<std::string> fetched = co_await fetch_();
-    if (!fetched.ok()) co_return fetched.status();
+Co<void> SignIn::FetchToken() {
+  absl::StatusOr<std::string> fetched = co_await fetch_();
+  if (fetched.ok()) {
     token_ = *std::move(fetched);
+  } else if (!IsPassing(fetched.status())) {
+    ++rejections_;
+    rejection_ = fetched.status();
   }
-  co_return *token_;
+  fetched_.Notify();
+}
+
+Co<absl::StatusOr<std::optional<std::string>>> SignIn::Token(Instant deadline) {
+  const uint64_t rejections = rejections_;
+  while (!token_.has_value()) {
+    if (rejections_ != rejections) co_return rejection_;
+    if (lane_->Now() >= deadline) co_return std::nullopt;
+    if (fetcher_ && !fetcher_->done()) {
+      co_await fetched_.WaitUntil(deadline);
+    } else {
+      fetcher_.emplace(FetchToken()).Start();
+    }
+  }
+  co_return token_;
 }
 
 }  // namespace conclave::core

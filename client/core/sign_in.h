@@ -1,36 +1,44 @@
-// The token that calls carry: one that the user gave, or that of a user who is signed in, again
-// whenever it ends. Many calls share one signing in. Lane only.
+// The token that calls carry. The caller gave it, or the client authenticates for it, again
+// whenever it expires. All calls share one authentication, and each waits for it only until its own
+// deadline. Lane only.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/status/statusor.h"
+#include "client/core/lane_tools.h"
 #include "raft/base/co.h"
 
 namespace conclave::core {
 
 class SignIn {
  public:
-  // Fetches a new token; an empty one if the store asks for none.
+  // Fetches a new token, or an empty one if authentication is disabled.
   using Fetch = std::function<Co<absl::StatusOr<std::string>>()>;
 
-  // `fetch` may be null: then the token is `given`, which may be empty.
-  SignIn(std::string given, Fetch fetch);
+  // If `fetch` is null, the token is `given`, which may be empty.
+  SignIn(Executor* lane, std::string given, Fetch fetch);
 
-  Co<absl::StatusOr<std::string>> Token();
-  // The store does not take this token any more. False if no other can be had.
+  // Returns the token, the error of a rejected authentication, or nullopt at the deadline.
+  Co<absl::StatusOr<std::optional<std::string>>> Token(Instant deadline);
+  // Discards a token that the store has rejected. Returns false if no other can be fetched.
   bool Renew(const std::string& ended);
+  // Cancels the authentication that is under way.
+  void Stop() { fetcher_.reset(); }
 
  private:
-  class Turn;
+  Co<void> FetchToken();
 
+  Executor* const lane_;
   const Fetch fetch_;
   std::optional<std::string> token_;
-  bool fetching_ = false;
-  std::vector<Callback<bool>::Done> waiting_;
+  uint64_t rejections_ = 0;
+  absl::Status rejection_;  // the last one
+  Broadcast fetched_;
+  std::optional<Co<void>> fetcher_;
 };
 
 }  // namespace conclave::core

@@ -17,36 +17,39 @@ namespace conclave::core {
 
 struct StreamSpec {
   std::string method;
-  std::string message;
+  std::string message = {};
   bool more = false;  // further messages may be sent
   bool needs_leader = true;
+  Duration grace{0};  // how long the stream stays open after its link was left
 };
 
 class Stream {
  public:
-  // `now` by the clock that counts the time asleep.
   Stream(Executor* lane, std::shared_ptr<Link> link, CallStart start, std::string token,
-         Instant now);
-  ~Stream();
+         Duration grace);
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
   void Send(std::string message);
-  // None: that was all. DeadlineExceeded: nothing came within `longest`; it goes on.
+  // Returns the next message, or nullopt after the last. DeadlineExceeded: none came within
+  // `longest`, and the stream is still open.
   Co<absl::StatusOr<std::optional<std::string>>> Next(Duration longest = Duration::max());
 
   const std::shared_ptr<Link>& link() const { return link_; }
-  // Not after its first message was sent.
-  Instant opened() const { return opened_; }
+  // Returns true if the stream has ended because the client left its link.
+  bool abandoned() const { return abandoned_; }
   // What it was opened with.
   const std::string& token() const { return token_; }
 
  private:
+  void End(absl::Status status);
+
   Executor* const lane_;
   const std::shared_ptr<Link> link_;
   const std::string token_;
-  const Instant opened_;
-  int left_ = 0;
+  Timer grace_;
+  const Link::Listener left_;
+  bool abandoned_ = false;
   Signal changed_;
   bool wants_next_ = false;  // the last message was taken
   std::optional<std::string> message_;

@@ -12,8 +12,13 @@ namespace {
 // off.
 constexpr Duration kSilence = Seconds(1);
 
-Instant SilentAt(Instant begun, const Link& link) {
-  return After(std::max(begun, link.heard()), kSilence);
+// Large messages get more time, because a second copy would only slow the first on a slow link.
+constexpr int64_t kSlowLinkBytesPerMillisecond = 32;
+
+Duration SilenceLimit(const CallSpec& spec) {
+  const auto bytes = static_cast<int64_t>(spec.message.size() + spec.expected_bytes);
+  const Duration transfer = Milliseconds(bytes / kSlowLinkBytesPerMillisecond);
+  return std::max(kSilence, std::min(transfer, spec.timeout / 2));
 }
 
 }  // namespace
@@ -28,7 +33,19 @@ UnaryCall::UnaryCall(Calls* calls, const CallSpec* spec, std::string token, Inst
       changed_(&calls->lane()),
       retry_at_(calls->lane().Now()) {}
 
-UnaryCall::~UnaryCall() { calls_->endpoints().Forget(waiter_); }
+UnaryCall::~UnaryCall() {
+  calls_->endpoints().Forget(waiter_);
+  if (!result_.has_value() && MayTakeEffect()) calls_->CountAbandonedWrite();
+}
+
+Instant UnaryCall::SilentAt(const Attempt& attempt) const {
+  return After(std::max(attempt.begun, attempt.link->heard()), SilenceLimit(spec_));
+}
+
+bool UnaryCall::MayTakeEffect() const {
+  const bool write = spec_.has_identity || spec_.repeat != Repeat::kFreely;
+  return write && (progress_.open || !attempts_.empty());
+}
 
 Co<absl::StatusOr<std::string>> UnaryCall::Run() {
   while (true) {
@@ -43,11 +60,8 @@ Co<absl::StatusOr<std::string>> UnaryCall::Run() {
 void UnaryCall::Look(Instant now) {
   if (result_.has_value()) return;
   if (now >= deadline_) {
-    absl::Status late = absl::DeadlineExceededError(
-        attempts_.empty() ? "no member could be reached in time"
-                          : "no answer in time from " + progress_.endpoint);
-    const absl::Status& last = failure_.ok() ? calls_->endpoints().last_failure() : failure_;
-    return Finish(attempts_.empty() && !last.ok() ? last : late);
+    if (attempts_.empty()) return Finish(failure_.ok() ? calls_->NotSentError() : failure_);
+    return Finish(absl::DeadlineExceededError("no answer in time from " + progress_.endpoint));
   }
   LeaveSilentMembers(now);
   if (attempts_.empty()) JudgeRest();
@@ -58,7 +72,7 @@ Instant UnaryCall::NextLook() const {
   Instant next = deadline_;
   if (attempts_.empty() && retry_at_ > calls_->lane().Now()) next = std::min(next, retry_at_);
   for (const Attempt& attempt : attempts_) {
-    const Instant silent = SilentAt(attempt.begun, *attempt.link);
+    const Instant silent = SilentAt(attempt);
     if (silent > calls_->lane().Now()) next = std::min(next, silent);
   }
   return next;
@@ -75,9 +89,8 @@ bool UnaryCall::WantsAttempt(Instant now) const {
     return now >= retry_at_ && (!progress_.open || MayRunTwice());
   }
   if (!MayRunTwice() || attempts_.size() >= calls_->endpoints().count()) return false;
-  return std::all_of(attempts_.begin(), attempts_.end(), [now](const Attempt& attempt) {
-    return SilentAt(attempt.begun, *attempt.link) <= now;
-  });
+  return std::all_of(attempts_.begin(), attempts_.end(),
+                     [this, now](const Attempt& attempt) { return SilentAt(attempt) <= now; });
 }
 
 void UnaryCall::JudgeRest() {
@@ -94,7 +107,7 @@ void UnaryCall::JudgeRest() {
 void UnaryCall::LeaveSilentMembers(Instant now) {
   // Leaving tells others, who may end calls, but never this one's.
   for (const Attempt& attempt : attempts_) {
-    if (SilentAt(attempt.begun, *attempt.link) <= now) calls_->endpoints().Leave(attempt.link);
+    if (SilentAt(attempt) <= now) calls_->endpoints().Leave(attempt.link);
   }
 }
 
@@ -143,9 +156,7 @@ void UnaryCall::OnEnd(Attempt* attempt, const CallEnd& end) {
 
 void UnaryCall::Finish(absl::StatusOr<std::string> result) {
   if (result_.has_value()) return;
-  const bool write = spec_.has_identity || spec_.repeat != Repeat::kFreely;
-  const bool open = progress_.open || !attempts_.empty();
-  if (write && open && !IsResult(result.status())) result = AsOpen(result.status());
+  if (MayTakeEffect() && !IsResult(result.status())) result = AsOpen(result.status());
   result_ = std::move(result);
   attempts_.clear();
   changed_.Set();

@@ -47,6 +47,10 @@ class UnaryCall {
   void Look(Instant now);
   // When there may be something to do though nothing is heard.
   Instant NextLook() const;
+  // Returns when the attempt's member counts as silent.
+  Instant SilentAt(const Attempt& attempt) const;
+  // Returns true for a write that an attempt may have applied, or still may.
+  bool MayTakeEffect() const;
   bool WantsAttempt(Instant now) const;
   bool MayRunTwice() const;
   // Of a call without an open attempt: whether there may be another.

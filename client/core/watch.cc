@@ -1,34 +1,29 @@
 #include "client/core/watch.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
+#include "client/core/page_reader.h"
 #include "client/core/wire.h"
 
 namespace conclave::core {
 namespace {
 
-// Why the store has ended a watcher, as the status that it stands for.
-absl::Status StatusOfReason(const wire::WatchResponse& response) {
-  if (response.compact_revision() > 0) {
-    return absl::OutOfRangeError("etcdserver: mvcc: required revision has been compacted");
-  }
-  const std::string& reason = response.cancel_reason();
-  if (reason.find("permission denied") != std::string::npos)
-    return absl::PermissionDeniedError(reason);
-  if (reason.find("no leader") != std::string::npos) return absl::UnavailableError(reason);
-  return absl::InvalidArgumentError(reason.empty() ? "the store has ended the watch" : reason);
-}
+// Enough for the largest value on a link of 10 kB/s.
+constexpr Duration kPageTimeoutMax = Seconds(160);
 
-Event EventOf(wire::Event event) {
-  Event result{.deleted = event.type() == wire::Event::DELETE,
-               .pair = PairOf(std::move(*event.mutable_kv())),
-               .previous = {}};
-  if (event.has_prev_kv()) result.previous = PairOf(std::move(*event.mutable_prev_kv()));
-  return result;
+Changes ChangesOf(wire::WatchResponse response) {
+  Changes changes;
+  for (wire::Event& event : *response.mutable_events()) {
+    Event& added = changes.events.emplace_back();
+    added.deleted = event.type() == wire::Event::DELETE;
+    added.pair = PairOf(std::move(*event.mutable_kv()));
+    if (event.has_prev_kv()) added.previous = PairOf(std::move(*event.mutable_prev_kv()));
+  }
+  changes.revision = changes.events.back().pair.mod_revision;
+  return changes;
 }
 
 }  // namespace
@@ -38,106 +33,97 @@ Watch::Watch(Core* core, Keys keys, WatchOptions options)
       keys_(std::move(keys)),
       starts_from_state_(options.from == 0),
       previous_(options.previous),
-      next_revision_(options.from) {}
+      next_revision_(options.from),
+      changed_(&core->lane()) {}
 
 Co<absl::StatusOr<Changes>> Watch::ReadState() {
-  Co<absl::StatusOr<Listing>> list = List(*core_, keys_, {}, kRepeatedCall);
-  absl::StatusOr<Listing> listing = co_await list;
-  if (!listing.ok()) co_return listing.status();
-  next_revision_ = listing->revision + 1;
-  Changes changes{.revision = listing->revision, .reset = true, .events = {}};
-  for (KeyValue& pair : listing->pairs) {
-    changes.events.push_back({.deleted = false, .pair = std::move(pair), .previous = {}});
+  Duration timeout = kRepeatedCall;
+  PageReader pages(core_, keys_, {}, timeout);
+  Changes state;
+  state.reset = true;
+  while (true) {
+    absl::StatusOr<std::optional<Listing>> page = co_await pages.Next();
+    if (!page.ok()) {
+      if (!IsPassing(page.status())) co_return page.status();
+      // The link may be too slow for even one value.
+      if (absl::IsDeadlineExceeded(page.status())) {
+        timeout = std::min(2 * timeout, kPageTimeoutMax);
+        pages.set_timeout(timeout);
+      }
+      co_await core_->Sleep(pause_.Next());
+      continue;
+    }
+    if (!page->has_value()) break;
+    state.revision = (*page)->revision;
+    for (KeyValue& pair : (*page)->pairs) state.events.emplace_back().pair = std::move(pair);
   }
-  co_return changes;
+  restores_ = core_->restores().count();
+  co_return state;
 }
 
-Co<absl::Status> Watch::Open() {
-  wire::WatchRequest request;
-  wire::WatchCreateRequest& create = *request.mutable_create_request();
+void Watch::Subscribe() {
+  wire::WatchCreateRequest create;
   create.set_key(keys_.first());
   create.set_range_end(keys_.end());
   create.set_start_revision(next_revision_);
   create.set_prev_kv(previous_);
-  // So that a watch on quiet keys knows how far it is, and goes on there.
+  // Lets a watch on quiet keys resume at a recent revision, which is not compacted yet.
   create.set_progress_notify(true);
-  StreamSpec spec{
-      .method = "/etcdserverpb.Watch/Watch", .message = request.SerializeAsString(), .more = true};
-  Co<absl::StatusOr<std::unique_ptr<Stream>>> open = core_->calls().Open(std::move(spec));
-  absl::StatusOr<std::unique_ptr<Stream>> opened = co_await open;
-  if (!opened.ok()) co_return opened.status();
-  stream_ = *std::move(opened);
-  co_return absl::OkStatus();
+  if (!restores_) restores_ = core_->restores().count();
+  seen_revision_ = core_->restores().mark().revision;
+  subscription_ = std::make_unique<SharedWatchStream::Subscription>(core_->watches(),
+                                                                    std::move(create), &changed_);
 }
 
-// Closes the stream, and waits a little if another one may do better.
-Co<absl::Status> Watch::Recover(absl::Status status) {
-  const std::unique_ptr<Stream> failed = std::exchange(stream_, nullptr);
-  if (absl::IsOutOfRange(status) && starts_from_state_) {
-    next_revision_ = 0;
-    co_return absl::OkStatus();
-  }
-  if (failed != nullptr && IsTokenEnded(status)) {
-    if (!core_->calls().sign_in().Renew(failed->token())) co_return status;
-  } else if (!IsPassing(status)) {
-    co_return status;
-  }
-  if (failed != nullptr && IsMembersOwn(status)) {
-    core_->calls().endpoints().PreferAnother(failed->link());
-  }
-  co_await core_->Sleep(pause_.Next());
-  co_return absl::OkStatus();
+Co<absl::Status> Watch::CheckForRestore() {
+  wire::RangeRequest request;
+  request.set_key(keys_.first().empty() ? Keys::All().first() : keys_.first());
+  request.set_count_only(true);
+  Co<absl::StatusOr<wire::RangeResponse>> read =
+      ReadRange(*core_, std::move(request), kRepeatedCall);
+  const absl::StatusOr<wire::RangeResponse> response = co_await read;
+  co_return response.status();
 }
 
-absl::StatusOr<std::optional<Changes>> Watch::Take(wire::WatchResponse response) {
-  if (response.canceled()) return StatusOfReason(response);
-  if (response.events_size() == 0) {
-    // Nothing has happened up to there, but for the word that the watcher was created.
-    if (!response.created()) {
-      next_revision_ = std::max(next_revision_, response.header().revision() + 1);
+Co<absl::StatusOr<Changes>> Watch::ReadEvents() {
+  if (subscription_ == nullptr) Subscribe();
+  while (restores_ == core_->restores().count()) {
+    std::optional<wire::WatchResponse> response = subscription_->Take();
+    if (!response) {
+      if (!subscription_->status().ok()) co_return subscription_->status();
+      co_await changed_.Wait();
+      continue;
     }
-    return std::nullopt;
+    pause_.Reset();
+    if (!response->events().empty()) co_return ChangesOf(*std::move(response));
+    const int64_t revision = response->header().revision();
+    if (!response->created()) {
+      next_revision_ = std::max(next_revision_, revision + 1);  // a progress notification
+    } else if (revision < seen_revision_) {
+      const absl::Status checked = co_await CheckForRestore();
+      if (!checked.ok()) co_return checked;
+    }
   }
-  Changes changes;
-  for (wire::Event& event : *response.mutable_events()) {
-    changes.events.push_back(EventOf(std::move(event)));
-  }
-  changes.revision = changes.events.back().pair.mod_revision;
-  next_revision_ = changes.revision + 1;
-  return changes;
+  co_return RestoredError();
 }
 
 Co<absl::StatusOr<Changes>> Watch::Next() {
   if (absl::Status status = CheckKeys(keys_); !status.ok()) co_return status;
   while (true) {
-    absl::Status status;
-    if (next_revision_ == 0) {
-      absl::StatusOr<Changes> state = co_await ReadState();
-      if (state.ok()) co_return state;
-      status = state.status();
-    } else if (stream_ == nullptr) {
-      absl::Status opened = co_await Open();
-      status = opened;
+    Co<absl::StatusOr<Changes>> read = next_revision_ == 0 ? ReadState() : ReadEvents();
+    absl::StatusOr<Changes> changes = co_await read;
+    if (changes.ok()) {
+      next_revision_ = changes->revision + 1;
+      co_return changes;
     }
-    if (status.ok() && stream_ != nullptr) {
-      absl::StatusOr<std::optional<std::string>> message = co_await stream_->Next();
-      wire::WatchResponse response;
-      if (!message.ok()) {
-        status = message.status();
-      } else if (!message->has_value()) {
-        status = absl::UnavailableError("the member has ended the watch");
-      } else if (!response.ParseFromString(**message)) {
-        status = absl::InternalError("a watch response cannot be read");
-      } else {
-        pause_.Reset();
-        absl::StatusOr<std::optional<Changes>> changes = Take(std::move(response));
-        if (changes.ok() && changes->has_value()) co_return **std::move(changes);
-        status = changes.status();
-      }
+    subscription_ = nullptr;
+    if (absl::IsOutOfRange(changes.status()) && starts_from_state_) {
+      next_revision_ = 0;
+    } else if (IsPassing(changes.status())) {
+      co_await core_->Sleep(pause_.Next());
+    } else if (!absl::IsAborted(changes.status())) {
+      co_return changes;
     }
-    if (status.ok()) continue;
-    absl::Status recovered = co_await Recover(std::move(status));
-    if (!recovered.ok()) co_return recovered;
   }
 }
 

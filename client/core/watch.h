@@ -1,5 +1,5 @@
-// The changes of some keys, over lost connections: first the state, if that is asked for, then
-// every revision once. Lane only; one coroutine reads.
+// Follows a range of keys across lost connections. It returns the current state first, if that was
+// requested, and then every revision once. Lane only; one coroutine reads.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "client/core/core.h"
 #include "client/core/patience.h"
-#include "client/core/stream.h"
+#include "client/core/shared_watch_stream.h"
 #include "client/proto/rpc.pb.h"
 #include "conclave/watch.h"
 
@@ -19,22 +19,25 @@ class Watch {
  public:
   Watch(Core* core, Keys keys, WatchOptions options);
 
+  // Returns the next changes, or an error that retrying cannot mend.
   Co<absl::StatusOr<Changes>> Next();
 
  private:
   Co<absl::StatusOr<Changes>> ReadState();
-  // An error that ends the watch; else it goes on, perhaps with another stream.
-  Co<absl::Status> Open();
-  Co<absl::Status> Recover(absl::Status status);
-  // Changes, if the response has any.
-  absl::StatusOr<std::optional<Changes>> Take(wire::WatchResponse response);
+  Co<absl::StatusOr<Changes>> ReadEvents();
+  void Subscribe();
+  // Lets the restore detector tell a restored cluster from a member that only lags behind.
+  Co<absl::Status> CheckForRestore();
 
   Core* const core_;
   const Keys keys_;
   const bool starts_from_state_;
   const bool previous_;
-  int64_t next_revision_;  // 0: the state is to be read
-  std::unique_ptr<Stream> stream_;
+  int64_t next_revision_;             // 0: the state must be read
+  std::optional<uint64_t> restores_;  // the count for which `next_revision_` is valid
+  int64_t seen_revision_ = 0;         // the highest that the client had seen when it subscribed
+  Signal changed_;
+  std::unique_ptr<SharedWatchStream::Subscription> subscription_;
   Backoff pause_;
 };
 

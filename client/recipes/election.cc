@@ -1,9 +1,13 @@
 #include "conclave/election.h"
 
+#include <atomic>
 #include <functional>
+#include <memory>
 #include <optional>
+#include <thread>
 #include <utility>
 
+#include "client/core/feed.h"
 #include "client/core/runtime.h"
 #include "client/recipes/make_hold.h"
 #include "client/recipes/observer.h"
@@ -23,10 +27,36 @@ Co<absl::Status> Pause(Core& core) {
   co_return absl::OkStatus();
 }
 
-}  // namespace
+// The stop request for one term of leadership.
+struct Term {
+  std::stop_source stop;
+  std::atomic<bool> over = false;  // the function has returned
+};
 
-Election::Election(Client client, std::string name, HoldOptions options)
-    : client_(std::move(client)), name_(std::move(name)), options_(std::move(options)) {}
+// Requests the stop from a new thread. The callback thread may be blocked in user code, and the
+// lane must not run the user's stop callbacks. The thread inherits the lane's blocked signals.
+void RequestStop(core::Environment& environment, const std::shared_ptr<Term>& term) {
+  if (term->over) return;
+  std::thread(environment.CountCode([term] { term->stop.request_stop(); })).detach();
+}
+
+// Calls `lead` for one term. Returns true if it was asked to stop.
+bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead,
+          const std::stop_token& stop) {
+  const auto term = std::make_shared<Term>();
+  // The operation owns `ends`, so the stop is requested however it ends, also by Client::Close.
+  std::shared_ptr<void> ends(term.get(), [term, environment = &runtime.environment()](void*) {
+    RequestStop(*environment, term);
+  });
+  const Future<void> ending = runtime.Run<void>(
+      [holding = hold.shared(), ends = std::move(ends)](Core&) { return holding->NearsItsEnd(); });
+  const std::stop_callback forward(stop, [&term] { term->stop.request_stop(); });
+  lead(hold, term->stop.get_token());
+  term->over = true;
+  return term->stop.stop_requested();
+}
+
+}  // namespace
 
 Future<Hold> Election::Campaign() const {
   return core::MakeHold(client_, {.name = name_, .value = options_.value}, options_);
@@ -42,16 +72,7 @@ absl::Status Election::Run(const LeadFunction& lead, std::stop_token stop) const
     if (stop.stop_requested()) break;
     if (!elected.ok()) return elected.status();
 
-    std::stop_source asked;
-    Future<void> ending = client_.runtime()->Run<void>(
-        [holding = elected->shared()](Core&) { return holding->NearsItsEnd(); });
-    ending.Then([asked](const absl::Status&) mutable { asked.request_stop(); });
-    {
-      const std::stop_callback forward(stop, [&asked] { asked.request_stop(); });
-      lead(*elected, asked.get_token());
-    }
-    const bool unasked = !asked.stop_requested();
-    ending.Cancel();
+    const bool unasked = !Lead(*client_.runtime(), *elected, lead, stop);
     // After an error the lease ends by itself; a new campaign has a new one.
     (void)elected->Release().Wait();
     if (!unasked) continue;
@@ -71,39 +92,22 @@ Future<std::optional<Candidate>> Election::Leader() const {
 
 // ---- Observer. ----
 
-namespace core {
-
-// What an Observer shares with the lane.
-class ObserverState {
- public:
-  ObserverState(Runtime* runtime, const std::string& name)
-      : runtime_(runtime), candidates_(std::make_shared<Candidates>(runtime->core().get(), name)) {}
-  // The watch goes on the lane.
-  ~ObserverState() {
-    runtime_->core()->Post([candidates = std::move(candidates_)]() mutable { candidates.reset(); });
-  }
-  ObserverState(const ObserverState&) = delete;
-  ObserverState& operator=(const ObserverState&) = delete;
-
-  Future<Leadership> Next() {
-    return runtime_->Run<Leadership>(
-        [candidates = candidates_](Core&) { return candidates->Next(); });
-  }
-
- private:
-  Runtime* const runtime_;
-  std::shared_ptr<Candidates> candidates_;
-};
-
-}  // namespace core
-
-Observer::Observer(std::shared_ptr<core::ObserverState> state, std::shared_ptr<void> client)
+Observer::Observer(std::shared_ptr<core::Feed<Leadership>> state, std::shared_ptr<void> client)
     : client_(std::move(client)), state_(std::move(state)) {}
-Observer::~Observer() = default;
+Observer::~Observer() {
+  if (state_ != nullptr) state_->Release();
+}
 Future<Leadership> Observer::Next() { return state_->Next(); }
+void Observer::Each(absl::AnyInvocable<void(absl::StatusOr<Leadership>)> each) {
+  state_->Each(std::move(each));
+}
+void Observer::Cancel() { state_->Cancel(); }
 
 Observer Election::Observe() const {
-  return {std::make_shared<core::ObserverState>(client_.runtime().get(), name_), client_.runtime()};
+  const std::shared_ptr<core::Runtime>& runtime = client_.runtime();
+  return {std::make_shared<core::Feed<Leadership>>(
+              runtime.get(), std::make_shared<core::Candidates>(runtime->core().get(), name_)),
+          runtime};
 }
 
 }  // namespace conclave

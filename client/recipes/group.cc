@@ -30,8 +30,9 @@ Member::Member(std::shared_ptr<Membership> membership, Client client)
     : client_(std::move(client)), membership_(std::move(membership)) {}
 Member::Member(Member&& other) noexcept = default;
 Member& Member::operator=(Member&& other) noexcept {
-  std::swap(client_, other.client_);
-  std::swap(membership_, other.membership_);
+  Member previous(std::move(other));
+  std::swap(client_, previous.client_);
+  std::swap(membership_, previous.membership_);
   return *this;
 }
 Member::~Member() {
@@ -63,7 +64,8 @@ Group::Group(Client client, std::string name, SessionOptions options)
 Future<Member> Group::Join(std::string_view id, std::string_view value) const {
   const std::chrono::milliseconds timeout = client_.timeout();
   return client_.runtime()->Run<Member>(
-      [key = name_ + "/" + std::string(id), value = std::string(value), ttl = options_.ttl,
+      [key = name_ + "/" + std::string(id), value = std::string(value),
+       ttl = core::Bounded(options_.ttl),
        timeout](Core& core) { return Membership::Join(core, key, value, ttl, timeout); },
       [timeout](const std::shared_ptr<core::Runtime>& runtime,
                 absl::StatusOr<std::shared_ptr<Membership>> membership) -> absl::StatusOr<Member> {

@@ -49,7 +49,7 @@ absl::StatusOr<Hold> HoldOf(const std::shared_ptr<Runtime>& runtime,
 
 SessionChoice ChoiceOf(const Client& client, const HoldOptions& options) {
   return {.shared = options.session.has_value() ? options.session->shared() : nullptr,
-          .ttl = options.ttl,
+          .ttl = Bounded(options.ttl),
           .timeout = client.timeout()};
 }
 
@@ -59,8 +59,9 @@ Hold::Hold(std::shared_ptr<Holding> holding, Client client)
     : client_(std::move(client)), holding_(std::move(holding)) {}
 Hold::Hold(Hold&& other) noexcept = default;
 Hold& Hold::operator=(Hold&& other) noexcept {
-  std::swap(client_, other.client_);
-  std::swap(holding_, other.holding_);
+  Hold previous(std::move(other));
+  std::swap(client_, previous.client_);
+  std::swap(holding_, previous.holding_);
   return *this;
 }
 Hold::~Hold() {

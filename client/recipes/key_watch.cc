@@ -1,73 +1,71 @@
 #include "client/recipes/key_watch.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
-#include "client/core/outcome.h"
 #include "client/core/patience.h"
-#include "client/core/stream.h"
 #include "client/proto/rpc.pb.h"
 
 namespace conclave::core {
-namespace {
 
-std::string CreateRequest(const Keys& keys, int64_t from, KeyEvents events) {
-  wire::WatchRequest request;
-  wire::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_key(keys.first());
-  create.set_range_end(keys.end());
-  create.set_start_revision(from);
-  if (events == KeyEvents::kFirstDeletion) create.add_filters(wire::WatchCreateRequest::NOPUT);
-  return request.SerializeAsString();
-}
-
-}  // namespace
-
-KeyWatch::KeyWatch(Core* core, std::vector<Keys> keys, int64_t revision, Signal* changed,
+KeyWatch::KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed,
                    KeyEvents events)
+    : KeyWatch(
+          core, keys, revision, changed,
+          events == KeyEvents::kAll ? Ends() : [](const wire::Event&) { return true; },
+          /*previous=*/false) {}
+
+KeyWatch::KeyWatch(Core* core, const Keys& keys, int64_t revision, Signal* changed, Ends ends)
+    : KeyWatch(core, {keys}, revision, changed, std::move(ends), /*previous=*/true) {}
+
+KeyWatch::KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed,
+                   Ends ends, bool previous)
     : core_(core),
-      told_(std::make_shared<Told>(Told{.newest = revision})),
-      run_(core->Start(Run(*core, std::move(keys), events, *changed, told_))) {}
-
-KeyWatch::~KeyWatch() { core_->Stop(run_); }
-
-// Until a deletion if that is all that is asked for, else until the stream is of no more use.
-Co<absl::Status> KeyWatch::Follow(Stream& stream, KeyEvents events, Signal& changed, Told& told) {
-  while (true) {
-    absl::StatusOr<std::optional<std::string>> message = co_await stream.Next();
-    if (!message.ok()) co_return message.status();
-    if (!message->has_value()) co_return absl::UnavailableError("the member has ended the watch");
-    wire::WatchResponse response;
-    if (!response.ParseFromString(**message)) co_return absl::InternalError("unreadable");
-    if (response.canceled()) co_return absl::UnavailableError(response.cancel_reason());
-    if (response.events().empty()) continue;
-    if (events == KeyEvents::kFirstDeletion) co_return absl::OkStatus();
-    told.newest = std::max(told.newest, response.events().rbegin()->kv().mod_revision());
-    changed.Set();
+      changed_(changed),
+      ends_(std::move(ends)),
+      revision_(revision),
+      restores_(core->restores().count()),
+      newest_(revision),
+      received_(&core->lane()),
+      run_(Run()) {
+  for (const Keys& range : keys) {
+    wire::WatchCreateRequest create;
+    create.set_key(range.first());
+    create.set_range_end(range.end());
+    create.set_start_revision(revision + 1);
+    create.set_prev_kv(previous);
+    if (ends_) create.add_filters(wire::WatchCreateRequest::NOPUT);
+    subscriptions_.push_back(std::make_unique<SharedWatchStream::Subscription>(
+        core->watches(), std::move(create), &received_));
   }
+  run_.Start();
 }
 
-Co<void> KeyWatch::Run(Core& core, std::vector<Keys> keys, KeyEvents events, Signal& changed,
-                       std::shared_ptr<Told> told) {
-  const int64_t from = told->newest + 1;
-  StreamSpec spec{.method = "/etcdserverpb.Watch/Watch",
-                  .message = CreateRequest(keys.front(), from, events),
-                  .more = true};
-  Co<absl::StatusOr<std::unique_ptr<Stream>>> open = core.calls().Open(std::move(spec));
-  absl::StatusOr<std::unique_ptr<Stream>> stream = co_await open;
-  absl::Status status = stream.status();
-  if (stream.ok()) {
-    for (size_t i = 1; i < keys.size(); ++i) {
-      (*stream)->Send(CreateRequest(keys[i], from, events));
+absl::Status KeyWatch::Drain(SharedWatchStream::Subscription& subscription) {
+  while (const std::optional<wire::WatchResponse> response = subscription.Take()) {
+    // The cluster may have been restored. If the member only lags behind, a new read does no harm.
+    const bool behind = response->created() && response->header().revision() < revision_;
+    if (behind || restores_ != core_->restores().count()) return RestoredError();
+    if (ends_) {
+      over_ = over_ || std::any_of(response->events().begin(), response->events().end(), ends_);
+    } else if (!response->events().empty()) {
+      newest_ = std::max(newest_, response->events().rbegin()->kv().mod_revision());
+      changed_->Set();
     }
-    absl::Status ended = co_await Follow(**stream, events, changed, *told);
-    status = std::move(ended);
-    if (IsTokenEnded(status)) core.calls().sign_in().Renew((*stream)->token());
   }
-  if (!status.ok()) co_await core.Sleep(kReadAgain);
-  told->over = true;
-  changed.Set();
+  return subscription.status();
+}
+
+Co<void> KeyWatch::Run() {
+  absl::Status status;
+  while (status.ok() && !over_) {
+    co_await received_.Wait();
+    for (const auto& subscription : subscriptions_) status.Update(Drain(*subscription));
+  }
+  subscriptions_.clear();
+  if (!over_) co_await core_->Sleep(kReadAgain);
+  over_ = true;
+  changed_->Set();
 }
 
 }  // namespace conclave::core

@@ -1,14 +1,15 @@
-// Tells when one of some keys changes. It tells of deletions once, of other events each time, and
-// also when it cannot know any more: who is told reads the keys again. Lane only.
+// Reports that one of some keys has changed, so that its owner reads the keys again. It also
+// reports when it can no longer know, as after a lost connection. Lane only.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
 #include "client/core/core.h"
 #include "client/core/lane_tools.h"
-#include "client/core/stream.h"
+#include "client/core/shared_watch_stream.h"
 #include "conclave/kv.h"
 
 namespace conclave::core {
@@ -18,30 +19,38 @@ enum class KeyEvents { kFirstDeletion, kAll };
 class KeyWatch {
  public:
   // Events after `revision`. Sets `changed`, which must outlive this object.
-  KeyWatch(Core* core, std::vector<Keys> keys, int64_t revision, Signal* changed,
+  KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed,
            KeyEvents events = KeyEvents::kFirstDeletion);
-  ~KeyWatch();
+  // Watches for deletions until `ends` returns true for one. The events have the previous pair,
+  // unless that is compacted.
+  using Ends = std::function<bool(const wire::Event& deletion)>;
+  KeyWatch(Core* core, const Keys& keys, int64_t revision, Signal* changed, Ends ends);
   KeyWatch(const KeyWatch&) = delete;
   KeyWatch& operator=(const KeyWatch&) = delete;
 
-  // It will tell no more.
-  bool over() const { return told_->over; }
-  // The revision of the last event; the one it was given before there is any.
-  int64_t newest() const { return told_->newest; }
+  // Returns true once it will report nothing more.
+  bool over() const { return over_; }
+  // Returns the revision of the last event, or the one it was given before there is any.
+  int64_t newest() const { return newest_; }
 
  private:
-  struct Told {
-    bool over = false;
-    int64_t newest = 0;
-  };
+  KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed, Ends ends,
+           bool previous);
 
-  static Co<void> Run(Core& core, std::vector<Keys> keys, KeyEvents events, Signal& changed,
-                      std::shared_ptr<Told> told);
-  static Co<absl::Status> Follow(Stream& stream, KeyEvents events, Signal& changed, Told& told);
+  Co<void> Run();
+  // Reads the subscription's queue. Returns an error if the watch is of no more use.
+  absl::Status Drain(SharedWatchStream::Subscription& subscription);
 
   Core* const core_;
-  const std::shared_ptr<Told> told_;
-  const uint64_t run_;
+  Signal* const changed_;
+  const Ends ends_;  // null for KeyEvents::kAll
+  const int64_t revision_;
+  const uint64_t restores_;
+  int64_t newest_;
+  bool over_ = false;
+  Signal received_;
+  std::vector<std::unique_ptr<SharedWatchStream::Subscription>> subscriptions_;
+  Co<void> run_;
 };
 
 }  // namespace conclave::core

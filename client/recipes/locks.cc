@@ -16,13 +16,10 @@ using core::Core;
 
 // ---- Mutex. ----
 
-Mutex::Mutex(Client client, std::string name, HoldOptions options)
-    : client_(std::move(client)), name_(std::move(name)), options_(std::move(options)) {}
-
 Future<Hold> Mutex::Lock() const { return core::MakeHold(client_, {.name = name_}, options_); }
 
 Future<std::optional<Hold>> Mutex::TryLock() const {
-  return client_.runtime()->Run<std::optional<Hold>>(
+  Future<std::optional<Hold>> tried = client_.runtime()->Run<std::optional<Hold>>(
       [name = name_, choice = core::ChoiceOf(client_, options_)](Core& core) {
         return core::TryTurn(core, {.name = name}, choice);
       },
@@ -34,12 +31,10 @@ Future<std::optional<Hold>> Mutex::TryLock() const {
         if (!hold.ok()) return hold.status();
         return std::optional<Hold>(*std::move(hold));
       });
+  return std::move(tried).WithTimeout(client_.timeout());
 }
 
 // ---- RwMutex. ----
-
-RwMutex::RwMutex(Client client, std::string name, HoldOptions options)
-    : client_(std::move(client)), name_(std::move(name)), options_(std::move(options)) {}
 
 Future<Hold> RwMutex::Lock() const {
   return core::MakeHold(client_, {.name = name_, .own_folder = "write/"}, options_);
@@ -50,12 +45,6 @@ Future<Hold> RwMutex::LockShared() const {
 }
 
 // ---- Semaphore. ----
-
-Semaphore::Semaphore(Client client, std::string name, int places, HoldOptions options)
-    : client_(std::move(client)),
-      name_(std::move(name)),
-      places_(places),
-      options_(std::move(options)) {}
 
 Future<Hold> Semaphore::Acquire() const {
   return core::MakeHold(

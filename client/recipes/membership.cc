@@ -30,11 +30,12 @@ Co<absl::StatusOr<std::shared_ptr<Membership>>> Membership::Join(Core& core, std
                                                                  Duration timeout) {
   auto state = std::make_shared<State>(
       State{.core = &core, .key = std::move(key), .value = std::move(value), .ttl = ttl});
+  const Instant deadline = After(core.lane().Now(), timeout);
   Co<absl::StatusOr<std::shared_ptr<Lease>>> grant = Lease::Grant(core, ttl, timeout);
   absl::StatusOr<std::shared_ptr<Lease>> lease = co_await grant;
   if (!lease.ok()) co_return lease.status();
   state->lease = *std::move(lease);
-  Co<absl::Status> put = Register(*state, timeout);
+  Co<absl::Status> put = Register(*state, deadline - core.lane().Now());
   const absl::Status registered = co_await put;
   if (!registered.ok()) co_return registered;
   state->keeper = core.Start(Keep(state));
@@ -55,6 +56,7 @@ Co<void> Membership::WaitUntilGone(State& state) {
 Co<void> Membership::Keep(std::shared_ptr<State> state) {
   while (true) {
     co_await WaitUntilGone(*state);
+    if (state->core->closing()) co_return;
     if (state->lease->state() == SessionState::kLost) {
       Co<absl::StatusOr<std::shared_ptr<Lease>>> grant =
           Lease::Grant(*state->core, state->ttl, kRepeatedCall);

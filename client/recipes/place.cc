@@ -178,8 +178,8 @@ Co<absl::Status> Holding::SetValue(std::string value, Duration timeout) {
   const Fence& fence = state->fence;
   const Instant deadline = After(state->core->lane().Now(), timeout);
   while (true) {
-    const Duration left = deadline - state->core->lane().Now();
-    Co<absl::StatusOr<std::optional<KeyValue>>> get = Get(*state->core, fence.key, {}, left);
+    Co<absl::StatusOr<std::optional<KeyValue>>> get =
+        Get(*state->core, fence.key, {}, deadline - state->core->lane().Now());
     const absl::StatusOr<std::optional<KeyValue>> now = co_await get;
     if (!now.ok()) co_return now.status();
     if (!now->has_value() || (*now)->create_revision != fence.token) break;
@@ -187,8 +187,8 @@ Co<absl::Status> Holding::SetValue(std::string value, Duration timeout) {
     if ((*now)->value == value) co_return absl::OkStatus();
     Txn txn;
     txn.If(Unchanged(**now)).Then(PutOp(fence.key, value, {.lease = state->lease->id()}));
-    Co<absl::StatusOr<TxnResult>> commit =
-        core::Commit(*state->core, std::move(txn), Repeat::kFreely, left);
+    Co<absl::StatusOr<TxnResult>> commit = core::Commit(
+        *state->core, std::move(txn), Repeat::kFreely, deadline - state->core->lane().Now());
     const absl::StatusOr<TxnResult> result = co_await commit;
     if (!result.ok()) co_return result.status();
   }

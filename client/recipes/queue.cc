@@ -20,6 +20,7 @@ struct Standing {
   bool gone = false;     // the own key is not there any more
   bool owns = false;
   std::vector<Keys> waits_for = {};  // one of them must go first
+  int64_t older = 0;                 // of a semaphore: the number of keys before the own one
 };
 
 using Looked = absl::StatusOr<Standing>;
@@ -65,7 +66,7 @@ Co<Looked> Look(const QueueRules& rules, Place& place, Duration timeout) {
   wire::TxnRequest txn;
   *txn.add_success() = RequestOpOf(GetOp(place.key()));
   wire::RangeRequest& before = *txn.add_success()->mutable_request_range();
-  before = AheadOf(rules, /*newest_first=*/true, rules.places);
+  before = AheadOf(rules, /*newest_first=*/true, /*limit=*/rules.places > 1 ? 0 : 1);
   before.set_max_create_revision(place.token() - 1);
   before.set_keys_only(true);
   Co<absl::StatusOr<wire::TxnResponse>> commit =
@@ -80,15 +81,35 @@ Co<Looked> Look(const QueueRules& rules, Place& place, Duration timeout) {
   standing.owns = !standing.gone && older.kvs_size() < rules.places;
   if (!SEEDED_BUG(kCampaignOutlivesSession)) standing.waits_for.emplace_back(place.key());
   if (rules.places > 1) {
-    standing.waits_for.push_back(Keys::Prefix(fmt::format("{}/{}", rules.name, rules.ahead)));
+    standing.older = older.kvs_size();
   } else if (older.kvs_size() > 0) {
     standing.waits_for.emplace_back(older.kvs(0).key());
   }
   co_return standing;
 }
 
+// Returns a watch that is over when another look may show something else.
+std::unique_ptr<KeyWatch> WatchQueue(const QueueRules& rules, const Standing& standing,
+                                     const Place& place, Signal* changed) {
+  if (rules.places == 1) {
+    return std::make_unique<KeyWatch>(&place.core(), standing.waits_for, standing.revision,
+                                      changed);
+  }
+  // Any holder of a semaphore may leave first. A waiter counts the deletions of older keys, and
+  // reads the queue only when it can enter.
+  const auto can_enter = [older = std::make_shared<int64_t>(standing.older), places = rules.places,
+                          token = place.token()](const wire::Event& deletion) {
+    if (!deletion.has_prev_kv()) return true;
+    const int64_t deleted = deletion.prev_kv().create_revision();
+    return deleted == token || (deleted < token && --*older < places);
+  };
+  return std::make_unique<KeyWatch>(&place.core(),
+                                    Keys::Prefix(fmt::format("{}/{}", rules.name, rules.ahead)),
+                                    standing.revision, changed, can_enter);
+}
+
 // Until a look may show something else.
-Co<void> WaitForChange(const Standing& standing, Place& place) {
+Co<void> WaitForChange(const QueueRules& rules, const Standing& standing, Place& place) {
   Core& core = place.core();
   const Lease& lease = place.lease();
   Signal changed(&core.lane());
@@ -98,8 +119,8 @@ Co<void> WaitForChange(const Standing& standing, Place& place) {
     while (lease.state() == SessionState::kInDoubt) co_await changed.Wait();
     co_return;
   }
-  const KeyWatch watch(&core, standing.waits_for, standing.revision, &changed);
-  while (!watch.over() &&
+  const std::unique_ptr<KeyWatch> watch = WatchQueue(rules, standing, place, &changed);
+  while (!watch->over() &&
          (lease.state() != SessionState::kLost || SEEDED_BUG(kCampaignOutlivesSession))) {
     co_await changed.Wait();
   }
@@ -136,7 +157,11 @@ class Turn {
 };
 
 Co<bool> Turn::TriesAgain(absl::Status failed) {
-  if (IsPassing(failed)) co_return true;
+  if (IsPassing(failed)) {
+    // A call with a very short time limit fails without waiting for anything.
+    co_await core_.Sleep(kReadAgain);
+    co_return true;
+  }
   if (!patient_ || !IsOutOfSpace(failed) || SEEDED_BUG(kSpaceNotWaitedFor)) co_return false;
   co_await core_.Sleep(kUntilSpace);
   co_return true;
@@ -164,6 +189,7 @@ Co<absl::Status> Turn::Open() {
 
 Co<absl::StatusOr<Entered>> Turn::Stand() {
   if (rules_.name.empty()) co_return absl::InvalidArgumentError("the name is empty");
+  if (rules_.places < 1) co_return absl::InvalidArgumentError("a semaphore needs at least 1 place");
   while (true) {
     absl::Status opened = co_await Open();
     if (!opened.ok()) co_return opened;
@@ -206,7 +232,9 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
       co_return std::make_shared<Holding>(std::move(place), standing.revision);
     }
     // Enter has not told whom to wait for.
-    if (standing.owns || !standing.waits_for.empty()) co_await WaitForChange(standing, *place);
+    if (standing.owns || !standing.waits_for.empty()) {
+      co_await WaitForChange(rules_, standing, *place);
+    }
     const bool lost = place->lease().state() == SessionState::kLost;
     if (lost && !SEEDED_BUG(kCampaignOutlivesSession)) co_return nullptr;
     Co<Looked> look = Look(rules_, *place, session_.timeout);

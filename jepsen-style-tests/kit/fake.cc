@@ -24,10 +24,11 @@ void ExpectMethod(FakeStore& store, std::string_view method) {
 Fake::Fake() : store_(std::make_shared<FakeStore>()) {}
 Fake::~Fake() = default;
 
-Client Fake::Connect(ClientOptions options) const {
+Client Fake::Connect(ClientOptions options, const Namespace& keys) const {
   options.endpoints = {"fake"};
   return internal::BeginIn(
-      std::make_shared<FakeEnvironment>(store_, std::exchange(options.executor, nullptr)), options);
+      std::make_shared<FakeEnvironment>(store_, std::exchange(options.executor, nullptr)), options,
+      keys);
 }
 
 void Fake::Advance(std::chrono::nanoseconds duration) const { store_->lane().Advance(duration); }

@@ -13,6 +13,7 @@
 #include "conclave/group.h"
 #include "conclave/locks.h"
 #include "conclave/testing/fake.h"
+#include "jepsen-style-tests/kit/client_on_fake.h"
 #include "jepsen-style-tests/kit/stopwatch_for_test.h"
 #include "kvstore/proto/rpc.pb.h"
 
@@ -21,17 +22,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class FakeClassesTest : public ::testing::Test {
- protected:
-  template <typename Request>
-  void Call(const std::string& method, const Request& request) {
-    const auto answer = client_.Call("/etcdserverpb." + method, request.SerializeAsString()).Wait();
-    ASSERT_TRUE(answer.ok()) << method << ": " << answer.status();
-  }
-
-  const Fake fake_;
-  const Client client_ = fake_.Connect();
-};
+class FakeClassesTest : public ClientOnFake {};
 
 TEST_F(FakeClassesTest, Locks) {
   const RwMutex table(client_, "table");
@@ -98,15 +89,7 @@ TEST_F(FakeClassesTest, ARollOutInSteps) {
 }
 
 TEST_F(FakeClassesTest, UsersSignIn) {
-  etcdserverpb::AuthUserAddRequest user;
-  user.set_name("root");
-  user.set_password("secret");
-  Call("Auth/UserAdd", user);
-  etcdserverpb::AuthUserGrantRoleRequest role;
-  role.set_user("root");
-  role.set_role("root");
-  Call("Auth/UserGrantRole", role);
-  Call("Auth/AuthEnable", etcdserverpb::AuthEnableRequest());
+  EnableAuthentication();
   EXPECT_FALSE(client_.Put("a", "1").Wait().ok());
   const Client root = fake_.Connect({.user = "root", .password = "secret"});
   EXPECT_TRUE(root.Put("a", "1").Wait().ok());

@@ -1,14 +1,26 @@
 // The client of a Conclave cluster, or of any other that speaks etcd v3: keys, transactions,
-// watches and sessions. Elections are in election.h, locks in locks.h.
+// watches and sessions. Elections are in election.h, locks in locks.h, a local cache in cache.h.
 //
 //   conclave::Client client("db1:2379,db2:2379,db3:2379");
 //   if (auto put = client.Put("greeting", "hello").Wait(); !put.ok()) return Fail(put.status());
 //
-// A Client is a handle: copies share the connection, and the last of them ends it, within a second.
-// Sessions, holds and members of groups count as copies, also one that a callback has just been
-// given: where callbacks refer to what ends next, Close the client first.
-// A global Client must be closed before main returns. Any function may be called on any thread.
-// Errors have the store's codes and texts; a key that is not there is no error.
+// A Client is a handle. Copies share the connection, and destroying the last one closes it within a
+// second. Futures, sessions, holds, watchers and members of groups count as copies, including one
+// that a callback has just received. Call Close first if callbacks refer to objects that are about
+// to be destroyed. Close a global Client before main returns.
+//
+// Threads: any thread may call any function of the library. A function that returns a Future does
+// not block. Its work runs on the client's I/O thread, and your code runs only where a comment
+// says.
+//
+// Errors: a Future can end with the errors listed in future.h. A request to the store can also end
+// with these, which have the store's codes and texts:
+//   Unavailable        no member could serve it within the time limit; the text has the cause
+//   DeadlineExceeded   no response arrived within the time limit
+//   InvalidArgument    a bad key, range, endpoint or password, or a request that is too large
+//   PermissionDenied   the user lacks a permission
+//   ResourceExhausted  the store is out of space, or a rate limit was reached
+// After a failed write, MayBeApplied tells whether it may have taken effect.
 #pragma once
 
 #include <chrono>
@@ -18,10 +30,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "conclave/connection.h"
 #include "conclave/fence.h"
 #include "conclave/future.h"
 #include "conclave/kv.h"
@@ -34,16 +48,15 @@ namespace conclave {
 
 namespace core {
 class Runtime;
-class StreamState;
 }  // namespace core
 
-// Files in PEM, for endpoints with https; they are read again for each connection.
+// PEM files for https endpoints. They are read again for each connection.
 struct TlsOptions {
-  // Whose certificates are trusted; empty: the system's authorities.
+  // The trusted CAs. Empty: the system's.
   std::string ca_file = {};
-  // How the client shows who it is; empty: it does not.
+  // The client's certificate and private key. Empty: it presents none.
   std::string cert_file = {}, key_file = {};
-  // The name that certificates must have, if not the endpoint's.
+  // The name that the server's certificate must have, if not the endpoint's.
   std::string server_name = {};
 };
 
@@ -60,85 +73,154 @@ struct ClientOptions {
   // "host:port", "http://host:port", "https://host:port", "unix:/path": members of one cluster.
   std::vector<std::string> endpoints = {};
   TlsOptions tls = {};
-  // The client signs in by itself, and again when its token ends.
+  // The client authenticates by itself, and again when its token expires.
   std::string user = {}, password = {};
   std::string token = {};  // or a token that is sent as it is
-  // For a call with all its attempts; not for what waits for others, such as Campaign and Lock.
+  // The limit of a call with all its attempts. Operations that wait for other processes, such as
+  // Campaign and Lock, have no limit unless you use Future::WithTimeout.
   std::chrono::milliseconds timeout{5000};
   std::string proxy = {};  // HTTP CONNECT, "host:port"; empty: none, whatever the environment says
-  // Runs callbacks: one at a time, in order. Empty: a thread of the client's own does.
+  // Runs callbacks, and is then what comments call the callback thread. The client runs them one at
+  // a time and in order. Empty: the client starts a thread for them.
   std::function<void(absl::AnyInvocable<void()>)> executor = {};
-  // Told of each call, on the client's I/O thread: it must not wait for anything.
+  // Called after each unary call, on the client's I/O thread. It must not block.
   std::function<void(const CallRecord&)> observer = {};
 };
 
-// The new value from the present pair, if there is one. An error ends the Update with it. It may
-// run several times; on the thread that waits for the Update, else on the callback thread.
+// A key prefix for a whole client. The client adds it to every key that it sends and removes it
+// from every key that it returns, in elections, locks and configurations too. Client::Call and
+// Client::Stream send their messages unchanged.
+class Namespace {
+ public:
+  // Uses `prefix` as it is, so include a separator: "team-a/". Empty: no namespace.
+  explicit Namespace(std::string prefix = {}) : prefix_(std::move(prefix)) {}
+  // Returns the prefix.
+  const std::string& prefix() const { return prefix_; }
+
+ private:
+  std::string prefix_;
+};
+
+// Computes a key's new value from its current pair, if it exists. An error ends the Update with
+// that error.
 using UpdateFunction =
     absl::AnyInvocable<absl::StatusOr<std::string>(const std::optional<KeyValue>& now)>;
 
-// The answers of a method that sends many, in serialized messages.
+// The serialized responses of a streaming method. Destroying it cancels the call, after a
+// waiting Next has finished.
 class MessageStream {
  public:
-  MessageStream(std::shared_ptr<core::StreamState> state, std::shared_ptr<void> client);
+  // For the library.
+  MessageStream(std::shared_ptr<core::Feed<std::optional<std::string>>> state,
+                std::shared_ptr<void> client);
   MessageStream(MessageStream&& other) noexcept = default;
-  ~MessageStream();  // gives up what is still to come
+  ~MessageStream();
 
-  // None: that was all. One call at a time.
+  // Returns the next response, or nullopt after the last. The client's time limit applies only to
+  // connecting. Fails with the method's own errors, or Unavailable if the connection breaks. The
+  // call is not repeated then. Take each Future before you call Next again.
   Future<std::optional<std::string>> Next();
 
  private:
   std::shared_ptr<void> client_;
-  std::shared_ptr<core::StreamState> state_;
+  std::shared_ptr<core::Feed<std::optional<std::string>>> state_;
+};
+
+// The pages of a range, all read at one revision.
+class Pager {
+ public:
+  // For the library.
+  Pager(std::shared_ptr<core::Feed<std::optional<Listing>>> state, std::shared_ptr<void> client);
+  Pager(Pager&& other) noexcept = default;
+  ~Pager();
+
+  // Returns the next page, or nullopt after the last. An empty range has one empty page. Each page
+  // has the client's time limit, and Next may be called again after an error. OutOfRange: the
+  // revision was compacted meanwhile. Take each Future before you call Next again.
+  Future<std::optional<Listing>> Next();
+
+ private:
+  std::shared_ptr<void> client_;
+  std::shared_ptr<core::Feed<std::optional<Listing>>> state_;
 };
 
 class Client {
  public:
+  // The constructors do no I/O and cannot fail. Calls report what is wrong with the options.
   explicit Client(std::string_view endpoints);  // separated by commas
-  // No I/O, and it cannot fail: calls tell what is wrong with the options.
   explicit Client(ClientOptions options);
+  Client(const ClientOptions& options, const Namespace& keys);
   // For the library and its tests.
   explicit Client(std::shared_ptr<core::Runtime> runtime);
 
-  // The same connection, another time limit.
+  // Returns a copy that shares the connection and has another time limit.
   Client WithTimeout(std::chrono::milliseconds timeout) const;
 
+  // Returns the key's pair, or nullopt if the key does not exist. OutOfRange: `options.revision`
+  // is compacted or in the future.
   Future<std::optional<KeyValue>> Get(std::string_view key, ReadOptions options = {}) const;
+  // Returns the pairs of a range in one response. OutOfRange as for Get.
   Future<Listing> List(Keys keys, ListOptions options = {}) const;
+  // Returns a reader for a range that is too large for one response. `options.limit` is the number
+  // of keys in a page. With 0 the client adapts it to the size of the values and the speed of the
+  // link. Next fails with InvalidArgument unless the order is by key.
+  Pager ListPages(Keys keys, ListOptions options = {}) const;
+  // Writes the key and returns the new revision. NotFound: `options.lease` does not exist.
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;
+  // Writes the key on a new lease that is not kept alive, so the store deletes the key after `ttl`
+  // (see SessionOptions::ttl). Returns the new revision. InvalidArgument: `ttl` is not positive.
+  Future<Written> PutWithTtl(std::string_view key, std::string_view value,
+                             std::chrono::milliseconds ttl) const;
+  // Deletes the keys and returns their number, which may be 0.
   Future<Deleted> Delete(Keys keys) const;
+  // Runs the transaction and returns its results. A false condition is no error: see `succeeded`.
+  // Fails as the single operations do.
   Future<TxnResult> Commit(Txn txn) const;
-  // Reads, asks for the new value and writes it, again until nobody came between.
+  // Updates the key by compare-and-swap, keeps its lease, and returns the new revision and the
+  // previous pair. Calls `update` again after each conflict. DeadlineExceeded: the conflicts lasted
+  // for the whole time limit.
+  //
+  // The update starts when you take the Future. `update` runs on the thread that calls Wait, and
+  // Wait rethrows its exceptions. With Then, co_await or Detach it runs on the callback thread, and
+  // an exception becomes the error Unknown. A Future that is not taken within a second starts
+  // anyway, and `update` runs on the callback thread until you call Wait.
   Future<Written> Update(std::string_view key, UpdateFunction update) const;
+  // Returns a watcher of the keys. It starts with its first Next or Each, which report errors.
   Watcher Watch(Keys keys, WatchOptions options = {}) const;
+  // Grants a lease and returns a session that keeps it alive.
   Future<Session> OpenSession(SessionOptions options = {}) const;
-  // Whether the holder that showed this fence held when the store was asked.
+  // Returns true if the fencing token was still valid when the server checked it.
   Future<bool> Check(const Fence& fence) const;
+  // Returns an observer of this client's connection to the cluster. Does not block or fail.
+  ConnectionObserver ObserveConnection() const;
 
-  // Any other method, in serialized messages.
+  // Calls any unary method, such as "/etcdserverpb.Maintenance/Status", and returns the serialized
+  // response. Fails with the method's own errors.
   Future<std::string> Call(std::string_view method, std::string_view message) const;
+  // Returns the responses of a streaming method. The call starts with the first Next.
   MessageStream Stream(std::string_view method, std::string_view message) const;
 
-  // From now on, for all copies: members besides the endpoints are used as well, where they say
-  // that clients reach them (--advertise-client-urls), also those that join later.
+  // Makes all copies use every member of the cluster at its --advertise-client-urls, including
+  // members that join later. Does not block or fail.
   void FollowMembers() const;
 
-  // For all copies: what is under way ends with Cancelled. No callback runs once it has returned.
+  // Cancels all operations of all copies and revokes their sessions. Blocks for a second at most,
+  // and until queued callbacks have run. Later operations end with Cancelled.
   void Close() const;
 
-  const std::shared_ptr<core::Runtime>& runtime() const { return runtime_; }  // for the library
+  // Returns the time limit of this copy.
   std::chrono::milliseconds timeout() const { return timeout_; }
+  const std::shared_ptr<core::Runtime>& runtime() const { return runtime_; }  // for the library
 
  private:
   std::shared_ptr<core::Runtime> runtime_;
   std::chrono::milliseconds timeout_;
 };
 
-// Of a write that failed: whether it may have been done, or still be. False: it had no effect and
-// will have none.
+// Returns true if the write that failed with `status` may have taken effect, or still may.
 bool MayBeApplied(const absl::Status& status);
 
-// "host:port" or a URL as the name resolver of etcd's Go client reads it.
+// Returns "host:port" or a URL in the form that the name resolver of etcd's Go client reads.
 std::string GrpcEndpoint(std::string_view address);
 
 }  // namespace conclave

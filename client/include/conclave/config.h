@@ -123,8 +123,10 @@ class ConfigHandle {
 template <typename T>
 class Config {
  public:
-  // Waits for a server, for start_timeout at most. Unavailable: none answered, and there is neither
-  // a file of use nor a fallback. Else the document is not there, or was refused.
+  // Returns the configuration. Blocks until a server answers, for start_timeout at most. `parse`
+  // and `validate` run on this thread for the first value, and later on the callback thread.
+  // Unavailable: no server answered, and there is neither a usable file nor a fallback.
+  // FailedPrecondition: the document does not exist or was rejected.
   static absl::StatusOr<Config> Open(const Client& client, std::string name,
                                      ConfigOptions<T> options = {}) {
     absl::StatusOr<internal::ConfigHandle> handle =
@@ -133,9 +135,9 @@ class Config {
     return Config(*std::move(handle));
   }
 
-  // Never waits, and is never null. The value does not change: who keeps the pointer keeps that
-  // moment's settings.
+  // Returns the current value, which is never null and never changes. Does no I/O.
   std::shared_ptr<const T> Get() const { return std::static_pointer_cast<const T>(handle_.Get()); }
+  // Returns the value's version, source and age, and the last problem. Does no I/O.
   ConfigState state() const { return handle_.state(); }
 
   // Calls `changed` on the client's callback thread for each new value, and at once if there has
@@ -147,7 +149,7 @@ class Config {
     });
   }
 
-  // The process works badly with this value: operators see it, and a roll-out counts it.
+  // Reports to operators and to a rollout that this value works badly. Does not block or fail.
   void ReportFailing(std::string_view reason) const { handle_.ReportFailing(reason); }
 
   // For the library.

@@ -88,25 +88,30 @@ struct ConfigChange {
   std::optional<ConfigSteps> steps = {};
 };
 
+// Threads and common errors are described in client.h.
 class ConfigStore {
  public:
+  // Does no I/O and cannot fail.
   explicit ConfigStore(Client client) : client_(std::move(client)) {}
 
-  // NotFound: there is no such document.
+  // Returns the documents, the schema and the rollout stage. NotFound: there is no such document.
   Future<ConfigContents> Read(std::string_view name) const;
   // Changes all that is named, or nothing; layers that are not named stay, and those with the text
   // of no value at all, std::nullopt, go. Returns the new version of each document.
-  // InvalidArgument: what is wrong, with line and pointer. Aborted: who was faster.
+  // InvalidArgument: a validation error, with line and pointer. Aborted: a conflicting change.
   Future<std::map<std::string, std::int64_t>> Publish(
       std::map<std::string, std::optional<std::string>> texts, ConfigChange change) const;
   // Publishes the texts of an older version; 0: of the one before this one. A roll-out that is
   // under way is given up instead. Returns the number of the version that is in force then.
+  // NotFound: there is no such version. Otherwise it fails as Publish does.
   Future<std::int64_t> Rollback(std::string_view name, std::int64_t version,
                                 ConfigChange change) const;
-  // The newest first.
+  // Returns at most `limit` versions, the newest first.
   Future<std::vector<ConfigVersion>> History(std::string_view name, std::int64_t limit = 100) const;
+  // Returns the last report of each process that reads the configuration.
   Future<std::vector<ConfigInstance>> Instances(std::string_view name) const;
-  // What every later version must be like; none: anything. Refused if the present one is not.
+  // Sets the JSON Schema for later versions, or removes it with nullopt. InvalidArgument: the
+  // schema is invalid, or the current version does not match it.
   Future<void> SetSchema(std::string_view name, std::optional<std::string> schema) const;
 
   // Moves a roll-out from step to step until it has ended: the text says why it was given up, and

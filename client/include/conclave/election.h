@@ -1,5 +1,6 @@
-// Elects one leader among all who stand under one name, in any process, in C++ or in Go with
-// etcd's package concurrency. The name is a key prefix that nothing else may use.
+// Processes that campaign under the same name elect one leader. They may use this library or etcd's
+// Go package concurrency. The name is a key prefix that nothing else may use. Threads and common
+// errors are described in client.h.
 //
 //   conclave::Election election(client, "jobs/leader", {.value = "host7"});
 //   absl::Status ended = election.Run([&](conclave::Hold& lead, std::stop_token stop) {
@@ -12,6 +13,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <utility>
 
 #include "conclave/hold.h"
 
@@ -19,7 +21,8 @@
 namespace conclave {
 
 namespace core {
-class ObserverState;
+template <typename T>
+class Feed;
 }
 
 struct Candidate {
@@ -27,45 +30,60 @@ struct Candidate {
   Fence fence;
 };
 
-// Who leads, and how many stand.
+// The leader and the number of candidates.
 struct Leadership {
-  std::optional<Candidate> leader;  // none: nobody leads
+  std::optional<Candidate> leader;  // nullopt: there is no candidate
   std::int64_t candidates = 0;      // the leader included
   std::int64_t revision = 0;
 };
 
 class Observer {
  public:
-  Observer(std::shared_ptr<core::ObserverState> state, std::shared_ptr<void> client);
+  // For the library.
+  Observer(std::shared_ptr<core::Feed<Leadership>> state, std::shared_ptr<void> client);
   Observer(Observer&& other) noexcept = default;
   ~Observer();
 
-  // The present leadership first, then each change of the leader or its value. Changes that follow
-  // one another quickly may come as one. One call at a time; an error is the last result.
+  // Returns the current leadership first, then each change of the leader or its value. Quick
+  // changes may arrive as one. Has no time limit and waits through outages. Take each Future before
+  // you call Next again. InvalidArgument and PermissionDenied are final.
   Future<Leadership> Next();
+  // Calls `each` on the callback thread with every result of Next, until the first error.
+  void Each(absl::AnyInvocable<void(absl::StatusOr<Leadership>)> each);
+  // Stops the observer, as Watcher::Cancel does. The destructor ends Each in the same way, but lets
+  // a waiting Next finish.
+  void Cancel();
 
  private:
   std::shared_ptr<void> client_;
-  std::shared_ptr<core::ObserverState> state_;
+  std::shared_ptr<core::Feed<Leadership>> state_;
 };
 
-// Called whenever this process leads. It should return soon once `stop` is requested: when a third
-// of the session's time is left, when the leadership is lost, or when Run is to end.
+// Called whenever this process leads. It should return soon after `stop` is requested, which
+// happens when a third of the session's TTL is left, when the leadership is lost, and when Run is
+// stopped. The request comes from a thread of its own, so blocked callbacks do not delay it.
 using LeadFunction = std::function<void(Hold& lead, std::stop_token stop)>;
 
 class Election {
  public:
-  Election(Client client, std::string name, HoldOptions options = {});
+  // The constructors do no I/O and cannot fail. `options` may be omitted or a braced list.
+  template <typename = void>
+  Election(Client client, std::string name, HoldOptions options)
+      : client_(std::move(client)), name_(std::move(name)), options_(std::move(options)) {}
+  Election(Client client, std::string name, internal::InlineHoldOptions options = {})
+      : Election(std::move(client), std::move(name), options.Copy()) {}
 
-  // Until elected, however long that takes, through lost sessions. Cancelled, it leaves no key.
+  // Returns the leadership once this process is elected. Waits through outages and lost sessions,
+  // so add Future::WithTimeout for a limit. Leaves no key if it is cancelled or times out.
+  // FailedPrecondition: HoldOptions::session is lost, or already campaigns under this name.
   Future<Hold> Campaign() const;
-  // Stands for election and calls `lead` on this thread, again and again. When `lead` returns, Run
-  // gives up the leadership and stands again at the end of the queue; after a second, if nobody
-  // had asked `lead` to return. Ends with OK when `stop` is requested; else only if it is
-  // hopeless, such as for want of a permission.
+  // Campaigns and calls `lead` on this thread, in a loop. When `lead` returns, Run resigns and
+  // campaigns again from the end of the queue. It pauses for a second if `lead` returned without a
+  // stop request. Blocks until `stop` is requested and returns OK, or returns Campaign's error.
   absl::Status Run(const LeadFunction& lead, std::stop_token stop = {}) const;
-  // None: nobody leads.
+  // Returns the current leader, or nullopt if there is none.
   Future<std::optional<Candidate>> Leader() const;
+  // Returns an observer of the leadership. It starts with its first Next or Each.
   Observer Observe() const;
 
  private:

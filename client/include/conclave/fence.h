@@ -17,9 +17,9 @@ struct Fence {
   std::string key;
   std::int64_t token = 0;
 
-  // "jobs/leader/3f2a@1842".
+  // Returns a string such as "jobs/leader/3f2a@1842".
   std::string ToString() const;
-  // InvalidArgument: not what ToString writes.
+  // Returns the fence that ToString wrote. InvalidArgument: `text` has another form.
   static absl::StatusOr<Fence> Parse(std::string_view text);
 
   friend bool operator==(const Fence&, const Fence&) = default;

@@ -57,14 +57,17 @@ class FlagValue {
   FlagValue(List list) : value_(std::move(list)) {}
   FlagValue(Structure structure) : value_(std::move(structure)) {}
 
+  // Returns true for JSON's null.
   bool IsNull() const { return std::holds_alternative<std::monostate>(value_); }
-  // Null if it is of another type. T is bool, std::int64_t, double, std::string, List or Structure.
+  // Returns the value, or null if it has another type. T is bool, std::int64_t, double,
+  // std::string, List or Structure.
   template <typename T>
   const T* As() const {
     return std::get_if<T>(&value_);
   }
-  // A member of a structure; a null value if there is none.
+  // Returns a member of a structure, or a null value if there is none.
   const FlagValue& operator[](std::string_view name) const;
+  // Returns the value as JSON text.
   std::string ToJson() const;
 
   // 1 and 1.0 differ.
@@ -109,13 +112,15 @@ struct FlagOptions {
 class Flags {
  public:
   // Reads the configuration `name` and follows it. Blocks until a server has answered, or for three
-  // seconds.
+  // seconds. Fails as Config::Open does.
   static absl::StatusOr<Flags> Open(const Client& client, std::string name = "flags",
                                     FlagOptions options = {});
-  // These flags for good, without a server: for tests. InvalidArgument: what cannot be evaluated,
-  // with its JSON pointer.
+  // Returns fixed flags that need no server, for tests. InvalidArgument: a flag cannot be
+  // evaluated. The text has its JSON pointer.
   static absl::StatusOr<Flags> FromJson(std::string_view document);
 
+  // Return the flag's value, or `fallback` if it is missing, disabled or of another type. They run
+  // on the calling thread, without I/O.
   bool GetBooleanValue(std::string_view flag, bool fallback,
                        const EvaluationContext& context = {}) const;
   std::string GetStringValue(std::string_view flag, std::string_view fallback,
@@ -127,6 +132,7 @@ class Flags {
   FlagValue GetObjectValue(std::string_view flag, FlagValue fallback,
                            const EvaluationContext& context = {}) const;
 
+  // Return the same value with its variant, the reason and any error.
   EvaluationDetails<bool> GetBooleanDetails(std::string_view flag, bool fallback,
                                             const EvaluationContext& context = {}) const;
   EvaluationDetails<std::string> GetStringDetails(std::string_view flag, std::string_view fallback,
@@ -139,7 +145,7 @@ class Flags {
   EvaluationDetails<FlagValue> GetObjectDetails(std::string_view flag, FlagValue fallback,
                                                 const EvaluationContext& context = {}) const;
 
-  // As Config's; of flags FromJson they say and do nothing.
+  // These work as Config's do. They do nothing for flags made by FromJson.
   ConfigState state() const;
   void ReportFailing(std::string_view reason) const;
 

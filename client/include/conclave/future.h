@@ -1,14 +1,23 @@
-// One operation that is under way. Every call of the library returns one, and it is taken once: by
-// Wait, Then, co_await or Detach. A Future that is destroyed before it was taken cancels its
-// operation. Any thread may use it, one at a time; Cancel may come from any thread at any time.
+// The result of an operation that is under way. Every call of the library returns a Future. Take it
+// once, with Wait, Then, co_await or Detach. A Future that is destroyed before it was taken cancels
+// its operation. One thread at a time may use a Future, but any thread may call Cancel at any time.
 //
 //   absl::StatusOr<conclave::Written> put = client.Put("greeting", "hello").Wait();
 //   client.Get("greeting").Then([](auto found) { ... });   // runs on the client's callback thread
-//   const auto found = co_await client.Get("greeting");    // goes on on the callback thread
+//   const auto found = co_await client.Get("greeting");    // resumes on the callback thread
+//   auto hold = mutex.Lock().WithTimeout(10s).Wait();      // gives up after 10 s
 //
-// GCC 12 miscompiles some uses of co_await: let it stand alone or initialise a variable.
+// Every Future can end with these errors, in addition to those that its function names:
+//   Cancelled           Cancel or Client::Close was called
+//   DeadlineExceeded    the limit of WithTimeout has passed
+//   FailedPrecondition  the result was already taken, or this process is a child of fork
+//
+// GCC 12 miscompiles some uses of co_await. Let it stand alone or initialise a variable, and do not
+// construct a struct that has strings, such as ConfigChange, inside the expression. A braced list
+// for HoldOptions is safe.
 #pragma once
 
+#include <chrono>
 #include <coroutine>
 #include <memory>
 #include <optional>
@@ -22,13 +31,13 @@
 #pragma GCC visibility push(default)
 namespace conclave {
 
-// What an operation comes to: absl::StatusOr<T>, or absl::Status where there is nothing to tell.
+// The result of an operation: absl::StatusOr<T>, or absl::Status if it has no value.
 template <typename T>
 using Result = std::conditional_t<std::is_void_v<T>, absl::Status, absl::StatusOr<T>>;
 
 namespace internal {
 
-// What a Future shares with whoever carries the operation out (client/core/operation.h).
+// The state that a Future shares with its operation (client/core/operation.h).
 class PendingBase {
  public:
   PendingBase();
@@ -37,8 +46,11 @@ class PendingBase {
   PendingBase& operator=(const PendingBase&) = delete;
 
   void Wait();
+  bool WaitFor(std::chrono::milliseconds longest);
   void Then(absl::AnyInvocable<void()> done);
+  void Detach();
   void Cancel();
+  void CancelAfter(std::chrono::milliseconds timeout);
 
   class Impl;
   Impl& impl() { return *impl_; }
@@ -50,14 +62,18 @@ class PendingBase {
 template <typename T>
 class Pending : public PendingBase {
  public:
-  // There once the operation has ended. A handle is made only for who takes it, by `make`: one that
-  // nobody has would keep the client alive.
+  // One of the two is set when the operation ends. `make` runs only if the result is taken. That
+  // matters for a handle, which keeps the client alive, and for an item that taking consumes.
   std::optional<Result<T>> result;
   absl::AnyInvocable<Result<T>()> make;
 
   Result<T> Take() {
     if (make) result.emplace(std::exchange(make, nullptr)());
-    if (!result || std::exchange(taken_, true)) {
+    if (!result) {
+      return absl::FailedPreconditionError(
+          "cannot use the client in a child of fork: call exec, or fork before the first Client");
+    }
+    if (std::exchange(taken_, true)) {
       return absl::FailedPreconditionError("this Future's result was taken before");
     }
     return *std::move(result);
@@ -72,45 +88,67 @@ class Pending : public PendingBase {
 template <typename T>
 class [[nodiscard]] Future {
  public:
-  // For the library: `client` keeps the connection alive for as long as this Future is there.
+  // For the library: `client` keeps the connection alive for as long as this Future exists.
   Future(std::shared_ptr<internal::Pending<T>> pending, std::shared_ptr<void> client)
       : client_(std::move(client)), pending_(std::move(pending)) {}
   Future(Future&& other) noexcept
       : client_(std::move(other.client_)),
         pending_(std::move(other.pending_)),
         taken_(std::exchange(other.taken_, true)) {}
+  // Cancels this Future's previous operation, unless it was taken.
   Future& operator=(Future&& other) noexcept {
-    std::swap(client_, other.client_);
-    std::swap(pending_, other.pending_);
-    std::swap(taken_, other.taken_);
+    Future previous(std::move(other));
+    std::swap(client_, previous.client_);
+    std::swap(pending_, previous.pending_);
+    std::swap(taken_, previous.taken_);
     return *this;
   }
+  // Cancels the operation, unless it was taken.
   ~Future() {
     if (!taken_) pending_->Cancel();
   }
 
-  // Blocks until the operation has ended. Any thread may, a callback's too.
+  // Blocks until the operation has ended and returns its result. A callback may call it too.
   Result<T> Wait() {
     taken_ = true;
     pending_->Wait();
     return pending_->Take();
   }
 
-  // Calls `done` once with the result, on the callback thread.
+  // Blocks for `longest` at most. Returns true if the operation has ended, so that Wait returns at
+  // once. Otherwise the operation continues. It does not take the Future.
+  [[nodiscard]] bool WaitFor(std::chrono::milliseconds longest) {
+    return pending_->WaitFor(longest);
+  }
+
+  // Returns the same operation with a time limit, counted from now. When the limit passes, the
+  // operation is cancelled and ends with DeadlineExceeded. Does not block.
+  Future WithTimeout(std::chrono::milliseconds timeout) && {
+    pending_->CancelAfter(timeout);
+    return std::move(*this);
+  }
+
+  // Calls `done` once with the result, on the callback thread. Does not block.
   void Then(absl::AnyInvocable<void(Result<T>)> done) {
     taken_ = true;
     pending_->Then(
         [pending = pending_, done = std::move(done)]() mutable { done(pending->Take()); });
   }
 
-  // Lets the operation go on; nobody hears of its result.
-  void Detach() { taken_ = true; }
+  // Lets the operation continue and discards its result. Does not block.
+  void Detach() {
+    taken_ = true;
+    pending_->Detach();
+  }
 
-  // Ends the operation soon, with Cancelled unless it has ended before. Also once it is taken.
-  void Cancel() { pending_->Cancel(); }
+  // Ends the operation soon with Cancelled, unless it ends before. Works also after the Future was
+  // taken, and does not block. MayBeApplied tells whether a cancelled write may take effect.
+  void Cancel() {
+    if (pending_ != nullptr) pending_->Cancel();
+  }
 
-  // `co_await future` is the result; the coroutine goes on on the callback thread. A coroutine that
-  // is destroyed while it waits cancels the operation; destroy it on that thread.
+  // Returns the result to a coroutine, which resumes on the callback thread. Destroying a coroutine
+  // that waits cancels the operation. Destroy it on the callback thread.
   auto operator co_await() {
     taken_ = true;
     return Awaiter(pending_);

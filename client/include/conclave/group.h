@@ -1,5 +1,5 @@
-// Who is there: processes that join a group under an id of their choice, with a value such as their
-// address, and leave it when they end. Any thread.
+// Service registration. A process joins a group under an ID of its choice, with a value such as its
+// address, and leaves when it exits. Threads and common errors are described in client.h.
 //
 //   auto member = conclave::Group(client, "services/mail").Join("host7", "10.0.0.7:25").Wait();
 #pragma once
@@ -18,16 +18,23 @@ namespace core {
 class Membership;
 }
 
-// A place in a group. After a lost session it registers again, until it goes. Movable.
+// A registration in a group. It registers again after a lost session. Movable.
 class Member {
  public:
+  // For the library.
   Member(std::shared_ptr<core::Membership> membership, Client client);
   Member(Member&& other) noexcept;
+  // Leaves with the previous member, as the destructor does.
   Member& operator=(Member&& other) noexcept;
-  ~Member();  // leaves; waits for the store's answer, for a second at most
+  // Leaves the group. Blocks until the store confirms that, for a second at most.
+  ~Member();
 
+  // Returns the member's key, NAME/ID.
   const std::string& key() const;
+  // Writes a new value, which later registrations use too, even if this write fails.
   Future<void> SetValue(std::string_view value) const;
+  // Leaves the group, and ends with OK once the key is deleted. After a timeout the client keeps
+  // trying.
   Future<void> Leave() const;
 
  private:
@@ -37,11 +44,12 @@ class Member {
 
 class Group {
  public:
+  // Does no I/O and cannot fail.
   Group(Client client, std::string name, SessionOptions options = {});
 
-  // AlreadyExists: somebody else is there under this id.
+  // Registers this process and returns its membership. AlreadyExists: the ID is in use.
   Future<Member> Join(std::string_view id, std::string_view value) const;
-  // Their keys are NAME/ID. To follow them, watch Keys::Prefix(NAME + "/").
+  // Returns the members' pairs. To follow them, watch or cache Keys::Prefix(NAME + "/").
   Future<std::vector<KeyValue>> Members() const;
 
  private:

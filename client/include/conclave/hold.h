@@ -1,8 +1,7 @@
-// What a campaign or a lock has given you. While it holds nobody else does, with two exceptions
-// that no lock service can rule out: this process was stopped between a look at Holds and the next
-// step, or its machine's clock stood still. So let the store judge: writes through the Hold are
-// done only while it holds, and fence() is what other systems should be shown. docs/elections.md
-// explains. Movable; its functions may be called on any thread.
+// A lock or a leadership that this process has acquired. No lock service can stop a process that is
+// paused right after it checked Holds, so let the store decide: writes through the Hold succeed
+// only while it holds, and other systems can check fence(). docs/elections.md explains this.
+// Movable. Threads and common errors are described in client.h.
 #pragma once
 
 #include <chrono>
@@ -21,34 +20,70 @@ class Holding;
 }
 
 struct HoldOptions {
-  std::string value = {};                // elections: what observers read
-  std::chrono::milliseconds ttl{10000};  // how long it outlives this process (SessionOptions::ttl)
-  std::optional<Session> session = {};   // to be shared, instead of one that is opened for it
+  static constexpr std::chrono::milliseconds kDefaultTtl{10000};
+
+  std::string value = {};                       // elections: what observers read
+  std::chrono::milliseconds ttl = kDefaultTtl;  // of its session (SessionOptions::ttl)
+  std::optional<Session> session = {};          // a session to use instead of opening one
 };
+
+namespace internal {
+
+// What a braced list such as `{.value = "host7"}` initialises in place of HoldOptions. In a
+// co_await expression GCC 12 destroys the fields of a temporary struct twice (GCC bug 101976),
+// which is harmless only for fields like these. Constructors prefer it because their overload for
+// HoldOptions is a template.
+struct InlineHoldOptions {
+  class SessionRef {
+   public:
+    SessionRef() = default;
+    SessionRef(std::nullopt_t) {}
+    SessionRef(const Session& session) : session_(&session) {}
+    SessionRef(const std::optional<Session>& session) : session_(session ? &*session : nullptr) {}
+    std::optional<Session> Copy() const {
+      return session_ == nullptr ? std::nullopt : std::optional(*session_);
+    }
+
+   private:
+    const Session* session_ = nullptr;
+  };
+
+  std::string_view value = {};
+  std::chrono::milliseconds ttl = HoldOptions::kDefaultTtl;
+  SessionRef session = {};
+
+  HoldOptions Copy() const { return {std::string(value), ttl, session.Copy()}; }
+};
+
+}  // namespace internal
 
 class Hold {
  public:
   // For the library.
   Hold(std::shared_ptr<core::Holding> holding, Client client);
   Hold(Hold&& other) noexcept;
+  // Releases the previous hold, as the destructor does.
   Hold& operator=(Hold&& other) noexcept;
-  // Releases; waits for the store's answer, for a second at most.
+  // Releases the hold. Blocks until the store confirms that, for a second at most.
   ~Hold();
 
-  // No I/O, some nanoseconds. False from when the lease may have ended.
+  // Returns false from the moment when the lease may have expired. Does no I/O.
   bool Holds() const;
+  // Returns how long Holds stays true without another keepalive, or 0. Does no I/O.
   std::chrono::milliseconds TimeLeft() const;
-  // Its token is higher than that of every earlier holder of the name.
+  // Returns the fencing token, which is higher than that of every earlier holder of the name.
   const Fence& fence() const;
-  // Ends when it is lost for good, or released.
+  // Ends with OK when the hold is released or certainly lost. Has no time limit. A client that is
+  // cut off cannot be certain, so check Holds before you act.
   Future<void> Lost() const;
-  // Elections: what observers read from now on.
+  // Sets the value that observers of an election read. FailedPrecondition: the hold is lost.
   Future<void> SetValue(std::string_view value) const;
-  // Holds is false before the request leaves. After an error, call it again.
+  // Releases the hold, and ends with OK once its key is deleted. Holds is false before the request
+  // is sent. It may be called again after an error.
   Future<void> Release() const;
 
-  // As Client's, but done only while this holds, which the store judges in the same step.
-  // FailedPrecondition: it does not hold any more.
+  // These work as the Client's functions do, but the store checks in the same transaction that the
+  // hold is valid. FailedPrecondition: it is lost, and nothing was written.
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;
   Future<Deleted> Delete(Keys keys) const;
   Future<TxnResult> Commit(Txn txn) const;

@@ -22,25 +22,27 @@ struct KeyValue {
   friend bool operator==(const KeyValue&, const KeyValue&) = default;
 };
 
-// Which keys a request is about. A text is that one key; ranges are said by name.
+// The keys of a request. A string converts to that single key. No function here fails: a call that
+// is given an invalid range ends with InvalidArgument.
 class Keys {
  public:
   Keys(std::string_view key) : first_(key) {}  // implicit: client.Delete("a")
   Keys(const std::string& key) : first_(key) {}
   Keys(const char* key) : first_(key) {}
 
-  // All that begin with `prefix`. An empty one is refused by the call: say All().
+  // Returns the keys that begin with `prefix`. An empty prefix is invalid: use All().
   static Keys Prefix(std::string_view prefix);
-  // From `from` on, `to` not included. An empty range is refused by the call.
+  // Returns the keys from `from` up to, but not including, `to`. An empty range is invalid.
   static Keys Range(std::string_view from, std::string_view to);
-  // All from `from` on.
+  // Returns all keys from `from` on.
   static Keys From(std::string_view from);
+  // Returns all keys.
   static Keys All();
 
-  // As etcd's API says it: `end` is empty for one key, "\0" for all keys from first() on.
+  // Return the range as etcd's API has it: `end` is empty for one key, and "\0" for no upper bound.
   const std::string& first() const { return first_; }
   const std::string& end() const { return end_; }
-  // Why no call will take them; empty if nothing is wrong.
+  // Returns why the range is invalid, or an empty string.
   const std::string& fault() const { return fault_; }
 
  private:

@@ -1,6 +1,8 @@
 // Locks for processes on any machine. Each name is a key prefix that nothing else may use. Mutex
-// takes turns with `etcdctl lock` and with etcd's Go package concurrency. Who gets a lock gets a
-// Hold; destroying it releases the lock. Any thread.
+// shares its queue with `etcdctl lock` and etcd's Go package concurrency. Acquiring a lock returns
+// a Hold, and destroying the Hold releases the lock. The constructors do no I/O and cannot fail.
+// Their HoldOptions may be omitted or a braced list. Threads and common errors are described in
+// client.h.
 //
 //   auto hold = conclave::Mutex(client, "reports/lock").Lock().Wait();
 //   if (!hold.ok()) return Fail(hold.status());
@@ -8,6 +10,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "conclave/hold.h"
 
@@ -16,10 +19,16 @@ namespace conclave {
 
 class Mutex {
  public:
-  Mutex(Client client, std::string name, HoldOptions options = {});
-  // Waits for its turn, however long. Cancelled, it leaves no key.
+  template <typename = void>
+  Mutex(Client client, std::string name, HoldOptions options)
+      : client_(std::move(client)), name_(std::move(name)), options_(std::move(options)) {}
+  Mutex(Client client, std::string name, internal::InlineHoldOptions options = {})
+      : Mutex(std::move(client), std::move(name), options.Copy()) {}
+  // Returns the lock when it is this caller's turn. Waits through outages and lost sessions, so add
+  // Future::WithTimeout for a limit. Leaves no key if it is cancelled or times out.
+  // FailedPrecondition: HoldOptions::session is lost, or already uses this name.
   Future<Hold> Lock() const;
-  // None: somebody else holds it.
+  // Returns the lock, or nullopt if it is held. Has the client's time limit and Lock's errors.
   Future<std::optional<Hold>> TryLock() const;
 
  private:
@@ -28,12 +37,18 @@ class Mutex {
   HoldOptions options_;
 };
 
-// One writer, or any number of readers. Whoever came first goes first. The fence of LockShared
-// cannot protect other systems, for several hold at once.
+// Admits one writer or any number of readers, in the order of arrival. The fence of LockShared
+// cannot protect other systems, because several readers hold at once.
 class RwMutex {
  public:
-  RwMutex(Client client, std::string name, HoldOptions options = {});
+  template <typename = void>
+  RwMutex(Client client, std::string name, HoldOptions options)
+      : client_(std::move(client)), name_(std::move(name)), options_(std::move(options)) {}
+  RwMutex(Client client, std::string name, internal::InlineHoldOptions options = {})
+      : RwMutex(std::move(client), std::move(name), options.Copy()) {}
+  // Returns the lock for writing. Waits and fails as Mutex::Lock does.
   Future<Hold> Lock() const;
+  // Returns the lock for reading. Waits and fails as Mutex::Lock does.
   Future<Hold> LockShared() const;
 
  private:
@@ -42,11 +57,19 @@ class RwMutex {
   HoldOptions options_;
 };
 
-// At most `places` hold at once. All who use a name must give the same number: FailedPrecondition
-// tells of another one. Its fences cannot protect other systems.
+// Admits at most `places` holders at once. Its fences cannot protect other systems.
 class Semaphore {
  public:
-  Semaphore(Client client, std::string name, int places, HoldOptions options = {});
+  template <typename = void>
+  Semaphore(Client client, std::string name, int places, HoldOptions options)
+      : client_(std::move(client)),
+        name_(std::move(name)),
+        places_(places),
+        options_(std::move(options)) {}
+  Semaphore(Client client, std::string name, int places, internal::InlineHoldOptions options = {})
+      : Semaphore(std::move(client), std::move(name), places, options.Copy()) {}
+  // Returns a place. Waits and fails as Mutex::Lock does. InvalidArgument: `places` is less than 1.
+  // FailedPrecondition: another user of the name has given another number of places.
   Future<Hold> Acquire() const;
 
  private:
@@ -56,15 +79,15 @@ class Semaphore {
   HoldOptions options_;
 };
 
-// A gate for all who come to it. It stays as it is when processes end.
+// A gate that any process can close and open. It keeps its state when processes exit.
 class Barrier {
  public:
   Barrier(Client client, std::string name);
-  // Closes it. AlreadyExists: it is closed.
+  // Closes the barrier. AlreadyExists: it is already closed.
   Future<void> Raise() const;
-  // Opens it, whoever has closed it.
+  // Opens the barrier. It is no error if the barrier is already open.
   Future<void> Lower() const;
-  // Ends as soon as it is open.
+  // Ends with OK as soon as the barrier is open. Has no time limit and waits through outages.
   Future<void> Pass() const;
 
  private:

@@ -1,6 +1,6 @@
-// A lease that the client keeps alive: what is attached to it goes when this process does. A
-// Session is a handle: its copies, and the holds that were taken in it, share one lease, which the
-// end of the last one revokes. Any thread.
+// A lease that the client keeps alive. The store deletes its keys when this process exits or is cut
+// off. A Session is a handle: its copies and the holds taken in it share one lease, and destroying
+// the last of them revokes it. Threads and common errors are described in client.h.
 #pragma once
 
 #include <chrono>
@@ -18,14 +18,14 @@ class Runtime;
 }  // namespace core
 
 enum class SessionState {
-  kLive,     // the lease certainly lives
-  kInDoubt,  // it may have ended: no member has confirmed it in time. It may become live again
-  kLost,     // it has ended, for good
+  kLive,     // the lease is certainly alive
+  kInDoubt,  // it may have expired: no member has confirmed it in time. It may become live again
+  kLost,     // it has expired or was revoked
 };
 
 struct SessionOptions {
-  // How long the lease outlives the last word of this process. The store has whole seconds, and
-  // raises what is shorter than it can tell from a change of its leader.
+  // How long the lease outlives its last keepalive. The store rounds it up to whole seconds, and to
+  // a minimum that outlasts an election of its leader.
   std::chrono::milliseconds ttl{10000};
 };
 
@@ -33,15 +33,26 @@ class Session {
  public:
   // For the library.
   Session(std::shared_ptr<core::Lease> lease, std::shared_ptr<core::Runtime> runtime);
+  Session(const Session& other) = default;
+  Session(Session&& other) noexcept = default;
+  // Releases the previous lease before the previous client, as the destructor does.
+  Session& operator=(Session other) noexcept {
+    runtime_.swap(other.runtime_);
+    lease_.swap(other.lease_);
+    return *this;
+  }
+  ~Session() = default;
 
-  // For keys that are to go with the session: PutOptions::lease.
+  // Returns the lease's ID, for PutOptions::lease.
   std::int64_t lease() const;
+  // Returns the current state, without I/O.
   SessionState state() const;
-  // Until the state leaves kLive if no member is heard of; 0 once it has.
+  // Returns how long the state stays kLive without another keepalive, or 0. Does no I/O.
   std::chrono::milliseconds TimeLeft() const;
-  // Ends when the session is lost.
+  // Ends with OK when the session is lost. Has no time limit.
   Future<void> Lost() const;
-  // Revokes the lease at once, for all who share it.
+  // Revokes the lease for all its users, and ends with OK once it is gone. Has the time limit of
+  // the client that opened the session. After a timeout the client keeps trying.
   Future<void> Close() const;
 
   const std::shared_ptr<core::Lease>& shared() const { return lease_; }  // for the library

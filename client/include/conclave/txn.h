@@ -1,5 +1,5 @@
-// Several operations as one step: if all conditions hold those of Then are done, else those of
-// Else, at one revision. Plain values, any thread; Client::Commit carries them out.
+// A transaction runs the operations of Then if all conditions hold, and those of Else otherwise, at
+// one revision. These are plain values whose functions cannot fail. Client::Commit runs them.
 //
 //   Txn().If(Unchanged(pair)).If(Absent("b")).Then(PutOp("a", "2")).Else(GetOp("a"))
 #pragma once
@@ -29,14 +29,19 @@ struct Condition {
   std::string value = {};   // for kValue
 };
 
+// Returns the condition that the key does not exist.
 Condition Absent(std::string_view key);
+// Returns the condition that the key exists.
 Condition Present(std::string_view key);
-// Nobody has changed or deleted the pair since it was read.
+// Returns the condition that the pair was not changed or deleted since it was read.
 Condition Unchanged(const KeyValue& pair);
+// Returns the condition that the key exists and has this value.
 Condition ValueIs(std::string_view key, std::string_view value);
-// Whoever showed this fence still holds.
+// Returns the condition that the owner of this fence still holds.
 Condition StillHeld(const Fence& fence);
+// Returns the condition `field relation number`. The fields of a missing key are 0.
 Condition Compare(Keys keys, Field field, Relation relation, std::int64_t number);
+// Returns the condition `stored value relation value`, which is false for a missing key.
 Condition CompareValue(Keys keys, Relation relation, std::string_view value);
 
 class Txn;
@@ -52,6 +57,7 @@ struct Op {
   std::shared_ptr<const Txn> txn = nullptr;
 };
 
+// Return operations that work as Client::List, Put, Delete and Commit do.
 Op GetOp(Keys keys, ListOptions options = {});
 Op PutOp(std::string_view key, std::string_view value, PutOptions options = {});
 Op DeleteOp(Keys keys);
@@ -59,6 +65,7 @@ Op TxnOp(Txn txn);
 
 class Txn {
  public:
+  // Add a condition, an operation for success or an operation for failure, and return this object.
   Txn& If(Condition condition) &;
   Txn& Then(Op op) &;
   Txn& Else(Op op) &;
@@ -66,6 +73,7 @@ class Txn {
   Txn&& Then(Op op) &&;
   Txn&& Else(Op op) &&;
 
+  // Return what was added, in order.
   const std::vector<Condition>& conditions() const { return conditions_; }
   const std::vector<Op>& then_ops() const { return then_; }
   const std::vector<Op>& else_ops() const { return else_; }

@@ -1,5 +1,5 @@
-// What happens to keys, as it happens. A Watcher goes on over lost connections and changes of
-// members, and misses nothing.
+// Reports changes of keys as they happen. A Watcher resumes after lost connections and changes of
+// members, and misses nothing. All watchers of a client share one stream.
 //
 //   conclave::Watcher watcher = client.Watch(conclave::Keys::Prefix("config/"));
 //   while (true) {
@@ -23,7 +23,8 @@
 namespace conclave {
 
 namespace core {
-class WatcherState;
+template <typename T>
+class Feed;
 }
 
 struct Event {
@@ -35,37 +36,43 @@ struct Event {
 // All events of one or more revisions, never a part of one.
 struct Changes {
   std::int64_t revision = 0;
-  // These events are all that there is: forget what you knew. The first changes of a watcher that
-  // starts from the present are so, and those after the store has let go of what came between.
+  // The events are the complete state, so discard the previous one. A watcher that starts from the
+  // present resets first, after a compaction of changes that it has not seen, and after a restore.
   bool reset = false;
   std::vector<Event> events;
 };
 
 struct WatchOptions {
-  // 0: first all that there is, then every change. Else every change from this revision on.
+  // 0: the current state first, then every change. Otherwise every change from this revision on.
   std::int64_t from = 0;
-  bool previous = false;  // tell what changed keys held before
+  bool previous = false;  // also report the previous pair of each changed key
 };
 
 class Watcher {
  public:
   // For the library.
-  Watcher(std::shared_ptr<core::WatcherState> state, std::shared_ptr<void> client);
+  Watcher(std::shared_ptr<core::Feed<Changes>> state, std::shared_ptr<void> client);
   Watcher(Watcher&& other) noexcept;
+  // Cancels the previous watcher.
   Watcher& operator=(Watcher&& other) noexcept;
   ~Watcher();  // as Cancel
 
-  // The next changes; one call at a time. An error is the last result. OutOfRange: the store has
-  // let go of the revision `from`, or of what came while nobody called; never if `from` is 0.
+  // Returns the next changes. Has no time limit and waits through outages. Take each Future before
+  // you call Next again. If it is cancelled, times out or is dropped, the next call returns its
+  // changes. These errors are final:
+  //   InvalidArgument, PermissionDenied  the store rejects the range or the user
+  //   OutOfRange  only if `from` is not 0: the next revision was compacted, or the cluster restored
   Future<Changes> Next();
-  // Instead of Next: calls `each` for all changes, on the callback thread, until an error. It is
-  // silent once Cancel or the destructor has returned.
+  // Calls `each` on the callback thread with every result of Next, until the first error. Use it
+  // instead of Next, and only once.
   void Each(absl::AnyInvocable<void(absl::StatusOr<Changes>)> each);
+  // Stops the watcher. A waiting Next and all later ones end with Cancelled. Blocks while `each`
+  // runs on another thread. It is not called again after Cancel returns.
   void Cancel();
 
  private:
   std::shared_ptr<void> client_;
-  std::shared_ptr<core::WatcherState> state_;
+  std::shared_ptr<core::Feed<Changes>> state_;
 };
 
 }  // namespace conclave

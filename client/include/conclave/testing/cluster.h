@@ -38,16 +38,22 @@ class ClusterMember {
   // For the library.
   ClusterMember(ClusterProcess* process, std::string name);
 
-  const std::string& name() const { return name_; }  // m0, m1, ...
+  // Returns the name: m0, m1, ...
+  const std::string& name() const { return name_; }
 
-  void Pause() const;  // its connections stay open
+  // Stops the process. Its connections stay open.
+  void Pause() const;
+  // Continues a paused process.
   void Resume() const;
-  void Kill() const;   // as kill -9
-  void Start() const;  // again, on its data
-  // Each sync of its disk takes that much longer.
+  // Kills the process with SIGKILL.
+  void Kill() const;
+  // Restarts a killed member on its data.
+  void Start() const;
+  // Makes each sync of its disk take that much longer.
   void SlowDisk(std::chrono::milliseconds longer) const;
+  // Makes writes to its disk fail for lack of space.
   void FullDisk() const;
-  // Clients do not reach it any more.
+  // Cuts the member off from clients.
   void CutClients() const;
 
  private:
@@ -59,19 +65,22 @@ class ClusterMember {
 
 class Cluster {
  public:
-  // Serves on return.
+  // Starts the members and blocks until they serve.
   explicit Cluster(const ClusterOptions& options = {});
   ~Cluster();
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
 
-  // A client of all members.
+  // Returns a client of all members.
   Client Connect(ClientOptions options = {}) const;
-  const std::vector<std::string>& endpoints() const;  // "127.0.0.1:port"
+  // Returns each member's "127.0.0.1:port".
+  const std::vector<std::string>& endpoints() const;
 
+  // Returns the number of members.
   int size() const;
+  // Returns a member by its index, from 0.
   ClusterMember member(int index) const;
-  // Who leads now; waits until somebody does.
+  // Returns the leader. Blocks until there is one.
   ClusterMember leader() const;
 
   // Nothing passes between these two any more; their connections stay open.

@@ -33,12 +33,12 @@ class Fake {
   Fake(const Fake&) = delete;
   Fake& operator=(const Fake&) = delete;
 
-  // Another client, as of another process. Endpoints, certificates and proxy are of no account.
-  Client Connect(ClientOptions options = {}) const;
+  // Returns a new client, as of another process. Ignores endpoints, certificates and proxy.
+  Client Connect(ClientOptions options = {}, const Namespace& keys = Namespace()) const;
 
-  // Time moves on, and whatever that brings about has happened on return, callbacks included.
+  // Advances the time. Blocks until all effects have happened, callbacks included.
   void Advance(std::chrono::nanoseconds duration) const;
-  // How much time has passed since the fake was made.
+  // Returns how much time has passed since the fake was made.
   std::chrono::nanoseconds Elapsed() const;
 
   // The store ends this lease now, with its keys. Its session learns of it as of any other end.

@@ -1,0 +1,53 @@
+// Notices that the cluster's history was replaced, as after a restore from a backup. Revisions from
+// before then mean nothing. The signs are another cluster ID, and a linearizable read that returns
+// a lower revision than the client had seen before it sent the read. Lane only.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "client/proto/rpc.pb.h"
+
+namespace conclave::core {
+
+class RestoreDetector {
+ public:
+  // What the client had seen when it sent a request.
+  struct Mark {
+    uint64_t restores = 0;
+    int64_t revision = 0;
+  };
+
+  Mark mark() const { return seen_; }
+  // Returns the number of restores so far.
+  uint64_t count() const { return seen_.restores; }
+
+  // Records the header of any response. The member may lag behind.
+  void Observe(const wire::ResponseHeader& header) {
+    if (header.cluster_id() != 0) {
+      if (cluster_id_ != 0 && cluster_id_ != header.cluster_id()) Reset();
+      cluster_id_ = header.cluster_id();
+    }
+    seen_.revision = std::max(seen_.revision, header.revision());
+  }
+
+  // Records the header of a linearizable read that was sent at `before`.
+  void ObserveCurrent(const Mark& before, const wire::ResponseHeader& header) {
+    if (before.restores == seen_.restores && header.revision() < before.revision) Reset();
+    Observe(header);
+  }
+
+ private:
+  void Reset() { seen_ = {.restores = seen_.restores + 1}; }
+
+  Mark seen_;
+  uint64_t cluster_id_ = 0;
+};
+
+inline absl::Status RestoredError() {
+  return absl::OutOfRangeError(
+      "the cluster was restored or replaced, so earlier revisions are void: read the keys again");
+}
+
+}  // namespace conclave::core

@@ -1,0 +1,146 @@
+// The client library during outages and under contention, in a simulated cluster.
+#include <gmock/gmock.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "conclave/locks.h"
+#include "jepsen-style-tests/recipes/election_fixture.h"
+
+namespace conclave::sim {
+namespace {
+
+class AvailabilityTest : public ElectionTest {
+ protected:
+  void KillAll() {
+    for (size_t i = 0; i < world().size(); ++i) world().EndMember(i, EndOfProcess::kKill);
+  }
+  void StartAll() {
+    for (size_t i = 0; i < world().size(); ++i) world().StartMember(i);
+    ASSERT_TRUE(RunUntil([this] { return world().leader() != nullptr; }));
+  }
+};
+
+TEST_F(AvailabilityTest, ACandidateDoesNotWaitForItsOwnKeyAfterAnOutage) {
+  const conclave::Election election = Election("a");
+  std::optional<absl::StatusOr<Hold>> lead = Await(election.Campaign());
+  ASSERT_TRUE(lead->ok()) << lead->status();
+  KillAll();
+  Run(kTtl);
+  lead.reset();
+  Waiting<Hold> again(election.Campaign());
+  Run(5 * kTtl);
+  StartAll();
+  ASSERT_TRUE(RunUntil([&] { return again.done(); }, kTtl / 3));
+  EXPECT_TRUE(again.result().ok()) << again.result().status();
+}
+
+TEST_F(AvailabilityTest, TheConnectionStateFollowsAnOutage) {
+  using enum ConnectionState;
+  std::vector<ConnectionState> states;
+  ConnectionObserver observer = client("a").ObserveConnection();
+  observer.Each([&states](const absl::StatusOr<ConnectionStatus>& now) {
+    ASSERT_TRUE(now.ok()) << now.status();
+    EXPECT_EQ(now->reason.ok(), now->state == kConnected) << now->reason;
+    states.push_back(now->state);
+  });
+  const auto expect_outage = [&](const auto& begin, const auto& end) {
+    states.clear();
+    begin();
+    Run(Seconds(3));
+    EXPECT_THAT(states, testing::ElementsAre(kInDoubt));
+    Run(Seconds(30));
+    end();
+    Run(Seconds(10));
+    EXPECT_THAT(states, testing::ElementsAre(kInDoubt, kUnreachable, kConnected));
+  };
+  Run(Seconds(30));
+  EXPECT_THAT(states, testing::ElementsAre(kConnected));
+  expect_outage([this] { KillAll(); }, [this] { StartAll(); });
+  expect_outage([this] { CutOff("a", /*answers=*/true, /*requests=*/true); }, [this] { Heal(); });
+}
+
+TEST_F(AvailabilityTest, AMemberWithoutALeaderDoesNotCountAsConnected) {
+  ConnectionObserver observer =
+      process("a").NewClientOf({.endpoints = {ClientAddress(0)}}).ObserveConnection();
+  ASSERT_EQ(Await(observer.Next())->state, ConnectionState::kConnected);
+  world().EndMember(1, EndOfProcess::kKill);
+  world().EndMember(2, EndOfProcess::kKill);
+  EXPECT_EQ(Await(observer.Next())->state, ConnectionState::kInDoubt);
+  EXPECT_EQ(Await(observer.Next())->state, ConnectionState::kUnreachable);
+}
+
+TEST_F(AvailabilityTest, ManySessionsSurviveTheLossOfEachMember) {
+  const conclave::Client a = client("a");
+  std::vector<Session> sessions;
+  for (int i = 0; i < 50; ++i) {
+    sessions.push_back(*Await(a.OpenSession({.ttl = kTtl + std::chrono::seconds(i % 5)})));
+  }
+  Revoke(sessions.back().lease());
+  for (size_t i = 0; i < world().size(); ++i) {
+    world().EndMember(i, EndOfProcess::kKill);
+    Run(kTtl);
+    world().StartMember(i);
+    Run(kTtl);
+  }
+  EXPECT_EQ(sessions.back().state(), SessionState::kLost);
+  sessions.pop_back();
+  for (const Session& session : sessions) EXPECT_EQ(session.state(), SessionState::kLive);
+}
+
+TEST_F(AvailabilityTest, ASemaphoreReleaseWakesOneWaiter) {
+  constexpr size_t kPlaces = 4;
+  constexpr size_t kContenders = 30;
+  int transactions = 0;
+  const conclave::Client a = process("a").NewClient([&transactions](const CallRecord& call) {
+    if (call.method == "/etcdserverpb.KV/Txn") ++transactions;
+  });
+  std::vector<Waiting<Hold>> contenders;
+  for (size_t i = 0; i < kContenders; ++i) {
+    contenders.emplace_back(Semaphore(a, "pool", kPlaces).Acquire());
+    Run(Milliseconds(500));
+  }
+  // A waiter that leaves lets none in.
+  transactions = 0;
+  contenders[kContenders - 2].Cancel();
+  Run(Seconds(1));
+  EXPECT_EQ(transactions, 0);
+  // The newest holder releases each time, so three old ones stay.
+  for (size_t next = kPlaces; next < kContenders - 2; ++next) {
+    ASSERT_FALSE(contenders[next].done());
+    transactions = 0;
+    ASSERT_TRUE(Await(contenders[next - 1].result()->Release()).ok());
+    Run(Seconds(1));
+    ASSERT_TRUE(contenders[next].done());
+    EXPECT_EQ(transactions, 1);
+  }
+}
+
+TEST_F(AvailabilityTest, ASemaphoreNeedsAPlace) {
+  EXPECT_TRUE(absl::IsInvalidArgument(Await(Semaphore(client("a"), "pool", 0).Acquire()).status()));
+}
+
+TEST_F(AvailabilityTest, ManyProcessesUpdateOneKey) {
+  constexpr int kProcesses = 10;
+  constexpr int kUpdates = 5;
+  std::vector<Waiting<Written>> updates;
+  for (int i = 0; i < kProcesses; ++i) {
+    const conclave::Client counter = client("counter " + std::to_string(i));
+    for (int j = 0; j < kUpdates; ++j) {
+      updates.emplace_back(counter.Update("n", [](const std::optional<KeyValue>& now) {
+        return std::to_string(now ? std::stoi(now->value) + 1 : 1);
+      }));
+    }
+  }
+  Run(Seconds(10));
+  for (Waiting<Written>& update : updates) {
+    ASSERT_TRUE(update.done());
+    EXPECT_TRUE(update.result().ok()) << update.result().status();
+  }
+  EXPECT_EQ(Await(client("a").Get("n"))->value_or(KeyValue()).value,
+            std::to_string(kProcesses * kUpdates));
+}
+
+}  // namespace
+}  // namespace conclave::sim
