@@ -55,8 +55,8 @@ class Lease {
   // store gives every lease its whole TTL again.
   Co<absl::Status> Revoke(Duration longest);
 
-  // Names that a key on this lease stands under, each once. Listeners are told of those that become
-  // free.
+  // The queue names and queue keys that are in use on this lease, each by one place. Listeners are
+  // notified when one becomes free.
   bool Occupy(const std::string& name) { return state_->names.emplace(name, false).second; }
   void LeaveSoon(const std::string& name) { state_->names[name] = true; }
   bool IsLeaving(const std::string& name) const {
@@ -67,6 +67,8 @@ class Lease {
     state_->names.erase(name);
     state_->Tell();
   }
+  // Returns until when each key is swept (recipes/late_key.h).
+  std::map<std::string, Instant>& swept_until() { return state_->swept_until; }
 
  private:
   struct State {
@@ -85,6 +87,7 @@ class Lease {
     std::map<uint64_t, std::function<void()>> listeners = {};
     uint64_t last_listener = 0;
     std::map<std::string, bool> names = {};  // whether the key is being removed
+    std::map<std::string, Instant> swept_until = {};
 
     void Renew(const LeaseTerm& term);
     void Lose();

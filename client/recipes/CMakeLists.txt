@@ -1,5 +1,5 @@
 conclave_library(conclave_client_recipes
-  SOURCES cache.cc election.cc group.cc hold.cc key_watch.cc locks.cc membership.cc observer.cc place.cc
+  SOURCES cache.cc election.cc group.cc hold.cc key_watch.cc late_key.cc locks.cc membership.cc observer.cc place.cc
   APART
     queue.cc  # its coroutines hold classes of its own
     released_constructors.cc

@@ -1,5 +1,6 @@
 #include "conclave/hold.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "client/core/patience.h"
@@ -50,7 +51,7 @@ absl::StatusOr<Hold> HoldOf(const std::shared_ptr<Runtime>& runtime,
 SessionChoice ChoiceOf(const Client& client, const HoldOptions& options) {
   return {.shared = options.session.has_value() ? options.session->shared() : nullptr,
           .ttl = Bounded(options.ttl),
-          .timeout = client.timeout()};
+          .timeout = std::max<Duration>(client.timeout(), kRepeatedCall)};
 }
 
 }  // namespace core

@@ -1,5 +1,6 @@
 #include "conclave/locks.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "client/core/key_calls.h"
@@ -107,7 +108,7 @@ Future<void> Barrier::Lower() const {
 }
 Future<void> Barrier::Pass() const {
   return client_.runtime()->Run<void>([name = name_, timeout = client_.timeout()](Core& core) {
-    return conclave::Pass(core, name, timeout);
+    return conclave::Pass(core, name, std::max<Duration>(timeout, core::kRepeatedCall));
   });
 }
 

@@ -5,7 +5,7 @@
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
-#include "client/core/watch.h"
+#include "client/recipes/late_key.h"
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::core {
@@ -19,9 +19,23 @@ absl::Status NotHeld(const Fence& fence) {
 
 // ---- Place. ----
 
+void Place::Where::LeaveSoon() const {
+  lease->LeaveSoon(name);
+  lease->LeaveSoon(key);
+}
+
+void Place::Where::Vacate() const {
+  lease->Vacate(name);
+  lease->Vacate(key);
+}
+
 void Place::Vanish() {
   gone_ = true;
-  where_.lease->Vacate(where_.name);
+  where_.Vacate();
+}
+
+void Place::ExpectLateKey() const {
+  if (!where_.own_lease) SweepLateKey(*where_.core, where_.lease, where_.key);
 }
 
 Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
@@ -31,50 +45,37 @@ Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
   }
   Core& core = *where.core;
   const Instant deadline = After(core.lane().Now(), longest);
-  Txn txn;
-  // Never a newer key of that name.
-  if (token != 0) txn.If(StillHeld({.key = where.key, .token = token}));
-  txn.Then(DeleteOp(where.key));
   while (where.lease->state() != SessionState::kLost) {
     const Duration left = std::min(kRepeatedCall, deadline - core.lane().Now());
-    Co<absl::StatusOr<TxnResult>> commit = Commit(core, txn, Repeat::kFreely, left);
-    const absl::StatusOr<TxnResult> result = co_await commit;
-    if (result.ok()) break;
+    Co<absl::Status> remove = DeleteQueueKey(core, where.key, token, left);
+    const absl::Status removed = co_await remove;
+    if (removed.ok()) break;
     if (SEEDED_BUG(kReleaseNotRepeated)) break;
-    if (!IsPassing(result.status()) || core.lane().Now() >= deadline) co_return result.status();
+    if (!IsPassing(removed) || core.lane().Now() >= deadline) co_return removed;
   }
-  where.lease->Vacate(where.name);
   co_return absl::OkStatus();
 }
 
 Co<void> Place::Withdraw(Where where, int64_t token) {
   Co<absl::Status> remove = Remove(where, token, Duration::max());
-  const absl::Status removed = co_await remove;
-  if (where.own_lease || token != 0 || !removed.ok()) co_return;
-  // The request that puts the key may still be on its way: it must find that nobody wants it.
-  Watch watch(where.core, where.key, {});
-  while (where.lease->state() != SessionState::kLost) {
-    absl::StatusOr<Changes> changes = co_await watch.Next();
-    if (!changes.ok()) co_return;
-    const bool there = !changes->events.empty() && !changes->events.back().deleted;
-    if (!there) continue;
-    Co<absl::Status> again = Remove(where, token, Duration::max());
-    co_await again;
-  }
+  co_await remove;
+  where.Vacate();
 }
 
 Co<absl::Status> Place::GiveUp(Duration longest) {
   if (gone_) co_return absl::OkStatus();
-  where_.lease->LeaveSoon(where_.name);
+  where_.LeaveSoon();
   Co<absl::Status> remove = Remove(where_, token_, longest);
   absl::Status removed = co_await remove;
-  gone_ = gone_ || removed.ok();
+  // Only once: after a concurrent release, another place may already use the name.
+  if (removed.ok() && !gone_) Vanish();
   co_return removed;
 }
 
 void Place::Leave() {
   if (std::exchange(gone_, true)) return;
-  where_.lease->LeaveSoon(where_.name);
+  where_.LeaveSoon();
+  if (token_ == 0) ExpectLateKey();
   where_.core->StartFarewell(Withdraw(where_, token_));
 }
 

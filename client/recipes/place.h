@@ -29,6 +29,10 @@ class Place {
     bool own_lease = false;  // nothing else is attached to the lease, so it goes with the place
     std::string name = {};
     std::string key = {};
+
+    // Apply Lease's functions of these names to both the name and the key.
+    void LeaveSoon() const;
+    void Vacate() const;
   };
 
   explicit Place(Where where) : where_(std::move(where)), core_(where_.core->weak_from_this()) {}
@@ -48,6 +52,8 @@ class Place {
   void Stands(int64_t token) { token_ = token; }
   // The key has gone by itself; the lease may be used again.
   void Vanish();
+  // Prepares for a request that may still create the key after this place has left.
+  void ExpectLateKey() const;
 
   // OK once the key is gone for certain. After an error it may be repeated.
   Co<absl::Status> GiveUp(Duration longest);

@@ -157,11 +157,7 @@ class Turn {
 };
 
 Co<bool> Turn::TriesAgain(absl::Status failed) {
-  if (IsPassing(failed)) {
-    // A call with a very short time limit fails without waiting for anything.
-    co_await core_.Sleep(kReadAgain);
-    co_return true;
-  }
+  if (IsPassing(failed)) co_return true;
   if (!patient_ || !IsOutOfSpace(failed) || SEEDED_BUG(kSpaceNotWaitedFor)) co_return false;
   co_await core_.Sleep(kUntilSpace);
   co_return true;
@@ -193,27 +189,31 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
   while (true) {
     absl::Status opened = co_await Open();
     if (!opened.ok()) co_return opened;
+    const std::string key = fmt::format("{}/{}{:x}", rules_.name, rules_.own_folder, lease_->id());
     {
       // A key that is given up goes first.
       Signal changed(&core_.lane());
       const Lease::Listener listener(*lease_, [&changed] { changed.Set(); });
-      while (lease_->IsLeaving(rules_.name) && lease_->state() != SessionState::kLost) {
+      while ((lease_->IsLeaving(rules_.name) || lease_->IsLeaving(key)) &&
+             lease_->state() != SessionState::kLost) {
         co_await changed.Wait();
       }
     }
+    if (lease_->state() == SessionState::kLost) continue;
     if (!lease_->Occupy(rules_.name)) {
       co_return absl::FailedPreconditionError("this session already stands under " + rules_.name);
     }
-    auto place = std::make_unique<Place>(Place::Where{
-        .core = &core_,
-        .lease = lease_,
-        .own_lease = session_.shared == nullptr,
-        .name = rules_.name,
-        .key = fmt::format("{}/{}{:x}", rules_.name, rules_.own_folder, lease_->id())});
+    lease_->Occupy(key);
+    auto place = std::make_unique<Place>(Place::Where{.core = &core_,
+                                                      .lease = lease_,
+                                                      .own_lease = session_.shared == nullptr,
+                                                      .name = rules_.name,
+                                                      .key = key});
     while (lease_->state() != SessionState::kLost) {
       Co<Looked> enter = Enter(rules_, *place, session_.timeout);
       const Looked standing = co_await enter;
       if (standing.ok()) co_return Entered{std::move(place), *standing};
+      if (MayBeApplied(standing.status())) place->ExpectLateKey();
       // The lease may be gone without our knowing.
       if (absl::IsNotFound(standing.status())) break;
       Co<bool> again = TriesAgain(standing.status());

@@ -117,6 +117,36 @@ TEST_F(AvailabilityTest, ASemaphoreReleaseWakesOneWaiter) {
   }
 }
 
+TEST_F(AvailabilityTest, WaitingForALockIgnoresAShortTimeLimit) {
+  const conclave::Client hasty = client("a").WithTimeout(std::chrono::milliseconds(0));
+  EXPECT_TRUE(Await(Mutex(hasty, "lock").Lock()).ok());
+  EXPECT_TRUE(Await(Barrier(hasty, "gate").Pass()).ok());
+}
+
+TEST_F(AvailabilityTest, ACancelledCampaignDoesNotHarmTheNextOneOfItsSession) {
+  const conclave::Client a = client("a");
+  std::optional<Session> session = *Await(a.OpenSession({.ttl = std::chrono::minutes(10)}));
+  ASSERT_TRUE(Await(a.Put("alive", "", {.lease = session->lease()})).ok());
+  CutOff("a", /*answers=*/true, /*requests=*/false);
+  EXPECT_FALSE(Await(conclave::Election(a, kName, {.session = session})
+                         .Campaign()
+                         .WithTimeout(std::chrono::milliseconds(500)))
+                   .ok());
+  Heal();
+  Run(Seconds(5));
+  EXPECT_TRUE(Keys().empty());
+  {
+    const absl::StatusOr<Hold> lead =
+        Await(conclave::Election(a, kName, {.session = session}).Campaign());
+    ASSERT_TRUE(lead.ok()) << lead.status();
+    Run(Seconds(20));
+    EXPECT_TRUE(HoldsInStore(*lead));
+  }
+  session.reset();
+  Run(Seconds(5));
+  EXPECT_FALSE(Await(a.Get("alive"))->has_value());
+}
+
 TEST_F(AvailabilityTest, ASemaphoreNeedsAPlace) {
   EXPECT_TRUE(absl::IsInvalidArgument(Await(Semaphore(client("a"), "pool", 0).Acquire()).status()));
 }
