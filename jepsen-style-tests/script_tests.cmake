@@ -44,6 +44,7 @@ endforeach()
 conclave_script_test(differential LABELS e2e COST 60 COMMAND differential/run.py ${subject})
 conclave_script_test(released LABELS e2e COMMAND released/run.py ${server})
 conclave_script_test(services LABELS e2e load COMMAND services/run.py ${server} ${driver})
+conclave_script_test(services_following LABELS e2e COMMAND services/following.py ${server} ${ctl} ${driver})
 conclave_script_test(dynamic_config LABELS e2e COST 30
   COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)

@@ -1,5 +1,6 @@
 // The code that docs/client.md and docs/elections.md show, each piece between `// [name]` and
 // `// [end]`: .ci/snippets sees to it that the pages say the same, and this program runs it.
+#include <conclave/cache.h>
 #include <conclave/client.h>
 #include <conclave/election.h>
 #include <conclave/group.h>
@@ -31,11 +32,11 @@ absl::Status PutAndGet(const conclave::Client& client) {
 
 absl::Status ThreeStyles(const conclave::Client& client) {
   // [three-styles]
-  auto both = client.List(conclave::Keys::Prefix("config/"));  // begins now
+  auto list = client.List(conclave::Keys::Prefix("config/"));  // starts now
   client.Put("config/port", "8080").Then([](absl::StatusOr<conclave::Written> put) {
     if (!put.ok()) std::cerr << put.status() << "\n";  // on the callback thread
   });
-  absl::StatusOr<conclave::Listing> listing = both.Wait();  // blocks
+  absl::StatusOr<conclave::Listing> listing = list.Wait();  // blocks
   // [end]
   return listing.status();
 }
@@ -51,7 +52,7 @@ absl::Status Transaction(const conclave::Client& client) {
                                .Then(conclave::PutOp("to", (*from)->value))
                                .Then(conclave::DeleteOp("from")))
                    .Wait();
-  if (moved.ok() && !moved->succeeded) std::cout << "somebody was faster\n";
+  if (moved.ok() && !moved->succeeded) std::cout << "conflict: try again\n";
   // [end]
   return moved.status();
 }
@@ -72,7 +73,7 @@ absl::Status Watch(const conclave::Client& client) {
   std::map<std::string, std::string> known;
   // [watch]
   conclave::Watcher watcher = client.Watch(conclave::Keys::Prefix("config/"));
-  auto changes = watcher.Next().Wait();  // the first: all that there is
+  auto changes = watcher.Next().Wait();  // first the current state
   if (!changes.ok()) return changes.status();
   if (changes->reset) known.clear();
   for (const conclave::Event& event : changes->events) {
@@ -84,6 +85,56 @@ absl::Status Watch(const conclave::Client& client) {
   }
   // [end]
   return absl::OkStatus();
+}
+
+absl::Status Pages(const conclave::Client& client) {
+  // [pages]
+  conclave::Pager pages = client.ListPages(conclave::Keys::Prefix("config/"));
+  while (true) {
+    auto page = pages.Next().Wait();
+    if (!page.ok()) return page.status();
+    if (!page->has_value()) break;
+    for (const conclave::KeyValue& pair : (*page)->pairs) std::cout << pair.key << "\n";
+  }
+  // [end]
+  return absl::OkStatus();
+}
+
+absl::Status Cache(const conclave::Client& client) {
+  // [cache]
+  auto cache = conclave::Cache::Open(client, conclave::Keys::Prefix("config/")).Wait();
+  if (!cache.ok()) return cache.status();
+  if (auto port = cache->Get("config/port")) std::cout << port->value << "\n";  // no I/O
+  // [end]
+  return cache->status();
+}
+
+absl::Status Namespace(const std::string& endpoint) {
+  // [namespace]
+  conclave::Client team({.endpoints = {endpoint}, .timeout = 60s}, conclave::Namespace("team-a/"));
+  auto put = team.Put("port", "8080").Wait();  // writes team-a/port
+  // [end]
+  return put.status();
+}
+
+absl::Status Connection(const conclave::Client& client) {
+  // [connection]
+  conclave::ConnectionObserver connection = client.ObserveConnection();
+  connection.Each([](absl::StatusOr<conclave::ConnectionStatus> now) {
+    if (now.ok() && now->state != conclave::ConnectionState::kConnected) {
+      std::cerr << "the configuration may be out of date: " << now->reason << "\n";
+    }
+  });
+  // [end]
+  return client.Get("greeting").Wait().status();
+}
+
+absl::Status TimedLock(const conclave::Client& client) {
+  // [timed-lock]
+  auto hold = conclave::Mutex(client, "reports/lock").Lock().WithTimeout(30s).Wait();
+  if (absl::IsDeadlineExceeded(hold.status())) std::cout << "the lock is still taken\n";
+  // [end]
+  return hold.status();
 }
 
 absl::Status Session(const conclave::Client& client) {
@@ -100,7 +151,7 @@ absl::Status Lock(const conclave::Client& client) {
   conclave::Mutex mutex(client, "reports/lock");
   auto hold = mutex.Lock().Wait();
   if (!hold.ok()) return hold.status();
-  auto put = hold->Put("reports/last", "17").Wait();  // refused if the lock is not ours any more
+  auto put = hold->Put("reports/last", "17").Wait();  // rejected if the lock was lost
   // [end]
   return put.status();
 }
@@ -157,6 +208,11 @@ int main(int argc, char** argv) {
   Expect(Transaction(client), "transaction");
   Expect(Update(client), "update");
   Expect(Watch(client), "watch");
+  Expect(Pages(client), "pages");
+  Expect(Cache(client), "cache");
+  Expect(Namespace(argv[1]), "namespace");
+  Expect(Connection(client), "connection");
+  Expect(TimedLock(client), "timed-lock");
   Expect(Session(client), "session");
   Expect(Lock(client), "lock");
   Expect(Elect(client), "elect");

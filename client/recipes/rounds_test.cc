@@ -1,6 +1,8 @@
 // Clients that begin and end, with a store that lives, that is dead, and that is stalled: each end
 // comes within a second, whatever is under way. CONCLAVE_TEST_SCALE makes more rounds.
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
@@ -156,6 +158,39 @@ TEST(RoundsTest, ACallbackMayWait) {
   const steady_clock::time_point give_up = steady_clock::now() + kHangs;
   while (!done && steady_clock::now() < give_up) std::this_thread::yield();
   EXPECT_TRUE(done);
+}
+
+TEST(RoundsTest, EndpointsMayHaveBlanksAroundThem) {
+  const FakeStore store;
+  const Client client(" " + store.endpoint() + " ,\n");
+  EXPECT_TRUE(client.WithTimeout(kHangs).Put("key", "value").Wait().ok());
+}
+
+TEST(RoundsTest, AForkedChildGetsErrorsAndLeavesItsParentAlone) {
+  const FakeStore store;
+  std::optional<Client> client = PatientClient(store);
+  std::optional<Hold> hold = *Mutex(*client, "lock", {.ttl = std::chrono::hours(1)}).Lock().Wait();
+  std::optional<Watcher> watcher = client->Watch("key", {.from = 1});
+  std::optional<Future<Changes>> waiting = watcher->Next();
+  const pid_t child = fork();
+  ASSERT_GE(child, 0);
+  if (child == 0) {
+    alarm(kHangs.count());
+    const bool refused =
+        absl::IsFailedPrecondition(client->Get("key").Wait().status()) &&
+        absl::IsFailedPrecondition(waiting->Wait().status()) &&
+        absl::IsFailedPrecondition(PatientClient(store).Get("key").Wait().status());
+    waiting.reset();
+    watcher.reset();
+    hold.reset();
+    client.reset();
+    _exit(refused ? 0 : 1);
+  }
+  int status = -1;
+  ASSERT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
+  EXPECT_TRUE(client->Put("key", "value").Wait().ok());
+  EXPECT_TRUE(hold->Holds());
 }
 
 TEST(RoundsTest, CallbacksRunOnTheUsersExecutor) {

@@ -71,6 +71,21 @@ TEST_F(AvailabilityTest, AMemberWithoutALeaderDoesNotCountAsConnected) {
   EXPECT_EQ(Await(observer.Next())->state, ConnectionState::kUnreachable);
 }
 
+TEST_F(AvailabilityTest, OneNameForAllMembersFailsOver) {
+  const conclave::Client a = process("a").NewClientOf({.endpoints = {kNameOfAllMembers}});
+  for (size_t cut = 0; cut < world().size(); ++cut) {
+    for (size_t other = 0; other < world().size(); ++other) {
+      if (other == cut) continue;
+      world().CutLink(cut, other);
+      world().CutLink(other, cut);
+    }
+    Run(Seconds(10));
+    EXPECT_TRUE(Await(a.Put("k", "v")).ok()) << "member " << cut;
+    world().HealLinks();
+    Run(Seconds(10));
+  }
+}
+
 TEST_F(AvailabilityTest, ManySessionsSurviveTheLossOfEachMember) {
   const conclave::Client a = client("a");
   std::vector<Session> sessions;

@@ -5,6 +5,8 @@
 //   conclave-client-driver insist ENDPOINTS NAME TTL_S  leads on though it is asked to stop
 //   conclave-client-driver increment ENDPOINTS NAME     increments numbers, by many at once
 //   conclave-client-driver calls ENDPOINTS [SECONDS]    calls all the time, and watches itself
+//   conclave-client-driver follow ENDPOINTS             prints what it sees for each "show"
+//   conclave-client-driver crowd ENDPOINTS              runs 200 watchers and 50 sessions
 //
 // `increment`, and `calls` without SECONDS, read commands from standard input. "progress N" is
 // answered once every thread has completed N more operations. "finish" prints the result.
@@ -19,6 +21,7 @@
 #include <thread>
 #include <vector>
 
+#include "conclave/cache.h"
 #include "conclave/election.h"
 
 namespace conclave {
@@ -186,6 +189,78 @@ int Call(const Client& client, int seconds) {
   return 0;
 }
 
+// Follows the key "mode" with a watcher, a cache and a watcher from a revision, and the election
+// "leader" with an observer.
+int Follow(const Client& client) {
+  std::mutex mutex;
+  std::string watched = "none";
+  std::string watched_from = "none";
+  std::string leader = "none";
+  const auto record_in = [&mutex](std::string* value) {
+    return [&mutex, value](const absl::StatusOr<Changes>& changes) {
+      const std::lock_guard lock(mutex);
+      if (!changes.ok()) {
+        *value = absl::StatusCodeToString(changes.status().code());
+      } else if (!changes->events.empty()) {
+        *value = changes->events.back().pair.value;
+      }
+    };
+  };
+  Watcher watcher = client.Watch("mode");
+  watcher.Each(record_in(&watched));
+  Watcher watcher_from = client.Watch("mode", {.from = 1});
+  watcher_from.Each(record_in(&watched_from));
+  Observer observer = Election(client, "leader").Observe();
+  observer.Each([&](const absl::StatusOr<Leadership>& now) {
+    const std::lock_guard lock(mutex);
+    leader = !now.ok() ? "failed" : now->leader.value_or(Candidate{"none", {}}).value;
+  });
+  const absl::StatusOr<Cache> cache = Cache::Open(client, "mode").Wait();
+  if (!cache.ok()) return 1;
+  for (std::string command; std::cin >> command;) {
+    const std::lock_guard lock(mutex);
+    std::cout << "sees " << watched << " " << cache->Get("mode").value_or(KeyValue()).value << " "
+              << leader << " " << watched_from << "\n"
+              << std::flush;
+  }
+  return 0;
+}
+
+// Counts the watchers that hear of a write, and the sessions that get a keepalive through.
+int Crowd(const Client& client) {
+  constexpr int kWatchers = 200;
+  constexpr int kSessions = 50;
+  std::vector<Watcher> watchers;
+  std::vector<Future<Changes>> changes;
+  for (int i = 0; i < kWatchers; ++i) {
+    watchers.push_back(client.Watch("tenant/" + std::to_string(i), {.from = 1}));
+    changes.push_back(watchers.back().Next().WithTimeout(kHangLimit));
+  }
+  std::vector<Session> sessions;
+  for (int i = 0; i < kSessions; ++i) {
+    absl::StatusOr<Session> session = client.OpenSession().Wait();
+    if (!session.ok()) return 1;
+    sessions.push_back(*std::move(session));
+  }
+  std::vector<steady_clock::time_point> first_horizons;
+  first_horizons.reserve(sessions.size());
+  const auto horizon = [](const Session& one) { return steady_clock::now() + one.TimeLeft(); };
+  for (const Session& session : sessions) first_horizons.push_back(horizon(session));
+  for (int i = 0; i < kWatchers; ++i) client.Put("tenant/" + std::to_string(i), "1").Detach();
+  int heard = 0;
+  for (Future<Changes>& next : changes) heard += next.Wait().ok() ? 1 : 0;
+  size_t renewed = 0;
+  while (renewed < sessions.size() && sessions[renewed].state() == SessionState::kLive) {
+    if (horizon(sessions[renewed]) > first_horizons[renewed] + std::chrono::seconds(1)) {
+      ++renewed;
+    } else {
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+  }
+  std::cout << "crowd heard " << heard << " renewed " << renewed << "\n" << std::flush;
+  return 0;
+}
+
 // "a:1,b:2", or "NAME:PASSWORD@a:1,b:2".
 ClientOptions OptionsOf(std::string endpoints) {
   ClientOptions options;
@@ -209,6 +284,8 @@ int Run(const std::vector<std::string>& arguments) {
   const Client client(OptionsOf(arguments[2]));
   const std::string& mode = arguments[1];
   if (mode == "calls") return Call(client, arguments.size() > 3 ? std::stoi(arguments[3]) : 0);
+  if (mode == "follow") return Follow(client);
+  if (mode == "crowd") return Crowd(client);
   if (mode == "increment" && arguments.size() == 4) return Increment(client, arguments[3]);
   if (arguments.size() < 5) return 2;
   if (mode == "lead") return Lead(client, arguments[3], std::stoi(arguments[4]));

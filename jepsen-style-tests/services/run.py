@@ -74,6 +74,9 @@ class Driver:
         words = words[len(words) % 2:]
         return dict(zip(words[::2], map(int, words[1::2]), strict=True))
 
+    def signal(self, number: int) -> None:
+        self._process.send_signal(number)
+
     def kill(self) -> None:
         self._process.kill()
         self._process.wait()

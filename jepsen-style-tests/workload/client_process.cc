@@ -177,12 +177,19 @@ class ClientProcess::Transport : public core::Transport {
  public:
   explicit Transport(ClientProcess* process) : process_(process) {}
   std::unique_ptr<core::Connection> Connect(const std::string& endpoint, Told told) override {
-    return std::make_unique<Link>(process_->world_, process_->client_, PositionOf(endpoint),
-                                  &process_->lane_, process_->recorder_.get(), std::move(told));
+    const size_t position = endpoint == kNameOfAllMembers
+                                ? connections_by_name_++ % process_->world_->size()
+                                : PositionOf(endpoint);
+    return std::make_unique<Link>(process_->world_, process_->client_, position, &process_->lane_,
+                                  process_->recorder_.get(), std::move(told));
+  }
+  size_t CountAddresses(const std::string& endpoint) const override {
+    return endpoint == kNameOfAllMembers ? process_->world_->size() : 1;
   }
 
  private:
   ClientProcess* const process_;
+  size_t connections_by_name_ = 0;
 };
 
 class ClientProcess::Environment : public core::Environment {

@@ -21,6 +21,9 @@
 
 namespace conclave::sim {
 
+// An endpoint that stands for a DNS name with one address for each member.
+inline constexpr char kNameOfAllMembers[] = "members";
+
 class ClientProcess : public LibraryProcess {
  public:
   // `world` must outlive it, and so must `history`, where its calls are recorded if there is one.
