@@ -27,6 +27,7 @@ struct CallSpec {
   bool has_identity = false;  // a write that takes a request id
   bool needs_leader = true;   // to be refused by a member that knows no leader
   bool anonymous = false;     // goes without a token: the call that fetches one
+  bool one_response = true;   // false for a method that the library does not know
   Duration timeout = Seconds(5);
   size_t expected_bytes = 0;  // of the response, if that is known to be large
 };

@@ -175,6 +175,7 @@ Co<absl::StatusOr<bool>> Check(Core& core, Fence fence, Duration timeout) {
 Co<absl::StatusOr<std::string>> CallAny(Core& core, std::string method, std::string message,
                                         Duration timeout) {
   CallSpec spec = SpecOf(std::move(method), std::move(message), timeout);
+  spec.one_response = Contains(kReads, spec.method) || spec.has_identity;
   Co<absl::StatusOr<Reply>> call = core.calls().Call(std::move(spec));
   absl::StatusOr<Reply> reply = co_await call;
   if (!reply.ok()) co_return reply.status();

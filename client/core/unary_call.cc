@@ -125,7 +125,7 @@ void UnaryCall::Begin() {
   CallStart start{.method = spec_.method,
                   .metadata = calls_->Metadata(spec_.needs_leader, token_, progress_.request_id),
                   .message = spec_.message,
-                  .unary = true};
+                  .unary = spec_.one_response};
   attempt.call = link->connection().Begin(
       std::move(start), {.message =
                              [this, &attempt](std::string message) {
