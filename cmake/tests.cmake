@@ -12,6 +12,12 @@ if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(system_tests)
 endif()
 
+# The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
+# without the list, what gRPC does takes seconds instead of many minutes.
+set(CONCLAVE_SANITIZER_ENVIRONMENT
+  "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/tsan.supp:suppress_equal_addresses=0"
+  "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/lsan.supp:print_suppressions=0")
+
 # conclave_add_test(<name> LABELS label ... [COST seconds] [ENVIRONMENT NAME=value ...] COMMAND program argument ...): a ctest entry.
 # Tests with a high COST start first. A test that cannot run here exits with 77.
 function(conclave_add_test name)
@@ -59,11 +65,6 @@ function(conclave_test name)
     endif()
   endif()
 
-  # The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
-  # without the list, what gRPC does takes seconds instead of many minutes.
-  set(sanitizers
-    "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/tsan.supp:suppress_equal_addresses=0"
-    "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/lsan.supp:print_suppressions=0")
   if(NOT ARG_SHARDS)
     set(ARG_SHARDS 1)
   endif()
@@ -74,14 +75,14 @@ function(conclave_test name)
     endif()
     math(EXPR index "${shard} - 1")
     conclave_add_test(${entry} LABELS ${ARG_LABELS} COST ${ARG_COST}
-      ENVIRONMENT ${sanitizers} GTEST_TOTAL_SHARDS=${ARG_SHARDS} GTEST_SHARD_INDEX=${index}
+      ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} GTEST_TOTAL_SHARDS=${ARG_SHARDS} GTEST_SHARD_INDEX=${index}
       COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
   endforeach()
   foreach(ending IN ITEMS Timing Full)
     conclave_has_suite(${ending} found ${ARG_SOURCES} ${ARG_APART})
     if(found)
       string(TOLOWER ${ending} label)
-      conclave_add_test(${name}_${label} LABELS ${label} ENVIRONMENT ${sanitizers} COMMAND ${name} --gtest_filter=*${ending}.*)
+      conclave_add_test(${name}_${label} LABELS ${label} ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} COMMAND ${name} --gtest_filter=*${ending}.*)
     endif()
   endforeach()
 endfunction()
