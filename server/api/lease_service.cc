@@ -1,6 +1,7 @@
 // The Lease service (etcd-v3-behaviour.md section 7).
 #include <deque>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "kvstore/errors.h"
@@ -82,9 +83,9 @@ void TimeToLive(const ApiContext& context, const CallRef& call,
 
 constexpr const char* kKeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 
-// Renewals of one stream are answered in the order they came, one at a time; while one is under
-// way, or the client does not take its answers, later requests wait, up to a bound at which reading
-// pauses.
+// Renews the leases of one stream concurrently, so that they share the leader's quorum rounds, and
+// answers in the order of the requests. Further requests wait while too many are under way or the
+// client does not take its answers, up to a bound at which reading pauses.
 class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<KeepAliveCall> {
  public:
   KeepAliveCall(const ApiContext& context, CallRef call)
@@ -95,77 +96,103 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
     if (!ParseRequest(call_, bytes, request)) return;
     waiting_.push_back(request);
     if (waiting_.size() == kWaitingMax) call_->PauseReading();
-    if (!busy_) AskNext();
+    Advance();
   }
 
   void OnHalfClose() override {
     half_closed_ = true;
-    FinishIfDone();
+    Advance();
   }
 
-  void OnWritable() override {
-    if (!busy_) AskNext();
-  }
+  void OnWritable() override { Advance(); }
 
   void OnClosed() override { call_.reset(); }
 
  private:
   static constexpr size_t kWaitingMax = 1024;
+  static constexpr size_t kUnderWayMax = 128;
+
+  using Response = std::optional<absl::StatusOr<LeaseKeepAliveResponse>>;
+
+  bool IsOpen() const { return call_ != nullptr && !finished_; }
+
+  // Sends the responses that are due and starts waiting requests. A renewal may complete inside it.
+  void Advance() {
+    if (std::exchange(advancing_, true)) return;
+    const std::shared_ptr<KeepAliveCall> self = shared_from_this();
+    while (IsOpen()) {
+      if (!under_way_.empty() && under_way_.front()->has_value()) {
+        AnswerFirst();
+      } else if (!waiting_.empty() && under_way_.size() < kUnderWayMax && call_->Writable()) {
+        AskNext();
+      } else {
+        break;
+      }
+    }
+    if (IsOpen() && half_closed_ && under_way_.empty() && waiting_.empty()) {
+      Finish(absl::OkStatus());
+    }
+    advancing_ = false;
+  }
 
   void AskNext() {
-    if (waiting_.empty() || call_ == nullptr || !call_->Writable()) return;
-    busy_ = true;
     const LeaseKeepAliveRequest request = waiting_.front();
     waiting_.pop_front();
-    if (waiting_.size() == kWaitingMax / 2) call_->ResumeReading();
+    const std::shared_ptr<Response> response =
+        under_way_.emplace_back(std::make_shared<Response>());
     const absl::Status verdict = JudgeLease(context_, *call_, request.id());
-    if (verdict.ok()) return Renew(request);
-    JudgeAgain(
-        context_, call_, verdict,
-        [context = context_, call = call_, id = request.id()] {
-          return JudgeLease(context, *call, id);
-        },
-        [self = shared_from_this(), request](const absl::Status& again) {
-          if (again.ok()) return self->Renew(request);
-          self->WriteDown(request, again);
-          self->Answer(again);
-        });
+    if (verdict.ok()) {
+      Renew(request, response);
+    } else {
+      JudgeAgain(
+          context_, call_, verdict,
+          [context = context_, call = call_, id = request.id()] {
+            return JudgeLease(context, *call, id);
+          },
+          [self = shared_from_this(), request, response](const absl::Status& again) {
+            if (again.ok()) return self->Renew(request, response);
+            self->WriteDown(request, again);
+            *response = again;
+            self->Advance();
+          });
+    }
+    if (waiting_.size() == kWaitingMax / 2 && IsOpen()) call_->ResumeReading();
   }
 
   void WriteDown(const LeaseKeepAliveRequest& request, const absl::Status& refusal) {
-    if (context_.audit_log == nullptr || call_ == nullptr) return;
+    if (context_.audit_log == nullptr || !IsOpen()) return;
     context_.audit_log->Write(SourceOf(*call_, kKeepAlivePath), &request, refusal,
                               Duration::zero());
   }
 
-  void Renew(const LeaseKeepAliveRequest& request) {
-    context_.lease_keeper->KeepAlive(
-        request, [self = shared_from_this()](absl::StatusOr<LeaseKeepAliveResponse> response) {
-          self->Answer(std::move(response));
-        });
+  void Renew(const LeaseKeepAliveRequest& request, const std::shared_ptr<Response>& response) {
+    context_.lease_keeper->KeepAlive(request, [self = shared_from_this(), response](
+                                                  absl::StatusOr<LeaseKeepAliveResponse> renewed) {
+      *response = std::move(renewed);
+      self->Advance();
+    });
   }
 
-  void Answer(absl::StatusOr<LeaseKeepAliveResponse> response) {
-    busy_ = false;
-    if (call_ == nullptr) return;
-    if (!response.ok()) return call_->Finish(response.status());
+  void AnswerFirst() {
+    absl::StatusOr<LeaseKeepAliveResponse> response = std::move(**under_way_.front());
+    under_way_.pop_front();
+    if (!response.ok()) return Finish(response.status());
     context_.node->FillHeader(response->mutable_header());
     call_->Send(*response);
-    AskNext();
-    FinishIfDone();
   }
 
-  void FinishIfDone() {
-    if (half_closed_ && !busy_ && waiting_.empty() && call_ != nullptr) {
-      call_->Finish(absl::OkStatus());
-    }
+  void Finish(const absl::Status& status) {
+    finished_ = true;
+    call_->Finish(status);
   }
 
   const ApiContext context_;
   CallRef call_;
   std::deque<LeaseKeepAliveRequest> waiting_;
-  bool busy_ = false;
+  std::deque<std::shared_ptr<Response>> under_way_;
+  bool advancing_ = false;
   bool half_closed_ = false;
+  bool finished_ = false;
 };
 
 // The call owns its handler, and an answer under way needs it too.

@@ -199,6 +199,16 @@ TEST(KeepAliveTest, HalfCloseEndsTheStreamAfterWhatWasAsked) {
   EXPECT_EQ(call->status(), absl::OkStatus());
 }
 
+TEST(KeepAliveTest, RenewalsOfOneStreamDoNotWaitForEachOther) {
+  TestApi api(3);
+  const size_t alone = api.follower();
+  api.cluster().Isolate(alone);
+  const auto call = api.Start(alone, kKeepAlive);
+  // Reading pauses when 1,024 wait, so it goes on only if many are under way.
+  for (int i = 0; i < 1100; ++i) KeepAlive(*call, 10);
+  EXPECT_FALSE(call->reading_paused());
+}
+
 TEST(KeepAliveTest, HalfCloseOfAnIdleStreamEndsItAtOnce) {
   TestApi api;
   const auto call = api.Start(0, kKeepAlive);
