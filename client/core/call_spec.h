@@ -30,12 +30,15 @@ struct CallSpec {
   bool one_response = true;   // false for a method that the library does not know
   Duration timeout = Seconds(5);
   size_t expected_bytes = 0;  // of the response, if that is known to be large
+
+  bool writes() const { return has_identity || repeat != Repeat::kFreely; }
 };
 
 struct Reply {
   std::string message;
   // When the first attempt was sent, by the clock that counts the time asleep.
   Instant sent;
+  std::string endpoint;  // that was asked last
 };
 
 }  // namespace conclave::core

@@ -17,6 +17,25 @@ absl::Status ClosedError() { return absl::FailedPreconditionError("the client is
 
 }  // namespace
 
+// Counts a call whose coroutine is destroyed after the request was sent.
+class CountIfAbandoned {
+ public:
+  // `count` is null for a call that is not to be counted.
+  CountIfAbandoned(uint64_t* count, const UnaryCall::Progress* progress)
+      : count_(count), progress_(progress) {}
+  ~CountIfAbandoned() {
+    if (count_ != nullptr && progress_->attempts > 0) ++*count_;
+  }
+  CountIfAbandoned(const CountIfAbandoned&) = delete;
+  CountIfAbandoned& operator=(const CountIfAbandoned&) = delete;
+
+  void Dismiss() { count_ = nullptr; }
+
+ private:
+  uint64_t* count_;
+  const UnaryCall::Progress* const progress_;
+};
+
 class Calls::Question {
  public:
   Question(Calls* calls, std::shared_ptr<Link> link) : link_(std::move(link)) {
@@ -80,13 +99,16 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
   const Instant deadline = After(begun, spec.timeout);
   UnaryCall::Progress progress;
   if (spec.has_identity) progress.request_id = NextRequestId();
-  absl::StatusOr<std::string> answer = absl::UnknownError("not called");
+  CountIfAbandoned abandoned(spec.writes() ? &abandoned_writes_ : nullptr, &progress);
+  absl::StatusOr<std::string> answer = std::string();
   for (int sign_ins = 0; sign_ins < kSignInsMax; ++sign_ins) {
     std::string token;
-    if (!spec.anonymous) {
+    if (!spec.anonymous && sign_in_.token().has_value()) {
+      token = *sign_in_.token();  // saves two coroutines in nearly every call
+    } else if (!spec.anonymous) {
       absl::StatusOr<std::string> signed_in = co_await Token(deadline);
       if (!signed_in.ok()) {
-        answer = signed_in.status();
+        answer = spec.writes() && progress.open ? AsOpen(signed_in.status()) : signed_in.status();
         break;
       }
       token = *std::move(signed_in);
@@ -96,6 +118,7 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
     answer = std::move(result);
     if (answer.ok() || !IsTokenEnded(answer.status()) || !sign_in_.Renew(token)) break;
   }
+  abandoned.Dismiss();
   if (observer_) {
     observer_({.method = spec.method,
                .endpoint = progress.endpoint,
@@ -104,7 +127,9 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
                .status = answer.status()});
   }
   if (!answer.ok()) co_return answer.status();
-  co_return Reply{.message = *std::move(answer), .sent = *progress.sent};
+  co_return Reply{.message = *std::move(answer),
+                  .sent = *progress.sent,
+                  .endpoint = std::move(progress.endpoint)};
 }
 
 Co<absl::StatusOr<std::string>> Calls::Token(Instant deadline) {

@@ -46,8 +46,7 @@ class Calls {
   // Returns DeadlineExceeded with `message`, and with the cause if no member is connected.
   absl::Status TimeoutError(const std::string& message) const;
 
-  // Counts writes that were cancelled after they may have reached a member.
-  void CountAbandonedWrite() { ++abandoned_writes_; }
+  // Returns the number of writes that were cancelled after they were sent.
   uint64_t abandoned_writes() const { return abandoned_writes_; }
 
   Executor& lane() { return environment_->lane(); }

@@ -45,16 +45,17 @@ Co<ConnectionStatus> ConnectionMonitor::Probe() {
   const absl::Status& status = reply.status();
   const std::shared_ptr<Link>& link = core_->calls().endpoints().current();
   // A member that rejects the probe for the user's permissions or rate limit has answered.
-  if (status.ok() || absl::IsPermissionDenied(status) || absl::IsResourceExhausted(status)) {
+  const bool rejected = absl::IsPermissionDenied(status) || absl::IsResourceExhausted(status);
+  if (status.ok() || (rejected && link != nullptr)) {
     failing_since_.reset();
     link_ = link;
     ConnectionStatus connected{.state = ConnectionState::kConnected};
-    if (link != nullptr) connected.endpoint = link->endpoint();
+    connected.endpoint = reply.ok() ? reply->endpoint : link->endpoint();
     co_return connected;
   }
   if (!failing_since_) failing_since_ = begun;
-  const bool doubt =
-      IsPassing(status) && core_->lane().Now() < After(*failing_since_, kUnreachableAfter);
+  const bool doubt = (rejected || IsPassing(status)) &&
+                     core_->lane().Now() < After(*failing_since_, kUnreachableAfter);
   ConnectionStatus failed{
       .state = doubt ? ConnectionState::kInDoubt : ConnectionState::kUnreachable, .reason = status};
   co_return failed;

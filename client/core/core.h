@@ -123,13 +123,12 @@ class Core : public std::enable_shared_from_this<Core> {
 
 template <typename Response>
 Co<absl::StatusOr<Response>> Core::Call(CallSpec spec) {
-  const std::string method = spec.method;
   Co<absl::StatusOr<Reply>> call = calls_.Call(std::move(spec));
   const absl::StatusOr<Reply> reply = co_await call;
   if (!reply.ok()) co_return reply.status();
   Response response;
   if (!response.ParseFromString(reply->message)) {
-    co_return absl::InternalError("the answer to " + method + " cannot be read");
+    co_return absl::InternalError("cannot parse the server's " + response.GetTypeName());
   }
   co_return response;
 }

@@ -37,19 +37,22 @@ class Feed : public std::enable_shared_from_this<Feed<T>> {
   void Each(absl::AnyInvocable<void(absl::StatusOr<T>)> each) {
     const std::lock_guard lock(each_mutex_);
     each_ = std::move(each);
+    has_each_ = true;
     FetchForEach();
   }
 
   // Ends Each, and ends every Next with Cancelled.
   void Cancel() {
     if (!state_->cancelled.exchange(true)) StopSoon(state_);
-    Silence();
+    // A thread that does not exist in the child may hold the mutex.
+    if (runtime_->environment().InForkedChild()) return;
+    const std::lock_guard until_each_returns(each_mutex_);
   }
 
-  // Ends Each and lets a waiting Next finish. The handle's destructor calls it, while the runtime
+  // Ends Each, but lets a waiting Next finish. The handle's destructor calls it, while the runtime
   // still exists. No other function may be called afterwards.
   void Release() {
-    Silence();
+    if (has_each_) Cancel();
     in_use_ = nullptr;
   }
 
@@ -108,22 +111,15 @@ class Feed : public std::enable_shared_from_this<Feed<T>> {
     });
   }
 
-  void Silence() {
-    // A thread that does not exist in the child may hold the mutex.
-    if (runtime_->environment().InForkedChild()) return;
-    const std::lock_guard lock(each_mutex_);
-    silent_ = true;
-  }
-
   void FetchForEach() {
     Next().Then([weak = this->weak_from_this()](absl::StatusOr<T> item) {
       const std::shared_ptr<Feed> self = weak.lock();
       if (self == nullptr) return;
       const bool last = !item.ok();
       const std::lock_guard lock(self->each_mutex_);
-      if (self->silent_ || self->state_->cancelled) return;
+      if (self->state_->cancelled) return;
       self->each_(std::move(item));
-      if (!last && !self->silent_) self->FetchForEach();
+      if (!last && !self->state_->cancelled) self->FetchForEach();
     });
   }
 
@@ -132,7 +128,7 @@ class Feed : public std::enable_shared_from_this<Feed<T>> {
   // The handle and each open Next have a copy. The last one stops the source.
   std::shared_ptr<void> in_use_;
   std::recursive_mutex each_mutex_;  // held while `each_` runs, which may call Cancel
-  bool silent_ = false;
+  std::atomic<bool> has_each_ = false;
   absl::AnyInvocable<void(absl::StatusOr<T>)> each_;
 };
 

@@ -74,9 +74,7 @@ Watcher& Watcher::operator=(Watcher&& other) noexcept {
   return *this;
 }
 Watcher::~Watcher() {
-  if (state_ == nullptr) return;
-  state_->Cancel();
-  state_->Release();
+  if (state_ != nullptr) state_->Release();
 }
 
 Future<Changes> Watcher::Next() { return state_->Next(); }

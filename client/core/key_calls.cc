@@ -60,6 +60,17 @@ CallSpec SpecOf(std::string method, std::string message, Duration timeout) {
   return spec;
 }
 
+// Returns false for a transaction that a member may answer from its own, possibly stale, state.
+bool IsLinearizable(const wire::TxnRequest& txn) {
+  const auto needs_leader = [](const wire::RequestOp& op) {
+    return !op.has_request_txn() && !op.request_range().serializable();
+  };
+  return std::ranges::any_of(txn.success(), needs_leader) ||
+         std::ranges::any_of(txn.failure(), needs_leader);
+}
+bool IsLinearizable(const wire::PutRequest&) { return true; }
+bool IsLinearizable(const wire::DeleteRangeRequest&) { return true; }
+
 // Sends a write in the client's namespace.
 template <typename Response, typename Request>
 Co<absl::StatusOr<Response>> Write(Core& core, std::string_view method, Request request,
@@ -67,11 +78,13 @@ Co<absl::StatusOr<Response>> Write(Core& core, std::string_view method, Request 
   core.key_namespace().AddTo(request);
   CallSpec spec = SpecOf(std::string(method), request.SerializeAsString(), timeout);
   spec.repeat = repeat;
+  const bool linearizable = IsLinearizable(request);
+  const RestoreDetector::Mark before = core.restores().mark();
   request = Request();  // the serialized copy is enough
   Co<absl::StatusOr<Response>> call = core.Call<Response>(std::move(spec));
   absl::StatusOr<Response> response = co_await call;
   if (!response.ok()) co_return response;
-  core.restores().Observe(response->header());
+  core.restores().Observe(response->header(), linearizable, before);
   core.key_namespace().RemoveFrom(*response);
   co_return response;
 }
@@ -90,11 +103,7 @@ Co<absl::StatusOr<wire::RangeResponse>> ReadRange(Core& core, wire::RangeRequest
   Co<absl::StatusOr<wire::RangeResponse>> call = core.Call<wire::RangeResponse>(std::move(spec));
   absl::StatusOr<wire::RangeResponse> response = co_await call;
   if (!response.ok()) co_return response;
-  if (request.serializable()) {
-    core.restores().Observe(response->header());
-  } else {
-    core.restores().ObserveCurrent(before, response->header());
-  }
+  core.restores().Observe(response->header(), !request.serializable(), before);
   core.key_namespace().RemoveFrom(*response);
   co_return response;
 }
@@ -165,7 +174,8 @@ Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duratio
 
 Co<absl::StatusOr<bool>> Check(Core& core, Fence fence, Duration timeout) {
   Txn txn;
-  txn.If(StillHeld(fence));
+  // Without an operation, a member would check the condition against its own state.
+  txn.If(StillHeld(fence)).Then(GetOp(fence.key, {.count_only = true}));
   Co<absl::StatusOr<TxnResult>> commit = Commit(core, std::move(txn), Repeat::kFreely, timeout);
   const absl::StatusOr<TxnResult> result = co_await commit;
   if (!result.ok()) co_return result.status();

@@ -1,5 +1,5 @@
 // What coroutines of the client wait for: time, and word from one another. All on the lane that was
-// given; nothing here resumes a coroutine before the function that wakes it has returned.
+// given; only Signal::WakeNow resumes a coroutine before the function that wakes it has returned.
 #pragma once
 
 #include <list>
@@ -51,6 +51,10 @@ class Signal {
     if (std::exchange(state_->set, true)) return;
     lane_->Post([state = state_] { state->Wake(); });
   }
+
+  // Resumes the waiting coroutine before it returns, which saves a task. The caller must expect
+  // that coroutine to destroy any object that it owns.
+  void WakeNow() { std::shared_ptr<State>(state_)->Wake(); }
 
   // Ends after `longest`, too.
   Co<void> Wait(Duration longest = Duration::max()) {

@@ -57,14 +57,13 @@ void Lease::State::Renew(const LeaseTerm& term) {
 }
 
 void Lease::State::Lose() {
-  lost = true;
+  if (lost.exchange(true)) return;
   Tell();
+  for (const auto& [name, use] : names) use.vacated->Notify();
 }
 
 void Lease::State::Tell() {
-  for (const auto& [listener, changed] : std::map(listeners)) {
-    if (listeners.contains(listener)) changed();
-  }
+  for (const auto& [listener, changed] : listeners) changed();
 }
 
 SessionState Lease::state() const {
@@ -84,6 +83,36 @@ Co<absl::Status> Lease::Lost() {
   const Listener listener(*this, [&changed] { changed.Set(); });
   while (!state->lost) co_await changed.Wait();
   co_return absl::OkStatus();
+}
+
+// ---- Names. ----
+
+bool Lease::Occupy(const std::string& name) {
+  const auto [use, added] = state_->names.try_emplace(name);
+  if (added) use->second.vacated = std::make_shared<Broadcast>(&state_->core->lane());
+  return added;
+}
+
+void Lease::LeaveSoon(const std::string& name) {
+  const auto found = state_->names.find(name);
+  if (found != state_->names.end()) found->second.leaving = true;
+}
+
+bool Lease::IsLeaving(const std::string& name) const {
+  const auto found = state_->names.find(name);
+  return found != state_->names.end() && found->second.leaving;
+}
+
+void Lease::Vacate(const std::string& name) {
+  const auto use = state_->names.extract(name);
+  if (!use.empty()) use.mapped().vacated->Notify();
+}
+
+Co<void> Lease::WaitUntilVacated(std::shared_ptr<State> state, std::string name) {
+  const auto found = state->names.find(name);
+  if (found == state->names.end() || state->lost) co_return;
+  const std::shared_ptr<Broadcast> vacated = found->second.vacated;
+  co_await vacated->Wait();
 }
 
 // ---- Its life. ----
@@ -134,6 +163,7 @@ Co<void> Lease::KeepAlive(std::shared_ptr<State> state) {
 Co<void> Lease::RevokeUntilAnswered(std::shared_ptr<State> state) {
   wire::LeaseRevokeRequest request;
   request.set_id(state->id);
+  Backoff pause;
   while (state->revoking) {
     CallSpec spec{.method = "/etcdserverpb.Lease/LeaseRevoke",
                   .message = request.SerializeAsString(),
@@ -145,8 +175,10 @@ Co<void> Lease::RevokeUntilAnswered(std::shared_ptr<State> state) {
     state->gone = reply.ok() || absl::IsNotFound(reply.status());
     state->revoke_failure = reply.status();
     // A lease whose grant was never answered has no keys, so it may as well expire.
-    state->revoking = IsPassing(reply.status()) && state->ttl_ns > 0;
+    const bool limited = IsRateLimited(reply.status());
+    state->revoking = (IsPassing(reply.status()) || limited) && state->ttl_ns > 0;
     state->Tell();
+    if (limited && state->revoking) co_await state->core->Sleep(pause.Next());
   }
 }
 

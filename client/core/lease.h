@@ -33,6 +33,7 @@ class Lease {
 
   // ---- Any thread. ----
 
+  bool BelongsTo(const Core& core) const { return state_->core == &core; }
   int64_t id() const { return state_->id; }
   SessionState state() const;
   bool live() const { return state() == SessionState::kLive; }
@@ -44,8 +45,8 @@ class Lease {
 
   // ---- Lane. ----
 
-  // While it is there, `changed` is called after each answer to a keepalive, when the lease is lost
-  // and when a name becomes free.
+  // Calls `changed` after each answer to a keepalive or a revoke, and when the lease is lost. The
+  // function must not create or destroy listeners.
   class Listener;
 
   // OK once it is lost.
@@ -55,22 +56,25 @@ class Lease {
   // store gives every lease its whole TTL again.
   Co<absl::Status> Revoke(Duration longest);
 
-  // The queue names and queue keys that are in use on this lease, each by one place. Listeners are
-  // notified when one becomes free.
-  bool Occupy(const std::string& name) { return state_->names.emplace(name, false).second; }
-  void LeaveSoon(const std::string& name) { state_->names[name] = true; }
-  bool IsLeaving(const std::string& name) const {
-    const auto found = state_->names.find(name);
-    return found != state_->names.end() && found->second;
-  }
-  void Vacate(const std::string& name) {
-    state_->names.erase(name);
-    state_->Tell();
+  // The queue names and queue keys that are in use on this lease, each by one place.
+  // Returns false if the name is already in use.
+  bool Occupy(const std::string& name);
+  void LeaveSoon(const std::string& name);
+  bool IsLeaving(const std::string& name) const;
+  void Vacate(const std::string& name);
+  // Ends when the name's current user has left, or the lease is lost. Does not keep the lease
+  // alive.
+  Co<void> WaitUntilVacated(const std::string& name) const {
+    return WaitUntilVacated(state_, name);
   }
   // Returns until when each key is swept (recipes/late_key.h).
   std::map<std::string, Instant>& swept_until() { return state_->swept_until; }
 
  private:
+  struct NameUse {
+    bool leaving = false;  // its key is being deleted
+    std::shared_ptr<Broadcast> vacated;
+  };
   struct State {
     Core* core = nullptr;
     int64_t id = 0;
@@ -86,7 +90,7 @@ class Lease {
     absl::Status revoke_failure = {};  // of the last attempt
     std::map<uint64_t, std::function<void()>> listeners = {};
     uint64_t last_listener = 0;
-    std::map<std::string, bool> names = {};  // whether the key is being removed
+    std::map<std::string, NameUse> names = {};
     std::map<std::string, Instant> swept_until = {};
 
     void Renew(const LeaseTerm& term);
@@ -96,6 +100,7 @@ class Lease {
 
   explicit Lease(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
+  static Co<void> WaitUntilVacated(std::shared_ptr<State> state, std::string name);
   static Co<void> KeepAlive(std::shared_ptr<State> state);
   static Co<void> RevokeUntilAnswered(std::shared_ptr<State> state);
   static void End(const std::shared_ptr<State>& state);

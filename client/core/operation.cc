@@ -1,10 +1,12 @@
 #include "client/core/operation.h"
 
+#include <cerrno>
 #include <limits>
 #include <utility>
 
 #include "client/core/core.h"
 #include "client/core/patience.h"
+#include "raft/base/check.h"
 
 namespace conclave::internal {
 
@@ -39,10 +41,9 @@ bool PendingBase::WaitFor(std::chrono::milliseconds longest) {
   // The lane measures the time, because the time of a test's Fake is not the real one.
   impl.core_->Post([self = impl_, wait, longest] {
     self->core_->RunDuringOperation(self->operation_, core::Bounded(longest), [self, wait] {
-      const std::lock_guard lock(self->mutex_);
+      std::unique_lock lock(self->mutex_);
       self->timed_out_ = wait;
-      self->wait_ = nullptr;
-      self->changed_.notify_all();
+      self->Wake(std::move(lock));
     });
   });
   return impl.Block(wait);
@@ -96,8 +97,11 @@ bool PendingBase::Impl::Block(uint64_t wait) {
   MarkTaken();
   while (!ended_ && timed_out_ != wait) {
     if (user_code_.empty()) {
-      if (wait_ == nullptr) wait_ = environment_->BeginWait();
-      changed_.wait(lock);
+      wait_ = environment_->BeginWait();
+      sleeps_ = true;
+      lock.unlock();
+      while (sem_wait(&woken_) != 0) CHECK(errno == EINTR);
+      lock.lock();
       continue;
     }
     Task code = std::move(user_code_.front());
@@ -107,6 +111,13 @@ bool PendingBase::Impl::Block(uint64_t wait) {
     lock.lock();
   }
   return ended_;
+}
+
+void PendingBase::Impl::Wake(std::unique_lock<std::mutex> lock) {
+  if (!std::exchange(sleeps_, false)) return;
+  wait_ = nullptr;
+  lock.unlock();
+  sem_post(&woken_);
 }
 
 void PendingBase::Impl::MarkTaken() {
@@ -123,16 +134,11 @@ void PendingBase::Impl::Attach(core::Core* core, uint64_t operation) {
 }
 
 void PendingBase::Impl::End() {
-  Task done;
-  {
-    const std::lock_guard lock(mutex_);
-    if (std::exchange(ended_, true)) return;
-    wait_ = nullptr;
-    when_taken_ = nullptr;
-    done = std::exchange(done_, nullptr);
-  }
-  // After the unlock, so that the waiter does not wake only to block on the mutex.
-  changed_.notify_all();
+  std::unique_lock lock(mutex_);
+  if (std::exchange(ended_, true)) return;
+  when_taken_ = nullptr;
+  Task done = std::exchange(done_, nullptr);
+  Wake(std::move(lock));
   if (done) environment_->RunCallback(std::move(done));
 }
 
@@ -154,15 +160,10 @@ void PendingBase::Impl::SetException(std::exception_ptr exception) {
 
 void PendingBase::Impl::RunUserCode(Task code) {
   code = environment_->CountCode(std::move(code));
-  {
-    const std::lock_guard lock(mutex_);
-    user_code_.push_back(std::move(code));
-    if (has_waiter_) {
-      wait_ = nullptr;
-      changed_.notify_all();
-      return;
-    }
-  }
+  std::unique_lock lock(mutex_);
+  user_code_.push_back(std::move(code));
+  if (has_waiter_) return Wake(std::move(lock));
+  lock.unlock();
   RunNextUserCodeAsCallback();
 }
 

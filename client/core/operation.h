@@ -2,10 +2,11 @@
 // waits, and decides where the operation's user code runs. Any thread may call all functions.
 #pragma once
 
-#include <condition_variable>
+#include <semaphore.h>
+
 #include <cstdint>
-#include <deque>
 #include <exception>
+#include <list>
 #include <memory>
 #include <mutex>
 
@@ -20,6 +21,11 @@ namespace conclave::internal {
 
 class PendingBase::Impl : public std::enable_shared_from_this<Impl> {
  public:
+  Impl() { sem_init(&woken_, /*pshared=*/0, /*value=*/0); }
+  ~Impl() { sem_destroy(&woken_); }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
   // Names the operation. Call it before the object is shared. `core` outlives the Future.
   void Attach(core::Core* core, uint64_t operation);
 
@@ -40,6 +46,8 @@ class PendingBase::Impl : public std::enable_shared_from_this<Impl> {
 
   // Blocks and runs user code until the operation ends or `wait` is the last one that timed out.
   bool Block(uint64_t wait);
+  // Releases `lock`, and wakes the thread that sleeps in Block if there is one.
+  void Wake(std::unique_lock<std::mutex> lock);
   void MarkTaken();  // with mutex_ held
   void RunNextUserCodeAsCallback();
 
@@ -47,14 +55,15 @@ class PendingBase::Impl : public std::enable_shared_from_this<Impl> {
   core::Environment* environment_ = nullptr;
   uint64_t operation_ = 0;
   std::mutex mutex_;
-  std::condition_variable changed_;
+  sem_t woken_{};  // a condition variable costs one more system call for each wait
+  bool sleeps_ = false;
   bool ended_ = false;
   bool taken_ = false;
   bool has_waiter_ = false;
   uint64_t timed_waits_ = 0;    // numbers the calls of WaitFor
   uint64_t timed_out_ = 0;      // the last of them that timed out
   std::shared_ptr<void> wait_;  // of the thread that sleeps (Environment::BeginWait)
-  std::deque<Task> user_code_;
+  std::list<Task> user_code_;
   Task when_taken_;
   Task done_;
   std::exception_ptr exception_;

@@ -54,6 +54,8 @@ bool IsPassing(const absl::Status& status) {
   }
 }
 
+bool IsRateLimited(const absl::Status& status) { return Says(status, "conclave: rate limit"); }
+
 bool IsOutOfSpace(const absl::Status& status) { return Says(status, "database space exceeded"); }
 
 bool IsResult(const absl::Status& status) {

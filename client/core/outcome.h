@@ -12,6 +12,8 @@ namespace conclave::core {
 bool Says(const absl::Status& status, std::string_view words);
 // The call may succeed if it is tried again, here or elsewhere.
 bool IsPassing(const absl::Status& status);
+// The server has rejected the request for a rate limit. A later attempt may succeed.
+bool IsRateLimited(const absl::Status& status);
 // The store has no room. It does again once somebody has made some.
 bool IsOutOfSpace(const absl::Status& status);
 // The member that answered is of no use now; another may be.

@@ -1,6 +1,6 @@
 // Notices that the cluster's history was replaced, as after a restore from a backup. Revisions from
-// before then mean nothing. The signs are another cluster ID, and a linearizable read that returns
-// a lower revision than the client had seen before it sent the read. Lane only.
+// before then mean nothing. The signs are another cluster ID, and a linearizable request that
+// returns a lower revision than the client had seen before it sent the request. Lane only.
 #pragma once
 
 #include <algorithm>
@@ -32,9 +32,10 @@ class RestoreDetector {
     seen_.revision = std::max(seen_.revision, header.revision());
   }
 
-  // Records the header of a linearizable read that was sent at `before`.
-  void ObserveCurrent(const Mark& before, const wire::ResponseHeader& header) {
-    if (before.restores == seen_.restores && header.revision() < before.revision) Reset();
+  // Records the header of the response to a request that was sent at `before`.
+  void Observe(const wire::ResponseHeader& header, bool linearizable, const Mark& before) {
+    const bool behind = before.restores == seen_.restores && header.revision() < before.revision;
+    if (linearizable && behind) Reset();
     Observe(header);
   }
 

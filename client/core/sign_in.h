@@ -24,6 +24,8 @@ class SignIn {
 
   // Returns the token, the error of a rejected authentication, or nullopt at the deadline.
   Co<absl::StatusOr<std::optional<std::string>>> Token(Instant deadline);
+  // Returns the current token, if there is one.
+  const std::optional<std::string>& token() const { return token_; }
   // Discards a token that the store has rejected. Returns false if no other can be fetched.
   bool Renew(const std::string& ended);
   // Cancels the authentication that is under way.

@@ -33,18 +33,10 @@ UnaryCall::UnaryCall(Calls* calls, const CallSpec* spec, std::string token, Inst
       changed_(&calls->lane()),
       retry_at_(calls->lane().Now()) {}
 
-UnaryCall::~UnaryCall() {
-  calls_->endpoints().Forget(waiter_);
-  if (!result_.has_value() && MayTakeEffect()) calls_->CountAbandonedWrite();
-}
+UnaryCall::~UnaryCall() { calls_->endpoints().Forget(waiter_); }
 
 Instant UnaryCall::SilentAt(const Attempt& attempt) const {
   return After(std::max(attempt.begun, attempt.link->heard()), SilenceLimit(spec_));
-}
-
-bool UnaryCall::MayTakeEffect() const {
-  const bool write = spec_.has_identity || spec_.repeat != Repeat::kFreely;
-  return write && (progress_.open || !attempts_.empty());
 }
 
 Co<absl::StatusOr<std::string>> UnaryCall::Run() {
@@ -142,8 +134,9 @@ void UnaryCall::OnEnd(Attempt* attempt, const CallEnd& end) {
   attempts_.remove_if([attempt](const Attempt& candidate) { return &candidate == attempt; });
   if (end.status.ok()) {
     link->Heard(calls_->lane().Now());
-    if (answer.has_value()) return Finish(*std::move(answer));
-    return Finish(absl::InternalError("the server ended the call without an answer"));
+    if (!answer) return Finish(absl::InternalError("the server ended the call without an answer"));
+    result_ = *std::move(answer);
+    return changed_.WakeNow();  // may destroy this object
   }
   const bool begun = !end.never_left && !WasNeverBegun(end.status);
   if (begun && IsPassing(end.status)) progress_.open = true;
@@ -156,7 +149,8 @@ void UnaryCall::OnEnd(Attempt* attempt, const CallEnd& end) {
 
 void UnaryCall::Finish(absl::StatusOr<std::string> result) {
   if (result_.has_value()) return;
-  if (MayTakeEffect() && !IsResult(result.status())) result = AsOpen(result.status());
+  const bool open = progress_.open || !attempts_.empty();
+  if (spec_.writes() && open && !IsResult(result.status())) result = AsOpen(result.status());
   result_ = std::move(result);
   attempts_.clear();
   changed_.Set();

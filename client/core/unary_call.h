@@ -49,8 +49,6 @@ class UnaryCall {
   Instant NextLook() const;
   // Returns when the attempt's member counts as silent.
   Instant SilentAt(const Attempt& attempt) const;
-  // Returns true for a write that an attempt may have applied, or still may.
-  bool MayTakeEffect() const;
   bool WantsAttempt(Instant now) const;
   bool MayRunTwice() const;
   // Of a call without an open attempt: whether there may be another.

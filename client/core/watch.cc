@@ -44,7 +44,7 @@ Co<absl::StatusOr<Changes>> Watch::ReadState() {
   while (true) {
     absl::StatusOr<std::optional<Listing>> page = co_await pages.Next();
     if (!page.ok()) {
-      if (!IsPassing(page.status())) co_return page.status();
+      if (!IsPassing(page.status()) && !IsRateLimited(page.status())) co_return page.status();
       // The link may be too slow for even one value.
       if (absl::IsDeadlineExceeded(page.status())) {
         timeout = std::min(2 * timeout, kPageTimeoutMax);
@@ -119,7 +119,7 @@ Co<absl::StatusOr<Changes>> Watch::Next() {
     subscription_ = nullptr;
     if (absl::IsOutOfRange(changes.status()) && starts_from_state_) {
       next_revision_ = 0;
-    } else if (IsPassing(changes.status())) {
+    } else if (IsPassing(changes.status()) || IsRateLimited(changes.status())) {
       co_await core_->Sleep(pause_.Next());
     } else if (!absl::IsAborted(changes.status())) {
       co_return changes;

@@ -36,6 +36,8 @@ class CachedKeys {
   static void ApplyTo(Pairs& pairs, std::vector<Event>& events);
   void Apply(Changes changes);
   void Fail(absl::Status status);
+  // In a child of fork the contents may be half updated, and the mutex locked for good.
+  bool forked() const { return core_->environment().InForkedChild(); }
 
   Core* const core_;
   Broadcast changed_;
@@ -110,6 +112,7 @@ Co<absl::Status> CachedKeys::WaitForRevision(int64_t revision) {
 }
 
 std::optional<KeyValue> CachedKeys::Get(std::string_view key) const {
+  if (forked()) return std::nullopt;
   std::unique_lock lock(mutex_);
   const auto found = pairs_.find(key);
   if (found == pairs_.end()) return std::nullopt;
@@ -119,6 +122,7 @@ std::optional<KeyValue> CachedKeys::Get(std::string_view key) const {
 }
 
 Listing CachedKeys::List() const {
+  if (forked()) return {};
   std::vector<std::shared_ptr<const KeyValue>> pairs;
   std::unique_lock lock(mutex_);
   Listing listing{.revision = revision_, .count = static_cast<int64_t>(pairs_.size())};
@@ -131,6 +135,7 @@ Listing CachedKeys::List() const {
 }
 
 absl::Status CachedKeys::status() const {
+  if (forked()) return absl::FailedPreconditionError("cannot use the cache in a child of fork");
   const std::lock_guard lock(mutex_);
   return status_;
 }

@@ -38,9 +38,10 @@ Co<void> Sweep(Core& core, std::weak_ptr<Lease> weak, std::string key) {
       continue;
     }
     std::shared_ptr<Lease> lease = weak.lock();
-    if (lease == nullptr || !lease->Occupy(key)) {
-      lease = nullptr;
-      co_await changed.Wait(kSweepTime);  // until its place has left
+    if (lease == nullptr) break;
+    if (!lease->Occupy(key)) {
+      Co<void> vacated = std::exchange(lease, nullptr)->WaitUntilVacated(key);
+      co_await vacated;
       continue;
     }
     lease->LeaveSoon(key);

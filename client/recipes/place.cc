@@ -45,13 +45,16 @@ Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
   }
   Core& core = *where.core;
   const Instant deadline = After(core.lane().Now(), longest);
+  Backoff pause;
   while (where.lease->state() != SessionState::kLost) {
     const Duration left = std::min(kRepeatedCall, deadline - core.lane().Now());
     Co<absl::Status> remove = DeleteQueueKey(core, where.key, token, left);
     const absl::Status removed = co_await remove;
     if (removed.ok()) break;
     if (SEEDED_BUG(kReleaseNotRepeated)) break;
-    if (!IsPassing(removed) || core.lane().Now() >= deadline) co_return removed;
+    const bool limited = IsRateLimited(removed);
+    if (!(IsPassing(removed) || limited) || core.lane().Now() >= deadline) co_return removed;
+    if (limited) co_await core.Sleep(std::min(pause.Next(), deadline - core.lane().Now()));
   }
   co_return absl::OkStatus();
 }

@@ -14,6 +14,9 @@
 namespace conclave::core {
 namespace {
 
+// A semaphore's waiter counts at most this many waiters before it. With more, it looks again early.
+constexpr int64_t kCountedWaiters = 256;
+
 // What a look at the queue has shown.
 struct Standing {
   int64_t revision = 0;  // as of which
@@ -66,7 +69,8 @@ Co<Looked> Look(const QueueRules& rules, Place& place, Duration timeout) {
   wire::TxnRequest txn;
   *txn.add_success() = RequestOpOf(GetOp(place.key()));
   wire::RangeRequest& before = *txn.add_success()->mutable_request_range();
-  before = AheadOf(rules, /*newest_first=*/true, /*limit=*/rules.places > 1 ? 0 : 1);
+  before =
+      AheadOf(rules, /*newest_first=*/true, rules.places > 1 ? rules.places + kCountedWaiters : 1);
   before.set_max_create_revision(place.token() - 1);
   before.set_keys_only(true);
   Co<absl::StatusOr<wire::TxnResponse>> commit =
@@ -165,6 +169,9 @@ Co<bool> Turn::TriesAgain(absl::Status failed) {
 
 Co<absl::Status> Turn::Open() {
   if (session_.shared != nullptr) {
+    if (!session_.shared->BelongsTo(core_)) {
+      co_return absl::InvalidArgumentError("the session belongs to another client");
+    }
     lease_ = session_.shared;
     if (lease_->state() != SessionState::kLost) co_return absl::OkStatus();
     co_return absl::FailedPreconditionError("the session is lost");
@@ -190,16 +197,10 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
     absl::Status opened = co_await Open();
     if (!opened.ok()) co_return opened;
     const std::string key = fmt::format("{}/{}{:x}", rules_.name, rules_.own_folder, lease_->id());
-    {
-      // A key that is given up goes first.
-      Signal changed(&core_.lane());
-      const Lease::Listener listener(*lease_, [&changed] { changed.Set(); });
-      while ((lease_->IsLeaving(rules_.name) || lease_->IsLeaving(key)) &&
-             lease_->state() != SessionState::kLost) {
-        co_await changed.Wait();
-      }
+    if (lease_->IsLeaving(rules_.name) || lease_->IsLeaving(key)) {
+      co_await lease_->WaitUntilVacated(lease_->IsLeaving(key) ? key : rules_.name);
+      continue;
     }
-    if (lease_->state() == SessionState::kLost) continue;
     if (!lease_->Occupy(rules_.name)) {
       co_return absl::FailedPreconditionError("this session already stands under " + rules_.name);
     }
@@ -210,10 +211,14 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
                                                       .name = rules_.name,
                                                       .key = key});
     while (lease_->state() != SessionState::kLost) {
+      const std::weak_ptr<Link> link = core_.calls().endpoints().current();
       Co<Looked> enter = Enter(rules_, *place, session_.timeout);
       const Looked standing = co_await enter;
+      // etcd may apply an attempt again that is still at the previous member.
+      const bool repeated = link.lock() != core_.calls().endpoints().current() &&
+                            !core_.calls().keeps_results().value_or(false);
+      if (repeated || MayBeApplied(standing.status())) place->ExpectLateKey();
       if (standing.ok()) co_return Entered{std::move(place), *standing};
-      if (MayBeApplied(standing.status())) place->ExpectLateKey();
       // The lease may be gone without our knowing.
       if (absl::IsNotFound(standing.status())) break;
       Co<bool> again = TriesAgain(standing.status());

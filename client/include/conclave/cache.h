@@ -45,7 +45,8 @@ class Cache {
   // Returns all pairs in key order, and the revision at which the cache last changed.
   Listing List() const;
   // Returns the error that has stopped the updates for good, such as PermissionDenied, or Cancelled
-  // after Client::Close. Returns OK otherwise, also during an outage.
+  // after Client::Close. Returns OK during an outage. In a child of fork the cache is empty, and
+  // this is FailedPrecondition.
   absl::Status status() const;
   // Ends when the cache includes the write with this revision, which must have changed a key of the
   // range. Has no time limit. Fails with status() if the updates stop.

@@ -169,6 +169,7 @@ class Client {
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;
   // Writes the key on a new lease that is not kept alive, so the store deletes the key after `ttl`
   // (see SessionOptions::ttl). Returns the new revision. InvalidArgument: `ttl` is not positive.
+  // NotFound: the lease expired before the key could be written.
   Future<Written> PutWithTtl(std::string_view key, std::string_view value,
                              std::chrono::milliseconds ttl) const;
   // Deletes the keys and returns their number, which may be 0.
@@ -183,7 +184,7 @@ class Client {
   // The update starts when you take the Future. `update` runs on the thread that calls Wait, and
   // Wait rethrows its exceptions. With Then, co_await or Detach it runs on the callback thread, and
   // an exception becomes the error Unknown. A Future that is not taken within a second starts
-  // anyway, and `update` runs on the callback thread until you call Wait.
+  // anyway, and `update` runs on the callback thread whenever no thread waits.
   Future<Written> Update(std::string_view key, UpdateFunction update) const;
   // Returns a watcher of the keys. It starts with its first Next or Each, which report errors.
   Watcher Watch(Keys keys, WatchOptions options = {}) const;

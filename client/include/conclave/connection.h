@@ -48,8 +48,7 @@ class ConnectionObserver {
   Future<ConnectionStatus> Next();
   // Calls `each` on the callback thread with every result of Next, until the first error.
   void Each(absl::AnyInvocable<void(absl::StatusOr<ConnectionStatus>)> each);
-  // Stops the observer, as Watcher::Cancel does. The destructor ends Each in the same way, but lets
-  // a waiting Next finish.
+  // Stops the observer. Cancel and the destructor work as Watcher's do.
   void Cancel();
 
  private:

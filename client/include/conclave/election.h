@@ -50,8 +50,7 @@ class Observer {
   Future<Leadership> Next();
   // Calls `each` on the callback thread with every result of Next, until the first error.
   void Each(absl::AnyInvocable<void(absl::StatusOr<Leadership>)> each);
-  // Stops the observer, as Watcher::Cancel does. The destructor ends Each in the same way, but lets
-  // a waiting Next finish.
+  // Stops the observer. Cancel and the destructor work as Watcher's do.
   void Cancel();
 
  private:
@@ -76,6 +75,7 @@ class Election {
   // Returns the leadership once this process is elected. Waits through outages and lost sessions,
   // so add Future::WithTimeout for a limit. Leaves no key if it is cancelled or times out.
   // FailedPrecondition: HoldOptions::session is lost, or already campaigns under this name.
+  // InvalidArgument: the name is empty, or the session belongs to another client.
   Future<Hold> Campaign() const;
   // Campaigns and calls `lead` on this thread, in a loop. When `lead` returns, Run resigns and
   // campaigns again from the end of the queue. It pauses for a second if `lead` returned without a

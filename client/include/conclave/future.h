@@ -116,7 +116,8 @@ class [[nodiscard]] Future {
   }
 
   // Blocks for `longest` at most. Returns true if the operation has ended, so that Wait returns at
-  // once. Otherwise the operation continues. It does not take the Future.
+  // once. Otherwise the operation continues. It does not take the Future. It starts an Update and
+  // runs its function as Wait does, which can take longer than `longest`.
   [[nodiscard]] bool WaitFor(std::chrono::milliseconds longest) {
     return pending_->WaitFor(longest);
   }

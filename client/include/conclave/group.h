@@ -48,6 +48,7 @@ class Group {
   Group(Client client, std::string name, SessionOptions options = {});
 
   // Registers this process and returns its membership. AlreadyExists: the ID is in use.
+  // NotFound: the new lease expired before the key could be written.
   Future<Member> Join(std::string_view id, std::string_view value) const;
   // Returns the members' pairs. To follow them, watch or cache Keys::Prefix(NAME + "/").
   Future<std::vector<KeyValue>> Members() const;

@@ -24,7 +24,7 @@ struct HoldOptions {
 
   std::string value = {};                       // elections: what observers read
   std::chrono::milliseconds ttl = kDefaultTtl;  // of its session (SessionOptions::ttl)
-  std::optional<Session> session = {};          // a session to use instead of opening one
+  std::optional<Session> session = {};          // of the same client, instead of a new one
 };
 
 namespace internal {
@@ -40,19 +40,23 @@ struct InlineHoldOptions {
     SessionRef(std::nullopt_t) {}
     SessionRef(const Session& session) : session_(&session) {}
     SessionRef(const std::optional<Session>& session) : session_(session ? &*session : nullptr) {}
-    std::optional<Session> Copy() const {
+    SessionRef(Session&& session) : movable_(&session) {}
+    SessionRef(std::optional<Session>&& session) : movable_(session ? &*session : nullptr) {}
+    std::optional<Session> Get() const {
+      if (movable_ != nullptr) return std::move(*movable_);
       return session_ == nullptr ? std::nullopt : std::optional(*session_);
     }
 
    private:
     const Session* session_ = nullptr;
+    Session* movable_ = nullptr;
   };
 
   std::string_view value = {};
   std::chrono::milliseconds ttl = HoldOptions::kDefaultTtl;
   SessionRef session = {};
 
-  HoldOptions Copy() const { return {std::string(value), ttl, session.Copy()}; }
+  HoldOptions Copy() const { return {std::string(value), ttl, session.Get()}; }
 };
 
 }  // namespace internal

@@ -27,6 +27,7 @@ class Mutex {
   // Returns the lock when it is this caller's turn. Waits through outages and lost sessions, so add
   // Future::WithTimeout for a limit. Leaves no key if it is cancelled or times out.
   // FailedPrecondition: HoldOptions::session is lost, or already uses this name.
+  // InvalidArgument: the name is empty, or the session belongs to another client.
   Future<Hold> Lock() const;
   // Returns the lock, or nullopt if it is held. Has the client's time limit and Lock's errors.
   Future<std::optional<Hold>> TryLock() const;

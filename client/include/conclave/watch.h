@@ -53,9 +53,10 @@ class Watcher {
   // For the library.
   Watcher(std::shared_ptr<core::Feed<Changes>> state, std::shared_ptr<void> client);
   Watcher(Watcher&& other) noexcept;
-  // Cancels the previous watcher.
+  // Destroys the previous watcher.
   Watcher& operator=(Watcher&& other) noexcept;
-  ~Watcher();  // as Cancel
+  // Ends Each as Cancel does, but lets a waiting Next finish.
+  ~Watcher();
 
   // Returns the next changes. Has no time limit and waits through outages. Take each Future before
   // you call Next again. If it is cancelled, times out or is dropped, the next call returns its
