@@ -31,8 +31,8 @@ void Client::FollowMembers() const {
 void Client::Close() const { runtime_->Close(); }
 
 Future<std::optional<KeyValue>> Client::Get(std::string_view key, ReadOptions options) const {
-  return runtime_->Run<std::optional<KeyValue>>(
-      [key = std::string(key), options, timeout = timeout_](Core& core) {
+  return runtime_->Request<std::optional<KeyValue>>(
+      key.size(), [key = std::string(key), options, timeout = timeout_](Core& core) {
         return core::Get(core, key, options, timeout);
       });
 }
@@ -45,7 +45,8 @@ Future<Listing> Client::List(Keys keys, ListOptions options) const {
 
 Future<Written> Client::Put(std::string_view key, std::string_view value,
                             PutOptions options) const {
-  return runtime_->Run<Written>(
+  return runtime_->Request<Written>(
+      key.size() + value.size(),
       [key = std::string(key), value = std::string(value), options,
        timeout = timeout_](Core& core) { return core::Put(core, key, value, options, timeout); });
 }

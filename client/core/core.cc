@@ -17,6 +17,7 @@ constexpr Duration kReconnected = Milliseconds(200);
 
 Core::Core(Environment* environment, const ClientOptions& options, const Namespace& keys)
     : environment_(environment),
+      has_observer_(options.observer != nullptr),
       random_(environment->seed()),
       calls_(environment, options, random_.Stream("calls")),
       key_namespace_(keys.prefix()),
@@ -45,6 +46,16 @@ void Core::Post(Task task) {
       last();
     }
   });
+}
+
+void Core::SendSoon(Task task) {
+  // A call that fails at once calls the observer, which must run on the I/O thread.
+  if (!has_observer_ && !environment_->InForkedChild()) {
+    environment_->TryRunOnLane([&] {
+      if (calls_.endpoints().current() != nullptr) std::exchange(task, nullptr)();
+    });
+  }
+  if (task) Post(std::move(task));
 }
 
 Co<void> Core::Sleep(Duration duration) {

@@ -45,6 +45,9 @@ class Core : public std::enable_shared_from_this<Core> {
 
   // Any thread: runs the task on the lane, unless the core has gone or the process has forked.
   void Post(Task task);
+  // Any thread: as Post, for a task that only sends a small request. Runs it on the calling thread
+  // if the lane is idle and connected, which saves a thread switch.
+  void SendSoon(Task task);
   Co<void> Sleep(Duration duration);
 
   // Parses the answer of a unary call.
@@ -100,6 +103,7 @@ class Core : public std::enable_shared_from_this<Core> {
   void EndClose();
 
   Environment* const environment_;
+  const bool has_observer_;
   Random random_;
   Calls calls_;
   const KeyNamespace key_namespace_;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "absl/functional/function_ref.h"
 #include "client/transport/transport.h"
 #include "raft/base/clock.h"
 #include "raft/base/executor.h"
@@ -36,6 +37,10 @@ class Environment {
   // Where nobody may wait: the client has ended, and what is left of it takes its leave of the
   // store. Keeps that until the process ends.
   virtual void Keep(std::shared_ptr<void> rest) = 0;
+
+  // If the lane is idle, runs `task` on the calling thread in its place and returns true. The task
+  // must not block, start threads or run user code. Any thread.
+  virtual bool TryRunOnLane(absl::FunctionRef<void()> /*task*/) { return false; }
 
   // Returns true in a child of fork, where the threads of the client and of gRPC do not exist.
   // No other function may be called then, and the environment must not be destroyed. Any thread.

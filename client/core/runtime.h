@@ -36,7 +36,13 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     return Start<T>(std::move(work), Plain());
   }
 
-  // Likewise where the result is a handle of its own, `handle(runtime, what the coroutine
+  // As Run, for `work` that only sends one request of about this size and parses the response.
+  template <typename T, typename Work>
+  Future<T> Request(size_t bytes, Work work) {
+    return Start<T>(std::move(work), Plain(), bytes <= kSmallRequestBytes);
+  }
+
+  // As Run, where the result is a handle of its own, `handle(runtime, what the coroutine
   // returns)`. No handle may end on the lane. If `handle` takes no arguments, the result is
   // `handle()`, which is called only if the Future is taken.
   template <typename T, typename Work, typename Handle>
@@ -56,9 +62,11 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
  private:
   struct Plain {};
+  // A larger request may need a connection of its own, which only the lane may open.
+  static constexpr size_t kSmallRequestBytes = 16384;
 
   template <typename T, typename Work, typename Handle>
-  Future<T> Start(Work work, Handle handle);
+  Future<T> Start(Work work, Handle handle, bool small_request = false);
   template <typename T, typename Work, typename Handle>
   static Co<void> Operate(Core& core, uint64_t id, std::weak_ptr<Runtime> runtime,
                           std::shared_ptr<internal::Pending<T>> pending, Work work, Handle handle);
@@ -105,19 +113,24 @@ Co<void> Runtime::Operate(Core& core, uint64_t id, std::weak_ptr<Runtime> runtim
 #pragma GCC diagnostic pop
 
 template <typename T, typename Work, typename Handle>
-Future<T> Runtime::Start(Work work, Handle handle) {
+Future<T> Runtime::Start(Work work, Handle handle, bool small_request) {
   auto pending = std::make_shared<internal::Pending<T>>();
   const uint64_t id = core_->NextOperation();
   pending->impl().Attach(core_.get(), id);
-  core_->Post([core = core_.get(), id, runtime = weak_from_this(), pending, work = std::move(work),
-               handle = std::move(handle)]() mutable {
+  Task start = [core = core_.get(), id, runtime = weak_from_this(), pending, work = std::move(work),
+                handle = std::move(handle)]() mutable {
     core->StartOperation(
         id, Operate<T>(*core, id, runtime, pending, std::move(work), std::move(handle)),
         [pending](const absl::Status& why) {
           pending->result.emplace(why);
           pending->impl().End();
         });
-  });
+  };
+  if (small_request) {
+    core_->SendSoon(std::move(start));
+  } else {
+    core_->Post(std::move(start));
+  }
   return Future<T>(std::move(pending), shared_from_this());
 }
 

@@ -53,6 +53,7 @@ class Threads final : public ProcessEnvironment {
   void RunCallback(Task task) override { callbacks_.Run(std::move(task)); }
   bool MayWait() const override { return !GrpcLoop::IsCurrent(lane_); }
   void EndCallbacks() override { callbacks_.Drain(); }
+  bool TryRunOnLane(absl::FunctionRef<void()> task) override { return lane_->TryRunHere(task); }
 
  private:
   Callbacks callbacks_;  // the loop's last tasks may need it

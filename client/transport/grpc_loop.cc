@@ -7,6 +7,8 @@
 #include <openssl/crypto.h>
 #include <pthread.h>
 
+#include <algorithm>
+
 #include "client/transport/blocked_signals.h"
 #include "raft/base/check.h"
 #include "raft/base/posix_clock.h"
@@ -22,6 +24,10 @@ constexpr int kCompletionsPerTurn = 256;
 // operations are pending than gRPC can cancel in about that time.
 constexpr Duration kStalledAfter = Milliseconds(100);
 constexpr size_t kMaxAwaited = 2000;
+
+// After a completion the thread waits no longer than this. The timers of a call that TryRunHere
+// starts meanwhile are later, so that call need not wake the thread.
+constexpr Duration kWaitAfterCompletion = Milliseconds(500);
 
 thread_local const GrpcLoop* current_loop = nullptr;
 
@@ -82,6 +88,22 @@ void GrpcLoop::Post(Task task) {
   Wake(std::move(lock));
 }
 
+bool GrpcLoop::TryRunHere(absl::FunctionRef<void()> task) {
+  std::unique_lock lock(mutex_);
+  if (!waiting_ || borrowed_ || !posted_.empty()) return false;
+  borrowed_ = true;
+  lock.unlock();
+  const GrpcLoop* const own_loop = std::exchange(current_loop, this);
+  now_ = PosixClock().Now();
+  task();
+  current_loop = own_loop;
+  lock.lock();
+  borrowed_ = false;
+  returned_.notify_one();
+  if (NextTimer() < wakes_at_) Wake(std::move(lock));
+  return true;
+}
+
 void GrpcLoop::Wake(std::unique_lock<std::mutex> lock) {
   if (!waiting_ || alarm_set_) return;
   alarm_set_ = true;
@@ -107,16 +129,20 @@ void GrpcLoop::CancelTimer(TimerId timer) {
 
 void GrpcLoop::Run() {
   current_loop = this;
+  bool completed = false;
   while (true) {
     for (int i = 0; i < kBatchesPerTurn && RunTasks(); ++i) {
     }
     std::unique_lock lock(mutex_);
     const bool idle = posted_.empty();
     if (idle && phase_ != Phase::kRunning) break;
+    const Instant deadline =
+        std::min(NextTimer(), completed ? now_ + kWaitAfterCompletion : kNever);
     waiting_ = idle;
+    wakes_at_ = deadline;
     lock.unlock();
     if (idle) {
-      Poll(timers_.empty() ? kNever : timers_.begin()->first.first);
+      completed = Poll(deadline);
     } else {
       for (int i = 0; i < kCompletionsPerTurn && Poll(Instant::min()); ++i) {
       }
@@ -160,8 +186,9 @@ bool GrpcLoop::Poll(Instant deadline) {
       queue_->AsyncNext(&tag, &ok, ToGrpcDeadline(deadline, PosixClock().Now())) ==
       grpc::CompletionQueue::GOT_EVENT;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     waiting_ = false;
+    returned_.wait(lock, [this] { return !borrowed_; });
     if (completed && tag == nullptr) alarm_set_ = false;
   }
   if (completed && tag != nullptr) {

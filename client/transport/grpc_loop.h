@@ -1,5 +1,5 @@
 // An executor whose thread also polls a gRPC completion queue. Tasks, timers, socket I/O and gRPC's
-// completions all run on that thread, so a call needs no further thread switch.
+// completions all run on that thread, one at a time, so a call needs no further thread switch.
 //
 // It uses a completion queue and not gRPC's callback API, whose threads sleep for 100 ms after an
 // idle second and cannot watch a channel's state.
@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "raft/base/executor.h"
 
 namespace grpc {
@@ -54,6 +55,10 @@ class GrpcLoop final : public Executor {
   void CancelTimer(TimerId timer) override;
   Instant Now() const override { return now_; }
 
+  // If the loop is idle, runs `task` on the calling thread in the loop's place and returns true.
+  // That saves a thread switch. The task must not block or start threads. Any thread.
+  bool TryRunHere(absl::FunctionRef<void()> task);
+
   // Returns true on the thread of `loop`, which may have been destroyed. Any thread.
   static bool IsCurrent(const GrpcLoop* loop);
 
@@ -76,6 +81,7 @@ class GrpcLoop final : public Executor {
   // Runs the tasks that are posted now. Returns false if there were none.
   bool RunTasks();
   void RunDueTimers();
+  Instant NextTimer() const { return timers_.empty() ? kNever : timers_.begin()->first.first; }
   // Handles one completion. Returns false if there was none until `deadline`.
   bool Poll(Instant deadline);
   void Finish();
@@ -91,8 +97,11 @@ class GrpcLoop final : public Executor {
   std::vector<Task> posted_;       // guarded by mutex_
   bool waiting_ = false;           // the thread is in Poll or about to be; guarded by mutex_
   bool alarm_set_ = false;         // guarded by mutex_
+  Instant wakes_at_;               // while waiting_; guarded by mutex_
+  bool borrowed_ = false;          // TryRunHere is running a task; guarded by mutex_
+  std::condition_variable returned_;
 
-  // Used only by the thread.
+  // Used only by the thread, or by TryRunHere while the thread waits.
   std::vector<Task> batch_;
   std::map<std::pair<Instant, TimerId>, Task> timers_;
   std::unordered_map<TimerId, Instant> timer_times_;

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <future>
+#include <latch>
 
 #include "raft/base/posix_clock.h"
 
@@ -87,6 +88,36 @@ TEST(GrpcLoopTest, StopRunsTasksAndDropsTimers) {
   handle.reset();
   EXPECT_EQ(*captured, 1);
   EXPECT_EQ(captured.use_count(), 1);
+}
+
+// `count` has no lock, so the thread sanitizer also checks that tasks never overlap.
+TEST(GrpcLoopTest, TasksThatRunOnOtherThreadsKeepTheLoopsGuarantees) {
+  const GrpcLoop::Handle loop = GrpcLoop::Start();
+  constexpr int kThreads = 4;
+  constexpr int kTasks = 500;
+  int count = 0;
+  std::latch timers(kThreads * kTasks);
+  const auto task = [&] {
+    EXPECT_TRUE(GrpcLoop::IsCurrent(loop.get()));
+    ++count;
+    loop->RunAt(loop->Now(), [&] {
+      ++count;
+      timers.count_down();
+    });
+  };
+  std::vector<std::jthread> threads;
+  threads.reserve(kThreads);
+  for (int i = 0; i < kThreads; ++i) {
+    threads.emplace_back([&] {
+      for (int j = 0; j < kTasks; ++j) {
+        while (!loop->TryRunHere(task)) std::this_thread::yield();
+      }
+      EXPECT_FALSE(GrpcLoop::IsCurrent(loop.get()));
+    });
+  }
+  timers.wait();
+  threads.clear();
+  EXPECT_EQ(count, 2 * kThreads * kTasks);
 }
 
 }  // namespace

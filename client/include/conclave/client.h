@@ -10,7 +10,7 @@
 // to be destroyed. Close a global Client before main returns.
 //
 // Threads: any thread may call any function of the library. A function that returns a Future does
-// not block. Its work runs on the client's I/O thread, and your code runs only where a comment
+// not block. Its work continues on the client's I/O thread, and your code runs only where a comment
 // says.
 //
 // Errors: a Future can end with the errors listed in future.h. A request to the store can also end
