@@ -21,7 +21,6 @@ Core::Core(Environment* environment, const ClientOptions& options, const Namespa
       random_(environment->seed()),
       calls_(environment, options, random_.Stream("calls")),
       key_namespace_(keys.prefix()),
-      watches_(std::make_shared<SharedWatchStream>(&calls_, &key_namespace_, &restores_)),
       keepalives_(&calls_),
       close_timer_(&environment->lane()) {}
 
@@ -34,6 +33,14 @@ void Core::StopAll() {
   // What a coroutine's locals do when they go may start or stop others.
   while (!running_.empty()) running_.extract(running_.begin());
   farewells_ = 0;
+}
+
+SharedWatchStream& Core::watches() {
+  for (const std::shared_ptr<SharedWatchStream>& stream : watches_) {
+    if (!stream->full()) return *stream;
+  }
+  return *watches_.emplace_back(
+      std::make_shared<SharedWatchStream>(&calls_, &key_namespace_, &restores_));
 }
 
 void Core::Post(Task task) {

@@ -39,9 +39,11 @@ class Core : public std::enable_shared_from_this<Core> {
   Calls& calls() { return calls_; }
   const KeyNamespace& key_namespace() const { return key_namespace_; }
   RestoreDetector& restores() { return restores_; }
-  SharedWatchStream& watches() { return *watches_; }
+  // Returns the stream for a new watch.
+  SharedWatchStream& watches();
   SharedKeepAliveStream& keepalives() { return keepalives_; }
   KeyQueues& update_queues() { return update_queues_; }
+  KeyQueues& state_read_queues() { return state_read_queues_; }
 
   // Any thread: runs the task on the lane, unless the core has gone or the process has forked.
   void Post(Task task);
@@ -108,9 +110,10 @@ class Core : public std::enable_shared_from_this<Core> {
   Calls calls_;
   const KeyNamespace key_namespace_;
   RestoreDetector restores_;
-  const std::shared_ptr<SharedWatchStream> watches_;
+  std::vector<std::shared_ptr<SharedWatchStream>> watches_;
   SharedKeepAliveStream keepalives_;
   KeyQueues update_queues_;
+  KeyQueues state_read_queues_;
   bool closing_ = false;
   bool closed_ = false;
   bool follows_members_ = false;

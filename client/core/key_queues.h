@@ -1,5 +1,5 @@
-// One FIFO queue for each key, in which the updates of one client take turns. Without it, n threads
-// that update one key need about n * n attempts. Lane only.
+// FIFO queues by key, in which requests of one client take turns. Updates of one key need them,
+// because n concurrent ones would take about n * n attempts. Lane only.
 #pragma once
 
 #include <list>

@@ -11,9 +11,14 @@
 namespace conclave::core {
 namespace {
 
-constexpr Duration kPatienceMin = Milliseconds(100);
-
 int64_t Nanoseconds(Instant instant) { return instant.time_since_epoch().count(); }
+
+// Returns how long a keepalive may wait for its response. The first two attempts are short, so that
+// three members are asked before a third of the TTL is left. Later ones allow for a slow link.
+Duration KeepAliveTimeout(Duration ttl, Duration last_round_trip, int timeouts) {
+  if (timeouts >= 2) return ttl / 4;
+  return std::clamp(2 * last_round_trip, ttl / 10, ttl / 4);
+}
 
 // The store counts in whole seconds.
 int64_t SecondsOf(Duration ttl) {
@@ -140,16 +145,21 @@ Co<absl::StatusOr<std::shared_ptr<Lease>>> Lease::Grant(Core& core, Duration ttl
 Co<void> Lease::KeepAlive(std::shared_ptr<State> state) {
   Core& core = *state->core;
   Backoff pause;
+  int timeouts = 0;
+  Duration round_trip{0};
   co_await core.Sleep(Duration(state->ttl_ns / 3));
   while (true) {
-    const Duration patience = std::max(kPatienceMin, Duration(state->ttl_ns / 6));
+    const Duration patience = KeepAliveTimeout(Duration(state->ttl_ns), round_trip, timeouts);
     const absl::StatusOr<LeaseTerm> term = co_await core.keepalives().Renew(state->id, patience);
     if (!term.ok()) {
+      if (absl::IsDeadlineExceeded(term.status())) ++timeouts;
       co_await core.Sleep(pause.Next());
       continue;
     }
     if (term->ttl_s <= 0) break;
     pause.Reset();
+    timeouts = 0;
+    round_trip = core.clock().Now() - term->sent;
     state->Renew(*term);
     const Duration wait = After(term->sent, Duration(state->ttl_ns / 3)) - core.clock().Now();
     if (wait > Duration::zero()) co_await core.Sleep(wait);

@@ -21,6 +21,7 @@ class PageReader {
   // OutOfRange: the revision was compacted, or the cluster was restored.
   Co<absl::StatusOr<std::optional<Listing>>> Next();
 
+  bool done() const { return done_; }
   void set_timeout(Duration timeout) { timeout_ = timeout; }
 
  private:

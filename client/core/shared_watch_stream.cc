@@ -9,6 +9,8 @@
 namespace conclave::core {
 namespace {
 
+// nginx resets a stream after 1 MiB of requests. The watches that are then created again must fit.
+constexpr size_t kRequestBytesMax = size_t{256} << 10;
 constexpr size_t kQueuedBytesMax = size_t{4} << 20;
 constexpr size_t kResponseOverheadBytes = 512;  // of a parsed response, beyond its serialized size
 
@@ -66,6 +68,8 @@ SharedWatchStream::SharedWatchStream(Calls* calls, const KeyNamespace* keys,
                                      RestoreDetector* restores)
     : calls_(calls), keys_(keys), restores_(restores), added_(&calls->lane()) {}
 
+bool SharedWatchStream::full() const { return request_bytes_ >= kRequestBytesMax; }
+
 int64_t SharedWatchStream::Add(Subscription* subscription) {
   const int64_t id = ++last_id_;
   wire::WatchCreateRequest& create = *subscription->request_.mutable_create_request();
@@ -73,6 +77,7 @@ int64_t SharedWatchStream::Add(Subscription* subscription) {
   keys_->AddTo(create);
   if (!run_) run_.emplace(Run()).Start();
   subscriptions_.emplace(id, subscription);
+  request_bytes_ += subscription->request_.ByteSizeLong();
   if (stream_ == nullptr) {
     added_.Set();
   } else {
@@ -85,6 +90,7 @@ int64_t SharedWatchStream::Add(Subscription* subscription) {
 void SharedWatchStream::Remove(int64_t id) {
   const auto removed = subscriptions_.extract(id);
   if (removed.empty()) return;
+  request_bytes_ -= removed.mapped()->request_.ByteSizeLong();
   // An unconfirmed watcher is cancelled when the server has named it.
   const std::optional<int64_t> server_id = removed.mapped()->server_id_;
   if (server_id && by_server_id_.erase(*server_id) > 0) SendCancel(*server_id);

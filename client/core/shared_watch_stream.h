@@ -1,6 +1,6 @@
-// Carries all watches of a client on one stream, because proxies limit the number of streams on a
-// connection. A Subscription is one watcher on the server. It ends with the stream, and its owner
-// then decides where to resume. Lane only.
+// Carries thousands of watches of a client on one stream, because proxies limit the number of
+// streams on a connection. A Subscription is one watcher on the server. It ends with the stream,
+// and its owner then decides where to resume. Lane only.
 //
 // The stream is always read, so a slow reader does not delay the others. A subscription whose queue
 // is full is cancelled instead. Its owner reads the queue and subscribes again after the last
@@ -29,6 +29,9 @@ class SharedWatchStream : public std::enable_shared_from_this<SharedWatchStream>
 
   SharedWatchStream(Calls* calls, const KeyNamespace* keys, RestoreDetector* restores);
 
+  // Returns true if further watches should use another stream.
+  bool full() const;
+
  private:
   int64_t Add(Subscription* subscription);
   // Forgets the subscription and cancels its watcher on the server.
@@ -48,6 +51,7 @@ class SharedWatchStream : public std::enable_shared_from_this<SharedWatchStream>
   const KeyNamespace* const keys_;
   RestoreDetector* const restores_;
   std::map<int64_t, Subscription*> subscriptions_;
+  size_t request_bytes_ = 0;  // of all subscriptions
   int64_t last_id_ = 0;
   Signal added_;
   Duration grace_{0};  // StreamSpec::grace of the next stream

@@ -15,6 +15,11 @@ constexpr Duration kSilence = Seconds(1);
 // Large messages get more time, because a second copy would only slow the first on a slow link.
 constexpr int64_t kSlowLinkBytesPerMillisecond = 32;
 
+// A load balancer may send another attempt to another member, so even one endpoint gets this many.
+// The attempts beyond the number of endpoints are spread over the time limit, because they only
+// add load if the endpoint is a slow member.
+constexpr size_t kConcurrentAttemptsMin = 3;
+
 Duration SilenceLimit(const CallSpec& spec) {
   const auto bytes = static_cast<int64_t>(spec.message.size() + spec.expected_bytes);
   const Duration transfer = Milliseconds(bytes / kSlowLinkBytesPerMillisecond);
@@ -67,6 +72,11 @@ Instant UnaryCall::NextLook() const {
     const Instant silent = SilentAt(attempt);
     if (silent > calls_->lane().Now()) next = std::min(next, silent);
   }
+  // Not before a member has been silent, which spares most calls the work.
+  if (!attempts_.empty() && SilentAt(attempts_.back()) <= calls_->lane().Now()) {
+    const Instant hedge = NextHedge();
+    if (hedge > calls_->lane().Now()) next = std::min(next, hedge);
+  }
   return next;
 }
 
@@ -80,9 +90,16 @@ bool UnaryCall::WantsAttempt(Instant now) const {
     // Not before it is known whether the cluster keeps results: JudgeRest.
     return now >= retry_at_ && (!progress_.open || MayRunTwice());
   }
-  if (!MayRunTwice() || attempts_.size() >= calls_->endpoints().count()) return false;
-  return std::all_of(attempts_.begin(), attempts_.end(),
-                     [this, now](const Attempt& attempt) { return SilentAt(attempt) <= now; });
+  return NextHedge() <= now;
+}
+
+Instant UnaryCall::NextHedge() const {
+  if (!MayRunTwice()) return kNever;
+  Instant next = Instant::min();
+  for (const Attempt& attempt : attempts_) next = std::max(next, SilentAt(attempt));
+  if (attempts_.size() < calls_->endpoints().count()) return next;
+  if (attempts_.size() >= kConcurrentAttemptsMin) return kNever;
+  return std::max(next, After(attempts_.back().begun, spec_.timeout / 4));
 }
 
 void UnaryCall::JudgeRest() {

@@ -49,6 +49,8 @@ class UnaryCall {
   Instant NextLook() const;
   // Returns when the attempt's member counts as silent.
   Instant SilentAt(const Attempt& attempt) const;
+  // Returns when another attempt may start concurrently with the open ones, or kNever.
+  Instant NextHedge() const;
   bool WantsAttempt(Instant now) const;
   bool MayRunTwice() const;
   // Of a call without an open attempt: whether there may be another.

@@ -1,6 +1,7 @@
 #include "client/core/watch.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "client/core/key_calls.h"
@@ -13,6 +14,19 @@ namespace {
 
 // Enough for the largest value on a link of 10 kB/s.
 constexpr Duration kPageTimeoutMax = Seconds(160);
+
+// The watchers of a client read at most this many pages at once. Thousands of calls would wait for
+// a proxy's streams, and all start again whenever it closes the connection.
+constexpr uint64_t kConcurrentStateReads = 64;
+
+Co<absl::StatusOr<std::optional<Listing>>> ReadPageInTurn(Core& core, PageReader& pages) {
+  Signal first(&core.lane());
+  const std::string queue = std::to_string(core.random().Below(kConcurrentStateReads));
+  const KeyQueues::Ticket ticket(&core.state_read_queues(), queue, &first);
+  while (!ticket.first()) co_await first.Wait();
+  absl::StatusOr<std::optional<Listing>> page = co_await pages.Next();
+  co_return page;
+}
 
 Changes ChangesOf(wire::WatchResponse response) {
   Changes changes;
@@ -41,8 +55,8 @@ Co<absl::StatusOr<Changes>> Watch::ReadState() {
   PageReader pages(core_, keys_, {}, timeout);
   Changes state;
   state.reset = true;
-  while (true) {
-    absl::StatusOr<std::optional<Listing>> page = co_await pages.Next();
+  while (!pages.done()) {
+    absl::StatusOr<std::optional<Listing>> page = co_await ReadPageInTurn(*core_, pages);
     if (!page.ok()) {
       if (!IsPassing(page.status()) && !IsRateLimited(page.status())) co_return page.status();
       // The link may be too slow for even one value.
@@ -53,7 +67,6 @@ Co<absl::StatusOr<Changes>> Watch::ReadState() {
       co_await core_->Sleep(pause_.Next());
       continue;
     }
-    if (!page->has_value()) break;
     state.revision = (*page)->revision;
     for (KeyValue& pair : (*page)->pairs) state.events.emplace_back().pair = std::move(pair);
   }

@@ -108,7 +108,9 @@ Co<absl::StatusOr<std::string>> SendKeepAlive(core::Core& core, core::StreamSpec
     const absl::StatusOr<std::optional<std::string>> message = co_await next;
     if (message.ok() && message->has_value()) co_return **message;
     if (message.ok()) co_return absl::UnavailableError("the member ended the stream");
-    if (core::IsMembersOwn(message.status())) {
+    if (absl::IsDeadlineExceeded(message.status())) {
+      core.calls().endpoints().Leave((*stream)->link());
+    } else if (core::IsMembersOwn(message.status())) {
       core.calls().endpoints().PreferAnother((*stream)->link());
     }
     if (!core::IsTokenEnded(message.status()) || attempt == kAttemptsMax ||
@@ -140,8 +142,8 @@ class KeepAlive : public Command {
         if (once_) return kDone;
         const std::chrono::milliseconds ttl = std::chrono::seconds(answer->ttl());
         alive_until = asked + ttl;
-        // A member that hangs must leave time to ask another one.
-        timeout = std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl / 3);
+        // A member that hangs must leave time to ask several others.
+        timeout = std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl / 6);
         renewed = true;
         failure = absl::OkStatus();
         std::this_thread::sleep_until(asked + ttl / 3);
@@ -161,7 +163,7 @@ class KeepAlive : public Command {
       if (overdue || !core::IsPassing(failure)) {
         tool.Fail(failure, kBadConnection, fmt::format("cannot renew lease {:016x}: {{}}", id));
       }
-      std::this_thread::sleep_for(std::chrono::milliseconds(500));
+      std::this_thread::sleep_until(asked + std::chrono::milliseconds(500));
     }
     if (printer.format() == "simple") Print(fmt::format("lease {:016x} expired or revoked.\n", id));
     return kDone;

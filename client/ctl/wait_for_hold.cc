@@ -97,10 +97,14 @@ Future<Listing> HoldWaiter::Look() const {
   return tool_.client().List(Keys::Prefix(name_ + "/"), {.limit = 1, .order = Order::kByCreation});
 }
 
-HoldWaiter::Obstacle HoldWaiter::ObstacleOf(const absl::StatusOr<Listing>& queue) {
+HoldWaiter::Obstacle HoldWaiter::ObstacleOf(const absl::StatusOr<Listing>& queue) const {
   if (!queue.ok()) return Obstacle::kUnreachable;
   if (queue->pairs.empty()) return Obstacle::kNone;
-  return queue->pairs[0].lease == 0 ? Obstacle::kStrayKey : Obstacle::kHolder;
+  if (queue->pairs[0].lease == 0) return Obstacle::kStrayKey;
+  const std::string_view rest = std::string_view(queue->pairs[0].key).substr(name_.size() + 1);
+  const bool of_rw_mutex = rest.starts_with("read/") || rest.starts_with("write/");
+  const bool nested = rest.find('/') != std::string_view::npos && !of_rw_mutex;
+  return nested ? Obstacle::kNestedName : Obstacle::kHolder;
 }
 
 std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
@@ -113,6 +117,9 @@ std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
     case Obstacle::kStrayKey:
       return fmt::format("the key {} has no lease and never expires; delete it or use another name",
                          Quoted(queue->pairs[0].key));
+    case Obstacle::kNestedName:
+      return fmt::format("the key {} belongs to another name that begins with {}; rename one",
+                         Quoted(queue->pairs[0].key), Quoted(name_ + "/"));
     case Obstacle::kHolder: {
       const KeyValue& holder = queue->pairs[0];
       const std::string value = Quoted(holder.value.substr(0, kValueShownMax));
@@ -137,7 +144,7 @@ void HoldWaiter::Report(const absl::StatusOr<Listing>& queue) {
 
 bool HoldWaiter::IsHopeless(const absl::StatusOr<Listing>& queue) {
   const Obstacle obstacle = ObstacleOf(queue);
-  if (obstacle == Obstacle::kUnreachable || obstacle == Obstacle::kStrayKey) return true;
+  if (obstacle != Obstacle::kHolder && obstacle != Obstacle::kNone) return true;
   // The oldest key may be this process's own, with the response still on its way. So another key
   // must exist, and a second read must confirm the first.
   if (queue->count > 1 && std::exchange(last_holder_, queue->pairs[0].key) == queue->pairs[0].key) {

@@ -32,14 +32,14 @@ class HoldWaiter {
 
  private:
   using Clock = std::chrono::steady_clock;
-  enum class Obstacle { kNone, kUnreachable, kStrayKey, kHolder };
+  enum class Obstacle { kNone, kUnreachable, kStrayKey, kNestedName, kHolder };
   enum class Event { kAttempt, kLook, kSignal, kTime };
 
   // Blocks until a descriptor is readable, a fatal signal arrives, or the time has come.
   Event Poll(int attempt, int look, Clock::time_point until);
   // Reads the oldest key in the queue, and the number of keys.
   Future<Listing> Look() const;
-  static Obstacle ObstacleOf(const absl::StatusOr<Listing>& queue);
+  Obstacle ObstacleOf(const absl::StatusOr<Listing>& queue) const;
   std::string Describe(const absl::StatusOr<Listing>& queue) const;
   // Reports the obstacle unless it was the last one reported, or is ordinary.
   void Report(const absl::StatusOr<Listing>& queue);

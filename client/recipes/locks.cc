@@ -7,7 +7,7 @@
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/runtime.h"
-#include "client/recipes/key_watch.h"
+#include "client/core/watch.h"
 #include "client/recipes/make_hold.h"
 #include "client/recipes/place.h"
 
@@ -85,9 +85,14 @@ Co<absl::Status> Pass(Core& core, std::string key, Duration timeout) {
       co_await core.Sleep(core::kReadAgain);
       continue;
     }
-    core::Signal changed(&core.lane());
-    const core::KeyWatch watch(&core, {key}, now->revision, &changed);
-    while (!watch.over()) co_await changed.Wait();
+    // Any deletion lets this caller pass, even if the barrier is closed again at once.
+    core::Watch watch(&core, key, {.from = now->revision + 1});
+    while (true) {
+      const absl::StatusOr<Changes> changes = co_await watch.Next();
+      if (absl::IsOutOfRange(changes.status())) break;
+      if (!changes.ok()) co_return changes.status();
+      if (std::ranges::any_of(changes->events, &Event::deleted)) co_return absl::OkStatus();
+    }
   }
 }
 

@@ -115,6 +115,13 @@ class WaitTest(ToolTest):
         self.ctl("del", "stray/\x1b[2J")
         waiter.expect("ran\n")
 
+    def test_holder_of_a_longer_name_is_no_ordinary_conflict(self) -> None:
+        self.hold("outer/inner")
+        for limit in ("--try", "--wait=1ms"):
+            status, text = self.outcome("lock", limit, "-E", "0", "outer", *ECHO)
+            self.assertEqual(status, 1)
+            self.assertIn("belongs to another name", text)
+
     def test_holder_is_named_on_a_terminal(self) -> None:
         self.hold("named", "--value=host\x1b7", how="elect")
         expected = rf'held by "{self.keys("named")[0]}" ("host\x1b7")'

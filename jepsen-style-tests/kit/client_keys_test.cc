@@ -133,6 +133,23 @@ TEST_F(KeysTest, TheFirstStateOfAWatcherIsReadInPages) {
   EXPECT_EQ(reads, 3);  // of 64, 512 and the remaining keys
 }
 
+TEST_F(KeysTest, WatchersThatFillSeveralStreamsAllHearOfChanges) {
+  constexpr int kWatchers = 100;
+  const auto key_of = [](int i) { return std::to_string(i) + std::string(10'000, 'k'); };
+  std::vector<Watcher> watchers;
+  int heard = 0;
+  for (int i = 0; i < kWatchers; ++i) {
+    watchers.push_back(client_.Watch(key_of(i)));
+    watchers.back().Each([&heard](const absl::StatusOr<Changes>& changes) {
+      if (changes.ok()) heard += static_cast<int>(changes->events.size());
+    });
+  }
+  fake_.Advance(1s);
+  for (int i = 0; i < kWatchers; ++i) Put(key_of(i), "1");
+  fake_.Advance(1s);
+  EXPECT_EQ(heard, kWatchers);
+}
+
 // ---- Pages. ----
 
 TEST_F(KeysTest, PagesShowOneRevision) {

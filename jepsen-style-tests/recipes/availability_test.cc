@@ -86,6 +86,44 @@ TEST_F(AvailabilityTest, OneNameForAllMembersFailsOver) {
   }
 }
 
+TEST_F(AvailabilityTest, ALoadBalancerIsAskedAgainIfItsMemberIsSilent) {
+  const conclave::Client a = process("a").NewClientOf({.endpoints = {kLoadBalancer}});
+  ASSERT_TRUE(Await(a.Put("k", "v")).ok());
+  world().network().Cut(world().member(size_t{0}).end(), process("a").end());
+  EXPECT_TRUE(Await(a.Put("k", "v")).ok());
+  EXPECT_EQ(Await(a.Get("k"))->value_or(KeyValue()).version, 2);
+}
+
+TEST_F(AvailabilityTest, ABarrierThatOpensBrieflyLetsItsWaitersPass) {
+  const Barrier barrier(client("a"), "gate");
+  ASSERT_TRUE(Await(barrier.Raise()).ok());
+  Waiting<void> pass(Barrier(client("b"), "gate").Pass());
+  Run(Seconds(1));
+  process("b").Pause();
+  ASSERT_TRUE(Await(barrier.Lower()).ok());
+  ASSERT_TRUE(Await(barrier.Raise()).ok());
+  process("b").Resume();
+  EXPECT_TRUE(RunUntil([&] { return pass.done(); }));
+}
+
+TEST_F(AvailabilityTest, ADestroyedObserverStopsProbing) {
+  int calls = 0;
+  const conclave::Client a = process("a").NewClient([&calls](const CallRecord&) { ++calls; });
+  std::optional<ConnectionObserver> observer(a.ObserveConnection());
+  observer->Each([](const absl::StatusOr<ConnectionStatus>&) {});
+  Run(Seconds(5));
+  observer.reset();
+  EXPECT_GT(std::exchange(calls, 0), 0);
+  Run(Seconds(5));
+  EXPECT_EQ(calls, 0);
+}
+
+TEST_F(AvailabilityTest, ASessionOfAnotherClientIsRejected) {
+  const absl::StatusOr<Session> session = Await(client("a").OpenSession());
+  const auto hold = Await(Mutex(client("a"), "lock", {.session = *session}).Lock());
+  EXPECT_TRUE(absl::IsInvalidArgument(hold.status())) << hold.status();
+}
+
 TEST_F(AvailabilityTest, ManySessionsSurviveTheLossOfEachMember) {
   const conclave::Client a = client("a");
   std::vector<Session> sessions;

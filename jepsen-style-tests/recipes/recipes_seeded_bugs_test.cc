@@ -17,7 +17,7 @@ class RecipesSeededBugsTest : public ElectionTest {
     Run(kTtl / 3 - Milliseconds(100));
     for (size_t i = 0; i < world().size(); ++i) {
       world().network().Clog(world().member(i).end(), process("e").end(),
-                             world().scheduler().Now() + Milliseconds(1500));
+                             world().scheduler().Now() + Milliseconds(1050));
     }
     Run(Seconds(2));
     EXPECT_EQ(session->state(), SessionState::kLive);

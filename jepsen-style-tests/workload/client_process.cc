@@ -177,7 +177,7 @@ class ClientProcess::Transport : public core::Transport {
  public:
   explicit Transport(ClientProcess* process) : process_(process) {}
   std::unique_ptr<core::Connection> Connect(const std::string& endpoint, Told told) override {
-    const size_t position = endpoint == kNameOfAllMembers
+    const size_t position = endpoint == kNameOfAllMembers || endpoint == kLoadBalancer
                                 ? connections_by_name_++ % process_->world_->size()
                                 : PositionOf(endpoint);
     return std::make_unique<Link>(process_->world_, process_->client_, position, &process_->lane_,

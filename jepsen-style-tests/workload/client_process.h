@@ -23,6 +23,8 @@ namespace conclave::sim {
 
 // An endpoint that stands for a DNS name with one address for each member.
 inline constexpr char kNameOfAllMembers[] = "members";
+// An endpoint with one address, which passes each connection to the next member.
+inline constexpr char kLoadBalancer[] = "balancer";
 
 class ClientProcess : public LibraryProcess {
  public:

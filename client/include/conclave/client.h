@@ -17,9 +17,9 @@
 // with these, which have the store's codes and texts:
 //   Unavailable        no member could serve it within the time limit; the text has the cause
 //   DeadlineExceeded   no response arrived within the time limit
-//   InvalidArgument    a bad key, range, endpoint or password, or a request that is too large
+//   InvalidArgument    a bad key, range, endpoint or password, or a value that is too large
 //   PermissionDenied   the user lacks a permission
-//   ResourceExhausted  the store is out of space, or a rate limit was reached
+//   ResourceExhausted  no space in the store, a rate limit, or a message far over the size limit
 // After a failed write, MayBeApplied tells whether it may have taken effect.
 #pragma once
 

@@ -73,6 +73,7 @@ void EndWatcherDuringNext(Actor& actor) {
     actor.world().canceller.After(actor.Delay(), [watcher] { watcher->Cancel(); });
   } else {
     actor.Pause();
+    watcher->Cancel();
     watcher.reset();
   }
   const auto changes = actor.Take(
