@@ -16,11 +16,13 @@
 #include <thread>
 
 #include "absl/strings/str_join.h"
+#include "client/core/restore_detector.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
 #include "client/ctl/typed_lines.h"
 #include "client/ctl/watch_stream.h"
+#include "raft/base/text.h"
 
 extern char** environ;
 
@@ -127,7 +129,12 @@ class Following {
   bool Tell(const std::string& message) {
     wire::WatchResponse answer;
     if (!answer.ParseFromString(message)) throw Failure(kError, "cannot read the store's answer");
+    if (answer.created() && WasRestored(answer.header())) {
+      fmt::print(stderr, "watch was canceled ({})\n", MessageOf(core::RestoredError()));
+      return false;
+    }
     const std::lock_guard<std::mutex> lock(printing_);
+    restores_.Observe(answer.header());
     if (answer.canceled()) {
       fmt::print(stderr, "watch was canceled ({})\n", ReasonOf(answer));
       tool_.printer().Watch(answer);
@@ -149,6 +156,20 @@ class Following {
     return true;
   }
 
+  // Returns true if the cluster behind a new stream has lost revisions that this watch has seen.
+  bool WasRestored(const wire::ResponseHeader& header) {
+    const core::RestoreDetector::Mark before = restores_.mark();
+    restores_.Observe(header);
+    // The member may only lag behind. A linearizable read tells.
+    while (restores_.count() == 0 && header.revision() < before.revision) {
+      const std::string key = request_.key().empty() ? Keys::All().first() : request_.key();
+      const absl::StatusOr<Listing> now = client_.List(key, {.count_only = true}).Wait();
+      if (now.ok()) return now->revision < before.revision;
+      if (!IsLoss(now.status())) break;
+    }
+    return restores_.count() > 0;
+  }
+
   void GoOnAfter(std::int64_t revision) {
     if (revision >= request_.start_revision()) request_.set_start_revision(revision + 1);
   }
@@ -167,6 +188,7 @@ class Following {
   std::mutex& printing_;
   wire::WatchCreateRequest request_;
   const std::vector<std::string> command_;
+  core::RestoreDetector restores_;
   std::mutex opening_;
   std::shared_ptr<WatchStream> stream_;
 };

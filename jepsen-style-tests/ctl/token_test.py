@@ -7,6 +7,7 @@
 """
 
 import os
+import shutil
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -51,6 +52,16 @@ class TokenTest(ToolTest):
         keeper.expect("keepalived", keeper.output().count("keepalived") + 1)
         self.assertEqual(deleted.wait(HANG_LIMIT_S), 2)
         self.assertRegex(deleted.output(), "cannot renew lease .*authentication failed")
+
+    def test_watch_fails_if_the_cluster_has_lost_its_revisions(self) -> None:
+        self.ctl("put", "key", "lost").check_returncode()
+        watch = self.start("watch", "key", "--rev=1")
+        watch.expect("lost")
+        self.member.kill()
+        shutil.rmtree(self.member.data_dir)
+        self.member.start()
+        self.assertEqual(watch.wait(HANG_LIMIT_S), 5)
+        self.assertIn("restored or replaced", watch.output())
 
     def timing_keep_alive_fails_if_the_cluster_is_unreachable_for_the_ttl(self) -> None:
         keeper = self.keep_alive(3)
