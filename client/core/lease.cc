@@ -138,15 +138,14 @@ Co<absl::StatusOr<std::shared_ptr<Lease>>> Lease::Grant(Core& core, Duration ttl
   state->Renew(*term);
   if (core.closing()) co_return absl::FailedPreconditionError("the client is closed");
   state->closing = core.WhenClosing([state] { End(state); });
-  state->keeper = core.Start(KeepAlive(state));
+  state->keeper = core.Start(KeepAlive(state, core.clock().Now() - term->sent));
   co_return lease;
 }
 
-Co<void> Lease::KeepAlive(std::shared_ptr<State> state) {
+Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Duration round_trip) {
   Core& core = *state->core;
   Backoff pause;
   int timeouts = 0;
-  Duration round_trip{0};
   co_await core.Sleep(Duration(state->ttl_ns / 3));
   while (true) {
     const Duration patience = KeepAliveTimeout(Duration(state->ttl_ns), round_trip, timeouts);

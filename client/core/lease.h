@@ -101,7 +101,7 @@ class Lease {
   explicit Lease(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
   static Co<void> WaitUntilVacated(std::shared_ptr<State> state, std::string name);
-  static Co<void> KeepAlive(std::shared_ptr<State> state);
+  static Co<void> KeepAlive(std::shared_ptr<State> state, Duration round_trip);
   static Co<void> RevokeUntilAnswered(std::shared_ptr<State> state);
   static void End(const std::shared_ptr<State>& state);
 

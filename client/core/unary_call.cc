@@ -15,9 +15,9 @@ constexpr Duration kSilence = Seconds(1);
 // Large messages get more time, because a second copy would only slow the first on a slow link.
 constexpr int64_t kSlowLinkBytesPerMillisecond = 32;
 
-// A load balancer may send another attempt to another member, so even one endpoint gets this many.
-// The attempts beyond the number of endpoints are spread over the time limit, because they only
-// add load if the endpoint is a slow member.
+// A load balancer may send another attempt to another member, so even one endpoint gets this many
+// of a small call. They come late in the time limit, because they only add load if the endpoint is
+// a slow member.
 constexpr size_t kConcurrentAttemptsMin = 3;
 
 Duration SilenceLimit(const CallSpec& spec) {
@@ -98,8 +98,9 @@ Instant UnaryCall::NextHedge() const {
   Instant next = Instant::min();
   for (const Attempt& attempt : attempts_) next = std::max(next, SilentAt(attempt));
   if (attempts_.size() < calls_->endpoints().count()) return next;
-  if (attempts_.size() >= kConcurrentAttemptsMin) return kNever;
-  return std::max(next, After(attempts_.back().begun, spec_.timeout / 4));
+  if (attempts_.size() >= kConcurrentAttemptsMin || SilenceLimit(spec_) > kSilence) return kNever;
+  const Duration pause = attempts_.size() == 1 ? spec_.timeout / 2 : spec_.timeout / 4;
+  return std::max(next, After(attempts_.back().begun, pause));
 }
 
 void UnaryCall::JudgeRest() {

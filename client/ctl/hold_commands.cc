@@ -223,8 +223,14 @@ class RunCommand : public Command {
     HoldWaiter waiter(tool, signals, words.before[0], wait_);
     CommandToGuard command{.arguments = words.after, .environment = {}};
     const std::optional<Hold> hold = Acquire(tool, waiter, ttl, command.environment);
+    // With a third of the TTL or less, the guardian would terminate the command at once.
+    const bool starts = hold && waiter.WaitForTime(*hold, ttl / 2);
+    if (!starts) CancelReservation(tool);
     if (waiter.signal()) return kSignalBase + *waiter.signal();
     if (!hold) return static_cast<int>(conflict_status_);
+    if (!starts) {
+      throw Failure(kInterrupted, "lost " + hold->fence().key + " before the command started");
+    }
     const CommandEnd end = RunWhileHeld(tool, signals, *hold, ttl, command);
     if (end.lost) FailLost(*hold);
     return end.status;
@@ -233,7 +239,9 @@ class RunCommand : public Command {
  protected:
   // Returns the hold and sets the command's variables, or returns nothing if the waiter gave up.
   virtual std::optional<Hold> Acquire(Tool& tool, HoldWaiter& waiter, std::chrono::milliseconds ttl,
-                                      Variables& variables) const = 0;
+                                      Variables& variables) = 0;
+  // Undoes what Acquire did for a command that will not start.
+  virtual void CancelReservation(Tool&) {}
 
   std::optional<std::chrono::nanoseconds> wait_;
 
@@ -262,7 +270,7 @@ class LockRun : public RunCommand {
 
  protected:
   std::optional<Hold> Acquire(Tool& tool, HoldWaiter& waiter, std::chrono::milliseconds ttl,
-                              Variables& variables) const override {
+                              Variables& variables) override {
     const Mutex mutex(tool.client(), waiter.name(), {.ttl = ttl});
     const std::string reservation = waiter.name() + "/hold-at-least";
     const bool once = wait_ && wait_->count() == 0;
@@ -281,22 +289,28 @@ class LockRun : public RunCommand {
     }
   }
 
- private:
-  void Reserve(Tool& tool, const Hold& hold, const std::string& key) const {
-    wire::LeaseGrantRequest grant;
-    grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(*at_least_).count());
-    const std::int64_t lease = tool.Call<wire::LeaseGrantResponse>("Lease/LeaseGrant", grant).id();
-    const auto put = hold.Put(key, HostName(), {.lease = lease}).Wait();
-    if (put.ok()) return;
-    // The put may have been applied, and would keep other machines from running the command.
+  void CancelReservation(Tool& tool) override {
+    if (reservation_lease_ == 0) return;
     wire::LeaseRevokeRequest revoke;
-    revoke.set_id(lease);
+    revoke.set_id(reservation_lease_);
     static_cast<void>(
         Tool::CallOn<wire::LeaseRevokeResponse>(tool.client(), "Lease/LeaseRevoke", revoke));
+  }
+
+ private:
+  void Reserve(Tool& tool, const Hold& hold, const std::string& key) {
+    wire::LeaseGrantRequest grant;
+    grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(*at_least_).count());
+    reservation_lease_ = tool.Call<wire::LeaseGrantResponse>("Lease/LeaseGrant", grant).id();
+    const auto put = hold.Put(key, HostName(), {.lease = reservation_lease_}).Wait();
+    if (put.ok()) return;
+    // The put may have been applied, and would keep other machines from running the command.
+    CancelReservation(tool);
     tool.Fail(put.status(), kError, "cannot reserve the lock for --hold-at-least: {}");
   }
 
   bool try_ = false;
+  std::int64_t reservation_lease_ = 0;
   std::optional<std::chrono::nanoseconds> at_least_;
 };
 
@@ -309,7 +323,7 @@ class ElectRun : public RunCommand {
 
  protected:
   std::optional<Hold> Acquire(Tool& tool, HoldWaiter& waiter, std::chrono::milliseconds ttl,
-                              Variables& variables) const override {
+                              Variables& variables) override {
     const Election election(tool.client(), waiter.name(), {.value = value_, .ttl = ttl});
     std::optional<Hold> hold = waiter.Wait(election.Campaign());
     if (hold) variables = {{"CONCLAVE_FENCE", hold->fence().ToString()}};

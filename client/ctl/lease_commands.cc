@@ -132,6 +132,7 @@ class KeepAlive : public Command {
     Printer& printer = tool.printer();
     auto alive_until = Clock::now() + std::chrono::hours(24);
     std::chrono::nanoseconds timeout = tool.options().command_timeout;
+    std::chrono::nanoseconds longest_timeout = timeout;
     bool renewed = false;
     absl::Status failure;  // of the previous attempt
     while (true) {
@@ -143,7 +144,10 @@ class KeepAlive : public Command {
         const std::chrono::milliseconds ttl = std::chrono::seconds(answer->ttl());
         alive_until = asked + ttl;
         // A member that hangs must leave time to ask several others.
-        timeout = std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl / 6);
+        longest_timeout =
+            std::min<std::chrono::nanoseconds>(tool.options().command_timeout, ttl / 3);
+        timeout = std::min(std::max<std::chrono::nanoseconds>(ttl / 6, 2 * (Clock::now() - asked)),
+                           longest_timeout);
         renewed = true;
         failure = absl::OkStatus();
         std::this_thread::sleep_until(asked + ttl / 3);
@@ -153,6 +157,7 @@ class KeepAlive : public Command {
         if (answer.ok()) throw Failure(kBadConnection, kNotFound);
         tool.Fail(answer.status(), kBadConnection);
       }
+      timeout = std::min(timeout + timeout / 4, longest_timeout);  // the link may be slow
       const bool overdue = Clock::now() > alive_until;
       if (answer.ok() && (failure.ok() || !overdue)) break;
       if (!answer.ok() && failure.ok() && !renewed && core::IsPassing(answer.status())) {

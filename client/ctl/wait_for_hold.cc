@@ -76,6 +76,15 @@ std::optional<Hold> HoldWaiter::Try(Future<std::optional<Hold>> attempt) {
   return std::nullopt;
 }
 
+bool HoldWaiter::WaitForTime(const Hold& hold, std::chrono::milliseconds needed) {
+  Clock::time_point until = Clock::now();
+  while (Poll(-1, -1, until) == Event::kTime && hold.Holds()) {
+    if (hold.TimeLeft() > needed) return true;
+    until = Clock::now() + kLookEveryAfterLimit;
+  }
+  return false;
+}
+
 HoldWaiter::Event HoldWaiter::Poll(int attempt, int look, Clock::time_point until) {
   while (true) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(

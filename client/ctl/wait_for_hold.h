@@ -25,6 +25,9 @@ class HoldWaiter {
   std::optional<Hold> Wait(Future<Hold> attempt);
   // Does the same for an attempt that does not wait for the holder.
   std::optional<Hold> Try(Future<std::optional<Hold>> attempt);
+  // Blocks until the hold has more time left than `needed`, which it lacks after an outage. Returns
+  // false after a signal, or if the hold is lost or runs out.
+  bool WaitForTime(const Hold& hold, std::chrono::milliseconds needed);
 
   const std::string& name() const { return name_; }
   // Returns the signal that has interrupted the wait, if there was one.

@@ -109,9 +109,11 @@ absl::Status Cache(const conclave::Client& client) {
   return cache->status();
 }
 
-absl::Status Namespace(const std::string& endpoint) {
+absl::Status Namespace(const std::string& endpoints) {
+  const conclave::ClientOptions options{.endpoints = {endpoints.substr(0, endpoints.find(','))},
+                                        .timeout = 60s};
   // [namespace]
-  conclave::Client team({.endpoints = {endpoint}, .timeout = 60s}, conclave::Namespace("team-a/"));
+  conclave::Client team(options, conclave::Namespace("team-a/"));
   auto put = team.Put("port", "8080").Wait();  // writes team-a/port
   // [end]
   return put.status();

@@ -198,7 +198,8 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
     if (!opened.ok()) co_return opened;
     const std::string key = fmt::format("{}/{}{:x}", rules_.name, rules_.own_folder, lease_->id());
     if (lease_->IsLeaving(rules_.name) || lease_->IsLeaving(key)) {
-      co_await lease_->WaitUntilVacated(lease_->IsLeaving(key) ? key : rules_.name);
+      Co<void> vacated = lease_->WaitUntilVacated(lease_->IsLeaving(key) ? key : rules_.name);
+      co_await vacated;
       continue;
     }
     if (!lease_->Occupy(rules_.name)) {
@@ -215,8 +216,9 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
       Co<Looked> enter = Enter(rules_, *place, session_.timeout);
       const Looked standing = co_await enter;
       // etcd may apply an attempt again that is still at the previous member.
-      const bool repeated = link.lock() != core_.calls().endpoints().current() &&
-                            !core_.calls().keeps_results().value_or(false);
+      const bool repeated =
+          (link.expired() || link.lock() != core_.calls().endpoints().current()) &&
+          !core_.calls().keeps_results().value_or(false);
       if (repeated || MayBeApplied(standing.status())) place->ExpectLateKey();
       if (standing.ok()) co_return Entered{std::move(place), *standing};
       // The lease may be gone without our knowing.

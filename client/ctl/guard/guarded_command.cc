@@ -104,6 +104,8 @@ class Supervisor {
       // All of the tool's group stop, as if the terminal had told them. It goes on here when the
       // shell says so; at once, if there is no shell that could.
       kill(0, SIGTSTP);
+      // Without a shell the command would stop again at once, in a busy loop.
+      poll(nullptr, 0, static_cast<int>(kLookEvery.count()));
       Send(ToGuardian{.kind = ToGuardian::kContinue});
     }
   }
@@ -170,7 +172,9 @@ class Supervisor {
   CommandEnd KillAll(bool lost) {
     kill(-guardian_, SIGKILL);  // it has not been reaped, so no other group can have its number
     const bool all_gone = KillDescendants([this](const Process& child) {
-      return std::any_of(unrelated_.begin(), unrelated_.end(),
+      // The command starts in the guardian's group, so an orphan in this group is not its own.
+      return child.group == getpgrp() ||
+             std::any_of(unrelated_.begin(), unrelated_.end(),
                          [&child](const Process& other) { return other.IsSame(child); });
     });
     const Terminal terminal;
