@@ -31,6 +31,8 @@ class FakeStore {
   std::string endpoint() const { return "127.0.0.1:" + std::to_string(port_); }
 
  private:
+  static constexpr int64_t kRevision = 2;
+
   static std::string AnswerTo(const std::string& method, const std::string& message) {
     if (method.ends_with("LeaseGrant")) {
       wire::LeaseGrantRequest request;
@@ -49,15 +51,22 @@ class FakeStore {
       return response.SerializeAsString();
     }
     if (method.ends_with("Watch")) {
+      wire::WatchRequest request;
+      request.ParseFromString(message);
       wire::WatchResponse response;
-      response.set_created(true);
+      // A lower revision would look like a restored cluster, and a lock would be lost.
+      response.mutable_header()->set_revision(kRevision);
+      response.set_created(request.has_create_request());
+      response.set_canceled(request.has_cancel_request());
+      response.set_watch_id(request.has_create_request() ? request.create_request().watch_id()
+                                                         : request.cancel_request().watch_id());
       return response.SerializeAsString();
     }
     if (!method.ends_with("Txn")) return {};
     wire::TxnRequest request;
     request.ParseFromString(message);
     wire::TxnResponse response;
-    response.mutable_header()->set_revision(2);
+    response.mutable_header()->set_revision(kRevision);
     response.set_succeeded(true);
     for (const wire::RequestOp& op : request.success()) {
       wire::ResponseOp& answer = *response.add_responses();
