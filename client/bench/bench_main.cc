@@ -13,6 +13,7 @@
 #include "client/bench/bench_workload.h"
 #include "client/bench/first_calls.h"
 #include "client/bench/keepalive_load.h"
+#include "client/bench/verify_workload.h"
 #include "client/bench/watch_load.h"
 #include "raft/base/text.h"
 
@@ -29,6 +30,15 @@ absl::Status Load(const BenchOptions& options, const std::string& token, Measure
   if (options.operation == BenchOperation::kWatch) return RunWatchLoad(loop, options, measurement);
   if (options.operation == BenchOperation::kKeepAlive) {
     return RunKeepAliveLoad(loop, options, measurement);
+  }
+  if (options.operation == BenchOperation::kVerify) {
+    VerifyWorkload verify(options, measurement);
+    RunUnaryLoad(loop,
+                 {.outstanding = options.outstanding,
+                  .call_timeout = options.call_timeout,
+                  .calls_per_second = options.rate},
+                 verify);
+    return verify.status();
   }
   if (Reads(options.operation) && !options.filled) {
     FillWorkload fill(options);

@@ -20,10 +20,10 @@ constexpr std::uint64_t kOperationsMax = 1'000'000'000'000;
 constexpr std::size_t kWatchValueMin = 20;  // a number in decimal
 
 const std::map<std::string, BenchOperation> kOperations{
-    {"put", BenchOperation::kPut},       {"range", BenchOperation::kRange},
-    {"txn", BenchOperation::kTxn},       {"mixed", BenchOperation::kMixed},
-    {"watch", BenchOperation::kWatch},   {"keepalive", BenchOperation::kKeepAlive},
-    {"sign-in", BenchOperation::kSignIn}};
+    {"put", BenchOperation::kPut},        {"range", BenchOperation::kRange},
+    {"txn", BenchOperation::kTxn},        {"mixed", BenchOperation::kMixed},
+    {"watch", BenchOperation::kWatch},    {"keepalive", BenchOperation::kKeepAlive},
+    {"sign-in", BenchOperation::kSignIn}, {"verify", BenchOperation::kVerify}};
 
 void AddOperation(CLI::App& app, BenchOptions& options) {
   std::vector<std::string> names;
@@ -31,7 +31,7 @@ void AddOperation(CLI::App& app, BenchOptions& options) {
   app.add_option_function<std::string>(
          "--op", [&options](const std::string& name) { options.operation = kOperations.at(name); },
          "what is called (txn: compare and put; watch: puts of one key to --watchers; "
-         "sign-in: --user's password)")
+         "sign-in: --user's password; verify: read every key once and check its value)")
       ->check(CLI::IsMember(names))
       ->default_str(NameOf(options.operation));
 }
@@ -70,11 +70,13 @@ void AddOptions(CLI::App& app, BenchOptions& options) {
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000}));
   app.add_option("--read-percent", options.read_percent, "reads of a mixed load, in percent")
       ->check(CLI::Range(0U, 100U));
-  app.add_option("--seed", options.seed, "decides the order of keys");
+  app.add_option("--seed", options.seed, "decides the order of keys, and random values");
   app.add_option("--server-pids", options.server_pids,
                  "processes whose time and device bytes per operation are reported")
       ->delimiter(',');
   app.add_flag("--sequential", options.sequential, "keys in order instead of at random");
+  app.add_flag("--random-values", options.random_values,
+               "incompressible values that differ between puts");
   app.add_flag("--serializable", options.serializable, "reads need no quorum");
   app.add_flag("--request-ids", options.request_ids, "every put has a request id of its own");
   app.add_flag("--filled", options.filled, "all keys are there: do not put them before reads");
@@ -119,6 +121,12 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
     return absl::InvalidArgumentError(
         "--value-size: a watch load needs 20 bytes or more, for the time of the put");
   }
+  if (options.random_values && (options.operation == BenchOperation::kWatch ||
+                                options.operation == BenchOperation::kKeepAlive ||
+                                options.operation == BenchOperation::kSignIn)) {
+    return absl::InvalidArgumentError(
+        "--random-values: expected --op=put, range, txn, mixed or verify");
+  }
   if (!options.user.empty() && options.user.find(':') == std::string::npos) {
     return absl::InvalidArgumentError("--user: expected NAME:PASSWORD");
   }
@@ -131,6 +139,14 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   }
   if (options.range_keys > options.key_space) {
     return absl::InvalidArgumentError("--range-keys: expected at most --key-space");
+  }
+  if (options.operation == BenchOperation::kVerify) {
+    if (app.count("--ops") + app.count("--duration") + app.count("--warm-up") != 0) {
+      return absl::InvalidArgumentError(
+          "--op=verify reads every key once: it takes no --ops, --duration or --warm-up");
+    }
+    options.operations = options.key_space;
+    warm_up_s = 0;
   }
   options.call_timeout = Millis(call_timeout_s);
   options.duration = Millis(duration_s);

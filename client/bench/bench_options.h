@@ -12,7 +12,7 @@
 
 namespace conclave::client {
 
-enum class BenchOperation { kPut, kRange, kTxn, kMixed, kWatch, kKeepAlive, kSignIn };
+enum class BenchOperation { kPut, kRange, kTxn, kMixed, kWatch, kKeepAlive, kSignIn, kVerify };
 
 struct BenchOptions {
   std::vector<std::string> endpoints{"127.0.0.1:2379"};
@@ -31,6 +31,7 @@ struct BenchOptions {
   std::uint64_t range_keys = 1;              // that a read asks for
   std::uint32_t read_percent = 50;           // of a mixed load
   bool sequential = false;                   // keys in order, not at random
+  bool random_values = false;                // incompressible, and different for each put
   bool serializable = false;                 // reads
   bool request_ids = false;                  // puts carry ids, all different
   bool filled = false;                       // every key is there: reads need not put them first
@@ -49,7 +50,7 @@ struct BenchOptions {
 // with one line that says what is wrong.
 absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv);
 
-// As on the command line: "put", "range", "txn", "mixed", "watch", "keepalive" or "sign-in".
+// As on the command line, such as "put" or "sign-in".
 const char* NameOf(BenchOperation operation);
 
 }  // namespace conclave::client

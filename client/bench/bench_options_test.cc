@@ -40,7 +40,8 @@ TEST(BenchOptionsTest, OneConnectionToTheLeaderUnlessMoreAreAskedFor) {
 }
 
 TEST(BenchOptionsTest, EveryOperationHasItsName) {
-  for (const char* name : {"put", "range", "txn", "mixed", "watch", "keepalive", "sign-in"}) {
+  for (const char* name :
+       {"put", "range", "txn", "mixed", "watch", "keepalive", "sign-in", "verify"}) {
     const auto options = Parse({"--op", name, "--user=ada:secret"});
     ASSERT_TRUE(options.ok()) << options.status();
     EXPECT_STREQ(NameOf(options->operation), name);
@@ -60,14 +61,25 @@ TEST(BenchOptionsTest, AWatchLoadNeedsRoomForTheTime) {
             absl::StatusCode::kInvalidArgument);
 }
 
+TEST(BenchOptionsTest, RandomValuesAreRejectedWhereTheyWouldBeIgnored) {
+  EXPECT_TRUE(Parse({"--random-values"})->random_values);
+  EXPECT_FALSE(Parse({"--random-values", "--op=watch"}).ok());
+  EXPECT_FALSE(Parse({"--random-values", "--op=keepalive"}).ok());
+}
+
+TEST(BenchOptionsTest, VerifyCoversTheWholeKeySpace) {
+  EXPECT_EQ(Parse({"--op=verify", "--key-space=77"})->operations, 77u);
+  EXPECT_FALSE(Parse({"--op=verify", "--duration=1"}).ok());
+}
+
 TEST(BenchOptionsTest, HelpIsNotAnError) {
   const auto options = Parse({"--help"});
   EXPECT_EQ(options.status().code(), absl::StatusCode::kCancelled);
   const std::string help(options.status().message());
   EXPECT_THAT(help, testing::HasSubstr("--outstanding"));
   EXPECT_THAT(help, testing::HasSubstr("calls in flight: 1 to 100000; default 64"));
-  EXPECT_THAT(help,
-              testing::HasSubstr("keepalive, mixed, put, range, sign-in, txn, watch; default put"));
+  EXPECT_THAT(help, testing::HasSubstr(
+                        "keepalive, mixed, put, range, sign-in, txn, verify, watch; default put"));
   EXPECT_THAT(help, testing::HasSubstr("--sequential  "));
   for (const char* jargon : {"ENUM", "UINT", "INT in", "->", "{", "["}) {
     EXPECT_THAT(help.substr(help.find("Options:")), testing::Not(testing::HasSubstr(jargon)));

@@ -19,6 +19,22 @@ std::uint64_t RandomNumber() {
   return std::uint64_t{random()} << 32 | random();
 }
 
+std::optional<RandomValues> ValuesOf(const BenchOptions& options, std::uint64_t seed) {
+  if (!options.random_values) return std::nullopt;
+  return RandomValues(options.value_size, seed);
+}
+
+// Sets the call's request to a write of this key, with a random value if there are `values`.
+void SetWrite(RequestTemplate& writes, std::uint64_t key, std::optional<RandomValues>& values,
+              LoadCall* call) {
+  if (values) {
+    call->request = writes.SerializeWithoutValue(key);
+    call->request_tail = values->Next(key, &call->request);
+  } else {
+    call->request = writes.Serialize(key);
+  }
+}
+
 }  // namespace
 
 PairShape ShapeOf(const BenchOptions& options) {
@@ -29,6 +45,7 @@ FillWorkload::FillWorkload(const BenchOptions& options)
     : connections_(options.connections),
       key_space_(options.key_space),
       puts_(RequestTemplate::ForPut(ShapeOf(options))),
+      values_(ValuesOf(options, ~options.seed)),
       key_of_slot_(options.outstanding) {}
 
 bool FillWorkload::Next(std::size_t slot, LoadCall* call) {
@@ -42,7 +59,7 @@ bool FillWorkload::Next(std::size_t slot, LoadCall* call) {
   }
   call->method = &kPutMethod;
   call->connection = slot % connections_;
-  call->request = puts_.Serialize(key_of_slot_[slot]);
+  SetWrite(puts_, key_of_slot_[slot], values_, call);
   return true;
 }
 
@@ -57,6 +74,7 @@ BenchWorkload::BenchWorkload(const BenchOptions& options, Measurement& measureme
       ranges_(
           RequestTemplate::ForRange(ShapeOf(options), options.serializable, options.range_keys)),
       txns_(RequestTemplate::ForCompareAndPut(ShapeOf(options))),
+      values_(ValuesOf(options, options.seed)),
       sign_in_(SignInRequest(options.user)),
       random_(options.seed * 2 + 1),
       request_ids_(fmt::format("{:016x}-", RandomNumber())) {}
@@ -93,15 +111,17 @@ bool BenchWorkload::Next(std::size_t slot, LoadCall* call) {
   const std::uint64_t key = NextKey(read ? options_.range_keys : 1);
   call->connection = slot % options_.connections;
   call->request_id = read ? std::string() : NextRequestId();
+  call->discard_response = true;
   if (read) {
     call->method = &kRangeMethod;
     call->request = ranges_.Serialize(key);
+    call->request_tail = {};
   } else if (options_.operation == BenchOperation::kTxn) {
     call->method = &kTxnMethod;
-    call->request = txns_.Serialize(key);
+    SetWrite(txns_, key, values_, call);
   } else {
     call->method = &kPutMethod;
-    call->request = puts_.Serialize(key);
+    SetWrite(puts_, key, values_, call);
   }
   return true;
 }

@@ -9,6 +9,7 @@
 
 #include "client/bench/bench_options.h"
 #include "client/bench/measurement.h"
+#include "client/load/random_values.h"
 #include "client/load/request_template.h"
 #include "client/load/unary_load.h"
 
@@ -26,6 +27,7 @@ class FillWorkload : public LoadWorkload {
   const std::size_t connections_;
   const std::uint64_t key_space_;
   RequestTemplate puts_;
+  std::optional<RandomValues> values_;
   std::vector<std::uint64_t> key_of_slot_;
   std::vector<std::uint64_t> again_;
   std::uint64_t next_ = 0;
@@ -49,6 +51,7 @@ class BenchWorkload : public LoadWorkload {
   RequestTemplate puts_;
   RequestTemplate ranges_;
   RequestTemplate txns_;
+  std::optional<RandomValues> values_;
   const std::string sign_in_;  // a request
   std::uint64_t random_;
   std::uint64_t sequence_ = 0;

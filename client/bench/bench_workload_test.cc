@@ -151,6 +151,29 @@ TEST(BenchWorkloadTest, SequentialKeysComeInOrderAndRoundAgain) {
   }
 }
 
+TEST(BenchWorkloadTest, RandomValuesDifferBetweenPutsOfOneKey) {
+  BenchOptions options = Options();
+  options.operation = BenchOperation::kMixed;
+  options.key_space = 1;
+  options.random_values = true;
+  Measurement measurement(options);
+  BenchWorkload workload(options, measurement);
+  Driver driver(workload);
+  const RandomValues expected(options.value_size, 0);
+  std::set<std::string> values;
+  while (values.size() < 50) {
+    ASSERT_TRUE(driver.Call());
+    const LoadCall& call = driver.call();
+    if (call.method->ends_with("Range")) {
+      ASSERT_EQ(call.request_tail, "");
+      continue;
+    }
+    const auto put = Parse<etcdserverpb::PutRequest>(call.request + std::string(call.request_tail));
+    ASSERT_TRUE(expected.Matches(0, put.value()));
+    ASSERT_TRUE(values.insert(put.value()).second);
+  }
+}
+
 TEST(FillWorkloadTest, PutsEachKeyUntilItSucceeds) {
   BenchOptions options = Options();
   options.key_space = 5;

@@ -28,8 +28,8 @@ constexpr std::size_t kReadBytes = 256 << 10;
 constexpr std::size_t kWriteBytes = 256 << 10;
 constexpr std::chrono::milliseconds kReconnectAfter{50};
 
-void AppendFrame(std::string_view message, std::string* out) {
-  const auto size = static_cast<std::uint32_t>(message.size());
+void AppendFrame(std::string_view message, std::string* out, std::size_t tail_size = 0) {
+  const auto size = static_cast<std::uint32_t>(message.size() + tail_size);
   const char header[kFrameHeader] = {0, static_cast<char>(size >> 24),
                                      static_cast<char>(size >> 16), static_cast<char>(size >> 8),
                                      static_cast<char>(size)};
@@ -86,6 +86,7 @@ int WaitForEvents(int epoll, epoll_event* events, int count, std::chrono::nanose
 }  // namespace
 
 void Http2Call::OnData(std::string_view bytes) {
+  if (discards_messages_) return;
   // Most often a message comes whole, in one piece.
   if (input_.empty() && bytes.size() >= kFrameHeader &&
       bytes.size() == kFrameHeader + SizeInFrame(bytes.data())) {
@@ -112,11 +113,13 @@ Http2Connection::~Http2Connection() {
 }
 
 void Http2Connection::Start(Http2Call* call, const std::string& method, std::string_view message,
-                            bool last, std::string_view request_id) {
+                            bool last, std::string_view request_id, std::string_view tail) {
   CHECK(!call->open());
+  CHECK(last || tail.empty());
   call->output_.clear();
   call->output_sent_ = 0;
-  AppendFrame(message, &call->output_);
+  AppendFrame(message, &call->output_, tail.size());
+  call->output_tail_ = tail;
   call->output_ends_ = last;
   call->method_ = &method;
   call->request_id_ = request_id;
@@ -210,8 +213,9 @@ bool Http2Connection::Read() {
 bool Http2Connection::Write() {
   if (state_ != State::kUp) return true;
   for (;;) {
-    session_->Fill(&unsent_, unsent_from_ + kWriteBytes);
-    if (unsent_from_ == unsent_.size()) return WatchWritable(false), true;
+    // Only an empty buffer is refilled. Otherwise it would grow for as long as the socket is full.
+    if (unsent_.empty()) session_->Fill(&unsent_, kWriteBytes);
+    if (unsent_.empty()) return WatchWritable(false), true;
     const ssize_t sent = bytes_->Send(std::string_view(unsent_).substr(unsent_from_));
     if (sent < 0) {
       if (errno != EAGAIN && errno != EINTR) return false;

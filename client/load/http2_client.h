@@ -35,6 +35,8 @@ class Http2Call {
   virtual void OnEnd(const absl::Status& status) = 0;
 
   bool open() const { return stream_ != 0; }
+  // Drops the server's messages as they arrive, without assembling them or calling OnMessage.
+  void set_discards_messages(bool discards) { discards_messages_ = discards; }
 
  private:
   friend class Http2Connection;
@@ -49,6 +51,8 @@ class Http2Call {
   std::string_view request_id_;
   std::string output_;  // framed messages, sent up to output_sent_
   std::size_t output_sent_ = 0;
+  std::string_view output_tail_;  // the unsent bytes that follow output_
+  bool discards_messages_ = false;
   bool output_ends_ = false;      // after output_, the client says no more
   bool ready_ = false;            // in the session's list of those with output
   std::int64_t send_window_ = 0;  // bytes that the server takes
@@ -70,9 +74,10 @@ class Http2Connection {
   // Starts a call with its first message. `method` is "/package.Service/Method"; it and the
   // metadata "conclave-request-id" (empty: none, at most 126 bytes) must outlive the call. With
   // `last` there is no message after it. Never calls back before it returns: without a connection
-  // the call ends at the loop's next turn.
+  // the call ends at the loop's next turn. `tail` continues a `last` message. It is not copied, so
+  // it must outlive the call.
   void Start(Http2Call* call, const std::string& method, std::string_view message, bool last,
-             std::string_view request_id = {});
+             std::string_view request_id = {}, std::string_view tail = {});
   // A further message of an open call.
   void Send(Http2Call* call, std::string_view message);
   // RST_STREAM; the call ends at once, with `status`.

@@ -107,7 +107,8 @@ void Http2Session::End(std::int32_t stream, std::uint32_t error) {
   const auto it = calls_.find(stream);
   if (it == calls_.end()) return;
   Http2Call* const call = it->second;
-  const bool asked = call->output_ends_ && call->output_sent_ == call->output_.size();
+  const bool asked = call->output_ends_ && call->output_sent_ == call->output_.size() &&
+                     call->output_tail_.empty();
   if (asked || error != NGHTTP2_NO_ERROR) {
     calls_.erase(it);
   } else {
@@ -127,8 +128,23 @@ void Http2Session::End(std::int32_t stream, std::uint32_t error) {
 // --- What the server says ------------------------------------------------------------------------
 
 bool Http2Session::Receive(std::string_view bytes) {
-  const bool in_place = input_.empty();
-  if (!in_place) bytes = input_.append(bytes);
+  // Only a frame that is split between two reads is copied.
+  while (!input_.empty() && !bytes.empty()) {
+    const std::size_t wanted =
+        kHeaderBytes +
+        (input_.size() < kHeaderBytes ? 0 : Number(std::string_view(input_).substr(0, 3)));
+    const std::string_view part = bytes.substr(0, wanted - input_.size());
+    bytes.remove_prefix(part.size());
+    std::string_view frame = input_.append(part);
+    if (!ReceiveFrames(frame)) return false;
+    if (frame.empty()) input_.clear();
+  }
+  if (!ReceiveFrames(bytes)) return false;
+  input_.append(bytes);
+  return true;
+}
+
+bool Http2Session::ReceiveFrames(std::string_view& bytes) {
   while (bytes.size() >= kHeaderBytes) {
     const std::size_t size = Number(bytes.substr(0, 3));
     if (size > kPayloadMax) return false;
@@ -140,11 +156,6 @@ bool Http2Session::Receive(std::string_view bytes) {
       return false;
     }
     bytes.remove_prefix(kHeaderBytes + size);
-  }
-  if (in_place) {
-    input_ = bytes;
-  } else {
-    input_.erase(0, input_.size() - bytes.size());
   }
   return true;
 }
@@ -391,7 +402,7 @@ void Http2Session::SendHeaders(Http2Call* call, std::string* to) {
 }
 
 bool Http2Session::SendData(Http2Call* call, std::string* to) {
-  std::size_t left = call->output_.size() - call->output_sent_;
+  std::size_t left = call->output_.size() - call->output_sent_ + call->output_tail_.size();
   while (left > 0) {
     const std::int64_t window = std::min(call->send_window_, send_window_);
     if (window <= 0)
@@ -399,8 +410,11 @@ bool Http2Session::SendData(Http2Call* call, std::string* to) {
     const std::size_t sent = std::min({left, kPayloadMax, static_cast<std::size_t>(window)});
     const bool last = sent == left && call->output_ends_;
     AppendHeader(sent, NGHTTP2_DATA, last ? NGHTTP2_FLAG_END_STREAM : 0, call->stream_, to);
-    to->append(call->output_, call->output_sent_, sent);
-    call->output_sent_ += sent;
+    const std::size_t owned = std::min(sent, call->output_.size() - call->output_sent_);
+    to->append(call->output_, call->output_sent_, owned);
+    to->append(call->output_tail_.substr(0, sent - owned));
+    call->output_sent_ += owned;
+    call->output_tail_.remove_prefix(sent - owned);
     call->send_window_ -= static_cast<std::int64_t>(sent);
     send_window_ -= static_cast<std::int64_t>(sent);
     left -= sent;

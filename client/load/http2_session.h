@@ -70,6 +70,8 @@ class Http2Session {
   Http2Call* Find(std::int32_t stream) const;
   void Enqueue(Http2Call* call);
 
+  // Handles the complete frames at the front of `bytes` and removes them. Fails like Receive.
+  bool ReceiveFrames(std::string_view& bytes);
   bool OnFrame(Frame frame);
   void OnData(const Frame& frame);
   bool OnHeaders(const Frame& frame);

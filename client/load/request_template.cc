@@ -19,8 +19,9 @@ constexpr std::size_t kValueUnit = 20;  // a 64-bit number in decimal
 void WriteValue(std::uint64_t number, std::size_t size, char* out) {
   char unit[kValueUnit];
   WriteDigits(number, kValueUnit, unit);
-  for (std::size_t at = 0; at < size; at += kValueUnit) {
-    std::copy_n(unit, std::min(kValueUnit, size - at), out + at);
+  std::copy_n(unit, std::min(kValueUnit, size), out);
+  for (std::size_t at = kValueUnit; at < size; at *= 2) {
+    std::copy_n(out, std::min(at, size - at), out + at);
   }
 }
 
@@ -94,13 +95,17 @@ RequestTemplate::RequestTemplate(std::string wire, const PairShape& shape, std::
   CHECK(!digits_at_.empty());
 }
 
-const std::string& RequestTemplate::Serialize(std::uint64_t key_number,
-                                              std::uint64_t value_number) {
+std::string_view RequestTemplate::SerializeWithoutValue(std::uint64_t key_number) {
   for (const std::size_t at : digits_at_) {
     WriteDigits(key_number, digits_, wire_.data() + at);
     key_number += step_;
   }
-  WriteValue(value_number, value_size_, wire_.data() + wire_.size() - value_size_);
+  return std::string_view(wire_).substr(0, wire_.size() - value_size_);
+}
+
+const std::string& RequestTemplate::Serialize(std::uint64_t key_number,
+                                              std::uint64_t value_number) {
+  WriteValue(value_number, value_size_, wire_.data() + SerializeWithoutValue(key_number).size());
   return wire_;
 }
 

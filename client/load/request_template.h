@@ -36,6 +36,8 @@ class RequestTemplate {
   // The request for this key number, with a value of the same number. Valid until the next one.
   const std::string& Serialize(std::uint64_t number) { return Serialize(number, number); }
   const std::string& Serialize(std::uint64_t key_number, std::uint64_t value_number);
+  // Returns the request for this key number up to where its value begins. Valid until the next one.
+  std::string_view SerializeWithoutValue(std::uint64_t key_number);
 
  private:
   // `wire` holds the key of number 0 once or more and ends with `value_size` bytes of value. Each

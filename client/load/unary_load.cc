@@ -79,9 +79,11 @@ class UnaryLoad {
     slot.began = began;
     slot.number = ++calls_;
     slot.response.clear();
+    slot.set_discards_messages(slot.call.discard_response);
     deadlines_.push_back({SteadyClock::now() + options_.call_timeout, &slot, slot.number});
     loop_.connection(slot.call.connection)
-        .Start(&slot, *slot.call.method, slot.call.request, /*last=*/true, slot.call.request_id);
+        .Start(&slot, *slot.call.method, slot.call.request, /*last=*/true, slot.call.request_id,
+               slot.call.request_tail);
   }
 
   void Ended(Slot& slot, const absl::Status& status) {

@@ -23,6 +23,8 @@ struct LoadCall {
   std::size_t connection = 0;           // number in the loop
   std::string request;                  // kept from call to call for its capacity
   std::string request_id = {};          // metadata "conclave-request-id"; empty: none
+  std::string_view request_tail = {};   // follows `request` uncopied; must outlive the call
+  bool discard_response = false;        // the outcome's response is empty
 };
 
 // How a call ended. Times are of std::chrono::steady_clock.

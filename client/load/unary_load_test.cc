@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "client/load/random_values.h"
 #include "client/load/request_template.h"
 #include "kvstore/proto/rpc.grpc.pb.h"
 
@@ -55,6 +56,50 @@ class StalledKv : public etcdserverpb::KV::Service {
  private:
   std::promise<void> release_;
   const std::future<void> released_ = release_.get_future();
+};
+
+// Returns each put's value as the previous value.
+class EchoKv : public etcdserverpb::KV::Service {
+ public:
+  grpc::Status Put(grpc::ServerContext*, const etcdserverpb::PutRequest* request,
+                   etcdserverpb::PutResponse* response) override {
+    response->mutable_prev_kv()->set_value(request->value());
+    return grpc::Status::OK;
+  }
+};
+
+// Makes 12 puts of random values to an EchoKv, and discards the responses of the odd slots.
+class LargePuts : public LoadWorkload {
+ public:
+  explicit LargePuts(std::size_t size)
+      : values_(size, 1), template_(RequestTemplate::ForPut({"k", 8, size})) {}
+
+  bool Next(std::size_t slot, LoadCall* call) override {
+    if (++started_ > 12) return false;
+    call->method = &kPut;
+    call->request = template_.SerializeWithoutValue(slot);
+    call->request_tail = values_.Next(slot, &call->request);
+    call->discard_response = slot % 2 == 1;
+    return true;
+  }
+
+  void Done(std::size_t slot, const LoadOutcome& outcome) override {
+    ASSERT_EQ(outcome.status, absl::OkStatus());
+    ++succeeded_;
+    ASSERT_EQ(outcome.response.empty(), slot % 2 == 1);
+    if (outcome.response.empty()) return;
+    etcdserverpb::PutResponse response;
+    ASSERT_TRUE(response.ParseFromString(std::string(outcome.response)));
+    EXPECT_TRUE(values_.Matches(slot, response.prev_kv().value()));
+  }
+
+  int succeeded() const { return succeeded_; }
+
+ private:
+  RandomValues values_;
+  RequestTemplate template_;
+  int started_ = 0;
+  int succeeded_ = 0;
 };
 
 // A server of the service on a free port of loopback.
@@ -185,6 +230,17 @@ TEST(UnaryLoadTest, ACallThatTakesTooLongIsGivenUp) {
   service.Release();
   EXPECT_EQ(puts.failed_, 1);
   EXPECT_GE(puts.longest_, std::chrono::milliseconds(20));
+}
+
+TEST(UnaryLoadTest, SendsTheTailOfARequestAndDiscardsResponsesOnRequest) {
+  EchoKv service;
+  LocalServer server(&service);
+  Http2Loop loop({server.address()}, 1);
+  for (const std::size_t size : {9, 16'384, 1'000'000}) {
+    LargePuts puts(size);
+    RunUnaryLoad(loop, {.outstanding = 4, .call_timeout = kHangLimit}, puts);
+    EXPECT_EQ(puts.succeeded(), 12) << size;
+  }
 }
 
 }  // namespace
