@@ -22,6 +22,8 @@ class Verdict:
     def wanted(self) -> str:
         if self.figure.ratio_at_least is not None:
             return f">= {self.figure.ratio_at_least:g}x"
+        if self.figure.or_reference:
+            return f"<= {self.figure.at_most:g} or etcd's"
         return f"<= {self.figure.at_most:g}" if self.figure.at_most is not None else ""
 
 
@@ -42,7 +44,8 @@ def _is_met(figure: Figure, ours: float | None, theirs: float | None) -> bool | 
         ratio = ratio_of(figure, ours, theirs)
         return None if ratio is None else ratio >= figure.ratio_at_least
     if figure.at_most is not None:
-        return None if ours is None else ours <= figure.at_most
+        bound = max(figure.at_most, theirs or 0) if figure.or_reference else figure.at_most
+        return None if ours is None else ours <= bound
     return None
 
 
@@ -64,10 +67,10 @@ def format_table(verdicts: list[Verdict]) -> str:
     """Aligned columns, a line for each figure."""
     def number(value: float | None) -> str:
         return "-" if value is None else f"{value:,.0f}" if value >= 1000 else f"{value:.3g}"
-    lines = [f"{'row':24} {'figure':14} {'conclave':>12} {'etcd':>12} {'better':>8} {'wanted':>10}  met"]
+    lines = [f"{'row':24} {'figure':14} {'conclave':>12} {'etcd':>12} {'better':>8} {'wanted':>16}  met"]
     for each in verdicts:
         ratio = "-" if each.ratio is None else f"{each.ratio:.2f}x"
         met = "" if each.met is None else f"{each.met} of {each.runs}"
         lines.append(f"{each.row:24} {each.figure.unit:14} {number(each.ours):>12} {number(each.theirs):>12} "
-                     f"{ratio:>8} {each.wanted():>10}  {met}")
+                     f"{ratio:>8} {each.wanted():>16}  {met}")
     return "\n".join(lines)

@@ -36,6 +36,11 @@ class JudgeTest(unittest.TestCase):
         self.assertIsNone(rate.met)
         self.assertEqual(cpu.met, 1)
 
+    def test_gap_is_bounded_by_the_larger_of_its_limit_and_the_reference(self):
+        row = Row("r", 1, (Figure("gap", "ms", lower_is_better=True, at_most=150, or_reference=True),))
+        for ours, theirs, met in ((150, 20, 1), (151, 20, 0), (200, 200, 1), (201, 200, 0), (150, None, 1), (151, None, 0)):
+            self.assertEqual(judge(row, [{"gap": ours}], [{"gap": theirs}])[0].met, met, (ours, theirs))
+
     def test_table_and_page_show_every_figure(self):
         verdicts = judge(Row("some-row", 1, (RATE, CPU)), [{"rate": 29000, "cpu": 9}], [{"rate": 1000, "cpu": None}])
         table = format_table(verdicts)

@@ -4,11 +4,16 @@ import json
 import os
 import statistics
 import subprocess
+import sys
 import time
 
+from bench.compaction import Compactor
 from bench.rows import Row
+from bench.sized import SERVER_FLAGS, Dataset, compaction_period_s
 from cluster import Binary, Cluster
 
+LOAD_S = 8.0
+DATASET_LOAD_S = 20.0
 KILL_AFTER_S = 1.0
 KILL_RUN_S = 4.0  # etcd's gap after a kill is up to 3 s
 IDLE_SETTLE_S = 3.0
@@ -16,9 +21,9 @@ IDLE_S = 20.0
 
 
 class Runner:
-    """`bench` is conclave-bench; `seconds` the length of one load; `kills` how often the leader is killed."""
+    """`bench` is conclave-bench; `seconds` the length of one load, or None for the row's default; `kills` how often the leader is killed."""
 
-    def __init__(self, bench: str, seconds: float, kills: int, page_dir: str | None = None):
+    def __init__(self, bench: str, seconds: float | None, kills: int, page_dir: str | None = None):
         self._bench = bench
         self._seconds = seconds
         self._kills = kills
@@ -26,20 +31,36 @@ class Runner:
 
     def measure(self, row: Row, binary: Binary) -> dict:
         """The row's figures, by their keys, and what else conclave-bench said."""
-        with Cluster(binary, row.members) as cluster:
+        with Cluster(binary, row.members, flags=SERVER_FLAGS if row.dataset else ()) as cluster:
             cluster.leader()
+            if row.dataset:
+                return self._load_dataset(row, row.dataset, cluster)
             return {"load": self._load, "kill": self._kill, "idle": self._idle}[row.kind](row, cluster)
 
     def _command(self, row: Row, cluster: Cluster, seconds: float) -> list[str]:
         return [self._bench, "--json", f"--endpoints={','.join(cluster.endpoints)}", f"--duration={seconds}",
                 f"--server-pids={','.join(str(member.pid) for member in cluster.members)}", *row.arguments]
 
-    def _load(self, row: Row, cluster: Cluster) -> dict:
-        command = self._command(row, cluster, self._seconds)
+    def _load(self, row: Row, cluster: Cluster, *arguments: str, default_s: float = LOAD_S) -> dict:
+        command = [*self._command(row, cluster, self._seconds or default_s), *arguments]
         if self._page_dir is not None:
             command.append(f"--html={os.path.join(self._page_dir, f'{row.name}-{cluster.binary.kind}.html')}")
         result = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
         result["p50_us"] = result["latency_us"]["p50"]
+        return result
+
+    def _load_dataset(self, row: Row, dataset: Dataset, cluster: Cluster) -> dict:
+        """Loads all keys, then measures under compaction. The warm-up lasts until overwritten values are first removed."""
+        dataset.fill(self._bench, cluster.endpoints)
+        period_s = compaction_period_s(self._seconds or DATASET_LOAD_S)
+        with Compactor(cluster.endpoints[0], period_s) as compactor:
+            result = self._load(row, cluster, *dataset.arguments(), f"--warm-up={2 * period_s}", default_s=DATASET_LOAD_S)
+        result["compactions"] = compactor.compactions
+        if result["device_bytes_per_op"] is not None:
+            result["device_bytes_per_value_byte"] = result["device_bytes_per_op"] / dataset.value_bytes / row.members
+        if result["errors"]:
+            print(f"{row.name} {cluster.binary.kind}: {result['errors']} calls failed, the first with: {result['first_error']}",
+                  file=sys.stderr)
         return result
 
     def _kill(self, row: Row, cluster: Cluster) -> dict:

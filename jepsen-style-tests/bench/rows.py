@@ -2,28 +2,34 @@
 
 import dataclasses
 
+from bench.sized import Dataset
+
 
 @dataclasses.dataclass(frozen=True)
 class Figure:
     """One figure of a row. A ratio says how many times better Conclave is than etcd in the same run; a bound is on
-    Conclave's own figure. `key` names it in what a measurement returns."""
+    Conclave's own figure. `key` names it in what a measurement returns. With `or_reference` the bound is the larger
+    of `at_most` and etcd's figure."""
 
     key: str
     unit: str
     lower_is_better: bool = False
     ratio_at_least: float | None = None
     at_most: float | None = None
+    or_reference: bool = False
 
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """`kind` is the way of measuring (see measure.py), `arguments` are conclave-bench's."""
+    """`kind` is the way of measuring (see measure.py), `arguments` are conclave-bench's. A row with a `dataset` loads
+    it first, and runs with revision compaction."""
 
     name: str
     members: int
     figures: tuple[Figure, ...]
     arguments: tuple[str, ...] = ()
     kind: str = "load"
+    dataset: Dataset | None = None
 
 
 def _rate(ratio: float | None, unit: str = "/s") -> Figure:
@@ -40,6 +46,17 @@ def _p50(ratio: float) -> Figure:
 
 def _device(ratio: float) -> Figure:
     return Figure("device_bytes_per_op", "device bytes", lower_is_better=True, ratio_at_least=ratio)
+
+
+KIB = 1024
+GAP = Figure("longest_gap_ms", "ms longest gap", lower_is_better=True, at_most=150, or_reference=True)
+
+
+def _sized_puts(name: str, members: int, dataset: Dataset, ratio: float, outstanding: int = 64) -> Row:
+    written = Figure("device_bytes_per_value_byte", "device B/B", lower_is_better=True,
+                     at_most=2.6 if dataset.value_bytes >= 4 * KIB else None)
+    return Row(name, members, (_rate(ratio), _cpu(None), GAP, written), ("--op=put", f"--outstanding={outstanding}"),
+               dataset=dataset)
 
 
 ROWS = (
@@ -62,4 +79,12 @@ ROWS = (
                            Figure("gap_worst_ms", "ms worst", lower_is_better=True, at_most=1000)),
         ("--op=put", "--outstanding=64", "--timeout=0.25"), kind="kill"),
     Row("idle-3", 3, (Figure("core_percent", "% of a core", lower_is_better=True, at_most=1),), kind="idle"),
+    _sized_puts("put-256b-1", 1, Dataset(2_000_000, 256), ratio=4),
+    _sized_puts("put-1k-1", 1, Dataset(500_000, KIB), ratio=3.5),
+    _sized_puts("put-4k-1", 1, Dataset(150_000, 4 * KIB), ratio=3),
+    _sized_puts("put-4k-3", 3, Dataset(150_000, 4 * KIB), ratio=2.5),
+    _sized_puts("put-32k-1", 1, Dataset(20_000, 32 * KIB), ratio=1.5),
+    _sized_puts("put-512k-1", 1, Dataset(1_000, 512 * KIB), ratio=1.5, outstanding=8),
+    Row("range-4k-1", 1, (_rate(2), _cpu(None), GAP), ("--op=range", "--filled", "--range-keys=500", "--outstanding=4"),
+        dataset=Dataset(150_000, 4 * KIB)),
 )

@@ -24,9 +24,10 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--server", required=True, help="the server under test")
     parser.add_argument("--bench", required=True, help="conclave-bench")
     parser.add_argument("--reference", default="etcd", help="the server to compare with (default: etcd, if installed)")
+    parser.add_argument("--no-reference", action="store_true", help="measure only the server under test")
     parser.add_argument("--row", action="append", choices=[row.name for row in ROWS], help="may be repeated; default: all")
     parser.add_argument("--runs", type=int, default=1, help="of each row on each server")
-    parser.add_argument("--seconds", type=float, default=8, help="length of one load")
+    parser.add_argument("--seconds", type=float, help="length of one load (default: 8, or 20 for the rows by value size)")
     parser.add_argument("--kills", type=int, default=20, help="of the leader, for the failover row")
     parser.add_argument("--html", metavar="DIR", help="write a page, and one of plots for each load, into this directory")
     parser.add_argument("--json", metavar="FILE", help="write every measurement to this file")
@@ -48,6 +49,8 @@ def measure_row(runner: Runner, row: Row, binaries: list[Binary], runs: int) -> 
         for which, binary in enumerate(binaries):
             measured[which].append(runner.measure(row, binary))
             said = ", ".join(f"{measured[which][-1].get(figure.key) or 0:,.4g} {figure.unit}" for figure in row.figures)
+            if client_us := measured[which][-1].get("client_cpu_us_per_op"):
+                said += f" (client: {client_us:,.4g} us CPU)"
             print(f"{row.name} {run + 1}/{runs} {binary.kind}: {said}", file=sys.stderr, flush=True)
     return measured
 
@@ -57,7 +60,7 @@ def main() -> int:
     if options.html:
         os.makedirs(options.html, exist_ok=True)
     runner = Runner(options.bench, options.seconds, options.kills, options.html)
-    binaries = [Binary.of(options.server), *references(options.reference)]
+    binaries = [Binary.of(options.server), *([] if options.no_reference else references(options.reference))]
     verdicts, everything = [], {}
     for row in ROWS:
         if options.row and row.name not in options.row:

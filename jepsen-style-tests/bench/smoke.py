@@ -18,12 +18,14 @@ BY_COUNT = ["--ops=500", "--warm-up=0", f"--timeout={HANG_LIMIT_S}"]
 BY_TIME = ["--duration=0.5", "--warm-up=0.1"]
 LOADS = {
     "put": [], "range": ["--key-space=500"], "txn": ["--key-space=500"], "mixed": ["--key-space=500", "--rate=2000"],
+    "verify": ["--key-space=500", "--range-keys=30"],
     "watch": ["--watchers=50", "--connections=3", "--outstanding=4"], "keepalive": ["--leases=200", "--connections=2"],
 }
 
 
 def run(options: argparse.Namespace, cluster: Cluster, load: str, page: str) -> dict:
-    command = [options.bench, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", *(BY_TIME if options.timing else BY_COUNT),
+    length = [f"--timeout={HANG_LIMIT_S}"] if load == "verify" else BY_TIME if options.timing else BY_COUNT
+    command = [options.bench, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", *length,
                f"--server-pids={cluster.members[0].pid}", f"--html={page}", *LOADS[load]]
     return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
 
