@@ -74,8 +74,9 @@ class Bench:
 
     def start(self, *arguments: str) -> subprocess.Popen:
         """A load that goes on; see result()."""
+        sized = any(argument.startswith("--value-size=") for argument in arguments)
         command = [self._program, "--json", f"--endpoints={self._member.client_address}",
-                   f"--value-size={VALUE_BYTES}", *arguments]
+                   *(() if sized else (f"--value-size={VALUE_BYTES}",)), *arguments]
         return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command], stdout=subprocess.PIPE, text=True)
 
     @staticmethod
@@ -526,8 +527,8 @@ def parse() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def main() -> int:
-    options = parse()
+def run_row(options: argparse.Namespace) -> int:
+    """Runs `options.row`, prints its figures, and returns the exit status: 1 if it failed or missed a bound."""
     try:
         figures = options.row(options)
     except (AssertionError, TimeoutError, MemberFailed, grpc.RpcError) as failure:
@@ -545,4 +546,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_row(parse()))
