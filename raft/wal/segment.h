@@ -19,8 +19,11 @@
 
 namespace conclave::raft {
 
-// Files of released segments that are kept.
+// Files of released segments that are kept while the log is idle or its disk is full.
 inline constexpr size_t kFreeFilesMax = 2;
+// The same while the log is busy. It then releases several segments at a time, and replacing a
+// removed file costs a write of zeros that is as large as the segment.
+inline constexpr size_t kFreeFilesBusyMax = 8;
 
 // No segment's file is shorter, so one that is has been damaged.
 inline constexpr uint64_t kSegmentBytesMin = 512;

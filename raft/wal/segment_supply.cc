@@ -15,6 +15,8 @@ namespace {
 
 constexpr Duration kReserveRetry = Seconds(5);
 constexpr Duration kWriteRetry = Milliseconds(200);
+// The log is idle when it has released no segment for this long.
+constexpr Duration kIdleAfter = Seconds(3);
 
 // Of the reserve, that a segment takes at once while space is low; the rest is for others.
 constexpr uint64_t kLeanFraction = 4;
@@ -36,6 +38,7 @@ SegmentSupply::~SegmentSupply() {
   *alive_ = false;
   if (retry_ != 0) lane_->CancelTimer(retry_);
   if (again_ != 0) lane_->CancelTimer(again_);
+  if (idle_ != 0) lane_->CancelTimer(idle_);
 }
 
 void SegmentSupply::Prepare(uint64_t sequence) {
@@ -85,10 +88,12 @@ void SegmentSupply::OnMade(const absl::Status& status, Made made) {
 }
 
 void SegmentSupply::GiveBack(uint64_t sequence, bool reusable) {
-  const bool keep_file = reusable && free_files_.size() < kFreeFilesMax;
+  const bool keep_file =
+      reusable && free_files_.size() < (low_ ? kFreeFilesMax : kFreeFilesBusyMax);
   // Works run in order, so a later one may count on the file.
   if (keep_file) free_files_.push_back(sequence);
   if (!keep_file) SIM_REACHED("wal.segment_removed");
+  RemoveSurplusWhenIdle();
   fs_.RunInBackground(
       [fs = &fs_, directory = options_.directory, sequence, keep_file] {
         return DropSegment(*fs, directory, sequence, keep_file);
@@ -99,6 +104,32 @@ void SegmentSupply::GiveBack(uint64_t sequence, bool reusable) {
           Fatal("a segment could not be released: " + std::string(MessageOf(status)));
         }
       });
+}
+
+void SegmentSupply::RemoveSurplusWhenIdle() {
+  if (idle_ != 0) lane_->CancelTimer(std::exchange(idle_, 0));
+  if (free_files_.size() <= kFreeFilesMax) return;
+  idle_ = lane_->RunAt(lane_->Now() + kIdleAfter, [this] {
+    idle_ = 0;
+    RemoveSurplus();
+  });
+}
+
+void SegmentSupply::RemoveSurplus() {
+  for (; free_files_.size() > kFreeFilesMax; free_files_.pop_back()) {
+    SIM_REACHED("wal.surplus_file_removed");
+    fs_.RunInBackground(
+        [fs = &fs_, path = FreePath(options_.directory, free_files_.back())] {
+          // DropSegment may have removed it because the disk was full.
+          return fs->Exists(path) ? fs->Remove(path) : absl::OkStatus();
+        },
+        lane_,
+        [](const absl::Status& status) {
+          if (!status.ok()) {
+            Fatal("cannot remove an unused WAL file: " + std::string(MessageOf(status)));
+          }
+        });
+  }
 }
 
 void SegmentSupply::MakeRoom(Task again) {
@@ -144,6 +175,7 @@ void SegmentSupply::CheckReserve() {
 }
 
 void SegmentSupply::SetLow(bool low) {
+  if (low) RemoveSurplus();
   if (low && retry_ == 0) {
     retry_ = lane_->RunAt(lane_->Now() + kReserveRetry, [this] {
       retry_ = 0;

@@ -54,6 +54,10 @@ class SegmentSupply {
   static absl::Status Make(FileSystem& fs, const WalOptions& options, uint64_t sequence,
                            std::optional<uint64_t> recycle, bool low, Made& made);
   void OnMade(const absl::Status& status, Made made);
+  // Removes the free files beyond kFreeFilesMax. Fatal if that fails.
+  void RemoveSurplus();
+  // Calls RemoveSurplus after a pause, unless another call of this function comes first.
+  void RemoveSurplusWhenIdle();
   void OnRoomMade(const absl::Status& status, Task again);
   // Makes sure of the reserve now, and if it cannot be had, again and again.
   void CheckReserve();
@@ -72,6 +76,7 @@ class SegmentSupply {
   bool checking_ = false;
   TimerId retry_ = 0;
   TimerId again_ = 0;
+  TimerId idle_ = 0;
   absl::AnyInvocable<void(bool low)> space_observer_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -76,7 +76,8 @@ TEST_F(WalSegmentsTest, ABatchLargerThanASegmentGetsOneOfItsOwn) {
 TEST_F(WalSegmentsTest, ReleasedSegmentsAreKeptForReuseUpToABound) {
   for (uint64_t i = 1; i <= 10; ++i) WriteHalf(i);
   Release(7);
-  // 1 to 3 held entries 1 to 6 only. The third free file is one too many.
+  world_.lane->Advance(Seconds(3));
+  // 1 to 3 held entries 1 to 6 only. The third free file is one too many for an idle log.
   EXPECT_THAT(Files(),
               ElementsAre("0000000000000001.free", "0000000000000002.free", "0000000000000004.wal",
                           "0000000000000005.wal", "0000000000000006.wal"));
@@ -84,6 +85,65 @@ TEST_F(WalSegmentsTest, ReleasedSegmentsAreKeptForReuseUpToABound) {
   ExpectRecovered();
   EXPECT_EQ(world_.contents.snapshot_index, LogIndex(7));
   EXPECT_EQ(world_.contents.entries.size(), 3u);
+}
+
+TEST_F(WalSegmentsTest, ABusyLogThatReleasesManySegmentsAtOnceCreatesNoMoreFiles) {
+  uint64_t last = 0;
+  const auto write_and_release_six_segments = [&] {
+    for (int i = 0; i < 12; ++i) WriteHalf(++last);
+    Release(last);
+    world_.lane->Advance(Seconds(1));
+  };
+  for (int i = 0; i < 3; ++i) write_and_release_six_segments();
+  int writes_to_new_files = 0;
+  world_.fs.SetFault([&](MemoryFileSystem::Operation operation, const std::string& path) {
+    if (operation == MemoryFileSystem::Operation::kWrite && path.ends_with(".tmp")) {
+      ++writes_to_new_files;
+    }
+    return absl::OkStatus();
+  });
+  for (int i = 0; i < 10; ++i) write_and_release_six_segments();
+  world_.fs.SetFault(nullptr);
+  EXPECT_EQ(writes_to_new_files, 0);
+  ExpectRecovered();
+}
+
+TEST_F(WalSegmentsTest, ABusyLogKeepsABoundedNumberOfFreeFiles) {
+  for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
+  Release(30);
+  EXPECT_THAT(Files(), Contains(::testing::EndsWith(".free")).Times(kFreeFilesBusyMax));
+}
+
+TEST_F(WalSegmentsTest, SurplusFreeFilesAreRemovedAtOnceWhenTheDiskIsFull) {
+  for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
+  Release(30);
+  bool full = true;
+  world_.fs.SetFault([&](MemoryFileSystem::Operation operation, const std::string&) {
+    const bool fails = operation == MemoryFileSystem::Operation::kWrite && full;
+    if (fails) full = false;
+    return fails ? absl::ResourceExhaustedError("no room") : absl::OkStatus();
+  });
+  Write(TaskOf(Entries(31, 31, 1)));
+  world_.fs.SetFault(nullptr);
+  EXPECT_THAT(Files(), Contains(::testing::EndsWith(".free")).Times(::testing::Le(kFreeFilesMax)));
+}
+
+TEST_F(WalSegmentsTest, SurplusFreeFilesThatACrashLeftAreRemovedAtTheStart) {
+  for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
+  Release(30);
+  world_.fs.CrashAndLose();
+  ExpectRecovered();
+  EXPECT_THAT(Files(), Contains(::testing::EndsWith(".free")).Times(::testing::Le(kFreeFilesMax)));
+}
+
+TEST_F(WalSegmentsTest, AFailureToRemoveASurplusFreeFileExits) {
+  for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
+  Release(30);
+  world_.fs.SetFault([](MemoryFileSystem::Operation, const std::string&) {
+    return absl::InternalError("input/output error");
+  });
+  EXPECT_EXIT(world_.lane->Advance(Seconds(3)), ::testing::ExitedWithCode(1),
+              "cannot remove an unused WAL file: input/output error");
 }
 
 TEST_F(WalSegmentsTest, OldRecordsOfARecycledFileNeverCount) {
@@ -143,6 +203,7 @@ TEST_F(WalSegmentsTest, AResetLetsGoOfAllSegmentsBeforeIt) {
   world_.fs.HoldSyncs(false);
   world_.fs.ReleaseSync();
   world_.lane->RunPosted();
+  world_.lane->Advance(Seconds(3));
   // It is in the segment after the one that entry 8 has filled.
   EXPECT_THAT(Files(), ElementsAre("0000000000000001.free", "0000000000000002.free",
                                    "0000000000000005.wal", "0000000000000006.wal"));
