@@ -13,6 +13,8 @@ namespace {
 
 // A write that has reached this much takes no more records: the next ones wait for the next write.
 constexpr size_t kWriteBytesMax = 4 << 20;
+// A write is below twice kWriteBytesMax unless one record is larger, and its buffer grows twofold.
+constexpr size_t kSpareBufferBytesMax = 4 * kWriteBytesMax;
 
 }  // namespace
 
@@ -177,6 +179,7 @@ SegmentedWal::Write& SegmentedWal::WriteFor(uint64_t record_bytes) {
     queue_.emplace_back();
     queue_.back().sequence = tail_sequence_;
     queue_.back().offset = tail_offset_;
+    queue_.back().bytes.swap(spare_buffer_);
   } else {
     SIM_REACHED("wal.record_joined_write");
   }
@@ -202,6 +205,7 @@ void SegmentedWal::BeginNextSegment(bool after_damage) {
   queue_.emplace_back();
   Write& write = queue_.back();
   write.sequence = tail_sequence_;
+  write.bytes.swap(spare_buffer_);
   RecordWriter writer(write.bytes);
   EncodeSegmentHeader(header, write.bytes);
   FinishRecord(writer, RecordType::kSegmentHeader, write);
@@ -223,7 +227,7 @@ void SegmentedWal::IssueNext() {
   segments_.back().last_index = std::max(segments_.back().last_index, in_flight_->last_index);
   issued_ = lane_->Now();
   stats_.bytes += in_flight_->bytes.size();
-  in_flight_bytes_ = std::make_shared<const std::string>(std::move(in_flight_->bytes));
+  in_flight_bytes_ = std::make_shared<std::string>(std::move(in_flight_->bytes));
   Issue();
 }
 
@@ -253,6 +257,11 @@ void SegmentedWal::OnSynced(absl::Status status) {
   if (!status.ok()) Fatal("the log could not be written: " + std::string(MessageOf(status)));
   Write done = *std::move(in_flight_);
   in_flight_.reset();
+  // A new buffer would be copied each time it grows, and its pages would have to be faulted in.
+  if (in_flight_bytes_->capacity() <= kSpareBufferBytesMax) {
+    spare_buffer_.swap(*in_flight_bytes_);
+    spare_buffer_.clear();
+  }
   in_flight_bytes_.reset();
   stats_.last_sync = lane_->Now() - issued_;
   stats_.usual_sync += (stats_.last_sync - stats_.usual_sync) / 8;

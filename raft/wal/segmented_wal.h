@@ -83,7 +83,8 @@ class SegmentedWal : public Wal {
 
   std::deque<Write> queue_;
   std::optional<Write> in_flight_;
-  std::shared_ptr<const std::string> in_flight_bytes_;
+  std::shared_ptr<std::string> in_flight_bytes_;
+  std::string spare_buffer_;  // of the last finished write, kept for its capacity
   Instant issued_;
 
   std::deque<LiveSegment> segments_;  // the last one is file_

@@ -11,6 +11,9 @@ namespace {
 
 // A buffer emptied by something larger than this gives its memory back.
 constexpr size_t kKeepCapacity = 64 << 10;
+// A buffer grows to the announced size in few steps, because each step copies it. It does not grow
+// there at once, because a client may announce much and send little.
+constexpr size_t kGrowthMax = 4;
 
 }  // namespace
 
@@ -30,6 +33,8 @@ std::string_view ChunkedInput::Front(size_t size) {
   }
   if (kept_bytes() < size) {
     const size_t step = std::min(size - kept_bytes(), borrowed_.size());
+    const size_t needed = kept_.size() + step;
+    if (needed > kept_.capacity()) kept_.reserve(std::min(taken_ + size, kGrowthMax * needed));
     kept_.append(borrowed_.substr(0, step));
     borrowed_.remove_prefix(step);
   }

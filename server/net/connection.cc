@@ -16,8 +16,8 @@ namespace conclave::server {
 
 namespace {
 
-// Output sent is cut off the front of the buffer when it is at least this much and at least half:
-// each byte moves once at most.
+// Output sent is cut off the front of a full buffer when it is at least this much and at least
+// half: each byte moves once at most.
 constexpr size_t kCompactBytes = 64 << 10;
 // An emptied buffer larger than this gives its memory back.
 constexpr size_t kKeepCapacity = 512 << 10;
@@ -47,18 +47,41 @@ Connection::~Connection() {
 }
 
 void Connection::Write(std::string_view bytes) {
-  if (closing_ || bytes.empty()) return;
-  if (queued_bytes() + bytes.size() > options_.output_bytes_max) {
-    overflowed_ = true;
-    closing_ = true;
-    ArmTurnEnd();
-    return;
-  }
-  if (sent_ >= kCompactBytes && sent_ >= output_.size() / 2) {
+  if (!AdmitOutput(bytes.size())) return;
+  const bool full = output_.size() + bytes.size() > output_.capacity();
+  if (sent_ >= kCompactBytes && sent_ >= output_.size() / 2 && full) {
     output_.erase(0, sent_);
     sent_ = 0;
   }
+  // Doubling could end just above kKeepCapacity, and the buffer would be rebuilt for every burst.
+  const size_t needed = output_.size() + bytes.size();
+  if (needed > output_.capacity() && needed > kKeepCapacity / 4) {
+    output_.reserve(std::max(needed, kKeepCapacity));
+  }
   output_.append(bytes);
+  OnQueued();
+}
+
+void Connection::WriteAndClear(std::string& bytes) {
+  if (!output_.empty()) {
+    Write(bytes);
+  } else if (AdmitOutput(bytes.size())) {
+    output_.swap(bytes);
+    OnQueued();
+  }
+  bytes.clear();
+}
+
+bool Connection::AdmitOutput(size_t bytes) {
+  if (closing_ || bytes == 0) return false;
+  if (queued_bytes() + bytes <= options_.output_bytes_max) return true;
+  overflowed_ = true;
+  closing_ = true;
+  ArmTurnEnd();
+  return false;
+}
+
+void Connection::OnQueued() {
   if (!Writable()) above_high_mark_ = true;
   if (!blocked_) ArmTurnEnd();
 }

@@ -65,6 +65,9 @@ class Connection : private IoHandler, private TurnEndListener {
 
   // Adds to the output. Ignored once closing.
   void Write(std::string_view bytes);
+  // Adds `bytes` to the output like Write, and leaves it empty. Takes its buffer instead of
+  // copying if nothing is queued.
+  void WriteAndClear(std::string& bytes);
   // Output not yet taken by the kernel, in bytes.
   size_t queued_bytes() const { return output_.size() - sent_; }
   bool Writable() const { return queued_bytes() < options_.output_high_mark; }
@@ -112,6 +115,10 @@ class Connection : private IoHandler, private TurnEndListener {
 
   template <typename Callback>
   bool Notify(Callback callback);
+
+  // Returns false, and closes the connection if it would overflow, unless `bytes` more may queue.
+  bool AdmitOutput(size_t bytes);
+  void OnQueued();
 
   bool WantsInput() const { return (reading_ || closing_) && !input_ended_; }
   size_t PortionToRead() const;

@@ -113,6 +113,22 @@ TEST_F(ConnectionTest, ASlowPeerGetsEverythingInOrderAndTheWriterIsTold) {
   EXPECT_TRUE(connection_->Writable());
 }
 
+TEST_F(ConnectionTest, WriteAndClearKeepsTheOrderAndTheBound) {
+  Open({.output_bytes_max = 10});
+  std::string buffer;
+  for (const char* word : {"one ", "two"}) {
+    buffer += word;
+    connection_->WriteAndClear(buffer);
+  }
+  loop_.RunUntilQuiet();
+  EXPECT_EQ(PeerReads(), "one two");
+  buffer += "more than ten";
+  connection_->WriteAndClear(buffer);
+  EXPECT_EQ(buffer, "");
+  loop_.RunUntilQuiet();
+  EXPECT_TRUE(handler_.closed.has_value());
+}
+
 TEST_F(ConnectionTest, OutputBeyondItsBoundClosesTheConnection) {
   Open({.output_high_mark = 1 << 10, .output_low_mark = 1 << 9, .output_bytes_max = 1 << 20});
   connection_->Write(std::string(1 << 20, 'x'));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "raft/base/check.h"
+#include "raft/base/coding.h"
 
 namespace conclave::server {
 namespace {
@@ -64,7 +65,7 @@ std::string& PeerStream::BeginFrame(FrameKind kind) {
 
 void PeerStream::EndFrame() {
   server::EndFrame(0, scratch_);
-  if (!closed()) connection_->Write(scratch_);
+  if (!closed()) connection_->WriteAndClear(scratch_);
   sent_since_tick_ = true;
   Recycle(scratch_);
 }
@@ -115,7 +116,12 @@ void PeerStream::OnBytes(std::string_view bytes) {
       input_.erase(0, used);
     }
   }
-  if (!status.ok()) Fail(status);
+  if (!status.ok()) return Fail(status);
+  // Makes room for the rest of a large frame in one step.
+  if (!framed_ || input_.size() < kPeerFrameHeaderBytes) return;
+  const size_t payload_bytes = LoadFixed32(input_.data());
+  if (payload_bytes > bounds_.payload_bytes_max) return;
+  if (payload_bytes > input_.capacity()) input_.reserve(payload_bytes + EventLoop::kReadBufferSize);
 }
 
 absl::Status PeerStream::Consume(std::string_view input, size_t& used) {
