@@ -1,7 +1,11 @@
 conclave_library(conclave_base
   SOURCES bytes.cc check.cc crc32c.cc file_system.cc hash64.cc memory_file_content.cc memory_file_system.cc posix_clock.cc
     posix_executor.cc posix_file_system.cc posix_removal.cc posix_scheduling.cc probe.cc seeded_bug.cc
+  APART hash64_avx2.cc
   DEPS absl::any_invocable absl::status absl::statusor absl::strings fmt::fmt Threads::Threads)
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64|AMD64)$")
+  set_source_files_properties(hash64_avx2.cc PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_PRECOMPILE_HEADERS ON)
+endif()
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()  # other programs' builds have no tests of ours
 endif()

@@ -5,6 +5,9 @@
 #include <set>
 #include <string>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 namespace conclave {
 namespace {
 
@@ -13,6 +16,14 @@ namespace {
 TEST(Hash64Test, IsXxh3) {
   EXPECT_EQ(Hash64(""), 0x2d06800538d394c2u);
   EXPECT_EQ(Hash64("conclave"), Hash64(std::string("conclave")));
+}
+
+TEST(Hash64Test, IsTheSameWithTheWidestInstructionsOfThisProcessor) {
+  std::string bytes;
+  for (int i = 0; i < 3000; ++i) {
+    bytes.push_back(static_cast<char>(i * 7));
+    ASSERT_EQ(Hash64(bytes), XXH3_64bits(bytes.data(), bytes.size())) << bytes.size();
+  }
 }
 
 TEST(Hash64Test, EveryByteCounts) {
