@@ -20,10 +20,12 @@ conclave_test(conclave_kvstore_test
     result_table_test.cc
     store_crash_test.cc store_model_test.cc
     txn_test.cc
-  APART range_test.cc range_view_test.cc txn_read_test.cc validate_test.cc
+  APART large_values_test.cc range_test.cc range_view_test.cc txn_read_test.cc validate_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN)
 # The same code with the bugs that can be switched on.
-conclave_test(kvstore_seeded_bugs_test SOURCES store_seeded_bugs_test.cc DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD)
+conclave_test(kvstore_seeded_bugs_test
+  SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc
+  DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD)
 
 add_subdirectory(proto)
 add_subdirectory(engine)

@@ -101,7 +101,7 @@ ApplyResult MvccStore::ApplyPut(std::string_view request, bool want_response) {
   {
     const CachedOnly cached_only(!may_wait_);
     result.status = CheckPut(*keys_, lessor_, put_);
-    if (result.status.ok()) stored = keys_->latest.Get(put_.key());
+    if (result.status.ok()) stored = keys_->latest.Get(put_.key(), ValuesFor(put_));
     if (IsCold(cached_only)) return result;
   }
   if (!result.status.ok()) return result;
@@ -120,7 +120,7 @@ ApplyResult MvccStore::ApplyDeleteRange(std::string_view request, bool want_resp
   }
   if (!may_wait_ && delete_range_.range_end().empty()) {
     const CachedOnly cached_only;
-    keys_->latest.LookUp(delete_range_.key());
+    keys_->latest.LookUp(delete_range_.key(), ValuesFor(delete_range_));
     if (IsCold(cached_only)) return result;
   }
   WriteTxn write(keys_.get(), &lessor_);
@@ -178,10 +178,10 @@ std::vector<ColdRead> MvccStore::ColdReadsOf(const RequestKeys& keys) const {
   for (const UsedKeys& used : keys.uses) {
     if (!used.span.single) continue;
     const CachedOnly cached_only;
-    keys_->latest.LookUp(used.span.begin);
+    keys_->latest.LookUp(used.span.begin, used.values);
     if (!cached_only.missed()) continue;
-    reads.push_back(
-        [engine = engine_, latest_key = LatestKey(used.span.begin)] { engine->Get(latest_key); });
+    reads.push_back([engine = engine_, latest_key = LatestKey(used.span.begin),
+                     values = used.values] { RowOf(*engine, latest_key, values); });
   }
   return reads;
 }

@@ -18,7 +18,7 @@ namespace {
 std::string FindDeadEvent(const EngineReader& engine, int64_t compact_revision) {
   std::string dead;
   std::map<std::string, Revision, std::less<>> last;  // of each key, up to the compacted revision
-  Past(&engine).ScanEvents({0, 0}, [&](const EventView& event) {
+  Past(&engine).ScanEvents({0, 0}, Values::kMayOmit, [&](const EventView& event) {
     const Revision at = event.record.mod;
     if (at.main > compact_revision) return false;
     const auto [before, is_first] = last.try_emplace(std::string(event.key), at);

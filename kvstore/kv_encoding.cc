@@ -103,7 +103,7 @@ void AppendBytesField(char tag, std::string_view bytes, std::string& out) {
 size_t KeyValueSize(std::string_view key, const RecordView& record) {
   return BytesFieldSize(key.size()) + NumberFieldSize(record.create_revision) +
          NumberFieldSize(record.mod.main) + NumberFieldSize(record.version) +
-         BytesFieldSize(record.value.size()) + NumberFieldSize(record.lease);
+         BytesFieldSize(record.value_bytes()) + NumberFieldSize(record.lease);
 }
 
 size_t ListedBytes(std::string_view key, const RecordView& record) {

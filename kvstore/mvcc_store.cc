@@ -17,6 +17,7 @@
 #include "kvstore/mvcc/range_view.h"
 #include "kvstore/mvcc/txn.h"
 #include "kvstore/mvcc/txn_view.h"
+#include "kvstore/mvcc/value_layout.h"
 #include "kvstore/mvcc/write_txn.h"
 #include "kvstore/store_state.h"
 #include "kvstore/validate.h"
@@ -82,6 +83,7 @@ void CountRead(const TxnRequest& request, const TxnResponse& answer, Count& rang
 LevelDbOptions StoreEngineOptions() {
   LevelDbOptions options;
   options.history_from = kHistoryPrefix;
+  options.values = StoreValueLayout();
   return options;
 }
 

@@ -148,7 +148,7 @@ class ModelRun {
     }
     size_t events = 0;
     size_t pointers_expected = 0;  // of the events after the compacted revision that have one
-    Past(&store.engine()).ScanEvents({0, 0}, [&](const EventView& event) {
+    Past(&store.engine()).ScanEvents({0, 0}, Values::kRead, [&](const EventView& event) {
       ++events;
       pointers_expected += HasPointer(event) && event.record.mod.main > compacted;
       return true;
@@ -167,7 +167,7 @@ class ModelRun {
   // What counts for the quota is what is there, wherever compaction stands.
   void CheckKeptBytes(TestStore& store) {
     uint64_t expected = 0;
-    Past(&store.engine()).ScanEvents({0, 0}, [&](const EventView& event) {
+    Past(&store.engine()).ScanEvents({0, 0}, Values::kRead, [&](const EventView& event) {
       expected += BytesOfEvent(event.key, event.record.value.size());
       return true;
     });
@@ -257,6 +257,7 @@ TEST_P(StoreModelTest, AnswersAsTheOracle) {
           run.CheckNothingDead(store);
         }
         if (run.random().OneIn(100)) store.Restart();
+        if (step % 20 == 0) store.engine().Flush();
       }
       if (HasFatalFailure()) return;
     }
@@ -290,6 +291,8 @@ TEST_P(StoreModelTest, MembersAgreeWhateverTheirDrains) {
       ASSERT_EQ(actual->hash, expected->hash);
     }
     ASSERT_EQ(one->Hash(), other->Hash());
+    ASSERT_EQ(one->chain(), other->chain());
+    one.engine().Flush();
   }
 }
 

@@ -38,10 +38,19 @@ inline std::string TextOf(const ApplyResult& result) {
   return text;
 }
 
+// Returns options with which small tests flush, and keep some of their values in value files.
+inline LevelDbOptions TestEngineOptions() {
+  LevelDbOptions options = StoreEngineOptions();
+  options.write_buffer_bytes = 64 << 10;
+  options.values.bytes_min = 16;
+  return options;
+}
+
 class TestStore {
  public:
-  explicit TestStore(EngineKind kind = EngineKind::kMemory, StoreOptions options = {})
-      : kind_(kind), options_(options) {
+  explicit TestStore(EngineKind kind = EngineKind::kMemory, StoreOptions options = {},
+                     LevelDbOptions engine_options = TestEngineOptions())
+      : kind_(kind), options_(options), engine_options_(std::move(engine_options)) {
     OpenEngine();
     OpenStore();
   }
@@ -49,6 +58,9 @@ class TestStore {
   Store& operator*() { return *store_; }
   Store* operator->() { return store_.get(); }
   Engine& engine() { return *engine_; }
+  FileSystem& fs() { return fs_; }
+  // Only while the engine's threads are idle.
+  MemoryFileSystem& disk() { return disk_; }
 
   static constexpr uint64_t kTerm = 3;  // of all entries
 
@@ -173,6 +185,10 @@ class TestStore {
     }
     OpenStore();
   }
+  void RestartWith(LevelDbOptions engine_options) {
+    engine_options_ = std::move(engine_options);
+    Restart();
+  }
 
   // The power goes in the middle of a drain, and the engine keeps what it had flushed. Only of a
   // store on LevelDB.
@@ -200,9 +216,7 @@ class TestStore {
       engine_ = std::make_unique<MemoryEngine>();
       return;
     }
-    LevelDbOptions options = StoreEngineOptions();
-    options.write_buffer_bytes = 64 << 10;
-    engine_ = *OpenLevelDbEngine(&fs_, "db", options);
+    engine_ = *OpenLevelDbEngine(&fs_, "db", engine_options_);
   }
   void OpenStore() {
     etcdserverpb::Member member;
@@ -215,6 +229,7 @@ class TestStore {
 
   const EngineKind kind_;
   const StoreOptions options_;
+  LevelDbOptions engine_options_;
   MemoryFileSystem disk_;
   LockedFileSystem fs_{&disk_};
   std::unique_ptr<Engine> engine_;

@@ -80,6 +80,7 @@ absl::Status OpenStateEngine(FileSystem& fs, const raft::WalContents& found, Sto
   }
   kv::LevelDbOptions options = kv::StoreEngineOptions();
   options.open_files_max = descriptors.tables_max;
+  options.open_value_files_max = descriptors.value_files_max;
   storage.engine_home = kv::NewLevelDbHome(&fs, storage.data_dir->db(), options);
   const raft::NodeId member = storage.data_dir->identity().member_id;
   std::string note;

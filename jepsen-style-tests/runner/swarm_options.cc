@@ -118,6 +118,8 @@ void DrawStore(Random random, MemberOptions& member) {
   if (Chance(random, 10)) member.node.auto_compaction.revisions = 50;
   member.leveldb = Chance(random, 12);
   member.write_buffer_bytes = 64 << 10;  // LevelDB takes no less
+  Random values = random.Stream("value files");
+  member.separated_bytes_min = OneOf<size_t>(values, {1, 1, 8, 1024});
   member.flush_time = Milliseconds(OneOf<int64_t>(random, {1, 5, 500}));
   Random buffer = random.Stream("buffer");
   member.full_buffer.one_commit_in = OneOf<uint32_t>(buffer, {0, 0, 5, 100});

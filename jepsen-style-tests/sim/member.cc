@@ -234,6 +234,7 @@ std::unique_ptr<kv::EngineHome> Member::NewEngineHome() {
   if (!options_.leveldb) return kv::NewMemoryHome(&memory_disk_);
   kv::LevelDbOptions options = kv::StoreEngineOptions();
   options.write_buffer_bytes = options_.write_buffer_bytes;
+  options.values.bytes_min = options_.separated_bytes_min;
   options.drained = true;
   return kv::NewLevelDbHome(&locked_disk_, kDbDirectory, options);
 }

@@ -40,6 +40,7 @@ struct MemberOptions {
   size_t segment_bytes = 256 << 10;
   bool leveldb = false;                  // else the engine in memory, with the same promises
   size_t write_buffer_bytes = 64 << 10;  // of LevelDB
+  size_t separated_bytes_min = 8;        // larger values go to value files
   FullBufferOptions full_buffer = {};
   Duration flush_time{};      // how long an engine flush takes
   Duration long_read_time{};  // and a read that is put on the lane for long ones

@@ -84,7 +84,7 @@ void StoreBuilder::Delete(Revision revision, std::string_view key) {
 
 ReplacedRecord StoreBuilder::Find(std::string_view key) {
   if (keys_.drain.batch().size_bytes() >= kBatchBytes) WriteOut();
-  const std::optional<std::string_view> stored = keys_.latest.Get(key);
+  const std::optional<std::string_view> stored = keys_.latest.Get(key, Values::kMayOmit);
   return stored ? ReplacedRecord(key, ReadRecord(*stored, key)) : ReplacedRecord();
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -26,7 +27,8 @@ class WriteBatch {
   struct Operation {
     bool is_delete = false;
     std::string_view key;
-    std::string_view value;  // empty for a delete
+    std::string_view value;      // empty for a delete
+    uint32_t deleted_bytes = 0;  // see Delete
   };
 
   // The operations in their order, for a range-based for loop.
@@ -63,8 +65,13 @@ class WriteBatch {
 
   // Each returns the operation's place, for At.
   size_t Put(std::string_view key, std::string_view value);
-  size_t Delete(std::string_view key);
+  // Puts `head` followed by `tail`.
+  size_t Put(std::string_view key, std::string_view head, std::string_view tail);
+  // `value_bytes` is the size of the value that a history row owns (value_pointer.h). The engine
+  // counts these bytes to know which value files are worth collecting.
+  size_t Delete(std::string_view key, uint64_t value_bytes = 0);
   void Clear();
+  void Reserve(size_t bytes) { encoded_.reserve(bytes); }
   bool empty() const { return count_ == 0; }
   size_t count() const { return count_; }
   size_t size_bytes() const { return encoded_.size(); }
@@ -77,9 +84,10 @@ class WriteBatch {
   }
   // All of it as bytes, in an encoding that is the same on every machine; until the next change.
   std::string_view encoded() const { return encoded_; }
+  std::string TakeEncoded() && { return std::move(encoded_); }
 
  private:
-  // Each operation: kind (1), key size (4), value size (4), key, value.
+  // Each operation: kind (1), key size (4), value size (4), key, and for a put the value.
   static constexpr size_t kHeaderBytes = 9;
 
   std::string encoded_;
@@ -99,6 +107,8 @@ class Iterator {
   virtual void Prev() = 0;
   std::string_view key() const { return key_; }  // until the next move
   virtual std::string_view value() const = 0;    // until the next move
+  // As value(), but reads no value file: returns the pointer instead (value_pointer.h).
+  virtual std::string_view value_or_pointer() const { return value(); }
 
  protected:
   // Where each move has come to. Kept here, for whoever scans asks for it again and again.
@@ -119,6 +129,10 @@ class EngineReader {
  public:
   virtual ~EngineReader() = default;
   virtual std::optional<std::string> Get(std::string_view key) const = 0;
+  // As Get, but reads no value file: returns the pointer instead (value_pointer.h).
+  virtual std::optional<std::string> GetValueOrPointer(std::string_view key) const {
+    return Get(key);
+  }
   virtual std::unique_ptr<Iterator> NewIterator() const = 0;
 };
 

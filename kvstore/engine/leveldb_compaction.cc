@@ -23,6 +23,11 @@ uint64_t CompactionPace(int64_t level0_tables) {
   return kPaceMin << std::max<int64_t>(level0_tables - kTablesMax, 0);
 }
 
+bool IsReclaimDue(size_t rows, uint64_t value_bytes, uint64_t engine_bytes) {
+  constexpr uint64_t kRowBytes = 128;  // the key, the event and its deletion, without the value
+  return rows >= kReclaimedRowsMin && rows * kRowBytes + value_bytes >= engine_bytes / 8;
+}
+
 bool IsSizeCompactionDue(std::string_view stats) {
   for (const absl::string_view line :
        absl::StrSplit(absl::string_view(stats.data(), stats.size()), '\n')) {

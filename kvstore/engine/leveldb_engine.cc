@@ -8,10 +8,13 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
-#include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/leveldb_compaction.h"
 #include "kvstore/engine/leveldb_env.h"
+#include "kvstore/engine/leveldb_reader.h"
 #include "kvstore/engine/merged_iterator.h"
+#include "kvstore/engine/separated_reader.h"
+#include "kvstore/engine/separated_writer.h"
+#include "kvstore/engine/value_collector.h"
 #include "kvstore/engine/write_buffer.h"
 #include "leveldb/cache.h"
 #include "leveldb/db.h"
@@ -20,6 +23,7 @@
 #include "raft/base/check.h"
 #include "raft/base/posix_executor.h"
 #include "raft/base/seeded_bug.h"
+#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {
@@ -31,127 +35,20 @@ constexpr size_t kMemtableBytes = 64 << 10;
 // Larger than LevelDB's 2 MiB: fewer files, and fewer directory syncs per byte compacted.
 constexpr size_t kTableBytes = 8 << 20;
 
-leveldb::Slice ToSlice(std::string_view text) { return {text.data(), text.size()}; }
-std::string_view FromSlice(const leveldb::Slice& slice) { return {slice.data(), slice.size()}; }
+// A value file gets about this many times the write buffer's size, because a large value counts
+// only with this share of its bytes. Fewer, larger flushes keep the merging of pointers cheap.
+constexpr size_t kLargeValueDiscount = 2;
+// Deleted values and replaced value files wait at most this long for the flush that frees them.
+constexpr Duration kFreeSpaceAfter = Seconds(1);
+// An own row without meaning, see WriteTable.
+constexpr std::string_view kPaddingKey{"\0padding", 8};
 
-leveldb::ReadOptions Reading(const leveldb::Snapshot* snapshot) {
-  leveldb::ReadOptions options;
-  options.snapshot = snapshot;
-  return options;
+// Any thread.
+void RunAfter(Executor& executor, Duration delay, Task task) {
+  executor.Post([&executor, delay, task = std::move(task)]() mutable {
+    executor.RunAt(executor.Now() + delay, std::move(task));
+  });
 }
-
-// Views are for what reads much and once: its blocks would only drive out of the cache what others
-// read again and again.
-leveldb::ReadOptions Scanning(const leveldb::Snapshot* snapshot) {
-  leveldb::ReadOptions options = Reading(snapshot);
-  options.fill_cache = snapshot == nullptr;
-  return options;
-}
-
-// A database and the background work that reads of it may cause: LevelDB counts them, and compacts
-// what is often read in vain.
-struct Database {
-  LevelDbEnv* env;
-  leveldb::DB* db;
-  const std::function<void()>* damaged;  // LevelDbOptions::damaged
-
-  void OrDie(const leveldb::Status& status, std::string_view what) const {
-    if (status.ok()) return;
-    if (status.IsCorruption() && *damaged) (*damaged)();
-    Fatal(fmt::format("storage engine: {}: {}: {}", what, status.ToString(),
-                      status.IsCorruption()
-                          ? "start this member again, and it makes its state anew"
-                          : "see to what the system says, then start this member again"));
-  }
-};
-
-std::optional<std::string> GetFrom(Database database, const leveldb::Snapshot* snapshot,
-                                   std::string_view key) {
-  std::optional<std::string> value(std::in_place);
-  const leveldb::Status status = database.db->Get(Reading(snapshot), ToSlice(key), &*value);
-  database.env->Drain();
-  if (status.IsNotFound() || CachedOnly::HasMissed()) return std::nullopt;
-  database.OrDie(status, "read");
-  return value;
-}
-
-class LevelDbIterator : public Iterator {
- public:
-  LevelDbIterator(Database database, const leveldb::Snapshot* snapshot)
-      : database_(database), it_(database.db->NewIterator(Scanning(snapshot))) {}
-  // LevelDB passes over a block that it cannot read, or ends there, and only the status tells.
-  ~LevelDbIterator() override {
-    if (!CachedOnly::HasMissed()) database_.OrDie(it_->status(), "scan");
-  }
-
-  void Seek(std::string_view target) override {
-    it_->Seek(ToSlice(target));
-    Load();
-  }
-  void SeekForPrev(std::string_view target) override {
-    it_->Seek(ToSlice(target));
-    if (!it_->Valid()) {
-      it_->SeekToLast();
-    } else if (FromSlice(it_->key()) != target) {
-      it_->Prev();
-    }
-    Load();
-  }
-  void Next() override {
-    it_->Next();
-    Load();
-  }
-  void Prev() override {
-    it_->Prev();
-    Load();
-  }
-  std::string_view value() const override { return FromSlice(it_->value()); }
-
- private:
-  void Load() {
-    database_.env->Drain();
-    it_->Valid() && !CachedOnly::HasMissed() ? StandOn(FromSlice(it_->key())) : StandNowhere();
-  }
-
-  const Database database_;
-  const std::unique_ptr<leveldb::Iterator> it_;
-};
-
-// What the buffer says of a key, or else the database.
-std::optional<std::string> Resolve(WriteBuffer::Found found, std::string&& value, Database database,
-                                   const leveldb::Snapshot* snapshot, std::string_view key) {
-  switch (found) {
-    case WriteBuffer::Found::kValue:
-      return std::move(value);
-    case WriteBuffer::Found::kDelete:
-      return std::nullopt;
-    case WriteBuffer::Found::kNothing:
-      break;
-  }
-  return GetFrom(database, snapshot, key);
-}
-
-// The buffer is looked at before the database: what leaves it meanwhile is in the database by then.
-class LevelDbView : public EngineView {
- public:
-  LevelDbView(WriteBuffer::Runs runs, Database database)
-      : runs_(std::move(runs)), database_(database), snapshot_(database.db->GetSnapshot()) {}
-  ~LevelDbView() override { database_.db->ReleaseSnapshot(snapshot_); }
-
-  std::optional<std::string> Get(std::string_view key) const override {
-    std::string value;
-    const WriteBuffer::Found found = FindIn(runs_, key, &value);
-    return Resolve(found, std::move(value), database_, snapshot_, key);
-  }
-  std::unique_ptr<Iterator> NewIterator() const override {
-    return MergeOver(runs_, std::make_unique<LevelDbIterator>(database_, snapshot_));
-  }
-
- private:
-  const WriteBuffer::Runs runs_;
-  const Database database_;
-  const leveldb::Snapshot* const snapshot_;
-};
 
 class LevelDbEngine : public Engine {
  public:
@@ -160,16 +57,20 @@ class LevelDbEngine : public Engine {
         drained_(options.drained),
         buffer_bytes_max_(options.write_buffer_bytes),
         history_from_(options.history_from),
+        layout_(options.values),
         damaged_(options.damaged),
         space_given_up_(!options.waits_for_space),
         logger_(options.log),
         cache_(leveldb::NewLRUCache(options.block_cache_bytes)),
-        filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)) {}
+        filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
+        value_files_(fs, cache_.get(), static_cast<size_t>(options.open_value_files_max)),
+        open_bytes_max_(buffer_bytes_max_) {}
 
   ~LevelDbEngine() override {
     StopWaitingForSpace();
     EndFlushes();
     flusher_.reset();
+    collector_.reset();
     env_.RefuseTables();
     reclaimer_.reset();
     ++forced_compactions_;  // LevelDB waits for all that it has scheduled
@@ -183,16 +84,19 @@ class LevelDbEngine : public Engine {
   bool HasRoom() const override;
   void AwaitRoom(absl::AnyInvocable<void()> then) override;
   std::optional<std::string> Get(std::string_view key) const override {
-    std::string value;
-    const WriteBuffer::Found found = buffer_.Get(key, &value);
-    if (found == WriteBuffer::Found::kNothing) CountLookup();
-    return Resolve(found, std::move(value), database(), nullptr, key);
+    std::optional<std::string> stored = GetStored(key);
+    return stored && separated_ ? separated_->Restore(key, *std::move(stored)) : std::move(stored);
+  }
+  std::optional<std::string> GetValueOrPointer(std::string_view key) const override {
+    return key == layout_.format_key ? Get(key) : GetStored(key);
   }
   std::unique_ptr<Iterator> NewIterator() const override {
+    if (separated_) return separated_->NewIterator();
     WriteBuffer::Runs runs = buffer_.View();
-    return MergeOver(std::move(runs), std::make_unique<LevelDbIterator>(database(), nullptr));
+    return MergeOver(std::move(runs), NewTableIterator(database(), nullptr));
   }
   std::unique_ptr<EngineView> NewView() const override {
+    if (separated_) return separated_->NewView();
     return std::make_unique<LevelDbView>(buffer_.View(), database());
   }
   void Flush() override;
@@ -202,10 +106,13 @@ class LevelDbEngine : public Engine {
   }
   absl::Status CheckSpace() const override { return env_.SpaceStatus(); }
   void Reclaim(std::string_view begin, std::string_view end) override;
-  uint64_t SizeBytes() const override { return env_.SizeBytes() + buffer_.size_bytes(); }
+  uint64_t SizeBytes() const override {
+    return env_.SizeBytes() + value_files_.SizeBytes() + buffer_.size_bytes();
+  }
 
  private:
   Database database() const { return {&env_, db_.get(), &damaged_}; }
+  std::optional<std::string> GetStored(std::string_view key) const;
   // What Open says of an error of LevelDB's.
   absl::Status OpeningError(const std::string& directory, const leveldb::Status& status) const;
   // False if there was no space and it was not to be waited for; every other failure ends the
@@ -220,11 +127,26 @@ class LevelDbEngine : public Engine {
   bool HasRoomLocked() const;
   bool flushing() const { return flushes_started_ != flushes_ended_; }
   void FlushSealed();
+  // Returns false if there was no space and it was not to be waited for.
+  bool WriteSeparated(const SortedRun& sealed);
+  bool WriteTables(const SortedRun& sealed, bool urgent);
+  // Allows the buffer to grow to so many bytes during the flush under way.
+  void PaceWrites(size_t open_bytes_max);
+  // Releases `lock`, and notifies the writers that wait for room.
+  void NotifyWriters(std::unique_lock<std::mutex>& lock);
   void OnFlushed(bool written);
+  // Has a flush start within kFreeSpaceAfter, even if nothing is written.
+  void FlushSoon();
+  // Makes the next flush store the list of value files even if nothing else is written.
+  void TouchBuffer();
+  // On the collector's thread. Removes unused value files and collects those that are due.
+  void CollectValues();
+  void ScheduleCollection();
+  absl::Status OpenValueFiles(const std::string& directory);
   // None begins by itself any more.
   void EndFlushes();
   // The rows of the sealed run that are history, or the others, become a table.
-  bool WriteTable(const SortedRun& sealed, bool history);
+  bool WriteTable(const SortedRun& sealed, bool history, bool urgent);
   // Of a memtable with so many bytes. Tells no error: the next write does.
   void FinishTable(size_t bytes);
   void CompactRange(std::string_view begin, std::string_view end);
@@ -239,6 +161,7 @@ class LevelDbEngine : public Engine {
   const bool drained_;
   const size_t buffer_bytes_max_;
   const std::string history_from_;
+  const ValueLayout layout_;
   const std::function<void()> damaged_;
   std::atomic<bool> space_given_up_;
   LevelDbLogger logger_;
@@ -246,6 +169,7 @@ class LevelDbEngine : public Engine {
   const std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::DB> db_;  // after all it uses
   WriteBuffer buffer_;
+  ValueFiles value_files_;
   std::atomic<int> forced_compactions_ = 0;   // under way, and at the end
   std::atomic<int> awaited_compactions_ = 0;  // somebody waits for the one under way
   std::atomic<bool> just_opened_ = !drained_;
@@ -257,17 +181,25 @@ class LevelDbEngine : public Engine {
   uint64_t flushes_started_ = 0;  // guarded by mutex_, like all below
   uint64_t flushes_ended_ = 0;
   bool another_wanted_ = false;  // once the flush under way is over
-  bool ending_ = false;
+  uint64_t flush_due_ = 0;       // by its number, see FlushSoon
+  bool flush_timer_set_ = false;
+  size_t open_bytes_max_;  // while a flush is under way, see PaceWrites
+  std::atomic<bool> ending_ = false;
   bool failed_ = false;  // a flush, for want of space: nothing may be written any more
   absl::AnyInvocable<void()> room_awaited_;
+
+  std::optional<SeparatedReader> separated_;  // if the layout has values
 
   // Unless drained.
   std::unique_ptr<PosixExecutor> flusher_;
   std::unique_ptr<PosixExecutor> reclaimer_;
+  std::unique_ptr<PosixExecutor> collector_;  // if separated_
+  bool collection_retried_ = false;           // the collector's
   // The flusher's: kept for its buffer, which is as large as what is flushed.
   leveldb::WriteBatch flushed_batch_;
   // Likewise: rows of history that were deleted since their space was last asked for.
   size_t history_deletes_ = 0;
+  uint64_t deleted_table_bytes_ = 0;  // of their values
   std::string last_history_delete_;
   std::atomic<bool> reclaiming_ = false;
 };
@@ -298,15 +230,27 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   if (!drained_) {
     flusher_ = std::make_unique<PosixExecutor>("engine-flush", Scheduling::kBulk);
     reclaimer_ = std::make_unique<PosixExecutor>("engine-reclaim", Scheduling::kBulk);
-    reclaimer_->Post([this, lane = reclaimer_.get(), pause = options.first_compaction_after] {
-      lane->RunAt(lane->Now() + pause, [this] {
-        just_opened_ = false;
-        env_.TryHeldCompaction();
-      });
+    RunAfter(*reclaimer_, options.first_compaction_after, [this] {
+      just_opened_ = false;
+      env_.TryHeldCompaction();
     });
   }
   const leveldb::Status learned = env_.LearnFiles(directory);
-  return learned.ok() ? absl::OkStatus() : OpeningError(directory, learned);
+  if (!learned.ok()) return OpeningError(directory, learned);
+  return layout_.locate == nullptr ? absl::OkStatus() : OpenValueFiles(directory);
+}
+
+absl::Status LevelDbEngine::OpenValueFiles(const std::string& directory) {
+  std::string list;
+  leveldb::Status status = db_->Get(leveldb::ReadOptions(), ToSlice(kValueFileListKey), &list);
+  env_.Drain();
+  if (status.ok() || status.IsNotFound()) status = ToLevelDb(value_files_.Open(directory, list));
+  if (!status.ok()) return OpeningError(directory, status);
+  separated_.emplace(&layout_, &buffer_, &value_files_, database());
+  if (drained_) return absl::OkStatus();
+  collector_ = std::make_unique<PosixExecutor>("engine-collect", Scheduling::kBulk);
+  ScheduleCollection();
+  return absl::OkStatus();
 }
 
 absl::Status LevelDbEngine::OpeningError(const std::string& directory,
@@ -323,20 +267,32 @@ bool LevelDbEngine::Succeeded(const leveldb::Status& status, std::string_view wh
   return true;
 }
 
+std::optional<std::string> LevelDbEngine::GetStored(std::string_view key) const {
+  std::string value;
+  const WriteBuffer::Found found = buffer_.Get(key, &value);
+  if (found == WriteBuffer::Found::kValue) return value;
+  if (found == WriteBuffer::Found::kDelete) return std::nullopt;
+  CountLookup();
+  return GetFromTables(database(), nullptr, key);
+}
+
 void LevelDbEngine::Write(const WriteBatch& batch) {
   if (batch.empty()) return;
   std::unique_lock lock(mutex_);
   const size_t bytes_max = 2 * buffer_bytes_max_;
   flushed_.wait(lock, [&] { return HasRoomLocked() || buffer_.open_bytes() < bytes_max; });
   lock.unlock();
-  buffer_.Add(batch);
+  LargeValues large = separated_ ? FindLargeValues(layout_, batch) : LargeValues();
+  buffer_.Add(large.with_pointers ? *std::move(large.with_pointers) : WriteBatch(batch),
+              large.put_bytes - large.put_bytes / kLargeValueDiscount);
+  if (large.any_deleted) FlushSoon();
   if (buffer_.open_bytes() < buffer_bytes_max_) return;
   lock.lock();
   RequestFlush(lock);
 }
 
 bool LevelDbEngine::HasRoomLocked() const {
-  return failed_ || !flushing() || buffer_.open_bytes() < buffer_bytes_max_;
+  return failed_ || !flushing() || buffer_.open_bytes() < open_bytes_max_;
 }
 
 bool LevelDbEngine::HasRoom() const {
@@ -392,6 +348,16 @@ void LevelDbEngine::OnFlushed(bool written) {
     ++flushes_started_;
     ++flushes_ended_;
   }
+  NotifyWriters(lock);
+}
+
+void LevelDbEngine::PaceWrites(size_t open_bytes_max) {
+  std::unique_lock lock(mutex_);
+  open_bytes_max_ = open_bytes_max;
+  NotifyWriters(lock);
+}
+
+void LevelDbEngine::NotifyWriters(std::unique_lock<std::mutex>& lock) {
   absl::AnyInvocable<void()> awaited;
   if (HasRoomLocked()) awaited = std::exchange(room_awaited_, nullptr);
   flushed_.notify_all();
@@ -408,14 +374,97 @@ void LevelDbEngine::EndFlushes() {
 // what to do (LevelDbOptions::history_from). The other way round it would be missing.
 void LevelDbEngine::FlushSealed() {
   const std::shared_ptr<const SortedRun> sealed = buffer_.Sealed();
-  const bool history_first = !SEEDED_BUG(kHistoryFlushedLast);
-  const bool written = WriteTable(*sealed, history_first) && WriteTable(*sealed, !history_first);
+  const bool written = separated_ ? WriteSeparated(*sealed) : WriteTables(*sealed, false);
   if (written) buffer_.DropSealed();
-  if (written && history_deletes_ >= kReclaimedRowsMin) ReclaimHistory();
+  if (written && IsReclaimDue(history_deletes_, deleted_table_bytes_, SizeBytes()))
+    ReclaimHistory();
+  if (written && separated_) ScheduleCollection();
   OnFlushed(written);
 }
 
-bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history) {
+bool LevelDbEngine::WriteTables(const SortedRun& sealed, bool urgent) {
+  const bool history_first = !SEEDED_BUG(kHistoryFlushedLast);
+  return WriteTable(sealed, history_first, urgent) && WriteTable(sealed, !history_first, urgent);
+}
+
+// The value file is durable before any table points into it. The list of value files is written
+// with the state, so after a crash the file counts exactly if the state does.
+bool LevelDbEngine::WriteSeparated(const SortedRun& sealed) {
+  ValueFileWriter writer = value_files_.NewWriter([this](const auto& operation) {
+    const leveldb::Status written = env_.WithSpace([&] {
+      absl::Status status = operation();
+      // The wait may be long, and the deletes that make space need the whole buffer.
+      if (absl::IsResourceExhausted(status)) PaceWrites(buffer_bytes_max_);
+      return status;
+    });
+    return written.ok() ? absl::OkStatus() : env_.SpaceStatus();
+  });
+  WriteBatch rows;
+  // The buffer may fill as fast as the disk takes the values. Its first quarter absorbs bursts, and
+  // its last quarter is left for the time that the tables take.
+  const auto pace = [this](uint64_t done, uint64_t total) {
+    PaceWrites(buffer_bytes_max_ / 4 + buffer_bytes_max_ / 2 * done / total);
+  };
+  const absl::Status status = WriteLargeValues(layout_, sealed, writer, rows, pace);
+  PaceWrites(buffer_bytes_max_);
+  if (!Succeeded(ToLevelDb(status), "write of a value file")) return false;
+
+  const std::unique_lock lock = value_files_.LockChanges();
+  RecordFlush(layout_, sealed, writer.info(), LevelDbView({}, database()), value_files_, rows);
+  const bool urgent = !drained_ && writer.info().value_bytes >= buffer_bytes_max_ / 2;
+  const bool written = rows.empty()
+                           ? WriteTables(sealed, urgent)
+                           : WriteTables(SortedRun(SortedRun(std::move(rows)), sealed), urgent);
+  if (written) value_files_.OnListStored();
+  return written;
+}
+
+void LevelDbEngine::TouchBuffer() {
+  WriteBatch batch;
+  batch.Delete(kPaddingKey);
+  buffer_.Add(std::move(batch));
+}
+
+void LevelDbEngine::FlushSoon() {
+  const std::lock_guard lock(mutex_);
+  flush_due_ = flushes_started_ + 1;
+  if (drained_ || ending_ || std::exchange(flush_timer_set_, true)) return;
+  RunAfter(*flusher_, kFreeSpaceAfter, [this] {
+    std::unique_lock relocked(mutex_);
+    flush_timer_set_ = false;
+    if (ending_ || flushes_started_ >= flush_due_) return;
+    TouchBuffer();
+    RequestFlush(relocked);
+  });
+}
+
+void LevelDbEngine::CollectValues() {
+  bool in_use = false;
+  absl::StatusOr<bool> collected = true;
+  while (collected.value_or(false) && !ending_) {
+    in_use = value_files_.RemoveUnused();
+    collected = CollectValueFiles(value_files_, layout_, database(),
+                                  kLargeValueDiscount * buffer_bytes_max_, ending_);
+    if (collected.value_or(false)) FlushSoon();
+  }
+  const bool disk_full = absl::IsResourceExhausted(collected.status());
+  if (!disk_full) database().OrDie(collected.status(), "collection of value files");
+  const std::lock_guard lock(mutex_);
+  if ((in_use || disk_full) && !drained_ && !ending_ && !std::exchange(collection_retried_, true)) {
+    RunAfter(*collector_, kFreeSpaceAfter, [this] {
+      collection_retried_ = false;
+      CollectValues();
+    });
+  }
+}
+
+void LevelDbEngine::ScheduleCollection() {
+  if (drained_) return CollectValues();
+  const std::lock_guard lock(mutex_);
+  if (!ending_) collector_->Post([this] { CollectValues(); });
+}
+
+bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history, bool urgent) {
   leveldb::WriteBatch& batch = flushed_batch_;
   batch.Clear();
   bool empty = true;
@@ -430,6 +479,8 @@ bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history) {
       batch.Delete(ToSlice(sealed.key(row)));
       if (row >= history_begin) {
         ++history_deletes_;
+        const size_t value_bytes = sealed.deleted_bytes(row);
+        if (value_bytes < layout_.bytes_min) deleted_table_bytes_ += value_bytes;
         if (last_history_delete_ < sealed.key(row)) last_history_delete_ = sealed.key(row);
       }
     } else {
@@ -437,9 +488,14 @@ bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history) {
     }
   }
   if (empty) return true;
+  // FinishTable has to wait for a running compaction if the table is small. An urgent flush avoids
+  // that: a small history joins the other rows, and those are padded.
+  const bool small = urgent && batch.ApproximateSize() <= 2 * kMemtableBytes;
+  if (small && !history) batch.Put(ToSlice(kPaddingKey), std::string(2 * kMemtableBytes, '\0'));
   env_.Drain();  // what reads have scheduled since would compete with this
   env_.RunBackground();
   if (!Succeeded(db_->Write(leveldb::WriteOptions(), &batch), "write")) return false;
+  if (small && history) return true;
   FinishTable(batch.ApproximateSize());
   env_.Drain();
   leveldb::WriteBatch asks;
@@ -474,6 +530,7 @@ void LevelDbEngine::CompactRange(std::string_view begin, std::string_view end) {
 void LevelDbEngine::ReclaimHistory() {
   if (drained_ || reclaiming_.exchange(true)) return;
   history_deletes_ = 0;
+  deleted_table_bytes_ = 0;
   reclaimer_->Post([this, end = last_history_delete_] {
     CompactRange(history_from_, end);
     reclaiming_ = false;

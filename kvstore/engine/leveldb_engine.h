@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/engine/value_pointer.h"
 #include "raft/base/file_system.h"
 #include "raft/base/time.h"
 
@@ -29,10 +30,15 @@ struct LevelDbOptions {
   // a crash there may be history of batches that the rest does not know yet; whoever opens the
   // engine deletes it. Empty: none.
   std::string history_from;
+  // Large values go to value files beside the tables (decision 0024). Requires history_from, and
+  // reserves the keys that begin with a zero byte.
+  ValueLayout values;
   size_t block_cache_bytes = 32 << 20;
   // Table files kept open, each with 12 KiB of index and filter for a MiB: enough for the latest
   // records of 40 million keys of 256 bytes, or a get has to read those first.
   int open_files_max = 1536;
+  // Value files kept open, each with up to twice write_buffer_bytes of values.
+  int open_value_files_max = 768;
   // Opening an absent database is DataLoss, rather than making an empty one.
   bool must_exist = false;
   // What finds the disk full waits until there is space. Otherwise, as for an engine that somebody

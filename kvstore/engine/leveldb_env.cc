@@ -24,11 +24,6 @@ namespace conclave::kv {
 constexpr size_t kWriteBufferBytes = 64 << 10;
 constexpr auto kSpacePause = std::chrono::milliseconds(100);  // before a full disk is tried again
 
-namespace {
-
-leveldb::Slice ToSlice(std::string_view text) { return {text.data(), text.size()}; }
-
-// What the disk cannot read any more is damage like what it reads wrongly.
 leveldb::Status ToLevelDb(const absl::Status& status) {
   if (status.ok()) return leveldb::Status::OK();
   const leveldb::Slice words = ToSlice(MessageOf(status));
@@ -36,6 +31,8 @@ leveldb::Status ToLevelDb(const absl::Status& status) {
   if (absl::IsNotFound(status)) return leveldb::Status::NotFound(words);
   return leveldb::Status::IOError(words);
 }
+
+namespace {
 
 void OrDie(const absl::Status& status) {
   if (status.ok()) return;

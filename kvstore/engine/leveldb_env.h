@@ -31,6 +31,11 @@
 
 namespace conclave::kv {
 
+inline leveldb::Slice ToSlice(std::string_view text) { return {text.data(), text.size()}; }
+
+// What the disk cannot read any more is damage like what it reads wrongly.
+leveldb::Status ToLevelDb(const absl::Status& status);
+
 class LevelDbEnv : public leveldb::Env {
  public:
   // In a drained environment, LevelDB's background work waits until it is told to run.
@@ -67,6 +72,8 @@ class LevelDbEnv : public leveldb::Env {
   // While on, what finds the disk full tries again until there is space; else it fails, and LevelDB
   // with it. Off at first, so that opening fails at once.
   void SetWaitsForSpace(bool waits);
+  // Carries out what may find the disk full. Any error but that ends the process.
+  leveldb::Status WithSpace(const std::function<absl::Status()>& operation);
   // The disk's words once something has failed so.
   absl::Status SpaceStatus() const;
 
@@ -118,8 +125,6 @@ class LevelDbEnv : public leveldb::Env {
   // So many bytes of a table are written: rests as long as a compaction's pace allows for them.
   void KeepPace(uint64_t bytes);
   void Forget(const std::string& path);
-  // Carries out what may find the disk full. Any error but that ends the process.
-  leveldb::Status WithSpace(const std::function<absl::Status()>& operation);
   // These with mutex_ held.
   void Start(Work work);
   void RunHeld();

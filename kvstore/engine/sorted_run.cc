@@ -87,10 +87,10 @@ std::vector<Place> InOrder(const Operations& operations) {
 
 }  // namespace
 
-SortedRun::SortedRun(const WriteBatch& batch) {
-  const auto buffer = std::make_shared<const std::string>(batch.encoded());
+SortedRun::SortedRun(WriteBatch batch) {
   Operations operations;
   operations.reserve(batch.count());
+  const auto buffer = std::make_shared<const std::string>(std::move(batch).TakeEncoded());
   size_t keys_bytes = 0;
   for (const WriteBatch::Operation& operation : WriteBatch::Operations(*buffer)) {
     operations.push_back(operation);
@@ -104,9 +104,10 @@ SortedRun::SortedRun(const WriteBatch& batch) {
     const WriteBatch::Operation& change = operations[place.at];
     if (before != nullptr && change.key == before->key) continue;
     before = &change;
-    rows_.push_back({.key = static_cast<uint32_t>(keys_.size()),
-                     .value_size = static_cast<uint32_t>(change.value.size()),
-                     .value = change.is_delete ? nullptr : change.value.data()});
+    rows_.push_back(
+        {.key = static_cast<uint32_t>(keys_.size()),
+         .value_size = static_cast<uint32_t>(change.value.size()) + change.deleted_bytes,
+         .value = change.is_delete ? nullptr : change.value.data()});
     keys_.append(change.key);
   }
   buffers_.push_back(buffer);

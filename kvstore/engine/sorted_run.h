@@ -17,7 +17,7 @@ namespace conclave::kv {
 class SortedRun {
  public:
   // All of a batch; a later operation of a key counts.
-  explicit SortedRun(const WriteBatch& batch);
+  explicit SortedRun(WriteBatch batch);
   // All of both; where both have a key the newer counts.
   SortedRun(const SortedRun& newer, const SortedRun& older);
   SortedRun(const SortedRun&) = delete;
@@ -27,16 +27,20 @@ class SortedRun {
   std::string_view key(size_t row) const { return {keys_.data() + rows_[row].key, KeySize(row)}; }
   bool is_delete(size_t row) const { return rows_[row].value == nullptr; }
   // Empty for a delete.
-  std::string_view value(size_t row) const { return {rows_[row].value, rows_[row].value_size}; }
+  std::string_view value(size_t row) const {
+    return {rows_[row].value, is_delete(row) ? 0 : rows_[row].value_size};
+  }
+  // Returns what was passed to WriteBatch::Delete, or 0 for a put.
+  uint32_t deleted_bytes(size_t row) const { return is_delete(row) ? rows_[row].value_size : 0; }
 
   // The first row whose key is not below `key`; size() if there is none.
   size_t LowerBound(std::string_view key) const { return LowerBound(key, 0); }
 
  private:
   struct Row {
-    uint32_t key;  // where in keys_
-    uint32_t value_size;
-    const char* value;  // in one of buffers_; null for a delete
+    uint32_t key;         // where in keys_
+    uint32_t value_size;  // of a delete: deleted_bytes
+    const char* value;    // in one of buffers_; null for a delete
   };
 
   size_t KeySize(size_t row) const {

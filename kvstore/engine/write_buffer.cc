@@ -20,10 +20,12 @@ bool ShouldMerge(const SortedRun& newer, const SortedRun& older) {
 
 }  // namespace
 
-void WriteBuffer::Add(const WriteBatch& batch) {
-  auto run = std::make_shared<const SortedRun>(batch);
+void WriteBuffer::Add(WriteBatch batch, size_t discount) {
+  const size_t bytes = batch.size_bytes();
+  auto run = std::make_shared<const SortedRun>(std::move(batch));
   std::lock_guard lock(mutex_);
-  open_bytes_ += batch.size_bytes();
+  open_bytes_ += bytes;
+  open_discount_ += discount;
   size_t merged = 0;
   for (; merged < open_.size() && ShouldMerge(*run, *open_[merged]); ++merged) {
     run = std::make_shared<const SortedRun>(*run, *open_[merged]);
@@ -38,6 +40,7 @@ bool WriteBuffer::Seal() {
   if (open_.empty()) return false;
   sealed_ = std::exchange(open_, {});
   sealed_bytes_ = std::exchange(open_bytes_, 0);
+  open_discount_ = 0;
   return true;
 }
 
@@ -63,7 +66,7 @@ void WriteBuffer::DropSealed() {
 
 size_t WriteBuffer::open_bytes() const {
   std::lock_guard lock(mutex_);
-  return open_bytes_;
+  return open_bytes_ - open_discount_;
 }
 
 size_t WriteBuffer::size_bytes() const {
@@ -73,8 +76,11 @@ size_t WriteBuffer::size_bytes() const {
 
 WriteBuffer::Found WriteBuffer::Get(std::string_view key, std::string* value) const {
   std::lock_guard lock(mutex_);
-  const Found found = FindIn(open_, key, value);
-  return found != Found::kNothing ? found : FindIn(sealed_, key, value);
+  std::string_view bytes;
+  Found found = FindIn(open_, key, &bytes);
+  if (found == Found::kNothing) found = FindIn(sealed_, key, &bytes);
+  if (found == Found::kValue) value->assign(bytes);
+  return found;
 }
 
 WriteBuffer::Runs WriteBuffer::View() const {
@@ -84,12 +90,13 @@ WriteBuffer::Runs WriteBuffer::View() const {
   return runs;
 }
 
-WriteBuffer::Found FindIn(const WriteBuffer::Runs& runs, std::string_view key, std::string* value) {
+WriteBuffer::Found FindIn(const WriteBuffer::Runs& runs, std::string_view key,
+                          std::string_view* value) {
   for (const std::shared_ptr<const SortedRun>& run : runs) {
     const size_t row = run->LowerBound(key);
     if (row == run->size() || run->key(row) != key) continue;
     if (run->is_delete(row)) return WriteBuffer::Found::kDelete;
-    value->assign(run->value(row));
+    *value = run->value(row);
     return WriteBuffer::Found::kValue;
   }
   return WriteBuffer::Found::kNothing;

@@ -25,7 +25,8 @@ class WriteBuffer {
   // Newest first: of a key the first run that has it counts.
   using Runs = std::vector<std::shared_ptr<const SortedRun>>;
 
-  void Add(const WriteBatch& batch);
+  // `discount` of the batch's bytes do not count in open_bytes.
+  void Add(WriteBatch batch, size_t discount = 0);
 
   // What is being written becomes what is sealed, of which there must be nothing. False if there is
   // nothing to seal.
@@ -49,11 +50,13 @@ class WriteBuffer {
   mutable std::mutex mutex_;
   Runs open_;  // guarded by mutex_, like all below
   size_t open_bytes_ = 0;
+  size_t open_discount_ = 0;
   Runs sealed_;
   size_t sealed_bytes_ = 0;
 };
 
-// As WriteBuffer::Get, of a view.
-WriteBuffer::Found FindIn(const WriteBuffer::Runs& runs, std::string_view key, std::string* value);
+// As WriteBuffer::Get, of a view. The value points into the runs.
+WriteBuffer::Found FindIn(const WriteBuffer::Runs& runs, std::string_view key,
+                          std::string_view* value);
 
 }  // namespace conclave::kv

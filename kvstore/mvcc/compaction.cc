@@ -21,7 +21,7 @@ struct Removal {
   uint64_t bytes = 0;
 
   void Remove(std::string_view key, Revision revision, uint64_t value_bytes) {
-    batch.Delete(HistoryKey(revision));
+    batch.Delete(HistoryKey(revision), value_bytes);
     bytes += BytesOfEvent(key, value_bytes);
   }
 };
@@ -130,7 +130,7 @@ bool CompactStep(KeySpace* keys, size_t events_max) {
   Removal removal;
   size_t events = 0;
   bool more = false;
-  keys->past.ScanEvents(progress.next, [&](const EventView& event) {
+  keys->past.ScanEvents(progress.next, Values::kMayOmit, [&](const EventView& event) {
     const int64_t last = SEEDED_BUG(kCompactionOneTooMany) ? target + 1 : target;
     if (event.record.mod.main > last) return false;
     progress.next = event.record.mod;

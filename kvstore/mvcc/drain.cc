@@ -3,9 +3,24 @@
 #include <algorithm>
 #include <array>
 
+#include "kvstore/mvcc/record.h"
+#include "kvstore/mvcc/value_layout.h"
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
+
+namespace {
+
+// A large record is cached as a value pointer, which is all that its next overwrite needs. The
+// first read that needs the value replaces the pointer.
+std::optional<std::string_view> Cached(std::string_view record, std::string& pointer) {
+  if (record.size() <= kSeparatedBytesMin) return record;
+  const size_t value_bytes = ReadRecord(record, {}).value.size();
+  SetValuePointer(record, record.size() - value_bytes, pointer);
+  return pointer;
+}
+
+}  // namespace
 
 Drain::Change Drain::At(Number change) const {
   const WriteBatch::Operation operation = batch_.At(changes_[change]);
@@ -48,6 +63,7 @@ void Drain::OnChanged(size_t place) {
 void Drain::WriteOut(Engine& engine, RecordCache& cache) {
   engine.Write(batch_);
   std::array<std::string_view, RecordCache::kPrefetchMax> keys;
+  std::string pointer;
   for (Number first = 0; first < changes_.size(); first += keys.size()) {
     const size_t count = std::min(keys.size(), changes_.size() - first);
     for (size_t i = 0; i < count; ++i) keys[i] = batch_.KeyAt(changes_[first + i]).substr(1);
@@ -55,7 +71,7 @@ void Drain::WriteOut(Engine& engine, RecordCache& cache) {
     for (size_t i = 0; i < count; ++i) {
       const Change change = At(first + i);
       if (SEEDED_BUG(kCacheMissesDelete) && !change.record) continue;
-      cache.Put(change.key, change.record);
+      cache.Put(change.key, change.record ? Cached(*change.record, pointer) : change.record);
     }
   }
   // The next drain is about as large, but one huge command must not pin its memory for good.

@@ -48,9 +48,9 @@ class Drain {
   std::optional<Change> FirstPast(std::string_view key) const;
   bool empty() const { return batch_.empty(); }
 
-  void PutLatest(std::string_view key, std::string_view record) {
+  void PutLatest(std::string_view key, std::string_view head, std::string_view value) {
     SetLatestKey(key, engine_key_);
-    OnChanged(batch_.Put(engine_key_, record));
+    OnChanged(batch_.Put(engine_key_, head, value));
   }
   void DeleteLatest(std::string_view key) {
     SetLatestKey(key, engine_key_);

@@ -35,7 +35,7 @@ uint32_t HashHistory(const HashedState& state, int64_t revision) {
   uint32_t crc = 0;
   std::string bytes;
   std::string scratch;
-  Past(state.engine).ScanEvents({0, 0}, [&](const EventView& event) {
+  Past(state.engine).ScanEvents({0, 0}, Values::kRead, [&](const EventView& event) {
     if (event.record.mod.main > revision) return false;
     if (!Survives(state, event)) return true;
     // `previous` stays out: it may point at what is gone.

@@ -23,9 +23,9 @@ void WriteEvent(const EventView& event, KeySpace& keys) {
   WriteBatch& batch = keys.drain.batch();
   std::string& bytes = keys.scratch;
   std::string& engine_key = keys.scratch_key;
-  SetEvent(event, bytes);
+  SetEventHead(event, bytes);
   SetHistoryKey(event.record.mod, engine_key);
-  batch.Put(engine_key, bytes);
+  batch.Put(engine_key, bytes, event.is_delete ? std::string_view() : event.record.value);
   if (NeedsPointer(event, keys)) {
     SetPointerPrefix(event.key, engine_key);
     AppendRevision(event.record.mod, engine_key);
@@ -39,7 +39,7 @@ void WriteEvent(const EventView& event, KeySpace& keys) {
 
 ReplacedRecord::ReplacedRecord(std::string_view key, const RecordView& record)
     : mod(record.mod),
-      value_bytes(record.value.size()),
+      value_bytes(record.value_bytes()),
       listed_bytes(BytesOf(key, record)),
       lease(record.lease) {}
 
@@ -50,8 +50,8 @@ void WriteChange(const EventView& event, const ReplacedRecord& replaced, KeySpac
     if (replaced.exists()) keys.totals.Remove(event.key, replaced.listed_bytes);
     return;
   }
-  SetRecord(event.record, keys.scratch);
-  keys.drain.PutLatest(event.key, keys.scratch);
+  SetRecordHead(event.record, keys.scratch);
+  keys.drain.PutLatest(event.key, keys.scratch, event.record.value);
   WriteEvent(event, keys);
   const int64_t listed_bytes = BytesOf(event.key, event.record);
   if (!replaced.exists()) {
@@ -66,10 +66,11 @@ void BalanceTotals(KeySpace& keys) {
   WriteBatch batch;
   keys.totals.Balance(
       [&keys](const KeySpan& span, KeyTotals::Visit visit) {
-        keys.latest.Scan(span, [&](std::string_view key, const RecordView& record) {
-          visit(key, BytesOf(key, record));
-          return true;
-        });
+        keys.latest.Scan(span, Values::kMayOmit,
+                         [&](std::string_view key, const RecordView& record) {
+                           visit(key, BytesOf(key, record));
+                           return true;
+                         });
       },
       batch);
   if (!batch.empty()) keys.engine->Write(batch);

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "kvstore/engine/cached_only.h"
+#include "kvstore/engine/value_pointer.h"
 #include "raft/base/check.h"
 
 namespace conclave::kv {
@@ -24,9 +25,9 @@ bool Latest::Find(std::string_view key, std::optional<std::string_view>& record)
   return cache_ != nullptr && cache_->Find(key, record);
 }
 
-std::optional<std::string_view> Latest::Fetch(std::string_view key) const {
+std::optional<std::string_view> Latest::Fetch(std::string_view key, Values values) const {
   if (absent_ == key) return std::nullopt;
-  fetched_ = engine_->Get(LatestKey(key));
+  fetched_ = RowOf(*engine_, LatestKey(key), values);
   if (fetched_) {
     if (cache_ != nullptr) cache_->Put(key, *fetched_);
   } else if (!CachedOnly::HasMissed()) {
@@ -35,14 +36,16 @@ std::optional<std::string_view> Latest::Fetch(std::string_view key) const {
   return fetched_;
 }
 
-std::optional<std::string_view> Latest::Get(std::string_view key) const {
+std::optional<std::string_view> Latest::Get(std::string_view key, Values values) const {
   std::optional<std::string_view> record;
-  return Find(key, record) ? record : Fetch(key);
+  if (!Find(key, record)) return Fetch(key, values);
+  const bool lacks_value = values == Values::kRead && record && IsValuePointer(*record);
+  return lacks_value ? Fetch(key, values) : record;
 }
 
-void Latest::Scan(const KeySpan& span, VisitRecord visit) const {
+void Latest::Scan(const KeySpan& span, Values values, VisitRecord visit) const {
   if (span.single) {
-    const std::optional<std::string_view> record = Get(span.begin);
+    const std::optional<std::string_view> record = Get(span.begin, values);
     if (record) visit(span.begin, ReadRecord(*record, span.begin));
     return;
   }
@@ -60,13 +63,13 @@ void Latest::Scan(const KeySpan& span, VisitRecord visit) const {
         return;
       changed = drain_->FirstPast(changed->key);
     } else {
-      if (!visit(*stored, ReadRecord(it->value(), *stored))) return;
+      if (!visit(*stored, ReadRecord(RowAt(*it, values), *stored))) return;
       it->Next();
     }
   }
 }
 
-void Latest::ScanBackward(const KeySpan& span, VisitRecord visit) const {
+void Latest::ScanBackward(const KeySpan& span, Values values, VisitRecord visit) const {
   CHECK(!drain_->has_changes());
   const std::unique_ptr<Iterator> it = engine_->NewIterator();
   if (span.single) {
@@ -79,7 +82,7 @@ void Latest::ScanBackward(const KeySpan& span, VisitRecord visit) const {
   }
   for (; KeyAt(*it) && *KeyAt(*it) >= span.begin; it->Prev()) {
     const std::string_view key = *KeyAt(*it);
-    if (!visit(key, ReadRecord(it->value(), key))) return;
+    if (!visit(key, ReadRecord(RowAt(*it, values), key))) return;
   }
 }
 

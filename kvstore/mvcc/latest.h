@@ -18,6 +18,15 @@ namespace conclave::kv {
 // Gets a key and its record, both good until it returns; false ends the scan.
 using VisitRecord = absl::FunctionRef<bool(std::string_view key, const RecordView& record)>;
 
+// Return a row of the engine in the form that `values` allows.
+inline std::string_view RowAt(const Iterator& it, Values values) {
+  return values == Values::kRead ? it.value() : it.value_or_pointer();
+}
+inline std::optional<std::string> RowOf(const EngineReader& engine, std::string_view key,
+                                        Values values) {
+  return values == Values::kRead ? engine.Get(key) : engine.GetValueOrPointer(key);
+}
+
 class Latest {
  public:
   // Without a cache if that is null.
@@ -25,21 +34,21 @@ class Latest {
       : engine_(engine), drain_(drain), cache_(cache) {}
 
   // The key's encoded record (ReadRecord), or nothing; good until the next call, or change.
-  std::optional<std::string_view> Get(std::string_view key) const;
+  std::optional<std::string_view> Get(std::string_view key, Values values) const;
   // As Get, for one that comes before the engine is next written.
-  void LookUp(std::string_view key) const { Get(key); }
+  void LookUp(std::string_view key, Values values) const { Get(key, values); }
   // The engine was written: what was absent may be there.
   void OnWritten() { absent_.reset(); }
 
   // Visits the live keys of the span, ascending.
-  void Scan(const KeySpan& span, VisitRecord visit) const;
+  void Scan(const KeySpan& span, Values values, VisitRecord visit) const;
   // Descending. Only while nothing is pending in the drain.
-  void ScanBackward(const KeySpan& span, VisitRecord visit) const;
+  void ScanBackward(const KeySpan& span, Values values, VisitRecord visit) const;
 
  private:
   // What the drain or the cache says of the key; false if nothing.
   bool Find(std::string_view key, std::optional<std::string_view>& record) const;
-  std::optional<std::string_view> Fetch(std::string_view key) const;
+  std::optional<std::string_view> Fetch(std::string_view key, Values values) const;
 
   const EngineReader* const engine_;
   const Drain* const drain_;

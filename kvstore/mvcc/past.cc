@@ -90,13 +90,19 @@ class PointedKeys {
 // pointer for that.
 class PastScan {
  public:
-  PastScan(const EngineReader* engine, const KeySpan& span, int64_t revision, VisitRecord visit)
-      : engine_(engine), span_(span), revision_(revision), visit_(visit), pointed_(engine, span) {}
+  PastScan(const EngineReader* engine, const KeySpan& span, int64_t revision, Values values,
+           VisitRecord visit)
+      : engine_(engine),
+        span_(span),
+        revision_(revision),
+        values_(values),
+        visit_(visit),
+        pointed_(engine, span) {}
 
   void Run() {
     const Drain nothing;
     Latest(engine_, &nothing, nullptr)
-        .Scan(span_, [this](std::string_view key, const RecordView& record) {
+        .Scan(span_, values_, [this](std::string_view key, const RecordView& record) {
           VisitDeleted(key);
           if (goes_on_) VisitLive(key, record);
           return goes_on_;
@@ -131,7 +137,8 @@ class PastScan {
   // Follows the key's history back from one of its changes to its state at the revision.
   void VisitFrom(std::string_view key, Revision change) {
     while (change.main != 0) {
-      event_ = engine_->Get(HistoryKey(change));
+      const Values values = change.main <= revision_ ? values_ : Values::kMayOmit;
+      event_ = RowOf(*engine_, HistoryKey(change), values);
       if (CachedOnly::HasMissed()) return;
       const EventView event = event_ ? ReadEvent(*event_, change) : EventView();
       if (event.key != key || event.is_delete) {
@@ -151,6 +158,7 @@ class PastScan {
   const EngineReader* const engine_;
   const KeySpan span_;
   const int64_t revision_;
+  const Values values_;
   const VisitRecord visit_;
   PointedKeys pointed_;
   bool goes_on_ = true;
@@ -165,13 +173,13 @@ void SetPointer(Revision before, std::string& out) {
   PutVarint(out, static_cast<uint64_t>(before.sub));
 }
 
-void Past::Scan(const KeySpan& span, int64_t revision, VisitRecord visit) const {
-  PastScan(engine_, span, revision, visit).Run();
+void Past::Scan(const KeySpan& span, int64_t revision, Values values, VisitRecord visit) const {
+  PastScan(engine_, span, revision, values, visit).Run();
 }
 
 int64_t Past::Count(const KeySpan& span, int64_t revision) const {
   int64_t count = 0;
-  Scan(span, revision, [&](std::string_view, const RecordView&) {
+  Scan(span, revision, Values::kMayOmit, [&](std::string_view, const RecordView&) {
     ++count;
     return true;
   });
@@ -180,18 +188,19 @@ int64_t Past::Count(const KeySpan& span, int64_t revision) const {
 
 std::optional<Revision> Past::ChangeBehind(std::string_view key, int64_t revision) const {
   std::optional<Revision> change;
-  Scan(KeySpan::Of(key, {}), revision, [&](std::string_view, const RecordView& record) {
-    change = record.mod;
-    return true;
-  });
+  Scan(KeySpan::Of(key, {}), revision, Values::kMayOmit,
+       [&](std::string_view, const RecordView& record) {
+         change = record.mod;
+         return true;
+       });
   return change;
 }
 
-void Past::ScanEvents(Revision from, VisitEvent visit) const {
+void Past::ScanEvents(Revision from, Values values, VisitEvent visit) const {
   const std::unique_ptr<Iterator> it = engine_->NewIterator();
   for (it->Seek(HistoryKey(from)); it->Valid(); it->Next()) {
     const std::optional<Revision> revision = ParseHistoryKey(it->key());
-    if (!revision || !visit(ReadEvent(it->value(), *revision))) return;
+    if (!revision || !visit(ReadEvent(RowAt(*it, values), *revision))) return;
   }
 }
 
@@ -199,7 +208,7 @@ std::optional<int64_t> Past::GrowthSince(const KeySpan& span, int64_t revision,
                                          size_t events_max) const {
   int64_t growth = 0;
   size_t events = 0;
-  ScanEvents({revision + 1, 0}, [&](const EventView& event) {
+  ScanEvents({revision + 1, 0}, Values::kMayOmit, [&](const EventView& event) {
     if (++events > events_max) return false;
     if (!span.Contains(event.key)) return true;
     if (event.is_delete) {
@@ -223,7 +232,7 @@ std::vector<SharedRevisionEvents> Past::ReadEvents(int64_t from, size_t revision
     revisions.push_back(std::make_shared<const RevisionEvents>(std::move(current)));
     current = RevisionEvents();
   };
-  ScanEvents({from, 0}, [&](const EventView& event) {
+  ScanEvents({from, 0}, Values::kRead, [&](const EventView& event) {
     const int64_t revision = event.record.mod.main;
     if (revision != current.revision) {
       finish();

@@ -34,14 +34,14 @@ class Past {
 
   // Visits the keys of the span that were live at `revision`, ascending, with their records of
   // then.
-  void Scan(const KeySpan& span, int64_t revision, VisitRecord visit) const;
+  void Scan(const KeySpan& span, int64_t revision, Values values, VisitRecord visit) const;
 
   // How many keys of the span were live at `revision`.
   int64_t Count(const KeySpan& span, int64_t revision) const;
 
   // Visits the events from `from` on, in order, until `visit` returns false.
   using VisitEvent = absl::FunctionRef<bool(const EventView& event)>;
-  void ScanEvents(Revision from, VisitEvent visit) const;
+  void ScanEvents(Revision from, Values values, VisitEvent visit) const;
 
   // Which change made the record that the key had at `revision`; nothing if it was not there.
   std::optional<Revision> ChangeBehind(std::string_view key, int64_t revision) const;

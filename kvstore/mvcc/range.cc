@@ -6,6 +6,7 @@
 #include "kvstore/errors.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/range_piece.h"
+#include "kvstore/mvcc/request_keys.h"
 #include "raft/base/check.h"
 #include "raft/base/probe.h"
 
@@ -63,7 +64,7 @@ class RangeRead {
   RangeRequest::SortOrder Order() const;
   // Results to collect: one more than wanted, to know whether there are more.
   int64_t CollectMax() const;
-  void Scan(VisitRecord visit) const;
+  void Scan(Values values, VisitRecord visit) const;
   // How many keys were met, fewer than there are if enough were collected; nothing if that used up
   // the allowance.
   std::optional<int64_t> Collect(RangeResponse& response) const;
@@ -100,7 +101,8 @@ int64_t RangeRead::CollectMax() const {
 }
 
 int64_t RangeRead::Count() const {
-  if (latest_ && span_.single) return source_.latest->Get(span_.begin).has_value();
+  if (latest_ && span_.single)
+    return source_.latest->Get(span_.begin, Values::kMayOmit).has_value();
   const auto may_look_at = [this](int64_t keys) {
     return source_.allowance == nullptr || source_.allowance->Look(keys);
   };
@@ -117,26 +119,26 @@ int64_t RangeRead::Count() const {
   return source_.past->Count(span_, request_.revision());
 }
 
-void RangeRead::Scan(VisitRecord visit) const {
+void RangeRead::Scan(Values values, VisitRecord visit) const {
   if (!latest_) {
-    source_.past->Scan(span_, request_.revision(), visit);
+    source_.past->Scan(span_, request_.revision(), values, visit);
   } else if (Backward()) {
-    source_.latest->ScanBackward(span_, visit);
+    source_.latest->ScanBackward(span_, values, visit);
   } else {
-    source_.latest->Scan(span_, visit);
+    source_.latest->Scan(span_, values, visit);
   }
 }
 
 std::optional<int64_t> RangeRead::Collect(RangeResponse& response) const {
   const int64_t collect_max = CollectMax();
-  const bool needs_values = !request_.keys_only() || request_.sort_target() == RangeRequest::VALUE;
+  const Values values = ValuesFor(request_);
   const bool sorts = Order() != RangeRequest::NONE;
   const bool cuts_sorted = sorts && request_.limit() > 0;
   ReadAllowance unbounded;
   ReadAllowance& allowance = source_.allowance == nullptr ? unbounded : *source_.allowance;
   int64_t met = 0;
   int64_t bytes = 0;
-  Scan([&](std::string_view key, const RecordView& record) {
+  Scan(values, [&](std::string_view key, const RecordView& record) {
     ++met;
     if (!allowance.Look()) return false;
     if (!PassesFilters(request_, record)) return true;
@@ -147,7 +149,7 @@ std::optional<int64_t> RangeRead::Collect(RangeResponse& response) const {
       return response.kvs_size() < collect_max;
     }
     RecordView wanted = record;
-    if (!needs_values) wanted.value = {};
+    if (values == Values::kMayOmit) wanted.ClearValue();
     const bool answers_value = !request_.keys_only() || allowance.of_memory();
     bytes += static_cast<int64_t>(key.size() + (answers_value ? wanted.value.size() : 0));
     // Which of the sorted ones the answer will have is not known yet, but memory has them now.
@@ -264,10 +266,11 @@ bool EndsAtLimit(const RangeRequest& request) {
 Totals ReadTotals(const KeyTotals::Parts& parts, const Latest& latest) {
   Totals totals = parts.known;
   for (const KeyTotals::Parts::Edge& edge : parts.edges) {
-    latest.Scan(edge.span(), [&totals](std::string_view key, const RecordView& record) {
-      totals += {1, static_cast<int64_t>(ListedBytes(key, record))};
-      return true;
-    });
+    latest.Scan(edge.span(), Values::kMayOmit,
+                [&totals](std::string_view key, const RecordView& record) {
+                  totals += {1, static_cast<int64_t>(ListedBytes(key, record))};
+                  return true;
+                });
   }
   return totals;
 }
@@ -282,9 +285,9 @@ bool ReadShortRange(const KeySpace& keys, const RangeRequest& request, size_t by
     return sorted.AppendToString(&response);
   }
   const bool latest = request.revision() <= 0 || request.revision() == keys.revision;
-  const auto scan = [&](const KeySpan& span, VisitRecord visit) {
-    if (latest) return keys.latest.Scan(span, visit);
-    keys.past.Scan(span, request.revision(), visit);
+  const auto scan = [&](const KeySpan& span, Values values, VisitRecord visit) {
+    if (latest) return keys.latest.Scan(span, values, visit);
+    keys.past.Scan(span, request.revision(), values, visit);
   };
   const auto count = [&] { return CountRange(SourceOf(keys), request, keys.revision); };
   RangePiece piece;

@@ -4,6 +4,7 @@
 
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/range.h"
+#include "kvstore/mvcc/request_keys.h"
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
@@ -51,7 +52,8 @@ void ReadPiece(const RangePieceSource& source, const RangeRequest& request,
   const bool filtered = IsFiltered(request);
   bool stopped = false;    // there is more to look at
   bool uncounted = false;  // the limit has ended the scan
-  source.scan(rest, [&](std::string_view key, const RecordView& record) {
+  const Values values = bounds.measure ? Values::kMayOmit : ValuesFor(request);
+  source.scan(rest, values, [&](std::string_view key, const RecordView& record) {
     ++progress.met;
     bool full = false;
     if (filtered && !PassesFilters(request, record)) {
@@ -62,7 +64,7 @@ void ReadPiece(const RangePieceSource& source, const RangeRequest& request,
     } else {
       ++progress.taken;
       RecordView wanted = record;
-      if (request.keys_only()) wanted.value = {};
+      if (request.keys_only()) wanted.ClearValue();
       if (bounds.measure) {
         const uint64_t bytes = ListedBytes(key, wanted);
         piece.bytes += bytes;

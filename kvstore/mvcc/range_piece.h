@@ -43,7 +43,7 @@ struct RangePiece {
 
 // What a range is read with: the state that the request asks for.
 struct RangePieceSource {
-  absl::FunctionRef<void(const KeySpan& span, VisitRecord visit)> scan;
+  absl::FunctionRef<void(const KeySpan& span, Values values, VisitRecord visit)> scan;
   absl::FunctionRef<int64_t()> count;  // of all keys of the range
 };
 

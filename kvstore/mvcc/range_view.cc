@@ -62,10 +62,10 @@ RangeView::RangeView(const KeySpace& keys, const RangeRequest& request,
   CHECK(keys.drain.empty());
 }
 
-void RangeView::Scan(const KeySpan& span, VisitRecord visit) const {
-  if (request_.revision() == current_) return latest_.Scan(span, visit);
+void RangeView::Scan(const KeySpan& span, Values values, VisitRecord visit) const {
+  if (request_.revision() == current_) return latest_.Scan(span, values, visit);
   SIM_REACHED("kv.range_view.of_the_past");
-  past_.Scan(span, request_.revision(), visit);
+  past_.Scan(span, request_.revision(), values, visit);
 }
 
 int64_t RangeView::Count() const {
@@ -91,7 +91,7 @@ RangeTotal RangeView::TotalToLimit(int64_t count) const {
   const int64_t limit = request_.limit();
   RangeTotal total{.listed = {}, .count = count};
   const auto add_until_limit = [&](const KeySpan& span) {
-    latest_.Scan(span, [&](std::string_view key, const RecordView& record) {
+    latest_.Scan(span, Values::kMayOmit, [&](std::string_view key, const RecordView& record) {
       if (total.listed.keys == limit) {
         total.end_key = key;
         return false;
@@ -118,7 +118,9 @@ RangePiece RangeView::Read(const RangeProgress& from, const RangePieceBounds& bo
   if (!bounds.measure) {
     piece.kvs.reserve(std::min(bounds.keys_max, bounds.bytes_max + kUsualResultBytes));
   }
-  const auto scan = [this](const KeySpan& span, VisitRecord visit) { Scan(span, visit); };
+  const auto scan = [this](const KeySpan& span, Values values, VisitRecord visit) {
+    Scan(span, values, visit);
+  };
   const auto count = [this] { return Count(); };
   ReadPiece({.scan = scan, .count = count}, request_, from, bounds, piece);
   // A short one may wait long for its client, whose memory is counted by its bytes.

@@ -44,7 +44,7 @@ class RangeView {
   std::optional<RangeTotal> Total() const;
 
  private:
-  void Scan(const KeySpan& span, VisitRecord visit) const;
+  void Scan(const KeySpan& span, Values values, VisitRecord visit) const;
   int64_t Count() const;
   RangeTotal TotalToLimit(int64_t count) const;
 

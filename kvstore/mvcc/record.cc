@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "kvstore/engine/corrupt_entry.h"
+#include "kvstore/engine/value_pointer.h"
 #include "raft/base/coding.h"
+#include "raft/base/hash64.h"
 
 namespace conclave::kv {
 namespace {
@@ -19,7 +21,6 @@ void AppendState(const RecordView& record, std::string& out) {
   PutNumber(out, record.create_revision);
   PutNumber(out, record.version);
   PutNumber(out, record.lease);
-  out.append(record.value);
 }
 
 void ReadState(ByteReader& in, RecordView& record) {
@@ -29,16 +30,58 @@ void ReadState(ByteReader& in, RecordView& record) {
   record.value = in.Take(in.remaining());
 }
 
+// Returns the bytes to parse, and notes in `record` what a value pointer leaves out.
+std::string_view WithoutPointer(std::string_view bytes, RecordView& record) {
+  if (!IsValuePointer(bytes)) return bytes;
+  const ValuePointer pointer = ParseValuePointer(bytes).value_or(ValuePointer());
+  record.omitted_bytes = pointer.size;
+  record.omitted_hash = pointer.hash;
+  return pointer.head;
+}
+
+bool ParseInto(std::string_view bytes, RecordView& record) {
+  ByteReader in(bytes);
+  record.mod.main = Number(in);
+  record.mod.sub = Number(in);
+  ReadState(in, record);
+  return in.finished();
+}
+
+bool ParseInto(std::string_view bytes, Revision revision, EventView& event) {
+  ByteReader in(bytes);
+  const uint8_t kind = in.Byte();
+  event.is_delete = kind == kDelete;
+  event.previous.main = Number(in);
+  event.previous.sub = Number(in);
+  if (event.previous.main != 0) event.previous_value_bytes = in.Varint();
+  event.key = in.Take(in.Varint());
+  event.record.mod = revision;
+  if (!event.is_delete) ReadState(in, event.record);
+  return in.finished() && kind <= kDelete;
+}
+
 }  // namespace
 
+uint64_t RecordView::ValueHash() const { return omitted_bytes > 0 ? omitted_hash : Hash64(value); }
+
 void SetRecord(const RecordView& record, std::string& out) {
+  SetRecordHead(record, out);
+  out.append(record.value);
+}
+
+void SetEvent(const EventView& event, std::string& out) {
+  SetEventHead(event, out);
+  if (!event.is_delete) out.append(event.record.value);
+}
+
+void SetRecordHead(const RecordView& record, std::string& out) {
   out.clear();
   PutNumber(out, record.mod.main);
   PutNumber(out, record.mod.sub);
   AppendState(record, out);
 }
 
-void SetEvent(const EventView& event, std::string& out) {
+void SetEventHead(const EventView& event, std::string& out) {
   out.clear();
   PutByte(out, event.is_delete ? kDelete : kPut);
   PutNumber(out, event.previous.main);
@@ -49,30 +92,27 @@ void SetEvent(const EventView& event, std::string& out) {
   if (!event.is_delete) AppendState(event.record, out);
 }
 
-RecordView ReadRecord(std::string_view bytes, std::string_view key) {
-  ByteReader in(bytes);
+std::optional<RecordView> ParseRecord(std::string_view bytes) {
   RecordView record;
-  record.mod.main = Number(in);
-  record.mod.sub = Number(in);
-  ReadState(in, record);
-  if (!in.finished()) {
+  return !IsValuePointer(bytes) && ParseInto(bytes, record) ? std::optional(record) : std::nullopt;
+}
+
+std::optional<EventView> ParseEvent(std::string_view bytes, Revision revision) {
+  EventView event;
+  return ParseInto(bytes, revision, event) ? std::optional(event) : std::nullopt;
+}
+
+RecordView ReadRecord(std::string_view bytes, std::string_view key) {
+  RecordView record;
+  if (!ParseInto(WithoutPointer(bytes, record), record)) {
     EndForCorruptEntry("key", key, "revisions, a version and a lease before its value");
   }
   return record;
 }
 
 EventView ReadEvent(std::string_view bytes, Revision revision) {
-  ByteReader in(bytes);
   EventView event;
-  const uint8_t kind = in.Byte();
-  event.is_delete = kind == kDelete;
-  event.previous.main = Number(in);
-  event.previous.sub = Number(in);
-  if (event.previous.main != 0) event.previous_value_bytes = in.Varint();
-  event.key = in.Take(in.Varint());
-  event.record.mod = revision;
-  if (!event.is_delete) ReadState(in, event.record);
-  if (!in.finished() || kind > kDelete) {
+  if (!ParseInto(WithoutPointer(bytes, event.record), revision, event)) {
     EndForCorruptEntry("history at revision", fmt::format("{}.{}", revision.main, revision.sub),
                        "a put or a delete");
   }

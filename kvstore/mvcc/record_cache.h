@@ -1,7 +1,7 @@
 // The latest records that were written or read lately, in memory: a put reads the record before it,
 // most gets are of few keys, and a lookup in LevelDB costs more than all the rest of a get. Holds
-// what the engine holds, nothing else: changes of the drain under way come in when they are written
-// out. Part of KeySpace; apply lane.
+// what the engine holds, possibly as a value pointer: changes of the drain under way come in when
+// they are written out. Part of KeySpace; apply lane.
 #pragma once
 
 #include <cstddef>

@@ -14,7 +14,8 @@ UsedKeys UseOf(const RangeRequest& request, uint32_t branch) {
   return {.span = KeySpan::Of(request.key(), request.range_end()),
           .use = KeyUse::kGet,
           .branch = branch,
-          .get = &request};
+          .get = &request,
+          .values = ValuesFor(request)};
 }
 
 UsedKeys UseOf(const PutRequest& request, uint32_t branch) {
@@ -22,14 +23,16 @@ UsedKeys UseOf(const PutRequest& request, uint32_t branch) {
           .use = KeyUse::kPut,
           .previous = request.prev_kv(),
           .branch = branch,
-          .lease = request.lease()};
+          .lease = request.lease(),
+          .values = ValuesFor(request)};
 }
 
 UsedKeys UseOf(const DeleteRangeRequest& request, uint32_t branch) {
   return {.span = KeySpan::Of(request.key(), request.range_end()),
           .use = KeyUse::kDelete,
           .previous = request.prev_kv(),
-          .branch = branch};
+          .branch = branch,
+          .values = ValuesFor(request)};
 }
 
 template <typename Request>
@@ -44,7 +47,8 @@ void AddTxn(const TxnRequest& request, uint32_t parent, RequestKeys& keys) {
   for (const Compare& compare : request.compare()) {
     keys.uses.push_back({.span = KeySpan::Of(compare.key(), compare.range_end()),
                          .use = KeyUse::kCompare,
-                         .branch = parent});
+                         .branch = parent,
+                         .values = ValuesFor(compare)});
   }
   uint32_t branch = success;
   for (const auto* operations : {&request.success(), &request.failure()}) {
@@ -60,7 +64,19 @@ void AddTxn(const TxnRequest& request, uint32_t parent, RequestKeys& keys) {
   }
 }
 
+Values ReadIf(bool needed) { return needed ? Values::kRead : Values::kMayOmit; }
+
 }  // namespace
+
+Values ValuesFor(const RangeRequest& request) {
+  const bool sorted_by_value = request.sort_target() == RangeRequest::VALUE;
+  return ReadIf(!request.count_only() && (!request.keys_only() || sorted_by_value));
+}
+Values ValuesFor(const PutRequest& request) {
+  return ReadIf(request.prev_kv() || request.ignore_value());
+}
+Values ValuesFor(const DeleteRangeRequest& request) { return ReadIf(request.prev_kv()); }
+Values ValuesFor(const Compare& compare) { return ReadIf(compare.target() == Compare::VALUE); }
 
 RequestKeys KeysOf(const RangeRequest& request) { return KeysOfOne(request); }
 RequestKeys KeysOf(const PutRequest& request) { return KeysOfOne(request); }

@@ -7,6 +7,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "kvstore/mvcc/keys.h"
+#include "kvstore/mvcc/record.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace conclave::kv {
@@ -21,6 +22,7 @@ struct UsedKeys {
   uint32_t branch = 0;    // in which it stands, see RequestKeys
   const etcdserverpb::RangeRequest* get = nullptr;  // of a get
   int64_t lease = 0;                                // of a put: that the key is attached to
+  Values values = Values::kRead;                    // see ValuesFor
 };
 
 struct RequestKeys {
@@ -31,6 +33,12 @@ struct RequestKeys {
   // and so do its comparisons; the outermost one has the number 0 and stands in branch 0, itself.
   absl::InlinedVector<uint32_t, 1> parents;
 };
+
+// Return Values::kRead if the request needs the present values of its keys.
+Values ValuesFor(const etcdserverpb::RangeRequest& request);
+Values ValuesFor(const etcdserverpb::PutRequest& request);
+Values ValuesFor(const etcdserverpb::DeleteRangeRequest& request);
+Values ValuesFor(const etcdserverpb::Compare& compare);
 
 // For a request that is no transaction, everything is in branch 0.
 RequestKeys KeysOf(const etcdserverpb::RangeRequest& request);

@@ -7,6 +7,7 @@
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/range.h"
+#include "kvstore/mvcc/request_keys.h"
 #include "kvstore/mvcc/write_txn.h"
 #include "raft/base/check.h"
 
@@ -87,7 +88,7 @@ bool Holds(const RecordView& record, const Compare& compare) {
 bool Holds(const Latest& latest, const Compare& compare, ReadAllowance& allowance) {
   bool any = false;
   bool all = true;
-  latest.Scan(KeySpan::Of(compare.key(), compare.range_end()),
+  latest.Scan(KeySpan::Of(compare.key(), compare.range_end()), ValuesFor(compare),
               [&](std::string_view, const RecordView& record) {
                 any = true;
                 all = Holds(record, compare);
@@ -121,7 +122,7 @@ absl::Status CheckRange(const TxnRevisions& revisions, const RangeRequest& reque
 
 template <typename Request>
 void LookUpIfSingle(const KeySpace& keys, const Request& request) {
-  if (request.range_end().empty()) keys.latest.LookUp(request.key());
+  if (request.range_end().empty()) keys.latest.LookUp(request.key(), ValuesFor(request));
 }
 
 // Whether all operations of the taken branches can be carried out on the state as it is before the
@@ -138,7 +139,7 @@ absl::Status Check(const KeySpace& keys, const Lessor& lessor, const TxnRequest&
         break;
       case RequestOp::kRequestPut:
         status = CheckPutInTxn(keys, lessor, op.request_put());
-        keys.latest.LookUp(op.request_put().key());
+        keys.latest.LookUp(op.request_put().key(), ValuesFor(op.request_put()));
         break;
       case RequestOp::kRequestDeleteRange:
         LookUpIfSingle(keys, op.request_delete_range());
@@ -176,7 +177,8 @@ void Execute(const KeySpace& keys, WriteTxn& write, const TxnRequest& request, P
         break;
       case RequestOp::kRequestPut: {
         etcdserverpb::PutResponse* const put = answers ? out->mutable_response_put() : nullptr;
-        write.Put(op.request_put(), keys.latest.Get(op.request_put().key()), put);
+        const etcdserverpb::PutRequest& asked = op.request_put();
+        write.Put(asked, keys.latest.Get(asked.key(), ValuesFor(asked)), put);
         if (answers && put->has_prev_kv()) allowance.Take(1, BytesOf(put->prev_kv()));
         break;
       }
@@ -238,9 +240,10 @@ class TxnRead {
  private:
   // The pairs that a write would answer with.
   void TakePrevious(const KeySpan& span) const {
-    source_.latest->Scan(span, [this](std::string_view key, const RecordView& record) {
-      return allowance_.Take(1, static_cast<int64_t>(key.size() + record.value.size()));
-    });
+    source_.latest->Scan(
+        span, Values::kMayOmit, [this](std::string_view key, const RecordView& record) {
+          return allowance_.Take(1, static_cast<int64_t>(key.size() + record.value_bytes()));
+        });
   }
 
   const RangeSource& source_;

@@ -39,7 +39,7 @@ absl::Status TxnView::Read(ReadAllowance& allowance, etcdserverpb::TxnResponse* 
     const auto known = parts_.find(Span(span.begin, span.end));
     if (known != parts_.end()) return ReadTotals(known->second, latest).keys;
     int64_t keys = 0;
-    latest.Scan(span, [&](std::string_view, const RecordView&) {
+    latest.Scan(span, Values::kMayOmit, [&](std::string_view, const RecordView&) {
       ++keys;
       return allowance.Look();
     });

@@ -7,7 +7,6 @@
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/key_change.h"
 #include "raft/base/check.h"
-#include "raft/base/hash64.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 
@@ -28,7 +27,8 @@ absl::Status CheckLease(const Lessor& lessor, const PutRequest& request) {
 // What is kept must be there.
 absl::Status CheckKept(const KeySpace& keys, const PutRequest& request) {
   const bool keeps = request.ignore_value() || request.ignore_lease();
-  return keeps && !keys.latest.Get(request.key()) ? ErrKeyNotFound() : absl::OkStatus();
+  return keeps && !keys.latest.Get(request.key(), Values::kMayOmit) ? ErrKeyNotFound()
+                                                                    : absl::OkStatus();
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ void WriteTxn::Put(const PutRequest& request, std::optional<std::string_view> st
   const std::string_view key = request.key();
   const RecordView previous = stored ? ReadRecord(*stored, key) : RecordView();
   const ReplacedRecord replaced = stored ? ReplacedRecord(key, previous) : ReplacedRecord();
-  if (stored) AddReplaced(previous.value);
+  if (stored) AddReplaced(previous);
   if (response != nullptr) {
     response->mutable_header()->set_revision(events_.revision);
     if (request.prev_kv() && stored) FillKeyValue(key, previous, *response->mutable_prev_kv());
@@ -63,7 +63,7 @@ void WriteTxn::Put(const PutRequest& request, std::optional<std::string_view> st
   EventView event;
   event.key = key;
   event.previous = previous.mod;
-  event.previous_value_bytes = previous.value.size();
+  event.previous_value_bytes = previous.value_bytes();
   event.record.mod = NextRevision();
   event.record.create_revision = stored ? previous.create_revision : event.record.mod.main;
   event.record.version = previous.version + 1;
@@ -90,9 +90,10 @@ void WriteTxn::DeleteRange(const DeleteRangeRequest& request, ReadAllowance& all
   const bool answers_previous = response != nullptr && request.prev_kv();
   std::vector<Doomed> found;  // first, because a scan must not see its own deletes
   keys_->latest.Scan(KeySpan::Of(request.key(), request.range_end()),
+                     answers_previous ? Values::kRead : Values::kMayOmit,
                      [&](std::string_view key, const RecordView& record) {
                        found.push_back({std::string(key), {key, record}});
-                       AddReplaced(record.value);
+                       AddReplaced(record);
                        const auto bytes = static_cast<int64_t>(key.size() + record.value.size());
                        if (answers_previous && allowance.Take(1, bytes)) {
                          FillKeyValue(key, record, *response->add_prev_kvs());
@@ -108,10 +109,10 @@ void WriteTxn::DeleteRange(const DeleteRangeRequest& request, ReadAllowance& all
 
 void WriteTxn::DeleteKey(std::string_view key) {
   ++keys_->counts.deletes;
-  const std::optional<std::string_view> stored = keys_->latest.Get(key);
+  const std::optional<std::string_view> stored = keys_->latest.Get(key, Values::kMayOmit);
   CHECK(stored.has_value());
   const RecordView record = ReadRecord(*stored, key);
-  AddReplaced(record.value);
+  AddReplaced(record);
   Delete({std::string(key), {key, record}});
 }
 
@@ -130,9 +131,9 @@ void WriteTxn::Delete(const Doomed& doomed) {
 
 // What is written does not depend on a value that it replaces: of one that has gone bad, this is
 // the only trace.
-void WriteTxn::AddReplaced(std::string_view value) {
+void WriteTxn::AddReplaced(const RecordView& record) {
   constexpr uint64_t kOdd = 0x9e3779b97f4a7c15;  // so that their order counts
-  keys_->replaced_sum = keys_->replaced_sum * kOdd + Hash64(value);
+  keys_->replaced_sum = keys_->replaced_sum * kOdd + record.ValueHash();
 }
 
 void WriteTxn::AddEvent(const EventView& event) {

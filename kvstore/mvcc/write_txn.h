@@ -51,7 +51,7 @@ class WriteTxn {
     ReplacedRecord record;
   };
   void Delete(const Doomed& doomed);
-  void AddReplaced(std::string_view value);
+  void AddReplaced(const RecordView& record);
   // A change was written.
   void AddEvent(const EventView& event);
 

@@ -214,7 +214,11 @@
   BUG(kSnapshotOfManyRevisions, 190)  \
   /* Who waits through a member. */   \
   BUG(kTurnBeforeOthersLeave, 195)    \
-  BUG(kPlaceOfLaterCallRemoved, 196)
+  BUG(kPlaceOfLaterCallRemoved, 196)  \
+  /* Value files. */                  \
+  BUG(kValueFileNotSynced, 200)       \
+  BUG(kValueFileRemovedEarly, 201)    \
+  BUG(kLiveValueNotCopied, 202)
 
 namespace conclave {
 

@@ -31,10 +31,11 @@ DescriptorPlan DivideDescriptors(size_t limit) {
   plan.limit = std::min(limit, kLimitMax);
   const size_t tables = std::clamp(plan.limit / 16, kTablesMin, kTablesMax);
   plan.tables_max = static_cast<int>(tables);
+  plan.value_files_max = plan.tables_max / 2;
   plan.peer_guests_max = std::clamp<size_t>(plan.limit / 16, 4, kPeerGuestsMax);
   plan.scrapers_max = kScrapersMax;
-  const size_t reserved =
-      kEngines * tables + kOwn + kPeers + plan.peer_guests_max + plan.scrapers_max;
+  const size_t reserved = kEngines * tables + static_cast<size_t>(plan.value_files_max) + kOwn +
+                          kPeers + plan.peer_guests_max + plan.scrapers_max;
   const size_t least = std::max<size_t>(plan.limit / 4, 1);
   plan.ample = plan.limit >= reserved + least;
   plan.clients_max = plan.ample ? plan.limit - reserved : least;

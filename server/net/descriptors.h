@@ -10,6 +10,7 @@ namespace conclave::server {
 struct DescriptorPlan {
   size_t limit = 0;            // what the process may open
   int tables_max = 0;          // of the store, kept open by each of its engines
+  int value_files_max = 0;     // kept open by its live engine
   size_t peer_guests_max = 0;  // at the peer port, of those who have not said who they are
   size_t scrapers_max = 0;     // at --listen-metrics-urls
   size_t clients_max = 0;

@@ -10,8 +10,8 @@ namespace {
 // What a member opens at most besides its clients' connections, both engines full.
 size_t NeededBesideClients(const DescriptorPlan& plan) {
   constexpr size_t kAnythingElse = 150;
-  return 2 * static_cast<size_t>(plan.tables_max) + plan.peer_guests_max + plan.scrapers_max +
-         kAnythingElse;
+  return static_cast<size_t>(2 * plan.tables_max + plan.value_files_max) + plan.peer_guests_max +
+         plan.scrapers_max + kAnythingElse;
 }
 
 TEST(Descriptors, WhatTheMemberNeedsIsLeftWhateverClientsDo) {

@@ -1,0 +1,55 @@
+// Reads of LevelDB's tables, with the write buffer on top. Rows come as they are stored, value
+// pointers included (see separated_reader.h). A failed read ends the process. Any thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "kvstore/engine/engine.h"
+#include "kvstore/engine/leveldb_env.h"
+#include "kvstore/engine/write_buffer.h"
+#include "leveldb/db.h"
+
+namespace conclave::kv {
+
+// A database and the background work that reads of it may cause: LevelDB counts them, and compacts
+// what is often read in vain.
+struct Database {
+  LevelDbEnv* env;
+  leveldb::DB* db;
+  const std::function<void()>* damaged;  // LevelDbOptions::damaged
+
+  // End the process unless the status is OK.
+  void OrDie(const leveldb::Status& status, std::string_view what) const;
+  void OrDie(const absl::Status& status, std::string_view what) const;
+};
+
+// These read the newest state if `snapshot` is null.
+std::optional<std::string> GetFromTables(Database database, const leveldb::Snapshot* snapshot,
+                                         std::string_view key);
+std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Snapshot* snapshot);
+
+// The buffer is looked at before the database: what leaves it meanwhile is in the database by then.
+class LevelDbView : public EngineView {
+ public:
+  LevelDbView(WriteBuffer::Runs runs, Database database)
+      : runs_(std::move(runs)), database_(database), snapshot_(database.db->GetSnapshot()) {}
+  ~LevelDbView() override { database_.db->ReleaseSnapshot(snapshot_); }
+  LevelDbView(const LevelDbView&) = delete;
+  LevelDbView& operator=(const LevelDbView&) = delete;
+
+  std::optional<std::string> Get(std::string_view key) const override;
+  std::unique_ptr<Iterator> NewIterator() const override;
+
+ private:
+  const WriteBuffer::Runs runs_;
+  const Database database_;
+  const leveldb::Snapshot* const snapshot_;
+};
+
+}  // namespace conclave::kv

@@ -1,0 +1,106 @@
+// One immutable file of large values in the order of their ids. Numbers are little-endian:
+//
+//   the values, raw; the pointer to a value holds its size and its checksum
+//   index blocks: up to 128 times id (8 + 4) and offset (4), then the block's CRC32C (4)
+//   directory: the first id of each index block (8 + 4), then the directory's CRC32C (4)
+//
+// The engine's list of value files holds the sizes that locate these parts.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "kvstore/engine/read_ahead.h"
+#include "kvstore/engine/value_pointer.h"
+#include "leveldb/cache.h"
+#include "raft/base/file_system.h"
+
+namespace conclave::kv {
+
+struct ValueFileInfo {
+  uint64_t number = 0;
+  ValueId first = {};
+  ValueId last = {};
+  uint64_t count = 0;
+  uint64_t value_bytes = 0;
+
+  uint64_t FileBytes() const;
+};
+
+// Writes a value file. One thread at a time.
+class ValueFileWriter {
+ public:
+  // Runs an operation that may find the disk full, possibly several times. Returns its result.
+  using WithSpace = std::function<absl::Status(const std::function<absl::Status()>&)>;
+
+  // The file is created by the first write.
+  ValueFileWriter(FileSystem* fs, std::string path, uint64_t number, WithSpace with_space);
+
+  // Appends a value. Ids ascend. After an error the file is of no use.
+  absl::Status Add(ValueId id, std::string_view value);
+  // Appends the index and makes the file and its name durable. Requires at least one value.
+  absl::Status Finish();
+
+  const ValueFileInfo& info() const { return info_; }
+  // Returns how many bytes the disk has taken so far.
+  uint64_t written_back() const { return written_back_; }
+
+ private:
+  absl::Status Append(std::string_view bytes);
+  absl::Status WriteBuffer();
+  absl::Status Write(std::string_view bytes);
+  void EndIndexBlock();
+
+  FileSystem* const fs_;
+  const std::string path_;
+  const WithSpace with_space_;
+  std::unique_ptr<File> file_;
+  ValueFileInfo info_;
+  std::string buffer_;
+  std::string index_;
+  std::string directory_;
+  size_t block_begin_ = 0;  // in index_
+  uint64_t written_ = 0;
+  uint64_t written_back_ = 0;
+};
+
+// Reads a value file. Any thread. Under a CachedOnly, a read that would wait for the disk is noted
+// as a miss and returns Unavailable.
+class ValueFileReader {
+ public:
+  // Keeps index blocks in `cache`. That and `ahead` must outlive the reader. Returns DataLoss if
+  // the file is missing or corrupt.
+  static absl::StatusOr<std::unique_ptr<ValueFileReader>> Open(FileSystem& fs, std::string path,
+                                                               const ValueFileInfo& info,
+                                                               leveldb::Cache* cache,
+                                                               ReadAhead* ahead);
+
+  // Reads `pointer.size` bytes into `out`. Returns NotFound if the file has no such value, and
+  // DataLoss if the value or the index is corrupt.
+  absl::Status Read(ValueId id, const ValuePointer& pointer, char* out) const;
+
+ private:
+  ValueFileReader(std::unique_ptr<File> file, std::string path, const ValueFileInfo& info,
+                  leveldb::Cache* cache, ReadAhead* ahead);
+
+  absl::StatusOr<uint32_t> OffsetOf(ValueId id) const;
+  // Reads bytes that are followed by their CRC32C.
+  absl::StatusOr<std::string> ReadChecked(uint64_t offset, size_t size) const;
+  absl::Status ReadExactly(uint64_t offset, size_t size, char* out) const;
+
+  const std::unique_ptr<File> file_;
+  const std::string path_;
+  const ValueFileInfo info_;
+  leveldb::Cache* const cache_;
+  const uint64_t cache_id_;
+  mutable ReadAhead::Reader ahead_;  // for values, which scans of history read in order
+  std::vector<ValueId> directory_;
+};
+
+}  // namespace conclave::kv
