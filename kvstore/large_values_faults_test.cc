@@ -211,6 +211,24 @@ TEST_F(LargeValueFaultsTest, TheCollectorRetriesAfterAFullDisk) {
   EXPECT_EQ(store.Read("key", "kez"), LargeKey(0) + "=" + LargeValue(0, 0));
 }
 
+TEST_F(LargeValueFaultsTest, TheCollectorLeavesSpaceForTheFlushThatFreesFiles) {
+  TestStore store(EngineKind::kLevelDb, {}, LargeValueOptions());
+  PutLargeValues(store, 100, 0);
+  store.Restart();
+  const size_t files = FilesEndingIn(store.fs(), ".values").size();
+  for (int key = 0; key < 100; key += 2) store.Delete(LargeKey(key));
+  CompactAll(store);
+  store.disk().SetFreeBytes(kLargeValueBytes);
+  store.engine().Flush();
+  EXPECT_EQ(FilesEndingIn(store.fs(), ".values").size(), files);
+  store.disk().SetFreeBytes(25 * kLargeValueBytes);
+  ASSERT_TRUE(store.Put("small", "value").ok());
+  store.engine().Flush();
+  EXPECT_EQ(FilesEndingIn(store.fs(), ".values").size(), files + 1) << "one copy at a time";
+  for (size_t flush = 0; flush < files; ++flush) store.engine().Flush();
+  EXPECT_LE(BytesEndingIn(store.fs(), ".values"), 50 * kLargeValueBytes * 172 / 100);
+}
+
 TEST_F(LargeValueFaultsTest, AnEngineThatMayNotWaitReportsAFullDisk) {
   LevelDbOptions options = LargeValueOptions();
   options.waits_for_space = false;

@@ -29,6 +29,15 @@ std::string AllRows(const Engine& engine) {
   return SnapshotReader(engine.NewView()).Next("", SIZE_MAX);
 }
 
+WriteBatch EventBatch(int64_t revision, size_t value_bytes) {
+  const std::string value(value_bytes, 'v');
+  std::string row;
+  SetEvent({.key = "key", .record = {.mod = {}, .value = value}, .previous = {}}, row);
+  WriteBatch batch;
+  batch.Put(HistoryKey({revision, 0}), row);
+  return batch;
+}
+
 // Returns false only after the limit for a hang.
 bool Eventually(absl::FunctionRef<bool()> condition) {
   const PosixClock clock;
@@ -103,6 +112,22 @@ TEST(LargeValuesTest, AStoreWithoutValueFilesOpensAndEarlierReleasesRejectOneWit
     store.engine().Write(users);
     store.Restart();
   }
+}
+
+TEST(LargeValuesTest, AFormatRowThatComesAfterTheValuesGetsItsPrefix) {
+  MemoryFileSystem disk;
+  LockedFileSystem fs(&disk);
+  LevelDbOptions options = LargeValueOptions();
+  std::unique_ptr<Engine> engine = *OpenLevelDbEngine(&fs, "db", options);
+  engine->Write(EventBatch(2, kLargeValueBytes));
+  engine->Flush();
+  WriteBatch last;
+  last.Put(kFormatKey, kFormat);
+  engine->Write(last);
+  engine->Flush();
+  engine.reset();
+  options.values = {};
+  EXPECT_EQ((*OpenLevelDbEngine(&fs, "db", options))->Get(kFormatKey), "8+6");
 }
 
 TEST(LargeValuesTest, RequestsThatNeedNoValueReadNoValueFile) {
@@ -221,6 +246,36 @@ TEST(LargeValuesTest, AViewKeepsItsValuesUntilItIsGone) {
   EXPECT_TRUE(Eventually([&] { return FilesEndingIn(store.fs(), ".values").empty(); }));
 }
 
+TEST(LargeValuesTest, AFlushThatWaitsForSpaceRemovesFilesThatAViewHasReleased) {
+  std::atomic<bool> full = false;
+  std::atomic<int> refused = 0;
+  TestStore store(EngineKind::kLevelDb, {}, LargeValueOptions());
+  store.disk().SetFault([&](Operation operation, const std::string& path) {
+    if (operation == Operation::kRemove && path.ends_with(".values")) full = false;
+    if (!full || operation != Operation::kWrite) return absl::OkStatus();
+    ++refused;
+    return absl::ResourceExhaustedError("no space left on device");
+  });
+  store.RestartWith(LargeValueOptions(/*drained=*/false));
+  ASSERT_TRUE(store.Put("held", LargeValue(0, 0)).ok());
+  store.engine().Flush();
+  std::unique_ptr<EngineView> view = store.engine().NewView();
+  ASSERT_TRUE(store.Put("later", LargeValue(0, 0)).ok());
+  store.Delete("held", "m");
+  store.engine().Flush();
+  CompactAll(store);
+  ASSERT_TRUE(Eventually([&] { return FilesEndingIn(store.fs(), ".values").size() == 1; }));
+  full = true;
+  ASSERT_TRUE(store.Put("small", "value").ok());
+  PosixExecutor flusher("flusher");
+  flusher.Post([&] { store.engine().Flush(); });
+  // Enough retries for the collector to have started waiting for the flush.
+  EXPECT_TRUE(Eventually([&] { return refused > 15; }));
+  view.reset();
+  EXPECT_TRUE(Eventually([&] { return !full; }));
+  full = false;
+}
+
 // Returns true if the row is a latest record with one of the key's values.
 bool IsWholeRecord(int key, std::string_view row) {
   const std::string_view value = ReadRecord(row, "").value;
@@ -263,23 +318,17 @@ TEST(LargeValuesTest, TheBufferFillsOnlyAsFastAsTheDiskTakesTheValues) {
   std::counting_semaphore<> parts(0);
   std::atomic<int> waiting = 0;
   std::atomic<bool> woken = false;
-  TestStore store(EngineKind::kLevelDb, {}, options);
+  TestStore store(EngineKind::kLevelDb, {}, LargeValueOptions());
   store.disk().SetFault([&](Operation operation, const std::string& path) {
     if (operation == Operation::kWriteBack && path.ends_with(".values") && ++waiting <= 3) {
       parts.acquire();
     }
     return absl::OkStatus();
   });
+  store.RestartWith(options);
   // Goes past the store, whose lookups would wait for the blocked disk.
   int64_t revision = store->revision();
-  const auto write = [&] {
-    std::string row;
-    const std::string value(100 << 10, 'v');
-    SetEvent({.key = "key", .record = {.mod = {}, .value = value}, .previous = {}}, row);
-    WriteBatch batch;
-    batch.Put(HistoryKey({++revision, 0}), row);
-    store.engine().Write(batch);
-  };
+  const auto write = [&] { store.engine().Write(EventBatch(++revision, 100 << 10)); };
   for (int i = 0; i < 41; ++i) write();
   for (int part = 1; part <= 3; ++part) {
     EXPECT_TRUE(Eventually([&] { return waiting == part; }));

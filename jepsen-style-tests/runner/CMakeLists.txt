@@ -15,10 +15,10 @@ set(simulate conclave-sim --jobs 2)
 conclave_add_test(sim_fixed LABELS sim load COMMAND ${simulate} --seeds 100)
 conclave_add_test(sim_regressions LABELS sim load COMMAND ${simulate} --seed-file "${CMAKE_CURRENT_SOURCE_DIR}/regression_seeds.txt")
 conclave_add_test(sim_same_trace LABELS sim load ci COMMAND ${simulate} --seeds 50 --twice)
-# A simulator that finds nothing would pass all the others. These bugs are of the log, of the core, of reads and of watches; the
-# last three need what few runs have: a conflict under a snapshot, damage, two changes of membership at once.
+# A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
+# watches; the last three need what few runs have: a conflict under a snapshot, damage, two changes of membership at once.
 conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --seeds 200 --kills 1
-  --mutant log-released-before-flush --mutant vote-cleared-on-step-down --mutant read-before-applied
+  --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
   --mutant event-lost-on-sync --mutant compares-answered-locally
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)

@@ -135,13 +135,10 @@ class LevelDbEngine : public Engine {
   // Releases `lock`, and notifies the writers that wait for room.
   void NotifyWriters(std::unique_lock<std::mutex>& lock);
   void OnFlushed(bool written);
-  // Has a flush start within kFreeSpaceAfter, even if nothing is written.
+  // Has a flush start within kFreeSpaceAfter, even if nothing else is written.
   void FlushSoon();
   // Makes the next flush store the list of value files even if nothing else is written.
   void TouchBuffer();
-  // On the collector's thread. Removes unused value files and collects those that are due.
-  void CollectValues();
-  void ScheduleCollection();
   absl::Status OpenValueFiles(const std::string& directory);
   // None begins by itself any more.
   void EndFlushes();
@@ -167,9 +164,9 @@ class LevelDbEngine : public Engine {
   LevelDbLogger logger_;
   const std::unique_ptr<leveldb::Cache> cache_;
   const std::unique_ptr<const leveldb::FilterPolicy> filter_;
+  ValueFiles value_files_;
   std::unique_ptr<leveldb::DB> db_;  // after all it uses
   WriteBuffer buffer_;
-  ValueFiles value_files_;
   std::atomic<int> forced_compactions_ = 0;   // under way, and at the end
   std::atomic<int> awaited_compactions_ = 0;  // somebody waits for the one under way
   std::atomic<bool> just_opened_ = !drained_;
@@ -184,17 +181,17 @@ class LevelDbEngine : public Engine {
   uint64_t flush_due_ = 0;       // by its number, see FlushSoon
   bool flush_timer_set_ = false;
   size_t open_bytes_max_;  // while a flush is under way, see PaceWrites
-  std::atomic<bool> ending_ = false;
+  bool ending_ = false;
   bool failed_ = false;  // a flush, for want of space: nothing may be written any more
   absl::AnyInvocable<void()> room_awaited_;
 
-  std::optional<SeparatedReader> separated_;  // if the layout has values
+  // If the layout has values.
+  std::optional<SeparatedReader> separated_;
+  std::optional<ValueCollector> collector_;
 
   // Unless drained.
   std::unique_ptr<PosixExecutor> flusher_;
   std::unique_ptr<PosixExecutor> reclaimer_;
-  std::unique_ptr<PosixExecutor> collector_;  // if separated_
-  bool collection_retried_ = false;           // the collector's
   // The flusher's: kept for its buffer, which is as large as what is flushed.
   leveldb::WriteBatch flushed_batch_;
   // Likewise: rows of history that were deleted since their space was last asked for.
@@ -225,6 +222,8 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   env_.SetCompactionRules({.is_due = [this] { return IsCompactionDue(); },
                            .pace = [this] { return PaceOfCompaction(); }});
   env_.Drain();
+  // The collector cannot do this while it waits for the lock of a flush that waits for space.
+  env_.SetWhileFull([this] { value_files_.RemoveUnused(); });
   // Not while drained: the caller would wait with it.
   env_.SetWaitsForSpace(options.waits_for_space && !drained_);
   if (!drained_) {
@@ -247,9 +246,17 @@ absl::Status LevelDbEngine::OpenValueFiles(const std::string& directory) {
   if (status.ok() || status.IsNotFound()) status = ToLevelDb(value_files_.Open(directory, list));
   if (!status.ok()) return OpeningError(directory, status);
   separated_.emplace(&layout_, &buffer_, &value_files_, database());
-  if (drained_) return absl::OkStatus();
-  collector_ = std::make_unique<PosixExecutor>("engine-collect", Scheduling::kBulk);
-  ScheduleCollection();
+  const auto replaced = [this] {
+    TouchBuffer();
+    FlushSoon();
+  };
+  collector_.emplace(ValueCollector::Parts{.files = &value_files_,
+                                           .layout = &layout_,
+                                           .database = database(),
+                                           .buffer = &buffer_,
+                                           .file_bytes = kLargeValueDiscount * buffer_bytes_max_,
+                                           .replaced = replaced},
+                     /*own_thread=*/!drained_);
   return absl::OkStatus();
 }
 
@@ -376,9 +383,10 @@ void LevelDbEngine::FlushSealed() {
   const std::shared_ptr<const SortedRun> sealed = buffer_.Sealed();
   const bool written = separated_ ? WriteSeparated(*sealed) : WriteTables(*sealed, false);
   if (written) buffer_.DropSealed();
-  if (written && IsReclaimDue(history_deletes_, deleted_table_bytes_, SizeBytes()))
+  if (written && IsReclaimDue(history_deletes_, deleted_table_bytes_, SizeBytes())) {
     ReclaimHistory();
-  if (written && separated_) ScheduleCollection();
+  }
+  if (written && collector_) collector_->Wake();
   OnFlushed(written);
 }
 
@@ -432,36 +440,8 @@ void LevelDbEngine::FlushSoon() {
   RunAfter(*flusher_, kFreeSpaceAfter, [this] {
     std::unique_lock relocked(mutex_);
     flush_timer_set_ = false;
-    if (ending_ || flushes_started_ >= flush_due_) return;
-    TouchBuffer();
-    RequestFlush(relocked);
+    if (!ending_ && flushes_started_ < flush_due_) RequestFlush(relocked);
   });
-}
-
-void LevelDbEngine::CollectValues() {
-  bool in_use = false;
-  absl::StatusOr<bool> collected = true;
-  while (collected.value_or(false) && !ending_) {
-    in_use = value_files_.RemoveUnused();
-    collected = CollectValueFiles(value_files_, layout_, database(),
-                                  kLargeValueDiscount * buffer_bytes_max_, ending_);
-    if (collected.value_or(false)) FlushSoon();
-  }
-  const bool disk_full = absl::IsResourceExhausted(collected.status());
-  if (!disk_full) database().OrDie(collected.status(), "collection of value files");
-  const std::lock_guard lock(mutex_);
-  if ((in_use || disk_full) && !drained_ && !ending_ && !std::exchange(collection_retried_, true)) {
-    RunAfter(*collector_, kFreeSpaceAfter, [this] {
-      collection_retried_ = false;
-      CollectValues();
-    });
-  }
-}
-
-void LevelDbEngine::ScheduleCollection() {
-  if (drained_) return CollectValues();
-  const std::lock_guard lock(mutex_);
-  if (!ending_) collector_->Post([this] { CollectValues(); });
 }
 
 bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history, bool urgent) {

@@ -211,9 +211,12 @@ leveldb::Status LevelDbEnv::WithSpace(const std::function<absl::Status()>& opera
     }
     std::unique_lock lock(mutex_);
     waits_changed_.wait_for(lock, kSpacePause, [this] { return !waits_for_space_; });
-    if (waits_for_space_) continue;
-    space_status_ = status;
-    return ToLevelDb(status);
+    if (!waits_for_space_) {
+      space_status_ = status;
+      return ToLevelDb(status);
+    }
+    lock.unlock();
+    if (while_full_) while_full_();
   }
 }
 

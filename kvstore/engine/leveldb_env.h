@@ -72,6 +72,9 @@ class LevelDbEnv : public leveldb::Env {
   // While on, what finds the disk full tries again until there is space; else it fails, and LevelDB
   // with it. Off at first, so that opening fails at once.
   void SetWaitsForSpace(bool waits);
+  // Sets what runs before each retry on a full disk, on the waiting thread. Once, before
+  // SetWaitsForSpace.
+  void SetWhileFull(std::function<void()> free_space) { while_full_ = std::move(free_space); }
   // Carries out what may find the disk full. Any error but that ends the process.
   leveldb::Status WithSpace(const std::function<absl::Status()>& operation);
   // The disk's words once something has failed so.
@@ -136,6 +139,7 @@ class LevelDbEnv : public leveldb::Env {
   const bool drained_;
   const uint64_t write_back_bytes_;  // 0: with the sync at the end
   ReadAhead read_ahead_;             // in tables
+  std::function<void()> while_full_;
   mutable std::mutex mutex_;
   bool running_background_ = false;  // guarded by mutex_, like all below
   bool waits_for_space_ = false;

@@ -73,10 +73,10 @@ class SeparatedReader::RestoringIterator : public Iterator {
 
 class SeparatedReader::View : public EngineView {
  public:
-  explicit View(const SeparatedReader* reader)
-      : reader_(reader), sources_(reader->Freeze([this](const WriteBuffer::Runs& runs) {
-          stored_.emplace(runs, reader_->database_);
-        })) {}
+  explicit View(const SeparatedReader* reader) : reader_(reader) {
+    sources_ = reader->Freeze(
+        [this](const WriteBuffer::Runs& runs) { stored_.emplace(runs, reader_->database_); });
+  }
 
   std::optional<std::string> GetValueOrPointer(std::string_view key) const override {
     std::optional<std::string> stored = stored_->Get(key);
@@ -97,17 +97,18 @@ class SeparatedReader::View : public EngineView {
 
  private:
   const SeparatedReader* const reader_;
-  std::optional<LevelDbView> stored_;  // set while sources_ is initialized
-  const Sources sources_;
+  std::optional<LevelDbView> stored_;
+  Sources sources_;
 };
 
 // A file is listed before its rows reach the tables, and is replaced after their deletions have.
-// A list that is current both before and after `open` therefore has every value of the tables.
+// A list that is current both before and after `open` therefore has every value of these rows.
 template <typename Open>
 SeparatedReader::Sources SeparatedReader::Freeze(Open open) const {
-  Sources sources = {.runs = buffer_->View(), .files = nullptr};
+  Sources sources;
   do {
     sources.files = files_->Current();
+    sources.runs = buffer_->View();
     open(sources.runs);
   } while (sources.files != files_->Current());
   return sources;

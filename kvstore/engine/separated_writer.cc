@@ -19,16 +19,18 @@ size_t FirstHistoryRow(const ValueLayout& layout, const SortedRun& run) {
   return run.LowerBound(layout.owner_key({}));
 }
 
-void PrefixFormat(const ValueLayout& layout, const SortedRun& sealed, bool list_changed,
+// Adds the format row with its prefix if the store has value files, or ever had.
+void PrefixFormat(const ValueLayout& layout, const SortedRun& sealed, bool has_files,
                   const EngineReader& tables, WriteBatch& rows) {
   const size_t row = sealed.LowerBound(layout.format_key);
-  const bool changed = row < sealed.size() && sealed.key(row) == layout.format_key;
-  if (!changed && !list_changed) return;
+  const bool rewritten = row < sealed.size() && sealed.key(row) == layout.format_key;
+  if (!rewritten && !has_files) return;
   const std::string stored = tables.Get(layout.format_key).value_or("");
-  const bool prefixed = stored.starts_with(kValueFilesFormatPrefix);
-  if (prefixed ? !changed : !list_changed) return;
-  const std::string_view format = changed ? sealed.value(row) : stored;
-  if (!format.empty()) rows.Put(layout.format_key, std::string(kValueFilesFormatPrefix) += format);
+  const bool needs_prefix = stored.starts_with(kValueFilesFormatPrefix) ? rewritten : has_files;
+  const std::string_view format = rewritten ? sealed.value(row) : stored;
+  // A store that is being restored gets its format row last.
+  if (!needs_prefix || format.empty()) return;
+  rows.Put(layout.format_key, kValueFilesFormatPrefix, format);
 }
 
 }  // namespace
@@ -101,7 +103,7 @@ void RecordFlush(const ValueLayout& layout, const SortedRun& sealed, const Value
   if (written.count > 0) files.Append(written);
   const std::optional<std::string> list = files.TakeChangedList();
   if (list) rows.Put(kValueFileListKey, *list);
-  PrefixFormat(layout, sealed, list.has_value(), tables, rows);
+  PrefixFormat(layout, sealed, !files.Current()->empty(), tables, rows);
 }
 
 }  // namespace conclave::kv

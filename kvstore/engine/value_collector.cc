@@ -1,8 +1,8 @@
 #include "kvstore/engine/value_collector.h"
 
-#include <memory>
-#include <optional>
+#include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kvstore/engine/separated_reader.h"
@@ -17,6 +17,7 @@ namespace {
 constexpr uint64_t kDeadPerTenLiveMax = 7;
 // Each flush makes a file, even for one value.
 constexpr size_t kSmallFilesMerged = 8;
+constexpr Duration kRetryAfter = Seconds(1);
 
 bool IsWasteful(const FileUsage& usage) {
   return 10 * usage.dead_bytes > kDeadPerTenLiveMax * usage.live_bytes;
@@ -73,28 +74,6 @@ uint64_t DeadBytesOf(const ValueFileList& list) {
   return bytes;
 }
 
-// Copies the values of `old` whose history rows exist in `rows`, and finishes the new file.
-absl::Status CopyLiveValues(const ValueFiles& files, const ValueFileList& old,
-                            const ValueLayout& layout, std::unique_ptr<Iterator> rows,
-                            const std::atomic<bool>& stop, ValueFileWriter& writer) {
-  std::string value;
-  rows->Seek(layout.owner_key(old.front()->info.first));
-  if (SEEDED_BUG(kLiveValueNotCopied) && rows->Valid()) rows->Next();
-  for (; rows->Valid(); rows->Next()) {
-    if (stop) return absl::CancelledError();
-    const std::optional<ValueId> id = layout.owned_id(rows->key());
-    if (!id || *id > old.back()->info.last) break;
-    const std::optional<ValuePointer> pointer = ParseValuePointer(rows->value());
-    if (!pointer) continue;
-    value.resize(pointer->size);
-    absl::Status status = files.Read(old, *id, *pointer, value.data());
-    if (absl::IsNotFound(status)) return DanglingPointerError(*id);
-    if (status.ok()) status = writer.Add(*id, value);
-    if (!status.ok()) return status;
-  }
-  return writer.info().count == 0 ? absl::OkStatus() : writer.Finish();
-}
-
 }  // namespace
 
 FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_bytes) {
@@ -104,9 +83,37 @@ FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_by
   return span;
 }
 
-absl::StatusOr<bool> CollectValueFiles(ValueFiles& files, const ValueLayout& layout,
-                                       Database database, uint64_t file_bytes,
-                                       const std::atomic<bool>& stop) {
+ValueCollector::ValueCollector(Parts parts, bool own_thread) : parts_(std::move(parts)) {
+  if (!own_thread) return;
+  executor_ = &thread_.emplace("engine-collect", Scheduling::kBulk);
+  Wake();
+}
+
+void ValueCollector::Wake() {
+  if (executor_ == nullptr) return Run();
+  executor_->Post([this] { Run(); });
+}
+
+void ValueCollector::Run() {
+  bool in_use = false;
+  absl::StatusOr<bool> collected = true;
+  while (collected.value_or(false) && !stop_) {
+    in_use = parts_.files->RemoveUnused();
+    collected = CollectOnce();
+    if (collected.value_or(false)) parts_.replaced();
+  }
+  if (stop_) return;
+  const bool disk_full = absl::IsResourceExhausted(collected.status());
+  if (!disk_full) parts_.database.OrDie(collected.status(), "collection of value files");
+  if (!(in_use || disk_full) || executor_ == nullptr || std::exchange(retry_set_, true)) return;
+  executor_->RunAt(executor_->Now() + kRetryAfter, [this] {
+    retry_set_ = false;
+    Run();
+  });
+}
+
+absl::StatusOr<bool> ValueCollector::CollectOnce() {
+  ValueFiles& files = *parts_.files;
   std::unique_lock lock = files.LockChanges();
   std::shared_ptr<const ValueFileList> list = files.Current();
   std::vector<FileUsage> usage;
@@ -114,24 +121,27 @@ absl::StatusOr<bool> CollectValueFiles(ValueFiles& files, const ValueLayout& lay
   for (const std::shared_ptr<ValueFile>& file : *list) {
     usage.push_back({file->info.value_bytes - file->dead_bytes, file->dead_bytes});
   }
-  const FileSpan span = ChooseFilesToCollect(usage, file_bytes);
-  if (span.begin == span.end) return false;
-  const ValueFileList old(list->begin() + static_cast<ptrdiff_t>(span.begin),
-                          list->begin() + static_cast<ptrdiff_t>(span.end));
+  if (ChooseFilesToCollect(usage, parts_.file_bytes) == FileSpan()) return false;
+  const uint64_t space = SpaceForCopy();
+  const FileSpan span = ChooseFilesToCollect(usage, std::min(space, parts_.file_bytes));
+  ValueFileList old;
+  uint64_t live = 0;
+  for (size_t i = span.begin; i < span.end; ++i) {
+    old.push_back((*list)[i]);
+    live += usage[i].live_bytes;
+  }
+  if (old.empty() || live > space) return absl::ResourceExhaustedError("no space for a copy");
   list.reset();
   const uint64_t dead_before = DeadBytesOf(old);
-  const LevelDbView tables({}, database);
+  const LevelDbView tables({}, parts_.database);
   lock.unlock();
 
   // Does not wait for space, because this thread also removes the files that would free it.
   ValueFileWriter writer = files.NewWriter([](const auto& operation) { return operation(); });
   // The iterator is gone before the files are replaced: only then is it known to have skipped no
   // corrupt block.
-  const absl::Status status =
-      CopyLiveValues(files, old, layout, tables.NewIterator(), stop, writer);
-  if (!status.ok()) {
+  if (absl::Status status = CopyLiveValues(old, tables.NewIterator(), writer); !status.ok()) {
     files.Discard(writer.info());
-    if (absl::IsCancelled(status)) return false;
     return status;
   }
 
@@ -144,6 +154,37 @@ absl::StatusOr<bool> CollectValueFiles(ValueFiles& files, const ValueLayout& lay
   }
   files.Replace(old, merged);
   return true;
+}
+
+// Only a flush frees the files that a copy replaces, so a copy must not take that flush's space. On
+// a nearly full disk each copy also waits until the one before it has paid off.
+uint64_t ValueCollector::SpaceForCopy() const {
+  uint64_t reserved = parts_.buffer->size_bytes() + parts_.file_bytes / 8;
+  if (parts_.files->has_unstored_replacements()) reserved += 8 * parts_.file_bytes;
+  const uint64_t free = parts_.files->FreeBytes();
+  return free - std::min(free, reserved);
+}
+
+absl::Status ValueCollector::CopyLiveValues(const ValueFileList& old,
+                                            std::unique_ptr<Iterator> rows,
+                                            ValueFileWriter& writer) const {
+  const ValueLayout& layout = *parts_.layout;
+  std::string value;
+  rows->Seek(layout.owner_key(old.front()->info.first));
+  if (SEEDED_BUG(kLiveValueNotCopied) && rows->Valid()) rows->Next();
+  for (; rows->Valid(); rows->Next()) {
+    if (stop_) return absl::CancelledError();
+    const std::optional<ValueId> id = layout.owned_id(rows->key());
+    if (!id || *id > old.back()->info.last) break;
+    const std::optional<ValuePointer> pointer = ParseValuePointer(rows->value());
+    if (!pointer) continue;
+    value.resize(pointer->size);
+    absl::Status status = parts_.files->Read(old, *id, *pointer, value.data());
+    if (absl::IsNotFound(status)) return DanglingPointerError(*id);
+    if (status.ok()) status = writer.Add(*id, value);
+    if (!status.ok()) return status;
+  }
+  return writer.info().count == 0 ? absl::OkStatus() : writer.Finish();
 }
 
 }  // namespace conclave::kv

@@ -6,12 +6,17 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
 #include <span>
 
 #include "absl/status/statusor.h"
 #include "kvstore/engine/leveldb_reader.h"
 #include "kvstore/engine/value_files.h"
 #include "kvstore/engine/value_pointer.h"
+#include "kvstore/engine/write_buffer.h"
+#include "raft/base/posix_executor.h"
 
 namespace conclave::kv {
 
@@ -35,11 +40,46 @@ struct FileSpan {
 //     live byte.
 FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_bytes);
 
-// Collects the files that ChooseFilesToCollect names. Blocks. One thread at a time. Returns false
-// if there are none or `stop` is set, ResourceExhausted if the disk is full, and DataLoss if a
-// value is corrupt or missing. The list of files is unchanged after an error.
-absl::StatusOr<bool> CollectValueFiles(ValueFiles& files, const ValueLayout& layout,
-                                       Database database, uint64_t file_bytes,
-                                       const std::atomic<bool>& stop);
+class ValueCollector {
+ public:
+  // The pointers must outlive the collector.
+  struct Parts {
+    ValueFiles* files;
+    const ValueLayout* layout;
+    Database database;
+    const WriteBuffer* buffer;  // the collector leaves space for its flush
+    uint64_t file_bytes;        // see ChooseFilesToCollect
+    // Called after files were replaced. They are removed only after the next flush.
+    std::function<void()> replaced;
+  };
+
+  // Without a thread of its own, the collector works inside Wake.
+  ValueCollector(Parts parts, bool own_thread);
+  // Abandons the copy that is under way.
+  ~ValueCollector() { stop_ = true; }
+  ValueCollector(const ValueCollector&) = delete;
+  ValueCollector& operator=(const ValueCollector&) = delete;
+
+  // Removes unused files and collects those that are due. A corrupt or missing value ends the
+  // process. With its own thread, the collector retries by itself while the disk is too full or a
+  // reader holds a replaced file.
+  void Wake();
+
+ private:
+  void Run();
+  // Returns false if there is nothing to collect, and ResourceExhausted if the disk is too full.
+  absl::StatusOr<bool> CollectOnce();
+  // Returns how many bytes a copy may take. Requires ValueFiles::LockChanges.
+  uint64_t SpaceForCopy() const;
+  // Copies the values of `old` whose history rows are in `rows`, and finishes the new file.
+  absl::Status CopyLiveValues(const ValueFileList& old, std::unique_ptr<Iterator> rows,
+                              ValueFileWriter& writer) const;
+
+  const Parts parts_;
+  std::atomic<bool> stop_ = false;
+  bool retry_set_ = false;
+  Executor* executor_ = nullptr;         // thread_, also while that is being destroyed
+  std::optional<PosixExecutor> thread_;  // last, because its tasks use the rest
+};
 
 }  // namespace conclave::kv

@@ -49,6 +49,8 @@ class ValueFiles {
                     char* out) const;
   // Includes replaced files until they are removed.
   uint64_t SizeBytes() const { return size_bytes_; }
+  // Returns the free space of the disk, or UINT64_MAX if that is unknown.
+  uint64_t FreeBytes() const { return fs_->FreeBytes(directory_).value_or(UINT64_MAX); }
 
   // Starts a file, which is later passed to Append, Replace or Discard.
   ValueFileWriter NewWriter(ValueFileWriter::WithSpace with_space);
@@ -70,6 +72,8 @@ class ValueFiles {
   void CountDead(ValueId id, uint64_t bytes);
   // Replaces adjacent files by one that has their live values, or by none.
   void Replace(std::span<const std::shared_ptr<ValueFile>> old, std::optional<ValueFile> merged);
+
+  bool has_unstored_replacements() const { return !still_stored_.empty(); }
 
   // Returns the list to store if it has changed since the last call.
   std::optional<std::string> TakeChangedList();

@@ -238,11 +238,11 @@ class TxnRead {
   }
 
  private:
-  // The pairs that a write would answer with.
+  // The pairs that a write would answer with. Reading their values brings them into the page cache.
   void TakePrevious(const KeySpan& span) const {
     source_.latest->Scan(
-        span, Values::kMayOmit, [this](std::string_view key, const RecordView& record) {
-          return allowance_.Take(1, static_cast<int64_t>(key.size() + record.value_bytes()));
+        span, Values::kRead, [this](std::string_view key, const RecordView& record) {
+          return allowance_.Take(1, static_cast<int64_t>(key.size() + record.value.size()));
         });
   }
 

@@ -361,11 +361,12 @@ constexpr Story kStories[] = {
     {kPlaceOfLaterCallRemoved, "a call that was given up removes the key of the one after it",
      "lock-rules"},
     // ---- Value files. ----
-    {kValueFileNotSynced, "tables point into a value file that is not durable", "check: failed"},
+    {kValueFileNotSynced, "tables point into a value file that is not durable",
+     "fatal: ended itself"},
     {kValueFileRemovedEarly, "a value file is removed while the stored list still names it",
-     "check: failed"},
+     "durability"},
     {kLiveValueNotCopied, "the collector drops a live value and leaves a dangling pointer",
-     "check: failed"},
+     "fatal: ended itself"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),
