@@ -49,6 +49,7 @@ def _device(ratio: float) -> Figure:
 
 
 KIB = 1024
+RANGES_OF_500 = ("--op=range", "--filled", "--range-keys=500", "--outstanding=4")
 GAP = Figure("longest_gap_ms", "ms longest gap", lower_is_better=True, at_most=150, or_reference=True)
 
 
@@ -85,6 +86,7 @@ ROWS = (
     _sized_puts("put-4k-3", 3, Dataset(150_000, 4 * KIB), ratio=2.5),
     _sized_puts("put-32k-1", 1, Dataset(20_000, 32 * KIB), ratio=1.5),
     _sized_puts("put-512k-1", 1, Dataset(1_000, 512 * KIB), ratio=1.5, outstanding=8),
-    Row("range-4k-1", 1, (_rate(2), _cpu(None), GAP), ("--op=range", "--filled", "--range-keys=500", "--outstanding=4"),
-        dataset=Dataset(150_000, 4 * KIB)),
+    Row("range-4k-1", 1, (_rate(2), _cpu(None), GAP), RANGES_OF_500, dataset=Dataset(150_000, 4 * KIB)),
+    Row("range-4k-scattered-1", 1, (_rate(2), _cpu(None), GAP), RANGES_OF_500,
+        dataset=Dataset(150_000, 4 * KIB, scattered=True)),
 )
