@@ -23,9 +23,10 @@ uint64_t CompactionPace(int64_t level0_tables) {
   return kPaceMin << std::max<int64_t>(level0_tables - kTablesMax, 0);
 }
 
-bool IsReclaimDue(size_t rows, uint64_t value_bytes, uint64_t engine_bytes) {
+bool IsReclaimWorthwhile(size_t rows, uint64_t value_bytes, uint64_t engine_bytes,
+                         uint64_t free_bytes) {
   constexpr uint64_t kRowBytes = 128;  // the key, the event and its deletion, without the value
-  return rows >= kReclaimedRowsMin && rows * kRowBytes + value_bytes >= engine_bytes / 8;
+  return rows * kRowBytes + value_bytes >= std::min(engine_bytes, free_bytes) / 8;
 }
 
 bool IsSizeCompactionDue(std::string_view stats) {

@@ -20,9 +20,10 @@ inline constexpr uint64_t kLookupsRepayingCompaction = 300'000;
 inline constexpr size_t kReclaimedRowsMin = 20'000;
 
 // Returns true if so many deleted history rows, whose values take `value_bytes` in the tables, are
-// worth a compaction of history. That rewrites all older history, so the rows must also make up an
-// eighth of the engine.
-bool IsReclaimDue(size_t rows, uint64_t value_bytes, uint64_t engine_bytes);
+// worth a compaction of history. That rewrites all older history, so the rows must make up an
+// eighth of the engine or of the free space.
+bool IsReclaimWorthwhile(size_t rows, uint64_t value_bytes, uint64_t engine_bytes,
+                         uint64_t free_bytes);
 
 // How fast a compaction may write, in bytes a second, with so many tables on level 0; 0: as fast as
 // it can. The log's syncs share the disk with it: their p99 is 2 to 3 ms alone and beside 20 MB/s,

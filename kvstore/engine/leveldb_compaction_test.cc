@@ -46,5 +46,12 @@ TEST(LevelDbCompactionTest, IsFasterTheMoreWaits) {
   EXPECT_EQ(CompactionPace(12), 0u);
 }
 
+TEST(LevelDbCompactionTest, HistoryIsReclaimedForAnEighthOfTheEngineOrOfTheFreeSpace) {
+  constexpr uint64_t kGiB = 1 << 30;
+  EXPECT_FALSE(IsReclaimWorthwhile(kReclaimedRowsMin, kGiB / 16, kGiB, 100 * kGiB));
+  EXPECT_TRUE(IsReclaimWorthwhile(kReclaimedRowsMin, kGiB / 8, kGiB, 100 * kGiB));
+  EXPECT_TRUE(IsReclaimWorthwhile(kReclaimedRowsMin, kGiB / 16, kGiB, kGiB / 2));
+}
+
 }  // namespace
 }  // namespace conclave::kv

@@ -383,9 +383,7 @@ void LevelDbEngine::FlushSealed() {
   const std::shared_ptr<const SortedRun> sealed = buffer_.Sealed();
   const bool written = separated_ ? WriteSeparated(*sealed) : WriteTables(*sealed, false);
   if (written) buffer_.DropSealed();
-  if (written && IsReclaimDue(history_deletes_, deleted_table_bytes_, SizeBytes())) {
-    ReclaimHistory();
-  }
+  if (written && history_deletes_ >= kReclaimedRowsMin) ReclaimHistory();
   if (written && collector_) collector_->Wake();
   OnFlushed(written);
 }
@@ -508,6 +506,8 @@ void LevelDbEngine::CompactRange(std::string_view begin, std::string_view end) {
 // Deletes of history lie in the tables of the rest, and would come to the tables that they empty
 // only with those, level by level.
 void LevelDbEngine::ReclaimHistory() {
+  const uint64_t free = separated_ ? value_files_.FreeBytes() : UINT64_MAX;
+  if (!IsReclaimWorthwhile(history_deletes_, deleted_table_bytes_, SizeBytes(), free)) return;
   if (drained_ || reclaiming_.exchange(true)) return;
   history_deletes_ = 0;
   deleted_table_bytes_ = 0;

@@ -15,12 +15,16 @@ namespace {
 // Keeps the files within 1.7 times their live bytes, which leaves room for the tables and the WAL
 // within twice that. A lower limit copies more values.
 constexpr uint64_t kDeadPerTenLiveMax = 7;
+// On a nearly full disk, deletes must free space although that costs more copying.
+constexpr uint64_t kDeadPerTenLiveMaxIfShort = 1;
+// Space is short if fewer files than this fit: about twice the limit of the NOSPACE alarm.
+constexpr uint64_t kShortBelowFiles = 4;
 // Each flush makes a file, even for one value.
 constexpr size_t kSmallFilesMerged = 8;
 constexpr Duration kRetryAfter = Seconds(1);
 
-bool IsWasteful(const FileUsage& usage) {
-  return 10 * usage.dead_bytes > kDeadPerTenLiveMax * usage.live_bytes;
+bool IsWasteful(const FileUsage& usage, uint64_t dead_per_ten_live) {
+  return 10 * usage.dead_bytes > dead_per_ten_live * usage.live_bytes;
 }
 
 uint64_t DeadPerMille(const FileUsage& usage) {
@@ -47,7 +51,8 @@ FileSpan SmallFiles(std::span<const FileUsage> files, uint64_t bytes_max) {
   return {};
 }
 
-FileSpan WastefulFiles(std::span<const FileUsage> files, uint64_t file_bytes) {
+FileSpan WastefulFiles(std::span<const FileUsage> files, uint64_t file_bytes,
+                       uint64_t dead_per_ten_live) {
   FileUsage all;
   size_t worst = 0;
   for (size_t i = 0; i < files.size(); ++i) {
@@ -55,11 +60,12 @@ FileSpan WastefulFiles(std::span<const FileUsage> files, uint64_t file_bytes) {
     all.dead_bytes += files[i].dead_bytes;
     if (DeadPerMille(files[i]) > DeadPerMille(files[worst])) worst = i;
   }
-  if (!IsWasteful(all)) return {};
+  if (!IsWasteful(all, dead_per_ten_live)) return {};
   FileSpan span = {worst, worst + 1};
   uint64_t live = files[worst].live_bytes;
   const auto take = [&](const FileUsage& neighbour) {
-    if (!IsWasteful(neighbour) || live + neighbour.live_bytes > file_bytes) return false;
+    if (!IsWasteful(neighbour, dead_per_ten_live)) return false;
+    if (live + neighbour.live_bytes > file_bytes) return false;
     live += neighbour.live_bytes;
     return true;
   };
@@ -76,10 +82,12 @@ uint64_t DeadBytesOf(const ValueFileList& list) {
 
 }  // namespace
 
-FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_bytes) {
+FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_bytes,
+                              bool space_is_short) {
+  const uint64_t limit = space_is_short ? kDeadPerTenLiveMaxIfShort : kDeadPerTenLiveMax;
   FileSpan span = DeadFiles(files);
   if (span == FileSpan()) span = SmallFiles(files, file_bytes / 2);
-  if (span == FileSpan()) span = WastefulFiles(files, file_bytes);
+  if (span == FileSpan()) span = WastefulFiles(files, file_bytes, limit);
   return span;
 }
 
@@ -121,9 +129,12 @@ absl::StatusOr<bool> ValueCollector::CollectOnce() {
   for (const std::shared_ptr<ValueFile>& file : *list) {
     usage.push_back({file->info.value_bytes - file->dead_bytes, file->dead_bytes});
   }
-  if (ChooseFilesToCollect(usage, parts_.file_bytes) == FileSpan()) return false;
-  const uint64_t space = SpaceForCopy();
-  const FileSpan span = ChooseFilesToCollect(usage, std::min(space, parts_.file_bytes));
+  if (usage.empty()) return false;
+  const uint64_t free = files.FreeBytes();
+  const bool is_short = free < kShortBelowFiles * parts_.file_bytes;
+  if (ChooseFilesToCollect(usage, parts_.file_bytes, is_short) == FileSpan()) return false;
+  const uint64_t space = SpaceForCopy(free);
+  const FileSpan span = ChooseFilesToCollect(usage, std::min(space, parts_.file_bytes), is_short);
   ValueFileList old;
   uint64_t live = 0;
   for (size_t i = span.begin; i < span.end; ++i) {
@@ -158,10 +169,9 @@ absl::StatusOr<bool> ValueCollector::CollectOnce() {
 
 // Only a flush frees the files that a copy replaces, so a copy must not take that flush's space. On
 // a nearly full disk each copy also waits until the one before it has paid off.
-uint64_t ValueCollector::SpaceForCopy() const {
+uint64_t ValueCollector::SpaceForCopy(uint64_t free) const {
   uint64_t reserved = parts_.buffer->size_bytes() + parts_.file_bytes / 8;
   if (parts_.files->has_unstored_replacements()) reserved += 8 * parts_.file_bytes;
-  const uint64_t free = parts_.files->FreeBytes();
   return free - std::min(free, reserved);
 }
 

@@ -37,8 +37,9 @@ struct FileSpan {
 //  1. Files without live values.
 //  2. Many small files in a row.
 //  3. The file with the largest share of dead bytes, if all files have over 0.7 dead bytes for each
-//     live byte.
-FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_bytes);
+//     live byte, or over 0.1 if `space_is_short`.
+FileSpan ChooseFilesToCollect(std::span<const FileUsage> files, uint64_t file_bytes,
+                              bool space_is_short);
 
 class ValueCollector {
  public:
@@ -69,8 +70,8 @@ class ValueCollector {
   void Run();
   // Returns false if there is nothing to collect, and ResourceExhausted if the disk is too full.
   absl::StatusOr<bool> CollectOnce();
-  // Returns how many bytes a copy may take. Requires ValueFiles::LockChanges.
-  uint64_t SpaceForCopy() const;
+  // Returns how many of the free bytes a copy may take. Requires ValueFiles::LockChanges.
+  uint64_t SpaceForCopy(uint64_t free) const;
   // Copies the values of `old` whose history rows are in `rows`, and finishes the new file.
   absl::Status CopyLiveValues(const ValueFileList& old, std::unique_ptr<Iterator> rows,
                               ValueFileWriter& writer) const;

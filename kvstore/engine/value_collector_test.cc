@@ -7,12 +7,19 @@
 namespace conclave::kv {
 namespace {
 
-FileSpan Choose(const std::vector<FileUsage>& files) { return ChooseFilesToCollect(files, 100); }
+FileSpan Choose(const std::vector<FileUsage>& files, bool space_is_short = false) {
+  return ChooseFilesToCollect(files, 100, space_is_short);
+}
 
 TEST(ValueCollectorTest, LeavesFilesAloneWhileLittleIsDeadInAll) {
   EXPECT_EQ(Choose({}), FileSpan());
   EXPECT_EQ(Choose({{100, 70}}), FileSpan());
   EXPECT_EQ(Choose({{1, 99}, {100, 0}, {100, 0}}), FileSpan());
+}
+
+TEST(ValueCollectorTest, AcceptsFewerDeadBytesWhileSpaceIsShort) {
+  EXPECT_EQ(Choose({{100, 10}}, /*space_is_short=*/true), FileSpan());
+  EXPECT_EQ(Choose({{100, 11}}, /*space_is_short=*/true), (FileSpan{0, 1}));
 }
 
 TEST(ValueCollectorTest, TakesFilesWithoutLiveValuesFirst) {

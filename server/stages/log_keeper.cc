@@ -52,7 +52,7 @@ void LogKeeper::Hold(std::optional<raft::LogIndex> index) {
 void LogKeeper::StartFlush(raft::LogIndex index) {
   flushing_ = true;
   removed_ = false;
-  bytes_ = 0;
+  flushing_bytes_ = std::exchange(bytes_, 0);
   flushed_ = index;
   // The background lane must not touch this object: it may be gone by then.
   background_->Post([this, alive = alive_, engine = *engine_, lane = lane_, index]() mutable {

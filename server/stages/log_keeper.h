@@ -43,6 +43,8 @@ class LogKeeper {
 
   // True while a flush is under way on the background lane.
   bool flushing() const { return flushing_; }
+  // Returns the bytes of the applied entries that may not be on the engine's disk yet.
+  size_t unflushed_bytes() const { return bytes_ + (flushing_ ? flushing_bytes_ : 0); }
 
  private:
   void StartFlush(raft::LogIndex index);
@@ -58,6 +60,7 @@ class LogKeeper {
   raft::LogIndex durable_;
   std::optional<raft::LogIndex> held_;
   size_t bytes_ = 0;
+  size_t flushing_bytes_ = 0;
   bool flushing_ = false;
   bool removed_ = false;  // since the flush under way began
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

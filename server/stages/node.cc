@@ -173,7 +173,7 @@ void Node::Start() {
     log_watchdog_.SetDiskFull(low);
     space_.SetLogShort(low);
   });
-  space_.Start();
+  space_.Start([this] { return log_keeper_.unflushed_bytes(); });
   catch_up_.Start();
   if (fenced()) catch_up_.End();
   raft_.Wake();
@@ -341,6 +341,7 @@ void Node::OnApplied(const raft::Entry& last, size_t bytes) {
   reads_.OnApplied(last.index);
   proposer_.OnAppliedTerm(last.term);
   log_keeper_.OnApplied(last.index, bytes);
+  space_.OnApplied(bytes);
   snapshot_source_.OnApplied(last.index, bytes);
   integrity_.OnApplied();
   raft_.Applied(last.index);

@@ -11,16 +11,18 @@ namespace conclave::server {
 namespace {
 
 constexpr uint64_t kFreePartOfQuota = 20;
+// The disks are looked at after this many applied bytes. Unflushed bytes count in such steps.
+constexpr uint64_t kStepBytes = 4 << 20;
 
 using etcdserverpb::AlarmMember;
 using etcdserverpb::AlarmRequest;
 
 // Whether one of the directories is short of space. What cannot be asked is no reason for alarm.
-bool IsShort(FileSystem& file_system, const SpaceWatchOptions& options) {
+bool IsShort(FileSystem& file_system, const SpaceWatchOptions& options, uint64_t unflushed) {
   return std::any_of(options.directories.begin(), options.directories.end(),
                      [&](const std::string& directory) {
                        const absl::StatusOr<uint64_t> free = file_system.FreeBytes(directory);
-                       return free.ok() && *free < options.free_bytes_min;
+                       return free.ok() && *free < options.free_bytes_min + unflushed;
                      });
 }
 
@@ -42,7 +44,17 @@ SpaceWatch::~SpaceWatch() {
   if (timer_ != 0) lane_->CancelTimer(timer_);
 }
 
-void SpaceWatch::Start() { Look(); }
+void SpaceWatch::Start(absl::AnyInvocable<uint64_t()> unflushed_bytes) {
+  unflushed_bytes_ = std::move(unflushed_bytes);
+  Look();
+}
+
+void SpaceWatch::OnApplied(size_t bytes) {
+  applied_bytes_ += bytes;
+  if (applied_bytes_ < kStepBytes || timer_ == 0) return;
+  lane_->CancelTimer(std::exchange(timer_, 0));
+  Look();
+}
 
 void SpaceWatch::SetLogShort(bool is_short) {
   log_short_ = is_short;
@@ -57,11 +69,13 @@ void SpaceWatch::LookLater() {
 }
 
 void SpaceWatch::Look() {
+  applied_bytes_ = 0;
   if (file_system_ == nullptr) return OnLooked(false);
   auto found = std::make_shared<bool>(false);
+  const uint64_t unflushed = unflushed_bytes_() / kStepBytes * kStepBytes;
   file_system_->RunInBackground(
-      [file_system = file_system_, options = options_, found] {
-        *found = IsShort(*file_system, options);
+      [file_system = file_system_, options = options_, unflushed, found] {
+        *found = IsShort(*file_system, options, unflushed);
         return absl::OkStatus();
       },
       lane_,

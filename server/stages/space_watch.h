@@ -24,7 +24,7 @@ namespace conclave::server {
 
 struct SpaceWatchOptions {
   std::vector<std::string> directories = {};  // of the log and of the engine
-  // Space is short below this: what a flush of the engine's write buffer may take.
+  // Space is short if less than this is left after the engine has flushed what it holds.
   uint64_t free_bytes_min = 64 << 20;
   Duration look_every = Seconds(1);
   // How long there must have been enough before the alarm ends, or it would come and go each second
@@ -51,7 +51,10 @@ class SpaceWatch {
   SpaceWatch(const SpaceWatch&) = delete;
   SpaceWatch& operator=(const SpaceWatch&) = delete;
 
-  void Start();
+  // `unflushed_bytes` returns how much the engine has yet to write.
+  void Start(absl::AnyInvocable<uint64_t()> unflushed_bytes);
+  // Looks at the disks early if writes are fast enough to fill them between two looks.
+  void OnApplied(size_t bytes);
   // From the log: it has given up its reserve, or made it anew (Wal::SetSpaceObserver).
   void SetLogShort(bool is_short);
 
@@ -80,12 +83,14 @@ class SpaceWatch {
   kv::Store* const store_;
   Proposer* const proposer_;
   Observer observer_;
+  absl::AnyInvocable<uint64_t()> unflushed_bytes_;
+  uint64_t applied_bytes_ = 0;  // since the last look began
   bool disk_short_ = false;
   bool log_short_ = false;
   bool low_ = false;
   Instant last_low_ = {};  // when low_ was last found true
   bool proposing_ = false;
-  TimerId timer_ = 0;
+  TimerId timer_ = 0;  // 0 during a look
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
