@@ -24,10 +24,12 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc  # noqa: E402
 from cluster.cluster import TOKEN  # noqa: E402
 from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
+from crash.values import Values, value_files  # noqa: E402
 
 ANN = ("--user=ann:secret of ann",)
 KEYS = 1200
 LEASES = 40
+MIXED_KEYS = 30
 EARLIER = 5  # revisions that are compared
 
 
@@ -87,6 +89,18 @@ def fill(member: Member) -> None:
         connection.call("Lease.LeaseRevoke", ID=leases[3])
 
 
+def add_mixed_values(member: Member) -> None:
+    """Writes values of mixed sizes, so that current and earlier ones are in a value file and others still in memory."""
+    values = Values(1)
+    values.put(member, range(MIXED_KEYS))
+    values.put(member, range(0, MIXED_KEYS, 2))
+    member.terminate()  # flushes
+    assert value_files(member), f"{member.name} has no value file"
+    member.start()
+    member.wait_healthy()
+    values.put(member, range(0, MIXED_KEYS, 3))
+
+
 def add_users(member: Member) -> None:
     for command in (
             ("user", "add", "root:secret of root"), ("user", "grant-role", "root", "root"),
@@ -109,7 +123,7 @@ def without_header(answer: str) -> object:
 def everything(member: Member, revision: int) -> dict[str, object]:
     """What a member says of the store as it was at a revision. Ends with users being asked for."""
     answers: dict[str, object] = {}
-    for earlier in [3, *(revision - 120 * step for step in range(EARLIER))]:
+    for earlier in [3, revision - MIXED_KEYS, *(revision - 120 * step for step in range(EARLIER))]:
         answers[f"keys at {earlier}"] = without_header(
             etcdctl(member, "get", "", "--from-key", f"--rev={earlier}", "-w", "json"))
     leases = sorted(etcdctl(member, "lease", "list").splitlines()[1:])
@@ -150,6 +164,7 @@ def main() -> int:
     with Cluster(Binary.of(arguments.server)) as cluster:
         member = cluster.members[0]
         fill(member)
+        add_mixed_values(member)
         add_users(member)
         file = os.path.join(cluster.directory, "saved")
         with Writer(member) as writer:

@@ -5,7 +5,7 @@ One of three members is stopped, the others take --mebibytes of values and let g
 started again; all its connections to and from the others go through forwarders, which cut them --cuts times, each time
 when another equal part of the state has come through. It must go on where it was: no attempt given up, and hardly more
 bytes through the forwarders than the state has. Then it must answer a linearizable read, hold every acknowledged write
-and be equal to the others by HashKV. The puts' 99th percentile before and meanwhile is printed; with --strict it may at
+and be equal to the others by HashKV. It must store each large value once, although the snapshot has it twice. The puts' 99th percentile before and meanwhile is printed; with --strict it may at
 most double. On one disk, what the member writes holds up the others' logs, which members do not do to each other:
 --late-dir gives it another one.
 
@@ -33,8 +33,10 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # no
 from cluster.cluster import member_id  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
 from crash.run import CrashTest, now_us  # noqa: E402
+from crash.values import Values, expect_stored_once  # noqa: E402
 
 VALUE_BYTES = 32 << 10
+MIXED_KEYS = range(100)
 PUTS_PER_S = 400
 REFUSE_S = 0.2
 CAUGHT_UP_WITHIN_S = 600
@@ -122,7 +124,8 @@ class CatchupTest(CrashTest):
     def catch_up(self, cuts: int) -> tuple[tuple[int, int], Transfer]:
         """Starts the late member and returns once it serves; begin and end, and what came of it."""
         late, line = self._cluster.late, self._cluster.line
-        size = rpc.status_or_none(self._cluster.leader().client_address).dbSize
+        # A snapshot has each value in the latest state and in history, and the store has a large one once.
+        size = 2 * rpc.status_or_none(self._cluster.leader().client_address).dbSize
         fence = b"%d" % size
         with rpc.Connection(self._cluster.leader().client_address) as connection:
             connection.call("KV.Put", key=b"fence", value=fence)
@@ -151,8 +154,8 @@ def mebibytes(size: float) -> str:
     return f"{size / (1 << 20):.1f} MiB"
 
 
-def put(cluster: Cluster, bench: str, count: int, value_bytes: int) -> None:
-    """Puts so many values; hardly any key comes twice, so that little of it is garbage."""
+def put(cluster: Cluster, bench: str, count: int, value_bytes: int) -> int:
+    """Puts so many values; hardly any key comes twice, so that little of it is garbage. Returns how many were acknowledged."""
     endpoints = ",".join(member.client_address for member in cluster.members if member.is_running())
     command = [
         bench, "--json", "--op=put", f"--endpoints={endpoints}", "--outstanding=16", "--connections=4", "--warm-up=0",
@@ -161,6 +164,7 @@ def put(cluster: Cluster, bench: str, count: int, value_bytes: int) -> None:
     said = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
     # A few puts less make no difference.
     assert said["errors"] <= count // 100, f"the fill had errors: {said}"
+    return count - int(said["errors"])
 
 
 def settle(cluster: Cluster) -> None:
@@ -200,7 +204,9 @@ def run(trial: Trial) -> None:
         cluster.late.terminate()
         began = time.monotonic()
         bench = asked.bench or trial.program("conclave-bench")
-        put(cluster, bench, count, VALUE_BYTES)
+        values = Values(trial.seed)
+        values.put(cluster.leader(), MIXED_KEYS)
+        large_bytes = values.large_bytes + put(cluster, bench, count, VALUE_BYTES) * VALUE_BYTES
         put(cluster, bench, count // RELEASES, 0)  # so that what is in memory is written, and not under the load
         settle(cluster)
         print(f"filled with {asked.mebibytes} MiB of values and settled in {time.monotonic() - began:.1f} s", flush=True)
@@ -209,6 +215,8 @@ def run(trial: Trial) -> None:
             quiet = test.quiet(0 if asked.no_timing else asked.quiet_s)
             meanwhile, transfer = test.catch_up(asked.cuts)
             load = test.judge(trial)
+            values.expect_at(cluster.late)
+            expect_stored_once(cluster.late, large_bytes)
             before, during = (None, None) if asked.no_timing else (test.lateness(quiet), test.lateness(meanwhile))
         finally:
             test.close()

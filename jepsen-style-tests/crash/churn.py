@@ -1,6 +1,7 @@
 """A client that changes some keys over and over, compacts behind itself, and knows what the store must hold."""
 
 import collections
+import math
 import random
 import threading
 import time
@@ -9,16 +10,17 @@ import grpc
 
 from cluster import rpc
 from cluster.rpc import pb
+from crash.values import COMPACTED, large_bytes_of, mixed_value
 
 PREFIX, PREFIX_END = b"churn/", b"churn0"
 LAST = PREFIX + b"last"  # holds the number of the latest change
 KEYS = [PREFIX + b"%02d" % i for i in range(64)]
 KEYS_PER_CHANGE = 16
 DELETED_PART = 0.25
+MIXED_PART = 0.25  # of the values; the others are the number of the change
 CHANGE_EVERY_S = 0.02
 COMPACT_EVERY_S = 0.3
 COMPACT_BEHIND = 8  # changes: so far is what is compacted behind the newest
-COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 EVERYTHING = pb.RangeRequest(key=PREFIX, range_end=PREFIX_END)
 
 State = dict[bytes, tuple[bytes, int]]  # value and mod_revision of each key that there is
@@ -41,10 +43,14 @@ def changed(state: State, change: dict[bytes, bytes | None], revision: int) -> S
     return kept | {key: (value, revision) for key, value in change.items() if value is not None}
 
 
+def describe(pair: tuple[bytes, int] | None) -> str:
+    return "absent" if pair is None else f"{pair[0][:16]!r} ({len(pair[0])} bytes) of revision {pair[1]}"
+
+
 def expect_same(what: str, found: State, expected: State) -> None:
     """Raises AssertionError with the keys that differ."""
     keys = [key for key in sorted(found.keys() | expected.keys()) if found.get(key) != expected.get(key)]
-    differences = [f"{key!r} is {found.get(key)}, expected {expected.get(key)}" for key in keys]
+    differences = [f"{key!r} is {describe(found.get(key))}, expected {describe(expected.get(key))}" for key in keys]
     assert not keys, f"{what}: " + "; ".join(differences)
 
 
@@ -55,9 +61,11 @@ class Churn:
     to a later one.
 
     `revision` and `compacted` are the newest that were acknowledged. What goes wrong ends the thread, and close()
-    raises it."""
+    raises it. Some values have mixed sizes, until these add up to `mixed_bytes_max`, which the caller may raise."""
 
-    def __init__(self, endpoints: list[str], seed: int):
+    def __init__(self, endpoints: list[str], seed: int, mixed_bytes_max: float = math.inf):
+        self.mixed_bytes_max = mixed_bytes_max
+        self.mixed_bytes = 0
         self.revision = 0
         self.compacted = -1  # as members say it before the first one
         self.changes = 0
@@ -76,6 +84,11 @@ class Churn:
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run)
         self._thread.start()
+
+    @property
+    def large_bytes(self) -> int:
+        """Returns an upper bound on the size of the current large values. It includes a change that has no answer yet."""
+        return large_bytes_of([*(value for value, _ in self._state.values()), *filter(None, self._due.values())])
 
     def is_well(self) -> bool:
         return self._thread.is_alive()
@@ -114,7 +127,14 @@ class Churn:
         """The next change: the new value of each key that it is about, None of one to be deleted."""
         number = b"%d" % (self.changes + 1)
         keys = self._random.sample(KEYS, KEYS_PER_CHANGE)
-        return {key: None if self._random.random() < DELETED_PART else number for key in keys} | {LAST: number}
+        return {key: None if self._random.random() < DELETED_PART else self._draw_value(number) for key in keys} | {LAST: number}
+
+    def _draw_value(self, number: bytes) -> bytes:
+        if self._random.random() >= MIXED_PART or self.mixed_bytes >= self.mixed_bytes_max:
+            return number
+        value = mixed_value(self._random)
+        self.mixed_bytes += len(value)
+        return value
 
     def _change(self) -> None:
         """Makes the change that is due, if it is answered."""

@@ -2,7 +2,8 @@
 """Kills members at random moments while writes and compactions go on, and makes their stores again from their logs.
 
 After a random delay a member (of three: one of them, sometimes all) is killed and started at once, --kills times.
-Meanwhile the load of run.py writes, and some keys are changed and compacted over and over (churn.py). No revision and
+Meanwhile the load of run.py writes, and some keys are changed and compacted over and over (churn.py). Their values
+have mixed sizes, so the kills also meet flushes and garbage collection of value files. No revision and
 no compacted revision may ever be seen lower than one that was acknowledged. At the end each acknowledged write is read
 back as run.py does. Then every member is stopped and loses its storage engine: from its log, which was kept from the
 first entry on, it must come to the same revision and the same HashKV.
@@ -27,8 +28,9 @@ import grpc  # noqa: E402
 from chaos import trial_command  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
 from cluster import HANG_LIMIT_S, Cluster, Member, rpc, wait_until  # noqa: E402
-from crash.churn import COMPACTED, LAST, Churn  # noqa: E402
+from crash.churn import LAST, Churn  # noqa: E402
 from crash.run import REJOIN_WITHIN_S, CrashTest, now_us  # noqa: E402
+from crash.values import COMPACTED, Values, await_collected, value_files  # noqa: E402
 
 DELAY_S = (0.05, 0.6)
 ALL_PART = 0.25  # of the kills, with three members
@@ -39,6 +41,9 @@ SNAPSHOTS_INSTALLED = "conclave_snapshots_installed_total"
 # Flushes of the engine come so often, and removals of what was compacted take so long, that many a kill meets one. For
 # members that are behind the log keeps any number of entries, up to 64 MiB of them.
 FLAGS = ("--snapshot-count=100", "--snapshot-catchup-entries=1000000000", "--compaction-batch-limit=50")
+# The churn's values of mixed sizes, spread over all kills. The log must hold them as well as the load.
+MIXED_BYTES = 20 << 20
+CHANGES_FOR_A_FLUSH = 200  # twice --snapshot-count
 NOBODY = "http://127.0.0.1:1"
 
 
@@ -108,9 +113,10 @@ class CompactionTest(CrashTest):
     def __init__(self, cluster: Cluster, load: str, rate: int, seed: int):
         super().__init__(cluster, load, (str(rate),))
         self._random = random.Random(seed)
-        self.churn = Churn(cluster.endpoints, seed)
+        self.churn = Churn(cluster.endpoints, seed, mixed_bytes_max=0)
         self._revision = self.churn.revision
         self._compacted = self.churn.compacted
+        self.value_files_seen: set[str] = set()  # at the kills
 
     def close(self) -> None:
         try:
@@ -128,6 +134,7 @@ class CompactionTest(CrashTest):
             member.send_kill()
         for member in victims:
             member.kill()
+            self.value_files_seen.update(value_files(member))
         self._cluster.start(REJOIN_WITHIN_S)
         for member in victims:
             self._expect_not_gone_back(member)
@@ -150,6 +157,13 @@ class CompactionTest(CrashTest):
         wait_until(lambda: self.churn.compactions > 0 or not self.churn.is_well(), HANG_LIMIT_S, "a compaction")
         self.churn.close()
         return super().stop_load()
+
+    def await_collected(self) -> None:
+        """Compacts all history, and blocks until each member has freed the space of the dead values."""
+        assert self.value_files_seen or self.churn.changes < CHANGES_FOR_A_FLUSH, "no kill has met a value file"
+        Values.compact(self._cluster.leader())
+        for member in self._cluster.members:
+            await_collected(member, self.churn.large_bytes)
 
     def replay(self, wal: str) -> bool:
         """Whether all members have the same store, and have it again after it was made from the log alone."""
@@ -197,8 +211,10 @@ def run(trial: Trial) -> None:
         test = CompactionTest(cluster, asked.load or trial.program("conclave-crash-load"), asked.rate, trial.seed)
         try:
             for i in range(asked.kills):
+                test.churn.mixed_bytes_max += MIXED_BYTES / asked.kills
                 test.kill(f"kill {i + 1}/{asked.kills}")
             load = test.judge(trial)
+            test.await_collected()
             same = test.replay(asked.wal or trial.program("conclave-wal"))
             trial.check("the log makes the same store", same, "", len(cluster.members), "members")
             trial.check("no change of keys is lost, and compacted revisions keep what they held", True, f"{test.churn.compactions} compactions",
@@ -206,7 +222,7 @@ def run(trial: Trial) -> None:
         finally:
             test.close()
     print(f"{load['acknowledged']} writes acknowledged, {load['failed']} failed, {test.churn.changes} changes and "
-          f"{test.churn.compactions} compactions; {'all is well' if trial.is_well() else 'NOT ALL IS WELL'}")
+          f"{test.churn.compactions} compactions, {len(test.value_files_seen)} value files; {'all is well' if trial.is_well() else 'NOT ALL IS WELL'}")
 
 
 if __name__ == "__main__":

@@ -8,10 +8,12 @@ since it began. At the end each acknowledged write is read back through each
 member and the stores must be equal by HashKV. Then, with --alone, the same of a member by itself: its log is whole, so
 that it needs nobody.
 
+Value files are then corrupted, truncated and removed, with the same result: once each in a cluster of three, and with
+--alone once each in a single member.
+
     run.py --server build/release/bin/conclave --load build/release/bin/conclave-crash-load --rounds 6 --alone
 """
 
-import glob
 import os
 import shutil
 import sys
@@ -28,15 +30,20 @@ from cluster.cluster import member_id  # noqa: E402
 from cluster.member import HOST  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
 from crash.run import CrashTest, now_us  # noqa: E402
+from crash.values import Values, store_files, value_files  # noqa: E402
 
 # Logs that are let go soon, so that they do not hold the whole state.
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")
+VERY_SHORT_LOGS = ("--snapshot-count=20", "--snapshot-catchup-entries=10")
 WRITES_BEFORE_DAMAGE = 3000
 FOOTER_BYTES = 48
+VALUE_KEYS = range(100)
+FROM_PEER = "the state is fetched from another member"
+FROM_LOG = "the whole log is applied again"
 
 
 def tables(member: Member) -> list[str]:
-    return sorted(glob.glob(os.path.join(member.data_dir, "member", "db", "db-*", "*.ldb")))
+    return store_files(member, "*.ldb")
 
 
 def spoil(path: str) -> None:
@@ -84,6 +91,45 @@ def damage(member: Member) -> None:
     expect_said(member, "Corruption: ")
 
 
+def flip_first_byte(path: str) -> None:
+    """Corrupts one value of a value file, and leaves its index intact."""
+    with open(path, "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, 0)[0] ^ 1]), 0)
+
+
+def cut_in_half(path: str) -> None:
+    os.truncate(path, os.path.getsize(path) // 2)
+
+
+# Each way to damage a value file, and the error that the member must log.
+VALUE_DAMAGE: tuple[tuple[Callable[[str], None], str], ...] = (
+    (flip_first_byte, ".values: checksum mismatch in the value"), (cut_in_half, ".values is truncated"), (os.remove, ".values is missing"))
+
+
+def repair_value_file(member: Member, values: Values, harm: Callable[[str], None], error: str, note: str) -> None:
+    """Damages the member's value files, and checks that the member reports it and recovers every value."""
+    status = member.terminate()  # flushes the values, and stops the garbage collector from replacing files
+    assert status == 0, f"exit status {status} of {member.name} after SIGTERM"
+    assert value_files(member), f"{member.name} has no value file"
+    for path in value_files(member):  # all, because one of them may be a replaced file that is never read again
+        harm(path)
+    os.remove(member.log_path)
+    member.start()
+
+    def noticed() -> bool:
+        read_everything(member)
+        return said(member, error)
+    wait_until(noticed, HANG_LIMIT_S, f"{member.name} to log {error!r}")
+    # A member that finds the damage while it starts repairs it at once. Otherwise it exits first.
+    wait_until(lambda: said(member, note) or not member.is_running(), HANG_LIMIT_S, f"{member.name} to exit or to begin the repair")
+    if not member.is_running():
+        member.start()
+    member.wait_healthy()
+    expect_said(member, note)
+    values.expect_at(member)
+    print(f"{member.name} logged {error!r} and recovered all values", flush=True)
+
+
 class DamageTest(CrashTest):
     """Rounds of damage over one cluster with its load."""
 
@@ -112,7 +158,7 @@ def follower(cluster: Cluster) -> Member:
 def one_of_three(cluster: Cluster, test: DamageTest, rounds: int) -> None:
     for i in range(rounds):
         member = cluster.leader() if i % 2 == 0 else follower(cluster)
-        test.damage_one(f"damage {i + 1}/{rounds}", member, "the state is fetched from another member")
+        test.damage_one(f"damage {i + 1}/{rounds}", member, FROM_PEER)
 
 
 def move(cluster: Cluster, member: Member, port: int) -> None:
@@ -145,7 +191,7 @@ def after_a_move(cluster: Cluster, test: DamageTest, _rounds: int) -> None:
     ports = reserve_ports(len(others) + 1)
     for other, port in zip(others, ports):
         move(cluster, other, port.number)
-    test.damage_one("after a move", member, "the state is fetched from another member")
+    test.damage_one("after a move", member, FROM_PEER)
     away_during_a_move(cluster, member, others[0], others[1], ports[-1].number)
     for port in ports:
         port.release()
@@ -158,7 +204,29 @@ def alone(cluster: Cluster, test: DamageTest, _rounds: int) -> None:
     member.terminate()  # which makes tables of all that it has
     member.start()
     member.wait_healthy()
-    test.damage_one("alone", member, "the whole log is applied again")
+    test.damage_one("alone", member, FROM_LOG)
+
+
+def value_files_of_three(trial: Trial) -> None:
+    """Damages a value file of each member in another way. There is no load, or a snapshot would replace the file unread."""
+    with trial.watched(Cluster(trial.server, 3, trial.keep, VERY_SHORT_LOGS)) as cluster:
+        values = Values(trial.seed)
+        values.put(cluster.leader(), VALUE_KEYS)
+        for member, (harm, error) in zip(cluster.members, VALUE_DAMAGE, strict=True):
+            values.expect_at(member)
+            repair_value_file(member, values, harm, error, FROM_PEER)
+        trial.compare({member.name: member.client_address for member in cluster.members})
+    trial.check("a member with a damaged value file is repaired from its peers", True, "", len(VALUE_DAMAGE), "files")  # else it has raised
+
+
+def value_files_alone(trial: Trial) -> None:
+    """Damages a value file of a single member in each way. Each needs a new member, because a repair truncates the log."""
+    for harm, error in VALUE_DAMAGE:
+        with trial.watched(Cluster(trial.server, 1, trial.keep)) as cluster:
+            values = Values(trial.seed)
+            values.put(cluster.members[0], VALUE_KEYS)
+            repair_value_file(cluster.members[0], values, harm, error, FROM_LOG)
+    trial.check("a single member rebuilds a damaged value file from its log", True, "", len(VALUE_DAMAGE), "files")  # else it has raised
 
 
 def hold(trial: Trial, members: int, flags: tuple[str, ...], rounds: Callable[[Cluster, DamageTest, int], None]) -> None:
@@ -182,8 +250,10 @@ def options(parser: Any) -> None:
 def run(trial: Trial) -> None:
     hold(trial, 3, SHORT_LOGS, one_of_three)
     hold(trial, 3, SHORT_LOGS, after_a_move)
+    value_files_of_three(trial)
     if trial.options.alone:
         hold(trial, 1, (), alone)
+        value_files_alone(trial)
 
 
 if __name__ == "__main__":

@@ -6,6 +6,8 @@ frozen  The leader's disk freezes, --rounds times: writes must be acknowledged a
 hung    A follower's disk stays frozen: the member ends itself and says why; started again it catches up.
 full    A member's disk fills up, a follower's and then the leader's: it raises NOSPACE; puts and grants are refused,
         while reads, deletes and compactions go on. With space again the alarm ends, and puts succeed.
+values  Large values fill the disks. After deletes and a compaction the space comes back, and the alarm ends by itself.
+power   All disks lose power at once, --rounds times, while values of mixed sizes are overwritten and compacted.
 
     run.py --server build/release/bin/conclave --load build/release/bin/conclave-crash-load --topic frozen --rounds 20
 
@@ -13,6 +15,7 @@ Needs root, for mount and fsfreeze; where they cannot be had it says so and ends
 """
 
 import os
+import random
 import statistics
 import sys
 import threading
@@ -27,14 +30,21 @@ from chaos import trial_command  # noqa: E402
 from chaos.target import Refused  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc, wait_until  # noqa: E402
+from crash.churn import Churn  # noqa: E402
 from crash.gaps import longest_gap_us  # noqa: E402
 from crash.run import CrashTest, now_us  # noqa: E402
+from crash.values import Values, await_collected, value_files  # noqa: E402
+from damage.run import FROM_LOG, FROM_PEER, said  # noqa: E402
 from disk.volume import Volume, why_not  # noqa: E402
 
 VOLUME_MEBIBYTES = 512
 GAP_MAX_S = 3
 HANG_S = 14
 LEASE_TTL_S = 5
+# The power goes at most this long after a value file appears: during that flush, or at any time until the next one.
+POWER_DELAYS_S = (0.02, 1)
+# More keys than a volume can hold.
+FILLING_KEYS = range(100_000)
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 LAST_WORDS = "the log could not be written for 10 s: the disk of"
 
@@ -107,8 +117,8 @@ class KeptLease:
 class DiskTest(CrashTest):
     """One run of one topic, under load."""
 
-    def __init__(self, cluster: VolumeCluster, load: str):
-        super().__init__(cluster, load)
+    def __init__(self, cluster: VolumeCluster, load: str, load_flags: tuple[str, ...]):
+        super().__init__(cluster, load, load_flags)
         self._cluster: VolumeCluster = cluster
 
     # ---- Frozen. ----
@@ -184,6 +194,25 @@ class DiskTest(CrashTest):
         self._await_writes(now_us(), 500)
         print(f"{label}: the disk of {member.name} was full and is not any more", flush=True)
 
+    def fill_with_values(self, values: Values) -> None:
+        """Writes until the cluster is out of space, then frees most of the values and waits for writes to resume."""
+        leader = self._cluster.leader()
+        try:
+            values.put(leader, FILLING_KEYS)
+            raise AssertionError(f"{values.large_bytes} bytes of values fit on a disk of {VOLUME_MEBIBYTES} MiB")
+        except grpc.RpcError as refusal:
+            assert refusal.details() == NO_SPACE, refusal.details()
+        began, written = now_us(), values.large_bytes
+        values.delete_most(leader)
+        values.compact(leader)
+        wait_until(lambda: not self._alarms(leader), HANG_LIMIT_S, "the alarms end by themselves")
+        self._happened.append(("full-disk", "all disks full", began, now_us()))
+        print(f"values: out of space after {written >> 20} MiB; the alarms ended {(now_us() - began) / 1e6:.1f} s later", flush=True)
+        self._await_writes(now_us(), 500)
+        values.put(leader, FILLING_KEYS[:100])
+        for member in self._cluster.members:
+            values.expect_at(member)
+
     @staticmethod
     def _alarms(member: Member) -> list:
         with rpc.Connection(member.client_address) as connection:
@@ -201,6 +230,29 @@ class DiskTest(CrashTest):
             assert connection.call("KV.DeleteRange", key=member.name.encode()).deleted == 1
             revision = connection.call("KV.Range", key=b"k").header.revision
             connection.call("KV.Compact", revision=revision)
+
+    # ---- Power. ----
+
+    def cut_power(self, label: str, delay_s: float) -> None:
+        """Cuts the power of all members, some time after one has begun a new value file, and restarts them."""
+        members = self._cluster.members
+        before = set(value_files(members[0]))
+        wait_until(lambda: set(value_files(members[0])) - before, HANG_LIMIT_S, "a new value file", every_s=0.001)
+        time.sleep(delay_s)
+        began = now_us()
+        for member in members:
+            member.send_kill()
+        for member in members:
+            self._cluster.volume(member).cut_power()
+        for member in members:
+            member.kill()
+            self._cluster.volume(member).remount()
+        self._cluster.start()
+        self._await_writes(now_us(), 500)
+        self._report(label, "all members killed", began, now_us())
+        for member in members:
+            # A repair would hide the loss of a file that should have been durable.
+            assert not said(member, FROM_LOG) and not said(member, FROM_PEER), f"{member.name} needed a repair"
 
 
 def frozen(trial: Trial, cluster: VolumeCluster, test: DiskTest) -> None:
@@ -228,13 +280,36 @@ def full(trial: Trial, cluster: VolumeCluster, test: DiskTest) -> None:
     trial.check("only what needs no space is done without any", True, "", 2, "full disks")  # else it has raised
 
 
-TOPICS = {"frozen": frozen, "hung": hung, "full": full}
+def full_of_values(trial: Trial, _: VolumeCluster, test: DiskTest) -> None:
+    test.fill_with_values(Values(trial.seed))
+    trial.check("deletes and a compaction free a disk that is full of large values", True, unit="full disks")  # else it has raised
+
+
+def power(trial: Trial, cluster: VolumeCluster, test: DiskTest) -> None:
+    rounds, chance = trial.options.rounds, random.Random(trial.seed)
+    churn = Churn(cluster.endpoints, trial.seed)
+    try:
+        for i in range(rounds):
+            test.cut_power(f"power {i + 1}/{rounds}", chance.uniform(0, chance.choice(POWER_DELAYS_S)))
+        changes = churn.changes
+        wait_until(lambda: churn.changes > changes or not churn.is_well(), HANG_LIMIT_S, "a change after the last power loss")
+    finally:
+        churn.close()
+    Values.compact(cluster.leader())
+    for member in cluster.members:
+        await_collected(member, churn.large_bytes)
+    trial.check("a power loss loses no change of keys", True, f"{rounds} power losses", churn.changes, "changes")  # else it has raised
+
+
+TOPICS = {"frozen": frozen, "hung": hung, "full": full, "values": full_of_values, "power": power}
+# At its full rate, the load of small values would take much of the space that the large ones are to fill.
+LOAD_FLAGS = {"values": ("500",)}
 
 
 def options(parser: Any) -> None:
     parser.add_argument("--load", help="conclave-crash-load (default: that of this build)")
     parser.add_argument("--topic", action="append", choices=TOPICS, help="only this one; may be repeated")
-    parser.add_argument("--rounds", type=int, default=3, help="how often the leader's disk freezes (default 3)")
+    parser.add_argument("--rounds", type=int, default=3, help="how often the leader's disk freezes, or the power goes (default 3)")
 
 
 def run(trial: Trial) -> None:
@@ -243,7 +318,7 @@ def run(trial: Trial) -> None:
         raise Refused(reason)
     for topic in trial.options.topic or TOPICS:
         with trial.watched(VolumeCluster(trial.server, 3, trial.keep)) as cluster:
-            test = DiskTest(cluster, trial.options.load or trial.program("conclave-crash-load"))
+            test = DiskTest(cluster, trial.options.load or trial.program("conclave-crash-load"), LOAD_FLAGS.get(topic, ()))
             try:
                 TOPICS[topic](trial, cluster, test)
                 load = test.judge(trial)

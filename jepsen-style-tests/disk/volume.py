@@ -1,12 +1,17 @@
 """A small disk of its own for a member: an ext4 file system in a file, mounted where the member keeps its data."""
 
 import errno
+import fcntl
 import os
+import struct
 import subprocess
 import tempfile
 
 FILLER = "filler"
 PIECE_BYTES = 1 << 20
+LOOP_MAJOR = 7
+EXT4_IOC_SHUTDOWN = 0x8004587D
+EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 
 
 def _run(*command: str) -> None:
@@ -38,6 +43,25 @@ class Volume:
     def thaw(self) -> None:
         """Undoes freeze(); nothing if it is not frozen."""
         subprocess.run(["fsfreeze", "--unfreeze", self.directory], stderr=subprocess.DEVNULL, timeout=60)
+
+    def cut_power(self) -> None:
+        """Stops the file system without writing its journal or its dirty pages. Every access fails until remount()."""
+        root = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            # Without this check, a volume that is not mounted would stop the file system around it.
+            device = os.fstat(root).st_dev
+            if os.major(device) != LOOP_MAJOR or device == os.stat(self._image).st_dev:
+                raise OSError(f"cannot cut the power of {self.directory}: its image is not mounted there")
+            fcntl.ioctl(root, EXT4_IOC_SHUTDOWN, struct.pack("I", EXT4_GOING_FLAGS_NOLOGFLUSH))
+        finally:
+            os.close(root)
+
+    def remount(self) -> None:
+        """Mounts the image again, which recovers its journal. No process may have a file of it open."""
+        _run("umount", self.directory)
+        self._mounted = False
+        _run("mount", "-o", "loop", self._image, self.directory)
+        self._mounted = True
 
     def fill(self) -> None:
         """Takes all the space there is."""

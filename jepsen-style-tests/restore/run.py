@@ -22,6 +22,7 @@ from auth.caller import Caller, password_of  # noqa: E402
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member  # noqa: E402
 from cluster.steady import LONG_ELECTION_TIMEOUT  # noqa: E402
 from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
+from crash.values import expect_stored_once, large_bytes_of, mixed_value  # noqa: E402
 
 BUMP = 1_000_000
 LEASES = {7: 5000, 8: 6000, 9: 7000}
@@ -42,6 +43,8 @@ def fill(root: Caller) -> int:
         elif choice == 1:
             puts = [{"request_put": {"key": b"txn/%d" % j, "value": b"%d" % i}} for j in range(3)]
             root.call("KV.Txn", success=puts)
+        elif choice == 2:
+            root.call("KV.Put", key=key, value=mixed_value(chance))
         else:
             root.call("KV.Put", key=key, value=b"value %d" % i * chance.randrange(1, 20), lease=chance.choice([0, 0, 7, 8]))
         if i == 250:
@@ -88,9 +91,15 @@ def state_of(member: Member, compacted: int) -> dict:
         }
 
 
+def retained_large_bytes(state: dict) -> int:
+    """Returns the size of all versions of large values in a result of state_of."""
+    pairs = [pair for what, keys in state.items() if what.startswith("keys at ") for pair in keys]
+    return large_bytes_of({(pair.key, pair.mod_revision): pair.value for pair in pairs}.values())
+
+
 def expect_same(found: dict, wanted: dict, who: str) -> None:
     for what, value in wanted.items():
-        assert found[what] == value, f"{who}: {what}: expected {value}, found {found[what]}"
+        assert found[what] == value, f"{who}: {what}: expected {value}, found {found[what]}"[:3000]
 
 
 class Tool:
@@ -117,8 +126,8 @@ class Tool:
         assert not os.path.exists(os.path.join(data_dir, "member", "identity.json")), "a member was made"
 
 
-def save(etcd: Member, path: str) -> None:
-    subprocess.run(["etcdctl", f"--endpoints={etcd.client_address}", f"--user=root:{password_of('root')}", *ETCDCTL_HANG_LIMITS,
+def save(member: Member, path: str) -> None:
+    subprocess.run(["etcdctl", f"--endpoints={member.client_address}", f"--user=root:{password_of('root')}", *ETCDCTL_HANG_LIMITS,
                     "snapshot", "save", path], env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True)
 
 
@@ -161,10 +170,13 @@ def refusals(tool: Tool, directory: str) -> None:
 
 
 def restored_thrice(server: Binary, tool: Tool, wanted: dict, compacted: int) -> None:
-    """All three members have all of it, and go on from there."""
+    """All three members have all of it, and go on from there. A backup of one of them has all of it too."""
     with Cluster(server, size=3, prepare=tool.restore, steady=True) as cluster:
         for member in cluster.members:
             expect_same(state_of(member, compacted), wanted, member.name)
+            expect_stored_once(member, retained_large_bytes(wanted))
+        saved_again = Tool(tool._path, tool.snapshot + ".again")
+        save(cluster.members[0], saved_again.snapshot)
         hashes = set()
         for member in cluster.members:
             with Caller(member, "root") as root:
@@ -176,6 +188,9 @@ def restored_thrice(server: Binary, tool: Tool, wanted: dict, compacted: int) ->
         assert len(hashes) == 1, f"the members' states differ: {hashes}"
         print("three members have what etcd had", flush=True)
         goes_on_alone(cluster)
+    with Cluster(server, prepare=saved_again.restore) as cluster:
+        expect_same(state_of(cluster.members[0], compacted), wanted, "restored from a backup of a restored member")
+        expect_stored_once(cluster.members[0], retained_large_bytes(wanted))
 
 
 def goes_on_alone(cluster: Cluster) -> None:
