@@ -114,6 +114,18 @@ TEST(LargeValuesTest, AStoreWithoutValueFilesOpensAndEarlierReleasesRejectOneWit
   }
 }
 
+TEST(LargeValuesTest, ValuesThatAnEarlierReleaseLeftInTablesGiveTheirSpaceBack) {
+  LevelDbOptions earlier = LargeValueOptions();
+  earlier.values = {};
+  TestStore store(EngineKind::kLevelDb, {}, earlier);
+  PutLargeValues(store, kLargeKeys, 0);
+  store.RestartWith(LargeValueOptions(/*drained=*/false));
+  ASSERT_GT(BytesEndingIn(store.fs(), ".ldb"), 2 * kLiveBytes);
+  PutLargeValues(store, kLargeKeys, 1);
+  CompactAll(store);
+  EXPECT_TRUE(Eventually([&] { return BytesEndingIn(store.fs(), ".ldb") < kLiveBytes / 2; }));
+}
+
 TEST(LargeValuesTest, AFormatRowThatComesAfterTheValuesGetsItsPrefix) {
   MemoryFileSystem disk;
   LockedFileSystem fs(&disk);

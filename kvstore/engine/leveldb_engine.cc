@@ -196,9 +196,11 @@ class LevelDbEngine : public Engine {
   leveldb::WriteBatch flushed_batch_;
   // Likewise: rows of history that were deleted since their space was last asked for.
   size_t history_deletes_ = 0;
-  uint64_t deleted_table_bytes_ = 0;  // of their values
+  uint64_t deleted_table_bytes_ = 0;   // of their values
+  uint64_t deleted_inline_bytes_ = 0;  // of large values that an earlier release left in tables
   std::string last_history_delete_;
   std::atomic<bool> reclaiming_ = false;
+  std::atomic<bool> reclaim_missed_ = false;  // another one became due during it
 };
 
 absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOptions& options) {
@@ -383,7 +385,7 @@ void LevelDbEngine::FlushSealed() {
   const std::shared_ptr<const SortedRun> sealed = buffer_.Sealed();
   const bool written = separated_ ? WriteSeparated(*sealed) : WriteTables(*sealed, false);
   if (written) buffer_.DropSealed();
-  if (written && history_deletes_ >= kReclaimedRowsMin) ReclaimHistory();
+  if (written && !drained_) ReclaimHistory();
   if (written && collector_) collector_->Wake();
   OnFlushed(written);
 }
@@ -416,7 +418,11 @@ bool LevelDbEngine::WriteSeparated(const SortedRun& sealed) {
   if (!Succeeded(ToLevelDb(status), "write of a value file")) return false;
 
   const std::unique_lock lock = value_files_.LockChanges();
-  RecordFlush(layout_, sealed, writer.info(), LevelDbView({}, database()), value_files_, rows);
+  {
+    const LevelDbView tables({}, database());
+    deleted_inline_bytes_ += CountDeadValues(layout_, sealed, tables, value_files_);
+    RecordFlush(layout_, sealed, writer.info(), tables, value_files_, rows);
+  }
   const bool urgent = !drained_ && writer.info().value_bytes >= buffer_bytes_max_ / 2;
   const bool written = rows.empty()
                            ? WriteTables(sealed, urgent)
@@ -507,13 +513,28 @@ void LevelDbEngine::CompactRange(std::string_view begin, std::string_view end) {
 // only with those, level by level.
 void LevelDbEngine::ReclaimHistory() {
   const uint64_t free = separated_ ? value_files_.FreeBytes() : UINT64_MAX;
-  if (!IsReclaimWorthwhile(history_deletes_, deleted_table_bytes_, SizeBytes(), free)) return;
-  if (drained_ || reclaiming_.exchange(true)) return;
+  // The latest records that held those large values are dead as well. Their replacements are small,
+  // so LevelDB would take very long to merge them by itself.
+  const bool all = deleted_inline_bytes_ > 0 &&
+                   IsReclaimWorthwhile(0, 2 * deleted_inline_bytes_, SizeBytes(), free);
+  const bool history =
+      history_deletes_ >= kReclaimedRowsMin &&
+      IsReclaimWorthwhile(history_deletes_, deleted_table_bytes_, SizeBytes(), free);
+  if (!all && !history) return;
+  reclaim_missed_ = true;
+  if (reclaiming_.exchange(true)) return;
+  reclaim_missed_ = false;
   history_deletes_ = 0;
   deleted_table_bytes_ = 0;
-  reclaimer_->Post([this, end = last_history_delete_] {
-    CompactRange(history_from_, end);
+  if (all) deleted_inline_bytes_ = 0;
+  reclaimer_->Post([this, begin = all ? "" : history_from_, end = last_history_delete_] {
+    CompactRange(begin, end);
     reclaiming_ = false;
+    // Deletes that were flushed meanwhile may be the last ones. The next flush looks at them.
+    if (reclaim_missed_.exchange(false)) {
+      TouchBuffer();
+      FlushSoon();
+    }
   });
 }
 

@@ -1,5 +1,6 @@
 #include "kvstore/engine/separated_writer.h"
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,12 @@ std::optional<RowValue> LargeValueOf(const ValueLayout& layout, std::string_view
 
 size_t FirstHistoryRow(const ValueLayout& layout, const SortedRun& run) {
   return run.LowerBound(layout.owner_key({}));
+}
+
+std::string LastHistoryKey(const ValueLayout& layout, const EngineReader& tables) {
+  const std::unique_ptr<Iterator> it = tables.NewIterator();
+  it->SeekForPrev(layout.owner_key({.main = INT64_MAX}));
+  return it->Valid() ? std::string(it->key()) : std::string();
 }
 
 // Adds the format row with its prefix if the store has value files, or ever had.
@@ -91,15 +98,23 @@ absl::Status WriteLargeValues(const ValueLayout& layout, const SortedRun& sealed
   return writer.Finish();
 }
 
+uint64_t CountDeadValues(const ValueLayout& layout, const SortedRun& sealed,
+                         const EngineReader& tables, ValueFiles& files) {
+  uint64_t in_tables = 0;
+  std::optional<std::string> last_flushed;
+  for (size_t row = FirstHistoryRow(layout, sealed); row < sealed.size(); ++row) {
+    const uint64_t bytes = sealed.deleted_bytes(row);
+    if (bytes < layout.bytes_min) continue;
+    const std::optional<ValueId> id = layout.owned_id(sealed.key(row));
+    if (!id || files.CountDead(*id, bytes)) continue;
+    if (!last_flushed) last_flushed = LastHistoryKey(layout, tables);
+    if (sealed.key(row) <= *last_flushed) in_tables += bytes;
+  }
+  return in_tables;
+}
+
 void RecordFlush(const ValueLayout& layout, const SortedRun& sealed, const ValueFileInfo& written,
                  const EngineReader& tables, ValueFiles& files, WriteBatch& rows) {
-  // Before the new file is listed, because it lacks the values that were deleted in the buffer.
-  for (size_t row = FirstHistoryRow(layout, sealed); row < sealed.size(); ++row) {
-    if (sealed.deleted_bytes(row) < layout.bytes_min) continue;
-    if (const std::optional<ValueId> id = layout.owned_id(sealed.key(row))) {
-      files.CountDead(*id, sealed.deleted_bytes(row));
-    }
-  }
   if (written.count > 0) files.Append(written);
   const std::optional<std::string> list = files.TakeChangedList();
   if (list) rows.Put(kValueFileListKey, *list);

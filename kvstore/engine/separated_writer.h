@@ -36,9 +36,14 @@ absl::Status WriteLargeValues(const ValueLayout& layout, const SortedRun& sealed
                               ValueFileWriter& writer, WriteBatch& rows,
                               absl::FunctionRef<void(uint64_t done, uint64_t total)> progress);
 
-// Lists the file that was `written`, if it has values, and counts the values that `sealed` deletes.
-// Adds the list and the prefixed format version to `rows` where `tables` needs them. Requires
-// ValueFiles::LockChanges.
+// Counts the large values that `sealed` deletes as dead. Returns the bytes of those that are in
+// `tables`, because an earlier release wrote them. Requires ValueFiles::LockChanges, and must
+// precede RecordFlush: the new file lacks the values that were deleted in the buffer.
+uint64_t CountDeadValues(const ValueLayout& layout, const SortedRun& sealed,
+                         const EngineReader& tables, ValueFiles& files);
+
+// Lists the file that was `written`, if it has values. Adds the list and the prefixed format
+// version to `rows` where `tables` needs them. Requires ValueFiles::LockChanges.
 void RecordFlush(const ValueLayout& layout, const SortedRun& sealed, const ValueFileInfo& written,
                  const EngineReader& tables, ValueFiles& files, WriteBatch& rows);
 

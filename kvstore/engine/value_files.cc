@@ -159,11 +159,12 @@ void ValueFiles::Append(const ValueFileInfo& info) {
   Publish(std::move(list));
 }
 
-void ValueFiles::CountDead(ValueId id, uint64_t bytes) {
+bool ValueFiles::CountDead(ValueId id, uint64_t bytes) {
   ValueFile* const file = FileOf(*Current(), id);
-  if (file == nullptr) return;
+  if (file == nullptr) return false;
   file->dead_bytes = std::min(file->dead_bytes + bytes, file->info.value_bytes);
   changed_ = true;
+  return true;
 }
 
 void ValueFiles::Replace(std::span<const std::shared_ptr<ValueFile>> old,

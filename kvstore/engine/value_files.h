@@ -68,8 +68,8 @@ class ValueFiles {
 
   // Adds a finished file whose ids are above all others.
   void Append(const ValueFileInfo& info);
-  // Counts a value as dead if its id lies within a file.
-  void CountDead(ValueId id, uint64_t bytes);
+  // Counts a value as dead. Returns false if its id lies within no file.
+  bool CountDead(ValueId id, uint64_t bytes);
   // Replaces adjacent files by one that has their live values, or by none.
   void Replace(std::span<const std::shared_ptr<ValueFile>> old, std::optional<ValueFile> merged);
 

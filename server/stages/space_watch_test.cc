@@ -76,15 +76,12 @@ TEST_F(SpaceWatchTest, FastWritesRaiseTheAlarmAtOnceAndCountBeforeTheyAreFlushed
   cluster_.disk(follower_).SetFreeBytes(66 * kMiB);
   cluster_.Run(Seconds(2));
   EXPECT_EQ(AlarmsAt(follower_), "");
-  const Instant began = cluster_.now();
   for (int i = 0; i < 5; ++i) {
     cluster_.Put(cluster_.leader(), "key", std::string(kMiB, 'v'),
                  std::make_shared<absl::Status>());
   }
-  while (AlarmsAt(follower_).empty() && cluster_.now() < began + Seconds(2)) {
-    cluster_.Run(Milliseconds(10));
-  }
-  EXPECT_LT(cluster_.now() - began, Milliseconds(100));
+  cluster_.Run(Milliseconds(100));
+  EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));
 }
 
 TEST_F(SpaceWatchTest, TheLogTellsOfItsReserve) {
