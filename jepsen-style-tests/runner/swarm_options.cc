@@ -35,7 +35,6 @@ void DrawRaft(Random random, MemberOptions& member) {
   core.apply_bytes_max = OneOf<size_t>(random, {128, 4 << 10, 4 << 20});
   member.segment_bytes = OneOf<size_t>(random, {4 << 10, 8 << 10, 32 << 10, 128 << 10});
   member.node.log_keeper.entries_max = OneOf<uint64_t>(random, {2, 10, 10, 50, 1000});
-  member.node.unapplied_entries_max = OneOf<size_t>(random, {20, 5000, 5000});
 }
 
 // Of a snapshot: it is made, and written, on lanes where each task takes as long as a flush.
@@ -124,10 +123,23 @@ void DrawStore(Random random, MemberOptions& member) {
   Random buffer = random.Stream("buffer");
   member.full_buffer.one_commit_in = OneOf<uint32_t>(buffer, {0, 0, 5, 100});
   member.full_buffer.time_max = Milliseconds(OneOf<int64_t>(buffer, {5, 50, 300}));
-  member.node.apply.held_bytes_max = OneOf<size_t>(buffer, {1, 2000, 64 << 20});
   Random cold = random.Stream("cold");
   member.disk_read_one_in = OneOf<uint32_t>(cold, {0, 0, 2, 20});
   member.disk_read_time = Milliseconds(OneOf<int64_t>(cold, {1, 10, 100}));
+}
+
+// Small bounds make small batches. With an engine that stalls for long after each batch, they would
+// keep the cluster below the rate that the workloads need.
+void DrawFlowControl(Random random, MemberOptions& member) {
+  const bool stalls_long =
+      (member.full_buffer.one_commit_in > 0 && member.full_buffer.time_max > Milliseconds(50)) ||
+      (member.disk_read_one_in > 0 && member.disk_read_time > Milliseconds(10));
+  const size_t least = stalls_long ? 16 << 10 : 1;
+  server::FlowControlOptions& flow = member.node.flow;
+  flow.window_bytes = std::max(least, OneOf<size_t>(random, {100, 2000, 8 << 20, 8 << 20}));
+  flow.follower_bytes_max = std::max(least, OneOf<size_t>(random, {1, 2000, 64 << 20}));
+  flow.deferred_bytes_max = std::max(least, OneOf<size_t>(random, {300, 64 << 20, 64 << 20}));
+  flow.backlog_bytes_max = std::max(least, OneOf<size_t>(random, {4 << 10, 128 << 20, 128 << 20}));
 }
 
 // More than any load keeps. Only where large puts are accepted, and compactions and snapshots come
@@ -250,6 +262,7 @@ SwarmOptions DrawSwarmOptions(Random random) {
   DrawRaft(random.Stream("raft"), world.member);
   DrawMembership(random.Stream("membership"), world.member);
   DrawStore(random.Stream("store"), world.member);
+  DrawFlowControl(random.Stream("flow"), world.member);
   DrawRangeReplies(random.Stream("range replies"), world.member);
   DrawBackups(random.Stream("backups"), world.member);
   DrawLeases(random.Stream("leases"), world.member.node.leases);
@@ -281,6 +294,10 @@ std::string SwarmOptions::Describe() const {
       ToMilliseconds(core.heartbeat_interval), ToMilliseconds(core.election_timeout),
       core.append_bytes_max, core.append_entries_max, core.inflight_appends_max,
       core.inflight_bytes_max, core.uncommitted_bytes_max, core.apply_bytes_max);
+  const server::FlowControlOptions& flow = member.node.flow;
+  text += fmt::format("flow      window {}, follower {}, backlog {}, deferred {} bytes\n",
+                      flow.window_bytes, flow.follower_bytes_max, flow.backlog_bytes_max,
+                      flow.deferred_bytes_max);
   text += fmt::format("log       segments of {} bytes, kept {} entries, flush takes {} ms\n",
                       member.segment_bytes, member.node.log_keeper.entries_max,
                       ToMilliseconds(member.flush_time));

@@ -117,7 +117,7 @@ TEST(SwarmOptionsTest, RaftAndLogCanWork) {
     for (const size_t limit :
          {core.append_bytes_max, core.append_entries_max, core.inflight_appends_max,
           core.inflight_bytes_max, core.uncommitted_bytes_max, core.apply_bytes_max,
-          member.node.unapplied_entries_max, member.call_window_bytes, member.write_buffer_bytes}) {
+          member.node.flow.window_bytes, member.call_window_bytes, member.write_buffer_bytes}) {
       EXPECT_GT(limit, 0u);
     }
     EXPECT_GT(member.node.log_keeper.entries_max, 0u);

@@ -352,6 +352,11 @@ constexpr Story kStories[] = {
      "permission-rules"},
     {kLaggardsRefusalFinal, "a member refuses by what it knows, however far it lags behind",
      "permission-rules"},
+    // ---- Flow control. ----
+    {kUncommittedDefers, "a follower defers entries because of a backlog that is not committed",
+     "liveness"},
+    {kRevokedLeaseRenewed, "a leader renews a lease whose revoke is committed but not applied",
+     "unit test: server/stages/flow_control_test.cc"},
     // ---- Snapshots for clients. ----
     {kSnapshotOfManyRevisions, "every piece of a saved snapshot is of the state at its own time",
      "backup-rules: lost-record"},

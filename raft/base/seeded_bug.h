@@ -210,6 +210,9 @@
   BUG(kSignInOutlivesPassword, 183)   \
   BUG(kSignInByOldPassword, 184)      \
   BUG(kLaggardsRefusalFinal, 185)     \
+  /* Flow control. */                 \
+  BUG(kUncommittedDefers, 186)        \
+  BUG(kRevokedLeaseRenewed, 187)      \
   /* Snapshots for clients. */        \
   BUG(kSnapshotOfManyRevisions, 190)  \
   /* Who waits through a member. */   \

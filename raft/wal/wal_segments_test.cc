@@ -73,6 +73,18 @@ TEST_F(WalSegmentsTest, ABatchLargerThanASegmentGetsOneOfItsOwn) {
   ExpectRecovered();
 }
 
+TEST_F(WalSegmentsTest, AWriteThatReusesALargerBufferWritesOnlyItsOwnRecords) {
+  const auto bytes_of_small_write = [this](uint64_t index) {
+    const uint64_t before = world_.wal->Stats().bytes;
+    Write(TaskOf(Entries(index, index, 1, "small")));
+    return world_.wal->Stats().bytes - before;
+  };
+  const uint64_t first = bytes_of_small_write(1);
+  WriteHalf(2);
+  EXPECT_EQ(bytes_of_small_write(3), first);
+  ExpectRecovered();
+}
+
 TEST_F(WalSegmentsTest, ReleasedSegmentsAreKeptForReuseUpToABound) {
   for (uint64_t i = 1; i <= 10; ++i) WriteHalf(i);
   Release(7);

@@ -126,8 +126,8 @@ void LeaseKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) {
 // is certainly gone.
 void LeaseKeeper::AnswerAsLeader(const LeaseKeepAliveRequest& request, Instant deadline,
                                  Done<LeaseKeepAliveResponse> done) {
-  node_->ReadAsLessor([this, alive = alive_, request, deadline,
-                       done = std::move(done)](const absl::Status& status) mutable {
+  node_->ReadForRenewal(request.id(), [this, alive = alive_, request, deadline,
+                                       done = std::move(done)](const absl::Status& status) mutable {
     if (!*alive) return;
     if (!status.ok()) return done(status);
     const Instant now = node_->lane()->Now();

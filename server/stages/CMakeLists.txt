@@ -5,7 +5,7 @@ conclave_library(conclave_stages_wire
 
 conclave_library(conclave_stages
   SOURCES
-    apply_stage.cc auto_compactor.cc burst.cc catch_up.cc chain_ring.cc chain_round.cc disk_reads.cc fenced_transport.cc integrity_stage.cc lease_stage.cc log_keeper.cc log_watchdog.cc node.cc proposer.cc raft_stage.cc
+    apply_stage.cc auto_compactor.cc backlog.cc burst.cc catch_up.cc chain_ring.cc chain_round.cc disk_reads.cc fenced_transport.cc flow_control.cc integrity_stage.cc lease_stage.cc log_keeper.cc log_watchdog.cc node.cc proposer.cc raft_stage.cc
     read_gate.cc read_lanes.cc recovery.cc snapshot_fetcher.cc snapshot_source.cc space_watch.cc state_rebuild.cc unapplied_members.cc
   DEPS conclave_kvstore conclave_raft_core conclave_raft_wal conclave_stages_wire fmt::fmt)
 
@@ -15,10 +15,10 @@ conclave_library(conclave_stages_testing
 
 conclave_test(conclave_stages_test
   SOURCES
-    apply_stage_test.cc burst_test.cc catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc disk_reads_test.cc integrity_test.cc log_keeper_test.cc log_watchdog_test.cc lost_state_test.cc node_test.cc
+    apply_stage_test.cc backlog_test.cc burst_test.cc catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc disk_reads_test.cc integrity_test.cc log_keeper_test.cc log_watchdog_test.cc lost_state_test.cc node_test.cc
     read_gate_test.cc read_lanes_test.cc recovery_test.cc snapshot_cluster_test.cc
     snapshot_wire_test.cc space_watch_test.cc unapplied_members_test.cc
   APART auto_compactor_test.cc lease_stage_test.cc payload_check_test.cc proposer_test.cc snapshot_fetcher_test.cc snapshot_source_test.cc
   DEPS conclave_stages_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
-conclave_test(stages_seeded_bugs_test SOURCES integrity_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc DEPS conclave_stages_testing_sim ONE_THREAD)
+conclave_test(stages_seeded_bugs_test SOURCES integrity_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc APART flow_control_test.cc DEPS conclave_stages_testing_sim ONE_THREAD)

@@ -56,9 +56,6 @@ void ApplyStage::Apply(std::vector<raft::Entry> entries) {
     held_bytes_ += raft::EntryBytes(entry);
     held_.push_back(std::move(entry));
   }
-  // About as much goes as has come.
-  const bool waits = awaiting_room_ || reading_;
-  if (!holding_ && waits && held_bytes_ > options_.held_bytes_max) ApplyHeld(Waits::kAll);
 }
 
 bool ApplyStage::HasRoom() {
@@ -127,7 +124,7 @@ void ApplyStage::ApplyNow(std::vector<raft::Entry> entries, Waits waits) {
   size_t applied = 0;
   for (; applied < entries.size(); ++applied) {
     if (applied % kEntriesPrefetched == 0) Prefetch(std::span(entries).subspan(applied));
-    const bool may_wait = waits == Waits::kAll || (waits == Waits::kFirst && applied == 0);
+    const bool may_wait = waits == Waits::kFirst && applied == 0;
     if (!ApplyOne(entries[applied], may_wait)) break;
     bytes += raft::EntryBytes(entries[applied]);
   }

@@ -24,10 +24,7 @@ namespace conclave::server {
 struct ApplyStageOptions {
   Duration compaction_pause = Milliseconds(1);  // between two slices of removal
   int64_t removed_revisions_min = 10'000;       // of which Observer::removed is told together
-  // Held for want of room in the store or of what is to be read; beyond it this lane waits for the
-  // disk.
-  size_t held_bytes_max = 64 << 20;
-  Duration slow_after = Milliseconds(100);  // as in etcd
+  Duration slow_after = Milliseconds(100);      // as in etcd
 };
 
 class ApplyStage {
@@ -52,8 +49,7 @@ class ApplyStage {
 
   // Rule R2: in order. Applies at once, but for what is held. While the store has no room, because
   // the disk is behind, entries are held too, and while the disk is read for what they look up:
-  // heartbeats, votes and acknowledgements go on. That member is behind then, and who proposes to
-  // it is refused at some point (Node::Propose).
+  // heartbeats, votes and acknowledgements go on. FlowControl bounds what is held.
   void Apply(std::vector<raft::Entry> entries);
 
   // From now on entries are kept instead of applied, until Release: the state is about to be
@@ -87,7 +83,7 @@ class ApplyStage {
 
  private:
   // Which of the entries may wait for the disk.
-  enum class Waits { kNone, kFirst, kAll };
+  enum class Waits { kNone, kFirst };
   // What would have to wait and may not is held, with all that follows it.
   void ApplyNow(std::vector<raft::Entry> entries, Waits waits);
   // As much as one drain takes.

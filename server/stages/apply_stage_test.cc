@@ -120,7 +120,7 @@ class ApplyStageTest : public ::testing::Test {
   std::vector<Duration> committed_;
   DiskReads disk_reads_{&lane_, {&disk_lane_}, &shared_engine_};
   ApplyStage stage_{
-      {.removed_revisions_min = 4, .held_bytes_max = 1000},
+      {.removed_revisions_min = 4},
       &lane_,
       &lane_,
       store_.get(),
@@ -208,15 +208,6 @@ TEST_F(ApplyStageTest, RoomThatIsGoneAgainIsAwaitedAgain) {
   EXPECT_THAT(applied_, ElementsAre(raft::LogIndex(1)));
 }
 
-TEST_F(ApplyStageTest, WhatIsHeldForWantOfRoomIsBounded) {
-  engine_.SetBehind(true);
-  for (int i = 0; i < 100; ++i) {
-    stage_.Apply({NextPut(std::string(100, 'k'))});
-    EXPECT_LE(stage_.held_bytes(), 1000u);
-  }
-  EXPECT_THAT(applied_, SizeIs(::testing::Gt(0u)));
-}
-
 TEST_F(ApplyStageTest, NothingIsAppliedWhileItIsHeldForAnotherStateHoweverMuchThatIs) {
   engine_.SetBehind(true);
   stage_.Apply({NextPut("a")});
@@ -263,14 +254,11 @@ TEST_F(ApplyStageTest, WhatHasGoneFromMemoryAgainIsWaitedFor) {
   EXPECT_THAT(answers_, SizeIs(2));
 }
 
-TEST_F(ApplyStageTest, WhatIsHeldForTheDiskIsBounded) {
-  engine_.SetCold("a", /*stays=*/true);
-  stage_.Apply({NextPut("a")});
-  for (int i = 0; i < 100; ++i) {
-    stage_.Apply({NextPut(std::string(100, 'k'))});
-    EXPECT_LE(stage_.held_bytes(), 1000u);
-  }
-  EXPECT_THAT(applied_, SizeIs(::testing::Gt(0u)));
+TEST_F(ApplyStageTest, NeverWaitsForTheEngineHoweverMuchIsHeld) {
+  const Bytes large = Propose(kv::CommandKind::kPut, Put(std::string(1 << 20, 'k')));
+  engine_.SetBehind(true);
+  for (int i = 0; i < 100; ++i) stage_.Apply({Next(raft::EntryKind::kCommand, large)});
+  EXPECT_THAT(applied_, ElementsAre());
 }
 
 TEST_F(ApplyStageTest, WhatWasReadForAndIsDroppedMeanwhileIsNotMissed) {

@@ -80,12 +80,14 @@ Node::Node(const NodeOptions& options, const NodeParts& parts, raft::RecoveredSt
     : options_(options),
       parts_(parts),
       unapplied_(recovered),
+      backlog_(recovered),
       transport_(parts.transport, [this] { return integrity_.fenced(); }),
       core_(options.core, std::move(recovered), seed, parts.lane->Now()),
       proposer_({.member = options.core.id,
                  .first_request_id = FirstId(seed, "request"),
                  .first_proposal_id = FirstId(seed, "proposal"),
                  .timeout = RequestTimeout(options.core.election_timeout),
+                 .window_bytes = options.flow.window_bytes,
                  .users_are_asked_for = [store = parts.store] { return store->auth().enabled(); }},
                 parts.lane, [this] { raft_.Wake(); }),
       reads_({.timeout = RequestTimeout(options.core.election_timeout),
@@ -144,7 +146,8 @@ Node::Node(const NodeOptions& options, const NodeParts& parts, raft::RecoveredSt
                      [this] {
                        if (observer_ != nullptr) observer_->OnMayServe();
                      }}),
-      raft_(parts.lane, &core_, parts.wal, &transport_, &log_watchdog_, this) {
+      flow_(options.flow, &core_, &backlog_, &transport_, [this] { return rebuild_.under_way(); }),
+      raft_(parts.lane, &core_, parts.wal, &transport_, &log_watchdog_, &flow_, this) {
   parts.peers->SetHandler(PeerMethod::kSnapshotChunk,
                           [this](std::string_view request, PeerCalls::Answer answer) {
                             if (fenced())
@@ -183,7 +186,7 @@ void Node::Propose(kv::CommandKind kind, std::string_view request, Proposer::Don
                    const kv::RequestIdentity& identity, const kv::Principal& principal) {
   // Its result would come from the state.
   if (fenced()) return done({.status = kv::ErrCorrupt(), .response = {}});
-  if (core_.commit() - core_.applied() > options_.unapplied_entries_max) {
+  if (flow_.IsOverloaded()) {
     SIM_REACHED("stages.proposal.too_many_unapplied");
     done({.status = kv::ErrTooManyRequests(), .response = {}});
     return;
@@ -204,13 +207,25 @@ std::vector<etcdserverpb::Member> Node::KnownMembers() const {
 }
 
 void Node::ReadAsLessor(ReadGate::Done done) {
-  if (SEEDED_BUG(kKeepAliveWithoutRound) && leading() && store().lessor().promoted()) {
-    return done(absl::OkStatus());
-  }
   Read([this, done = std::move(done)](const absl::Status& status) mutable {
     if (!status.ok()) return done(status);
     if (!leading() || !store().lessor().promoted()) return done(kv::ErrNotPrimaryLessor());
     done(absl::OkStatus());
+  });
+}
+
+void Node::ReadForRenewal(int64_t lease, ReadGate::Done done) {
+  if (SEEDED_BUG(kKeepAliveWithoutRound) && leading() && store().lessor().promoted()) {
+    return done(absl::OkStatus());
+  }
+  reads_.ConfirmLeader([this, lease, done = std::move(done)](const absl::Status& status) mutable {
+    if (!status.ok()) return done(status);
+    // A promoted lessor has applied all entries of earlier terms, and the backlog has the rest.
+    const kv::Lessor& lessor = store().lessor();
+    const bool revoked = backlog_.Revokes(lease) && !SEEDED_BUG(kRevokedLeaseRenewed);
+    const bool alive = lessor.Exists(lease) && !revoked;
+    if (leading() && lessor.promoted() && alive) return done(absl::OkStatus());
+    ReadAsLessor(std::move(done));
   });
 }
 
@@ -271,7 +286,7 @@ NodeCounters Node::counters() const {
 }
 
 std::vector<raft::Proposal> Node::TakeProposals(raft::Term term, bool leading) {
-  return proposer_.TakeProposals(term, leading);
+  return proposer_.TakeProposals(term, leading, flow_.AdmitsOwnWrites());
 }
 
 std::optional<raft::ReadId> Node::TakeRead() { return reads_.TakeRead(); }
@@ -281,6 +296,7 @@ void Node::OnWokeLate(Duration late) {
 }
 
 void Node::OnAppend(const raft::AppendTask& task) {
+  backlog_.OnAppend(task);
   if (unapplied_.OnAppend(task)) TakeMembers();
 }
 
@@ -336,6 +352,7 @@ void Node::OnApply(std::vector<raft::Entry> entries) {
 
 void Node::OnApplied(const raft::Entry& last, size_t bytes) {
   unapplied_.OnApplied(last.index);
+  backlog_.OnApplied(last.index);
   applied_term_ = last.term;
   leases_.OnApplied(last.term);
   reads_.OnApplied(last.index);
@@ -434,6 +451,7 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
               });
 
   unapplied_.OnApplied(start.index);
+  backlog_.OnApplied(start.index);
   applied_term_ = start.term;
   TakeMembers();
   apply_.OnInstalled();

@@ -23,8 +23,10 @@
 #include "raft/wal/wal.h"
 #include "server/stages/apply_stage.h"
 #include "server/stages/auto_compactor.h"
+#include "server/stages/backlog.h"
 #include "server/stages/catch_up.h"
 #include "server/stages/fenced_transport.h"
+#include "server/stages/flow_control.h"
 #include "server/stages/integrity_stage.h"
 #include "server/stages/lease_stage.h"
 #include "server/stages/log_keeper.h"
@@ -47,7 +49,7 @@ struct NodeOptions {
   raft::CoreConfig core = {};  // core.id is this member
   std::string name = {};
   std::vector<std::string> client_urls = {};  // as published in the member list
-  size_t unapplied_entries_max = 5000;  // committed but not applied; beyond it: too many requests
+  FlowControlOptions flow = {};
   LogKeeperOptions log_keeper = {};
   LogWatchdogOptions log_watchdog = {};
   SpaceWatchOptions space = {};
@@ -164,6 +166,9 @@ class Node : private RaftStageOwner {
   // As Read, and OK only if this member leads and its lessor runs: what it says of a lease's time
   // is then the truth.
   void ReadAsLessor(ReadGate::Done done);
+  // Like ReadAsLessor, for the renewal of one lease. Does not wait for unapplied entries if the
+  // lease exists and none of them revokes it, so a slow engine does not delay renewals.
+  void ReadForRenewal(int64_t lease, ReadGate::Done done);
   // Runs `work` on a lane for long reads; it reads the store's engine as it was when it was made,
   // for as long as that takes, and is destroyed there. Then `done` on this lane; with
   // ErrTooManyRequests, at once, while much of that kind is under way.
@@ -280,6 +285,7 @@ class Node : private RaftStageOwner {
   NodeObserver* observer_ = nullptr;
   NodeTimings timings_;
   UnappliedMembers unapplied_;
+  Backlog backlog_;
   FencedTransport transport_;
   raft::Core core_;
   Proposer proposer_;
@@ -298,6 +304,7 @@ class Node : private RaftStageOwner {
   IntegrityStage integrity_;
   StateRebuild rebuild_;
   CatchUp catch_up_;
+  FlowControl flow_;
   RaftStage raft_;
   raft::RoleChange role_;
   raft::Term applied_term_;

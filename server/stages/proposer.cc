@@ -1,6 +1,7 @@
 #include "server/stages/proposer.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "kvstore/errors.h"
 #include "raft/base/probe.h"
@@ -14,7 +15,16 @@ namespace {
 // attempt given up is not taken for a refusal of the present one.
 constexpr int kAttemptBits = 16;
 
+constexpr size_t kControlCommandBytesMax = 64 << 10;
+
+size_t WindowBytes(const Bytes& payload) { return payload.size() + raft::kEntryOverheadBytes; }
+
 }  // namespace
+
+bool IsControlCommand(kv::CommandKind kind, size_t request_bytes) {
+  return request_bytes <= kControlCommandBytesMax && kind != kv::CommandKind::kPut &&
+         kind != kv::CommandKind::kDeleteRange && kind != kv::CommandKind::kTxn;
+}
 
 Proposer::Proposer(const ProposerOptions& options, Executor* lane, WakeRaft wake_raft)
     : options_(options),
@@ -55,7 +65,10 @@ kv::Principal Proposer::ThisMember() const {
 
 void Proposer::Add(kv::CommandKind kind, std::string_view request, Request entry,
                    const kv::RequestIdentity& identity, const kv::Principal& principal) {
-  if (requests_.size() >= options_.requests_max || bytes_ + request.size() > options_.bytes_max) {
+  entry.is_control = entry.only_in_term || IsControlCommand(kind, request.size());
+  const auto bound = [&entry](size_t max) { return entry.is_control ? max + max / 16 : max; };
+  if (requests_.size() >= bound(options_.requests_max) ||
+      bytes_ + request.size() > bound(options_.bytes_max)) {
     ++failed_total_;
     entry.done({.status = kv::ErrTooManyRequests(), .response = {}});
     return;
@@ -82,24 +95,54 @@ uint64_t Proposer::RequestIdOf(raft::ProposalId attempt) const {
   return (number >> kAttemptBits) + options_.first_request_id;
 }
 
-std::vector<raft::Proposal> Proposer::TakeProposals(raft::Term term, bool leading) {
+std::vector<raft::Proposal> Proposer::TakeProposals(raft::Term term, bool leading,
+                                                    bool admits_writes) {
   std::vector<raft::Proposal> proposals;
-  if (waiting_.empty() || !leader_known_) return proposals;
+  if (!leader_known_) return proposals;
+  size_t bytes = 0;
+  const auto take = [&](uint64_t id) {
+    std::optional<raft::Proposal> proposal = StartAttempt(id, term, leading);
+    if (!proposal) return;
+    bytes += WindowBytes(proposal->payload);
+    proposals.push_back(*std::move(proposal));
+  };
+  const auto may_write = [&] { return admits_writes && window_used_ < options_.window_bytes; };
+  for (; !delayed_.empty() && bytes < options_.take_bytes_max; delayed_.pop_front()) {
+    if (!may_write() && IsWrite(delayed_.front())) break;
+    take(delayed_.front());
+  }
   std::vector<uint64_t> ids;
   ids.swap(waiting_);
-  size_t bytes = 0;
   size_t taken = 0;
   for (; taken < ids.size() && bytes < options_.take_bytes_max; ++taken) {
-    std::optional<raft::Proposal> proposal = StartAttempt(ids[taken], term, leading);
-    if (!proposal) continue;
-    bytes += proposal->payload.size() + raft::kEntryOverheadBytes;
-    proposals.push_back(*std::move(proposal));
+    if (may_write() || !IsWrite(ids[taken])) {
+      take(ids[taken]);
+    } else {
+      SIM_REACHED("stages.proposal.delayed");
+      delayed_.push_back(ids[taken]);
+    }
   }
-  if (taken < ids.size()) {
-    waiting_.insert(waiting_.begin(), ids.begin() + static_cast<ptrdiff_t>(taken), ids.end());
-    wake_raft_();
-  }
+  waiting_.insert(waiting_.begin(), ids.begin() + static_cast<ptrdiff_t>(taken), ids.end());
+  if (taken < ids.size() || (!delayed_.empty() && may_write())) wake_raft_();
   return proposals;
+}
+
+bool Proposer::IsWrite(uint64_t request_id) const {
+  const auto found = requests_.find(request_id);
+  return found != requests_.end() && !found->second.is_control;
+}
+
+void Proposer::LeaveWindow(Request& request) {
+  if (!std::exchange(request.in_window, false)) return;
+  window_used_ -= WindowBytes(request.payload);
+  window_moved_ = lane_->Now();
+}
+
+void Proposer::EmptyStalledWindow() {
+  if (window_used_ < options_.window_bytes) return;
+  if (lane_->Now() - window_moved_ < options_.window_stall_max) return;
+  SIM_REACHED("stages.proposal.window_stalled");
+  for (auto& [id, request] : requests_) LeaveWindow(request);
 }
 
 std::optional<raft::Proposal> Proposer::StartAttempt(uint64_t request_id, raft::Term term,
@@ -116,6 +159,11 @@ std::optional<raft::Proposal> Proposer::StartAttempt(uint64_t request_id, raft::
     return std::nullopt;
   }
   request.in_flight = true;
+  if (!request.is_control) {
+    request.in_window = true;
+    window_used_ += WindowBytes(request.payload);
+    window_moved_ = lane_->Now();
+  }
   request.maybe_skipped = false;
   request.attempt_term = term;
   return raft::Proposal{AttemptId(request_id, request.attempt), request.payload, request.changes};
@@ -167,6 +215,7 @@ void Proposer::Requeue(uint64_t request_id, Request& request) {
 
 void Proposer::Rest(uint64_t request_id, Request& request) {
   request.in_flight = false;
+  LeaveWindow(request);
   ++request.attempt;
   resting_.push_back(request_id);
   ArmTimer();
@@ -175,7 +224,7 @@ void Proposer::Rest(uint64_t request_id, Request& request) {
 void Proposer::EndRest() {
   waiting_.insert(waiting_.begin(), resting_.begin(), resting_.end());
   resting_.clear();
-  if (!waiting_.empty() && leader_known_) wake_raft_();
+  if ((!waiting_.empty() || !delayed_.empty()) && leader_known_) wake_raft_();
 }
 
 void Proposer::OnRoleChange(const raft::RoleChange& change) {
@@ -196,6 +245,7 @@ void Proposer::Complete(const kv::CommandHeader& header, kv::ApplyResult result)
   auto node = requests_.extract(header.request_id);
   Request& request = node.mapped();
   bytes_ -= request.payload.size();
+  LeaveWindow(request);
   while (!deadlines_.empty() && !requests_.contains(deadlines_.front().second)) {
     deadlines_.pop_front();
   }
@@ -247,6 +297,7 @@ void Proposer::ArmTimer() {
   timer_ = lane_->RunAt(lane_->Now() + kPeriod, [this] {
     timer_ = 0;
     ExpireOld();
+    EmptyStalledWindow();
     EndRest();
     if (!requests_.empty()) ArmTimer();
   });

@@ -21,6 +21,10 @@
 
 namespace conclave::server {
 
+// Returns true for a small command that changes no key directly, such as a lease grant or a
+// compaction. Flow control lets these overtake writes that wait.
+bool IsControlCommand(kv::CommandKind kind, size_t request_bytes);
+
 struct ProposerOptions {
   raft::NodeId member;
   // First request id and proposal id of this run. Those of all runs of a member must differ, so
@@ -31,7 +35,12 @@ struct ProposerOptions {
   size_t take_bytes_max = 4 << 20;
   Duration timeout = Seconds(7);  // 5 s + 2 election timeouts (etcd-v3-behaviour.md section 11)
   size_t requests_max = 65536;    // beyond either bound: too many requests
-  size_t bytes_max = 256 << 20;
+  size_t bytes_max = 256 << 20;   // control commands may exceed both by a sixteenth
+  // Writes that are proposed and not yet applied here. Further ones wait, in order.
+  size_t window_bytes = 8 << 20;
+  // A full window is emptied when nothing has left it for this long, because its writes may have
+  // been lost on the way to the leader.
+  Duration window_stall_max = Seconds(1);
   // Whether the store asks who has sent a command; empty: it does not.
   std::function<bool()> users_are_asked_for = {};
 };
@@ -59,8 +68,9 @@ class Proposer {
   void ProposeChange(kv::CommandKind kind, std::string_view request,
                      std::vector<raft::MemberChange> changes, raft::Term term, Done done);
 
-  // The raft stage's side (RaftStageOwner).
-  std::vector<raft::Proposal> TakeProposals(raft::Term term, bool leading);
+  // The raft stage's side (RaftStageOwner). Takes only control commands unless `admits_writes`.
+  std::vector<raft::Proposal> TakeProposals(raft::Term term, bool leading,
+                                            bool admits_writes = true);
   void OnFailed(const std::vector<raft::ProposalFailed>& failed);
   void OnRoleChange(const raft::RoleChange& change);
 
@@ -84,7 +94,9 @@ class Proposer {
     Bytes payload;
     Done done;
     uint16_t attempt = 0;
+    bool is_control = false;
     bool in_flight = false;
+    bool in_window = false;
     bool leader_lost = false;    // its leader went away while it was in flight
     bool maybe_skipped = false;  // its entry may be one that a snapshot has skipped
     raft::Term attempt_term;     // while in flight
@@ -99,6 +111,10 @@ class Proposer {
   uint64_t RequestIdOf(raft::ProposalId attempt) const;
   // Makes the request part of an attempt in `term`; nullopt if it is not to be proposed now.
   std::optional<raft::Proposal> StartAttempt(uint64_t request_id, raft::Term term, bool leading);
+  // Returns true if the request is a write that is still unanswered.
+  bool IsWrite(uint64_t request_id) const;
+  void LeaveWindow(Request& request);
+  void EmptyStalledWindow();
   // Its attempt was refused for a reason given by raft.
   void OnRefused(uint64_t request_id, Request& request, raft::RejectReason reason);
   // Its attempt is void; it rests before the next one.
@@ -119,6 +135,9 @@ class Proposer {
   uint64_t next_request_id_;
   absl::flat_hash_map<uint64_t, Request> requests_;
   std::vector<uint64_t> waiting_;  // to be proposed, in order
+  std::deque<uint64_t> delayed_;   // writes that flow control has held back, in order
+  size_t window_used_ = 0;         // bytes
+  Instant window_moved_;           // when a write last entered or left it
   // Refused: tried again when the leader changes or the timer runs, not with whatever happens next,
   // for a refusal by a connection that is not there comes back at once.
   std::vector<uint64_t> resting_;

@@ -237,6 +237,17 @@ TEST_F(ProposerTest, BoundsCountAndBytes) {
   EXPECT_EQ(answers_, std::vector<absl::Status>{kv::ErrTooManyRequests()});
 }
 
+TEST_F(ProposerTest, AControlCommandOvertakesWritesThatAreNotAdmitted) {
+  SetLeader(kSelf, 1);
+  Put(std::string(1000 - kv::kCommandHeaderBytes, 'a'));
+  proposer_.Propose(kv::CommandKind::kLeaseGrant, "grant", [](const kv::ApplyResult&) {});
+  const std::vector<Proposal> taken =
+      proposer_.TakeProposals(Term(1), /*leading=*/true, /*admits_writes=*/false);
+  ASSERT_EQ(taken.size(), 1u) << "although the write has used up bytes_max";
+  EXPECT_EQ(HeaderOf(taken[0]).kind, kv::CommandKind::kLeaseGrant);
+  Take(1, 1, /*leading=*/true);
+}
+
 TEST_F(ProposerTest, TooManyAtTheLeaderReachesTheClient) {
   SetLeader(kOther, 1);
   Put("a");

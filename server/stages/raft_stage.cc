@@ -1,6 +1,7 @@
 #include "server/stages/raft_stage.h"
 
 #include <utility>
+#include <variant>
 
 #include "raft/base/seeded_bug.h"
 #include "raft/base/text.h"
@@ -11,12 +12,13 @@ namespace conclave::server {
 using raft::Event;
 
 RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
-                     LogWatchdog* watchdog, RaftStageOwner* owner)
+                     LogWatchdog* watchdog, FlowControl* flow, RaftStageOwner* owner)
     : lane_(lane),
       core_(core),
       wal_(wal),
       transport_(transport),
       watchdog_(watchdog),
+      flow_(flow),
       owner_(owner) {
   transport_->SetReceiver({
       .received =
@@ -66,8 +68,13 @@ void RaftStage::Drain() {
   drain_posted_ = false;
   const Instant now = lane_->Now();
   draining_.swap(events_);
-  for (Event& event : draining_) core_->Step(now, std::move(event));
+  for (Event& event : draining_) Step(now, std::move(event));
   draining_.clear();
+  for (raft::Message& message : flow_->TakeDeferred()) {
+    core_->Step(now, raft::Received{std::move(message)});
+  }
+  if (flow_->ShouldTransferLeadership(now))
+    core_->Step(now, raft::TransferRequested{raft::kNoNode});
 
   std::vector<raft::Proposal> proposals = owner_->TakeProposals(core_->term(), core_->leading());
   if (!proposals.empty()) core_->Step(now, raft::Proposed{std::move(proposals)});
@@ -75,6 +82,16 @@ void RaftStage::Drain() {
     core_->Step(now, raft::ReadRequested{*read});
   }
   CarryOut(core_->TakeOutput());
+  if (flow_->HasDue()) Wake();
+}
+
+void RaftStage::Step(Instant now, Event event) {
+  if (auto* received = std::get_if<raft::Received>(&event)) {
+    if (!flow_->Admit(received->message)) return;
+  } else if (const auto* unreachable = std::get_if<raft::PeerUnreachable>(&event)) {
+    flow_->OnUnreachable(unreachable->peer);
+  }
+  core_->Step(now, std::move(event));
 }
 
 void RaftStage::CarryOut(raft::Output output) {

@@ -12,6 +12,7 @@
 #include "raft/core/core.h"
 #include "raft/transport/transport.h"
 #include "raft/wal/wal.h"
+#include "server/stages/flow_control.h"
 #include "server/stages/log_watchdog.h"
 
 namespace conclave::server {
@@ -52,7 +53,7 @@ class RaftStage {
  public:
   // None is owned; all must outlive the stage. Registers itself as the transport's receiver.
   RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
-            LogWatchdog* watchdog, RaftStageOwner* owner);
+            LogWatchdog* watchdog, FlowControl* flow, RaftStageOwner* owner);
   ~RaftStage();
   RaftStage(const RaftStage&) = delete;
   RaftStage& operator=(const RaftStage&) = delete;
@@ -71,6 +72,7 @@ class RaftStage {
   void Receive(raft::Message message);
   void Enqueue(raft::Event event);
   void Drain();
+  void Step(Instant now, raft::Event event);
   void CarryOut(raft::Output output);
   void StartAppend(raft::AppendTask task);
   void WatchRelease();
@@ -82,6 +84,7 @@ class RaftStage {
   raft::Wal* const wal_;
   raft::Transport* const transport_;
   LogWatchdog* const watchdog_;
+  FlowControl* const flow_;
   RaftStageOwner* const owner_;
 
   std::vector<raft::Event> events_;

@@ -22,14 +22,14 @@ ReadGate::~ReadGate() {
   if (timer_ != 0) lane_->CancelTimer(timer_);
 }
 
-void ReadGate::Read(Done done) {
+void ReadGate::Add(Done done, bool awaits_apply) {
   if (count_ >= options_.reads_max) {
     done(kv::ErrTooManyRequests());
     return;
   }
   if (!refusal_.ok()) return done(refusal_);
   ++count_;
-  waiting_.push_back({lane_->Now() + options_.timeout, std::move(done)});
+  waiting_.push_back({lane_->Now() + options_.timeout, std::move(done), awaits_apply});
   ArmTimer();
   wake_raft_();
 }
@@ -50,11 +50,25 @@ void ReadGate::OnReady(const std::vector<raft::ReadReady>& ready) {
       SIM_REACHED("stages.read.late_index");
       continue;
     }
-    if (read.index > applied_) SIM_REACHED("stages.read.waits_for_apply");
+    if (read.index > applied_) {
+      SIM_REACHED("stages.read.waits_for_apply");
+      SplitOffConfirmed(node.mapped());
+    }
     const raft::LogIndex wait_for = SEEDED_BUG(kReadBeforeApplied) ? raft::LogIndex(0) : read.index;
-    ready_.emplace(wait_for, std::move(node.mapped()));
+    if (!node.mapped().waiters.empty()) ready_.emplace(wait_for, std::move(node.mapped()));
   }
   OnApplied(applied_);
+}
+
+void ReadGate::SplitOffConfirmed(Batch& batch) {
+  std::vector<Waiter>& waiters = batch.waiters;
+  if (std::ranges::all_of(waiters, &Waiter::awaits_apply)) return;
+  SIM_REACHED("stages.read.confirmed_before_apply");
+  const auto confirmed = std::ranges::stable_partition(waiters, &Waiter::awaits_apply);
+  ready_.emplace(applied_, Batch{batch.asked,
+                                 {std::make_move_iterator(confirmed.begin()),
+                                  std::make_move_iterator(confirmed.end())}});
+  waiters.erase(confirmed.begin(), confirmed.end());
 }
 
 void ReadGate::OnFailed(const std::vector<raft::ReadFailed>& failed) {

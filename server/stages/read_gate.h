@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -37,7 +38,10 @@ class ReadGate {
   ReadGate(const ReadGate&) = delete;
   ReadGate& operator=(const ReadGate&) = delete;
 
-  void Read(Done done);
+  void Read(Done done) { Add(std::move(done), /*awaits_apply=*/true); }
+  // Like Read, but calls `done` as soon as a quorum has confirmed the leader. The state may then
+  // lack entries that are committed.
+  void ConfirmLeader(Done done) { Add(std::move(done), /*awaits_apply=*/false); }
   // While set, every read fails with it as soon as it would be answered: the state is wrong.
   void Refuse(const absl::Status& why) { refusal_ = why; }
 
@@ -57,12 +61,16 @@ class ReadGate {
   struct Waiter {
     Instant deadline;
     Done done;
+    bool awaits_apply = true;
   };
   struct Batch {
     Instant asked;
     std::vector<Waiter> waiters;
   };
 
+  void Add(Done done, bool awaits_apply);
+  // Moves the waiters that do not await apply into a batch that is due at once.
+  void SplitOffConfirmed(Batch& batch);
   void EndRest();
   void Tick();
   void ArmTimer();
