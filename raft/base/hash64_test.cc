@@ -26,6 +26,26 @@ TEST(Hash64Test, IsTheSameWithTheWidestInstructionsOfThisProcessor) {
   }
 }
 
+// Values are hashed where they lie in a row, at any address.
+TEST(Hash64Test, DoesNotDependOnAlignment) {
+  std::string value;
+  for (int i = 0; i < 100'000; ++i) value.push_back(static_cast<char>(i % 251));
+  const uint64_t expected = XXH3_64bits(value.data(), value.size());
+  for (size_t offset = 0; offset < 64; ++offset) {
+    const std::string row = std::string(offset, 'h') + value;
+    EXPECT_EQ(Hash64(std::string_view(row).substr(offset)), expected) << offset;
+  }
+}
+
+// Hash64 changes its implementation at this size.
+TEST(Hash64Test, ReadsNothingOutsideItsInput) {
+  for (size_t size = 230; size <= 270; ++size) {
+    const std::string input(size, 'x');
+    const std::string padded = "before" + input + "after";
+    EXPECT_EQ(Hash64(std::string_view(padded).substr(6, size)), Hash64(input)) << size;
+  }
+}
+
 TEST(Hash64Test, EveryByteCounts) {
   const std::string bytes(300, 'x');
   std::set<uint64_t> seen = {Hash64(bytes)};

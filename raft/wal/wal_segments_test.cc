@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {
@@ -124,6 +126,42 @@ TEST_F(WalSegmentsTest, ABusyLogKeepsABoundedNumberOfFreeFiles) {
   for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
   Release(30);
   EXPECT_THAT(Files(), Contains(::testing::EndsWith(".free")).Times(kFreeFilesBusyMax));
+}
+
+TEST_F(WalSegmentsTest, EachReleasePostponesTheRemovalOfSurplusFreeFiles) {
+  const auto free_files = [this] {
+    return std::ranges::count_if(Files(),
+                                 [](const std::string& name) { return name.ends_with(".free"); });
+  };
+  for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
+  Release(20);
+  world_.lane->Advance(Seconds(2));
+  Release(30);
+  world_.lane->Advance(Seconds(2));
+  EXPECT_EQ(free_files(), kFreeFilesBusyMax);
+  world_.lane->Advance(Seconds(2));
+  EXPECT_EQ(free_files(), kFreeFilesMax);
+}
+
+TEST_F(WalSegmentsTest, AClosedLogRemovesNoFilesLater) {
+  for (uint64_t i = 1; i <= 30; ++i) WriteHalf(i);
+  Release(30);
+  world_.wal.reset();
+  const std::vector<std::string> files = Files();
+  world_.lane->Advance(Seconds(10));
+  EXPECT_EQ(Files(), files);
+}
+
+TEST_F(WalSegmentsTest, AReusedWriteBufferCarriesNothingOverToTheNextWrite) {
+  uint64_t index = 0;
+  // Long and short writes alternate, within a segment and at the start of one.
+  for (const size_t bytes : {600, 1, 300, 5000, 2, 700, 700, 3}) {
+    ++index;
+    Write(TaskOf(Entries(index, index, 1, std::string(bytes, static_cast<char>('a' + index)))));
+  }
+  world_.fs.CrashAndLose();
+  ExpectRecovered();
+  EXPECT_EQ(world_.contents.entries.size(), index);
 }
 
 TEST_F(WalSegmentsTest, SurplusFreeFilesAreRemovedAtOnceWhenTheDiskIsFull) {
