@@ -57,6 +57,7 @@ class ApplyStage {
   // go meanwhile.
   void Hold() { holding_ = true; }
   void Release();
+  bool holding() const { return holding_; }
   // Forgets what is held, and goes on holding: whatever state comes will have it.
   void DropHeld();
   // The last entry that was given to Apply, applied or held; nothing if there was none in this run.

@@ -48,6 +48,15 @@ bool FlowControl::ShouldTransferLeadership(Instant now) {
   return stalled;
 }
 
+void FlowControl::WithholdPriority(std::vector<raft::Message>& messages) const {
+  if (backlog_->bytes() < 2 * options_.window_bytes) return;
+  for (raft::Message& message : messages) {
+    if (auto* response = std::get_if<raft::HeartbeatResponse>(&message.body)) {
+      response->priority = 0;
+    }
+  }
+}
+
 size_t FlowControl::Room() const {
   if (rebuilding_()) return SIZE_MAX;
   const bool leading = core_->leading();
@@ -65,7 +74,13 @@ bool FlowControl::IsStale(const Deferred& deferred) const {
 bool FlowControl::Admit(raft::Message& message) {
   if (message.term != core_->term() || (deferred_.empty() && Room() > 0)) return true;
   if (!core_->leading()) {
-    if (!IsAppend(message)) return true;
+    auto* append = std::get_if<raft::AppendRequest>(&message.body);
+    if (append == nullptr) return true;
+    // A leader repeats a probe until it is answered. Without its entries it can be answered now.
+    if (RepeatsDeferredEntries(*append)) {
+      append->entries.clear();
+      return true;
+    }
     DeferEntries(std::move(message));
     return false;
   }
@@ -73,6 +88,12 @@ bool FlowControl::Admit(raft::Message& message) {
   if (request == nullptr) return true;
   DeferWrites(message);
   return !request->proposals.empty();
+}
+
+bool FlowControl::RepeatsDeferredEntries(const raft::AppendRequest& request) const {
+  if (deferred_.empty() || IsStale(deferred_.front())) return false;
+  const auto& first = std::get<raft::AppendRequest>(deferred_.front().message.body);
+  return !first.entries.empty() && first.prev_index == request.prev_index;
 }
 
 // A request without entries waits too: it would be rejected if it overtook those before it.

@@ -32,8 +32,8 @@ struct FlowControlOptions {
 
 class FlowControl {
  public:
-  // Nothing is owned. `rebuilding` returns true while the member replaces its state: it then needs
-  // the log to grow although it applies nothing, and StateRebuild bounds the backlog.
+  // Nothing is owned. `rebuilding` returns true while the member holds entries to replace its
+  // state: it then needs the log to grow, and StateRebuild bounds the backlog.
   FlowControl(const FlowControlOptions& options, const raft::Core* core, const Backlog* backlog,
               raft::Transport* transport, std::function<bool()> rebuilding);
 
@@ -45,6 +45,9 @@ class FlowControl {
   // Returns true, once per leader_stall_max, while this leader's engine stalls the whole cluster.
   // Must be called in every drain.
   bool ShouldTransferLeadership(Instant now);
+
+  // Removes this member's leader priority from `messages` while it would stall as a leader.
+  void WithholdPriority(std::vector<raft::Message>& messages) const;
 
   // Keeps the part of `message` that has to wait. Returns false if nothing of it is left to step.
   bool Admit(raft::Message& message);
@@ -65,6 +68,7 @@ class FlowControl {
   size_t Room() const;
   // Returns true if the term or this member's role has changed since the message was deferred.
   bool IsStale(const Deferred& deferred) const;
+  bool RepeatsDeferredEntries(const raft::AppendRequest& request) const;
   void DeferEntries(raft::Message message);
   void DeferWrites(raft::Message& message);
 

@@ -90,7 +90,7 @@ TEST_F(FlowControlTest, ASlowLeaderMakesItsOwnWritersWait) {
   cluster_->Run(Milliseconds(500));
   EXPECT_EQ(Unapplied(leader_), kWindowPuts);
   cluster_->Run(Seconds(5));
-  EXPECT_EQ(Unapplied(leader_), 3 * kWindowPuts);
+  EXPECT_EQ(Unapplied(leader_), kWindowPuts) << "there is still room for forwarded writes";
   node(leader_).apply().Release();
   cluster_->Run(Seconds(1));
   EXPECT_EQ(Count(puts, absl::OkStatus()), puts.size());
@@ -190,6 +190,57 @@ TEST_F(FlowControlTest, ASlowFollowerStillAnswersHeartbeatsAndVotes) {
   cluster_->Crash(leader_);
   ASSERT_TRUE(cluster_->RunUntilLeader());
   EXPECT_EQ(cluster_->leader(), other);
+}
+
+// Returns a backlog of one entry that exceeds kLimitsBelowOneValue.
+Backlog OneValue() {
+  raft::RecoveredState recovered;
+  recovered.entries = {{raft::Term(1), raft::LogIndex(1), raft::EntryKind::kNoop,
+                        Bytes::Copy(std::string(kValueBytes, 'v'))}};
+  return Backlog(recovered);
+}
+
+constexpr FlowControlOptions kLimitsBelowOneValue = {.window_bytes = 1, .follower_bytes_max = 1};
+
+TEST_F(FlowControlTest, AMemberWithALongBacklogClaimsNoPriority) {
+  Start();
+  Backlog backlog = OneValue();
+  const FlowControl flow(kLimitsBelowOneValue, &node(follower_).core(), &backlog, nullptr,
+                         [] { return false; });
+  const auto claimed = [&] {
+    raft::HeartbeatResponse response;
+    response.priority = 5;
+    std::vector<raft::Message> messages = {
+        {node(follower_).id(), node(leader_).id(), term_, response}};
+    flow.WithholdPriority(messages);
+    return std::get<raft::HeartbeatResponse>(messages[0].body).priority;
+  };
+  EXPECT_EQ(claimed(), 0u);
+  backlog.OnApplied(raft::LogIndex(1));
+  EXPECT_EQ(claimed(), 5u);
+}
+
+TEST_F(FlowControlTest, ASlowFollowerAnswersARepeatedProbeWithoutTakingItsEntries) {
+  Start();
+  node(follower_).apply().Hold();
+  Puts(leader_, 1);
+  cluster_->Run(Milliseconds(500));
+  const Backlog backlog = OneValue();
+  FlowControl flow(kLimitsBelowOneValue, &node(follower_).core(), &backlog, nullptr,
+                   [] { return false; });
+  const auto append_after = [&](uint64_t index) {
+    raft::AppendRequest request;
+    request.prev_index = raft::LogIndex(index);
+    request.entries = {{term_, raft::LogIndex(index + 1), raft::EntryKind::kNoop, Bytes()}};
+    return raft::Message{node(leader_).id(), node(follower_).id(), term_, request};
+  };
+  raft::Message probe = append_after(7);
+  EXPECT_FALSE(flow.Admit(probe));
+  probe = append_after(7);
+  ASSERT_TRUE(flow.Admit(probe));
+  EXPECT_TRUE(std::get<raft::AppendRequest>(probe.body).entries.empty());
+  raft::Message next = append_after(8);
+  EXPECT_FALSE(flow.Admit(next));
 }
 
 TEST_F(FlowControlTest, AFollowerWithAnUncommittedBacklogKeepsTakingEntries) {

@@ -146,7 +146,8 @@ Node::Node(const NodeOptions& options, const NodeParts& parts, raft::RecoveredSt
                      [this] {
                        if (observer_ != nullptr) observer_->OnMayServe();
                      }}),
-      flow_(options.flow, &core_, &backlog_, &transport_, [this] { return rebuild_.under_way(); }),
+      flow_(options.flow, &core_, &backlog_, &transport_,
+            [this] { return rebuild_.under_way() && apply_.holding(); }),
       raft_(parts.lane, &core_, parts.wal, &transport_, &log_watchdog_, &flow_, this) {
   parts.peers->SetHandler(PeerMethod::kSnapshotChunk,
                           [this](std::string_view request, PeerCalls::Answer answer) {

@@ -139,7 +139,7 @@ void Proposer::LeaveWindow(Request& request) {
 }
 
 void Proposer::EmptyStalledWindow() {
-  if (window_used_ < options_.window_bytes) return;
+  if (leading_ || window_used_ < options_.window_bytes) return;
   if (lane_->Now() - window_moved_ < options_.window_stall_max) return;
   SIM_REACHED("stages.proposal.window_stalled");
   for (auto& [id, request] : requests_) LeaveWindow(request);
@@ -222,13 +222,18 @@ void Proposer::Rest(uint64_t request_id, Request& request) {
 }
 
 void Proposer::EndRest() {
-  waiting_.insert(waiting_.begin(), resting_.begin(), resting_.end());
+  // Retried writes are older than those that flow control holds back.
+  const auto writes = std::ranges::stable_partition(
+      resting_, [this](uint64_t id) { return delayed_.empty() || !IsWrite(id); });
+  delayed_.insert(delayed_.begin(), writes.begin(), writes.end());
+  waiting_.insert(waiting_.begin(), resting_.begin(), writes.begin());
   resting_.clear();
   if ((!waiting_.empty() || !delayed_.empty()) && leader_known_) wake_raft_();
 }
 
 void Proposer::OnRoleChange(const raft::RoleChange& change) {
   leader_known_ = change.leader != raft::kNoNode;
+  leading_ = change.leader == options_.member;
   if (!leader_known_) {
     for (auto& [id, request] : requests_) request.leader_lost |= request.in_flight;
   }
@@ -246,6 +251,7 @@ void Proposer::Complete(const kv::CommandHeader& header, kv::ApplyResult result)
   Request& request = node.mapped();
   bytes_ -= request.payload.size();
   LeaveWindow(request);
+  if (!request.is_control) window_moved_ = lane_->Now();
   while (!deadlines_.empty() && !requests_.contains(deadlines_.front().second)) {
     deadlines_.pop_front();
   }

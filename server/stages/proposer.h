@@ -38,8 +38,8 @@ struct ProposerOptions {
   size_t bytes_max = 256 << 20;   // control commands may exceed both by a sixteenth
   // Writes that are proposed and not yet applied here. Further ones wait, in order.
   size_t window_bytes = 8 << 20;
-  // A full window is emptied when nothing has left it for this long, because its writes may have
-  // been lost on the way to the leader.
+  // A follower empties a full window when none of its writes was applied for this long, because
+  // they may have been lost on the way to the leader.
   Duration window_stall_max = Seconds(1);
   // Whether the store asks who has sent a command; empty: it does not.
   std::function<bool()> users_are_asked_for = {};
@@ -144,6 +144,7 @@ class Proposer {
   std::deque<std::pair<Instant, uint64_t>> deadlines_;  // in order: the timeout is one and the same
   size_t bytes_ = 0;
   bool leader_known_ = false;
+  bool leading_ = false;
   raft::Term applied_term_;
   TimerId timer_ = 0;
   uint64_t failed_total_ = 0;

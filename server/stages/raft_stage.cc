@@ -73,8 +73,9 @@ void RaftStage::Drain() {
   for (raft::Message& message : flow_->TakeDeferred()) {
     core_->Step(now, raft::Received{std::move(message)});
   }
-  if (flow_->ShouldTransferLeadership(now))
+  if (flow_->ShouldTransferLeadership(now)) {
     core_->Step(now, raft::TransferRequested{raft::kNoNode});
+  }
 
   std::vector<raft::Proposal> proposals = owner_->TakeProposals(core_->term(), core_->leading());
   if (!proposals.empty()) core_->Step(now, raft::Proposed{std::move(proposals)});
@@ -95,6 +96,7 @@ void RaftStage::Step(Instant now, Event event) {
 }
 
 void RaftStage::CarryOut(raft::Output output) {
+  flow_->WithholdPriority(output.messages);
   if (output.append) owner_->OnAppend(*output.append);
   // The leader's requests leave before its own write is handed over, so that the disks work at the
   // same time.
