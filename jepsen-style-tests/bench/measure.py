@@ -8,6 +8,7 @@ import sys
 import time
 
 from bench.compaction import Compactor
+from bench.device import DeviceWrites
 from bench.rows import Row
 from bench.sized import SERVER_FLAGS, Dataset, compaction_period_s
 from cluster import Binary, Cluster
@@ -53,11 +54,15 @@ class Runner:
         """Loads all keys, then measures under compaction. The warm-up lasts until overwritten values are first removed."""
         dataset.fill(self._bench, cluster.endpoints)
         period_s = compaction_period_s(self._seconds or DATASET_LOAD_S)
-        with Compactor(cluster.endpoints[0], period_s) as compactor:
+        with Compactor(cluster.endpoints[0], period_s) as compactor, \
+                DeviceWrites(cluster.members[0].data_dir, after_s=2 * period_s) as device:
             result = self._load(row, cluster, *dataset.arguments(), f"--warm-up={2 * period_s}", default_s=DATASET_LOAD_S)
         result["compactions"] = compactor.compactions
+        value_bytes = dataset.value_bytes * row.members
         if result["device_bytes_per_op"] is not None:
-            result["device_bytes_per_value_byte"] = result["device_bytes_per_op"] / dataset.value_bytes / row.members
+            result["dirtied_bytes_per_value_byte"] = result["device_bytes_per_op"] / value_bytes
+        if device.bytes is not None and result["operations"]:
+            result["device_bytes_per_value_byte"] = device.bytes / result["operations"] / value_bytes
         if result["errors"]:
             print(f"{row.name} {cluster.binary.kind}: {result['errors']} calls failed, the first with: {result['first_error']}",
                   file=sys.stderr)

@@ -56,8 +56,9 @@ GAP = Figure("longest_gap_ms", "ms longest gap", lower_is_better=True, at_most=1
 def _sized_puts(name: str, members: int, dataset: Dataset, ratio: float, outstanding: int = 64) -> Row:
     written = Figure("device_bytes_per_value_byte", "device B/B", lower_is_better=True,
                      at_most=2.6 if dataset.value_bytes >= 4 * KIB else None)
-    return Row(name, members, (_rate(ratio), _cpu(None), GAP, written), ("--op=put", f"--outstanding={outstanding}"),
-               dataset=dataset)
+    dirtied = Figure("dirtied_bytes_per_value_byte", "dirtied B/B", lower_is_better=True)
+    return Row(name, members, (_rate(ratio), _cpu(None), GAP, written, dirtied),
+               ("--op=put", f"--outstanding={outstanding}"), dataset=dataset)
 
 
 ROWS = (
