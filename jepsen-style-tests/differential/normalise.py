@@ -29,6 +29,8 @@ RULES = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
     (r'^("TTL" : )[1-9]\d*(?=\n"GrantedTTL" : [1-9])', r"\1<time>"),
     (r'("(?:%s)" ?: ?)[1-9]\d*\b' % "|".join(OWN_NUMBERS), r"\1<own>"),
     (r'("[vV]ersion" ?: ?)"\d+\.\d+\.\d+[\w.+-]*"', r'\1"<version>"'),
+    # member add, update, promote and remove pad ids to 16 digits with blanks
+    (r"^Member +(<\w+> [a-z ]+ cluster) +<cluster>$", r"Member \1 <cluster>"),
     # endpoint status, simple then table: version, size, is leader, is learner, term, index, applied index
     (r"^((?:http://)?<client\d>, <member\d>, )\d+\.\d+\.\d+[\w.+-]*, [\d.]+ [kMG]?B, (\w+, \w+),"
      r" [1-9]\d*, [1-9]\d*, [1-9]\d*,",

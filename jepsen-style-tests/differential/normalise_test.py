@@ -42,6 +42,11 @@ class NormaliserTest(unittest.TestCase):
             self.normaliser.forget()
             self.assertEqual(self.normaliser.text(f"m/{number:x}\n{number}"), "m/<id1>\n<id1>")
 
+    def test_the_padding_of_short_ids_goes(self):
+        normaliser = Normaliser({"a2202b70d305": "<cluster>"})
+        self.assertEqual(normaliser.text("Member  5a2202b70d30501 removed from cluster     a2202b70d305"),
+                         "Member <id1> removed from cluster <cluster>")
+
     def test_ordinary_text_and_numbers_stay(self):
         for text in ("k\nvalue\n", "OK", "deleted 3", '"Revision" : 17', '"Count" : 2', '"Version" : 3',
                      '"Lease" : 0', "compacted revision 12", "1234abcd", "00000000000000000042"):
