@@ -146,6 +146,9 @@ inline Policy PolicyOf(const v3electionpb::ResignRequest&) { return {.access = A
 inline Policy PolicyOf(const grpc::health::v1::HealthCheckRequest&) {
   return {.access = Access::kAnybody};
 }
+inline Policy PolicyOf(const grpc::health::v1::HealthListRequest&) {
+  return {.access = Access::kAnybody};
+}
 inline Policy PolicyOf(const conclavepb::ConfigurationCheckRequest&) {
   return {.access = Access::kUser, .learner = true, .fenced = true};
 }

@@ -24,6 +24,15 @@ AuditedCall::~AuditedCall() {
   if (!written_) Write(absl::CancelledError("the client has left"));
 }
 
+void AuditedCall::Send(const google::protobuf::MessageLite& message) {
+  NoteResult(message);
+  call_->Send(message);
+}
+
+void AuditedCall::NoteResult(const google::protobuf::MessageLite& response) {
+  if (!result_) result_ = AuditResultOf(response);
+}
+
 void AuditedCall::Finish(const absl::Status& status) {
   if (!written_) Write(status);
   call_->Finish(status);
@@ -37,7 +46,8 @@ void AuditedCall::Abandon() {
 void AuditedCall::Write(const absl::Status& outcome) {
   written_ = true;
   const std::unique_ptr<google::protobuf::Message> request = request_();
-  log_->Write(SourceOf(*this, method_), request.get(), outcome, lane_->Now() - begun_);
+  log_->Write(SourceOf(*this, method_), request.get(), outcome, lane_->Now() - begun_,
+              result_ ? &*result_ : nullptr);
 }
 
 }  // namespace conclave::server

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -33,7 +34,7 @@ class AuditedCall final : public Call {
   }
   Instant deadline() const override { return call_->deadline(); }
   bool open() const override { return call_->open(); }
-  void Send(const google::protobuf::MessageLite& message) override { call_->Send(message); }
+  void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view message) override { call_->SendBytes(message); }
   void BeginMessage(size_t bytes) override { call_->BeginMessage(bytes); }
   void SendPart(std::string part) override { call_->SendPart(std::move(part)); }
@@ -46,6 +47,7 @@ class AuditedCall final : public Call {
   void SetHandler(std::unique_ptr<StreamHandler> handler) override {
     call_->SetHandler(std::move(handler));
   }
+  void NoteResult(const google::protobuf::MessageLite& response) override;
 
  private:
   void Write(const absl::Status& outcome);
@@ -56,6 +58,7 @@ class AuditedCall final : public Call {
   const std::string method_;
   const Request request_;
   const Instant begun_;
+  std::optional<AuditResult> result_;
   bool written_ = false;
 };
 

@@ -64,6 +64,15 @@ TEST(HealthServiceTest, OnlyTheWholeServerIsKnown) {
   EXPECT_TRUE(absl::IsNotFound(api.StatusOf(kHealthCheck, HealthOf("etcdserverpb.KV"))));
 }
 
+TEST(HealthServiceTest, ListNamesTheWholeServer) {
+  TestApi api;
+  const auto response = api.Ask<grpc::health::v1::HealthListResponse>(
+      "/grpc.health.v1.Health/List", grpc::health::v1::HealthListRequest());
+  ASSERT_TRUE(response.ok()) << response.status();
+  ASSERT_EQ(response->statuses().size(), 1);
+  EXPECT_EQ(response->statuses().at("").status(), HealthCheckResponse::SERVING);
+}
+
 TEST(HealthServiceTest, AWatchGetsOneAnswerAndStaysOpen) {
   TestApi api;
   const auto known = api.Start(0, kHealthWatch, HealthOf("").SerializeAsString());

@@ -11,6 +11,8 @@ namespace {
 
 using grpc::health::v1::HealthCheckRequest;
 using grpc::health::v1::HealthCheckResponse;
+using grpc::health::v1::HealthListRequest;
+using grpc::health::v1::HealthListResponse;
 
 void Answer(const CallRef& call, const HealthCheckRequest& request, bool stay) {
   HealthCheckResponse response;
@@ -31,6 +33,13 @@ void AddHealthService(DispatchTable& table, const ApiContext& context) {
       table, "/grpc.health.v1.Health/Check", context,
       [](const ApiContext&, const CallRef& call, HealthCheckRequest& request, std::string_view) {
         Answer(call, request, /*stay=*/false);
+      });
+  AddUnary<HealthListRequest>(
+      table, "/grpc.health.v1.Health/List", context,
+      [](const ApiContext&, const CallRef& call, HealthListRequest&, std::string_view) {
+        HealthListResponse response;
+        (*response.mutable_statuses())[""].set_status(HealthCheckResponse::SERVING);
+        call->Reply(response);
       });
   // The status never changes, so a watch gets one answer and stays open until the client leaves.
   AddServerStream<HealthCheckRequest>(

@@ -123,6 +123,7 @@ void ProposeAndReply(const ApiContext& context, const CallRef& call, kv::Command
       [node, call](kv::ApplyResult result) {
         if (!result.status.ok()) return call->Finish(result.status);
         R& response = std::get<R>(result.response);
+        call->NoteResult(response);
         if (!result.whole) return call->Finish(AnswerNotMade(response.header().revision()));
         node->FillHeader(response.mutable_header());
         call->Reply(response);
@@ -176,6 +177,7 @@ CallRef Audited(const ApiContext& context, const CallRef& call, const std::strin
                 std::string_view bytes) {
   if (context.audit_log == nullptr) return call;
   if constexpr (std::is_same_v<Request, grpc::health::v1::HealthCheckRequest>) return call;
+  if constexpr (std::is_same_v<Request, grpc::health::v1::HealthListRequest>) return call;
   const auto parse = [bytes = std::string(bytes)]() -> std::unique_ptr<google::protobuf::Message> {
     auto request = std::make_unique<Request>();
     return kv::ParseNested(bytes, kv::kNestedInRequestMax, *request) ? std::move(request) : nullptr;

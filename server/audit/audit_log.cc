@@ -216,7 +216,7 @@ AuditLog::~AuditLog() {
 }
 
 void AuditLog::Write(const CallSource& source, const google::protobuf::Message* request,
-                     const absl::Status& outcome, Duration took) {
+                     const absl::Status& outcome, Duration took, const AuditResult*) {
   const int64_t now = clock_->WallMilliseconds();
   AuditRecord record(values_);
   record.Number(AuditField::kTime, now);

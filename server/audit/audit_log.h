@@ -19,6 +19,7 @@
 #include "raft/base/clock.h"
 #include "raft/base/time.h"
 #include "server/audit/audit_output.h"
+#include "server/audit/audit_result.h"
 #include "server/limits/call_source.h"
 
 namespace conclave::server {
@@ -44,9 +45,10 @@ class AuditLog {
   AuditLog(const AuditLog&) = delete;
   AuditLog& operator=(const AuditLog&) = delete;
 
-  // A call, or a message of a stream, is over. `request` is null if it could not be read.
+  // A call, or a message of a stream, is over. `request` is null if it could not be read. `result`
+  // is null unless the request is known to have been executed.
   void Write(const CallSource& source, const google::protobuf::Message* request,
-             const absl::Status& outcome, Duration took);
+             const absl::Status& outcome, Duration took, const AuditResult* result = nullptr);
 
   // Waits until all lines so far are written or dropped; false if that takes longer than `limit`.
   bool Flush(Duration limit);

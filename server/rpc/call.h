@@ -99,6 +99,10 @@ class Call {
   // Sets who is told of later events; at most once, from the method's start function.
   virtual void SetHandler(std::unique_ptr<StreamHandler> handler) = 0;
 
+  // Reports the result of the request to the audit log. Send does this too, so it is needed only
+  // for a response that is sent as bytes or not at all.
+  virtual void NoteResult(const google::protobuf::MessageLite& /*response*/) {}
+
   // Unary convenience: the one response and OK, or the error.
   void Reply(const google::protobuf::MessageLite& message) {
     Send(message);
