@@ -12,10 +12,10 @@
 
 namespace conclave::kv {
 
-// What etcd has on most machines; a file may have another power of two between the bounds.
+// etcd uses the machine's page size: 4 KiB on most, 64 KiB on ppc64le and some arm64 kernels.
 inline constexpr uint32_t kBoltPageBytes = 4096;
 inline constexpr uint32_t kBoltPageBytesMin = 512;
-inline constexpr uint32_t kBoltPageBytesMax = 16384;
+inline constexpr uint32_t kBoltPageBytesMax = 65536;
 
 inline constexpr size_t kBoltPageHeaderBytes = 16;
 inline constexpr size_t kBoltElementBytes = 16;

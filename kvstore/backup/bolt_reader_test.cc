@@ -150,6 +150,33 @@ TEST_F(BoltReaderTest, ABucketMayLieInAValue) {
   EXPECT_THAT(ErrorOf(image), HasSubstr("no snapshot of etcd or conclave"));
 }
 
+TEST_F(BoltReaderTest, ReadsPagesOfEverySizeUpTo64KiB) {
+  for (uint32_t size = 512; size <= 65536; size *= 2) {
+    SCOPED_TRACE(size);
+    std::string image;
+    for (uint64_t page = 0; page < 2; ++page) {
+      PutBoltPageHeader({.page = page, .kind = BoltPageKind::kMeta}, image);
+      PutBoltMeta({.page_bytes = size, .root = 2, .pages = 4, .transaction = 5 - page}, image);
+      image.resize((page + 1) * size);
+    }
+    PutBoltPageHeader({.page = 2, .kind = BoltPageKind::kLeaf, .elements = 1}, image);
+    PutBoltLeafElement(
+        {.is_bucket = 1, .position = kBoltElementBytes, .key_bytes = 1, .value_bytes = 16}, image);
+    image += "b";
+    PutFixed64(image, 3);
+    image.resize(size_t{3} * size);
+    PutBoltPageHeader({.page = 3, .kind = BoltPageKind::kLeaf, .elements = 1}, image);
+    PutBoltLeafElement({.position = kBoltElementBytes, .key_bytes = 1, .value_bytes = 2}, image);
+    image += "kvv";
+    image.resize(size_t{4} * size);
+    absl::StatusOr<BoltReader> reader = Open(image);
+    ASSERT_TRUE(reader.ok()) << reader.status();
+    EXPECT_THAT(*Read(*reader, "b"), ElementsAre(Pair("k", "vv")));
+    image[20] ^= 1;
+    EXPECT_TRUE(Open(image).ok()) << "the second meta page is enough";
+  }
+}
+
 TEST_F(BoltReaderTest, NamesWhatIsDamaged) {
   const std::string whole = Image();
   const uint64_t branch = FindBranch(whole);

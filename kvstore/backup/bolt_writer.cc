@@ -1,6 +1,7 @@
 #include "kvstore/backup/bolt_writer.h"
 
 #include <algorithm>
+#include <span>
 
 #include "raft/base/check.h"
 
@@ -11,6 +12,9 @@ namespace {
 // its end is a sixteenth at most, however large the records are.
 constexpr size_t kFullBytes = 64 << 10;
 
+// bbolt panics when it rebalances a page whose parent has fewer children.
+constexpr size_t kChildrenMin = 2;
+
 // The first two and the last.
 constexpr uint64_t kFixedPages = 3;
 // Each level of each bucket ends with a page that may hold little.
@@ -19,6 +23,14 @@ constexpr uint64_t kLastPages = 16;
 constexpr uint64_t PagesOf(uint64_t bytes) { return (bytes + kBoltPageBytes - 1) / kBoltPageBytes; }
 
 }  // namespace
+
+size_t BoltWriter::OpenPage::BytesOfLast(size_t count) const {
+  size_t sum = 0;
+  for (const Element& element : std::span(elements).last(count)) {
+    sum += element.key_bytes + element.value_bytes;
+  }
+  return sum;
+}
 
 uint64_t BoltWriter::PagesFor(uint64_t record_bytes) {
   // Pages name those below them by their first keys: less than the rest of the fifteenth.
@@ -57,23 +69,32 @@ void BoltWriter::AddTo(size_t level, std::string_view key, std::string_view valu
                            .value_bytes = static_cast<uint32_t>(value.size()),
                            .child = child});
   page.bytes.append(key).append(value);
-  if (page.elements.size() * kBoltElementBytes + page.bytes.size() >= kFullBytes) Close(level);
+  // A full branch is written only when the next one has enough children, because any child may be
+  // the last.
+  const size_t kept = level == 0 ? 0 : kChildrenMin;
+  if (page.elements.size() < 2 * kept) return;
+  const size_t bytes = (page.elements.size() - kept) * kBoltElementBytes + page.bytes.size() -
+                       page.BytesOfLast(kept);
+  if (bytes >= kFullBytes) Close(level, kept);
 }
 
-void BoltWriter::Close(size_t level) {
-  OpenPage page = std::exchange(levels_[level], {});
+void BoltWriter::Close(size_t level, size_t kept) {
+  OpenPage& page = levels_[level];
+  const std::span<const Element> last = std::span(page.elements).last(kept);
+  const OpenPage next{.elements = {last.begin(), last.end()},
+                      .bytes = page.bytes.substr(page.bytes.size() - page.BytesOfLast(kept))};
+  page.elements.resize(page.elements.size() - kept);
+  page.bytes.resize(page.bytes.size() - next.bytes.size());
   const uint64_t number = Write(level == 0 ? BoltPageKind::kLeaf : BoltPageKind::kBranch, page);
   const std::string first_key = page.bytes.substr(0, page.elements.front().key_bytes);
-  page.elements.clear();
-  page.bytes.clear();
-  levels_[level] = std::move(page);  // for its buffers
+  page = next;  // a copy, so that the page keeps its buffers
   AddTo(level + 1, first_key, {}, number);
 }
 
 void BoltWriter::EndBucket() {
   size_t level = 0;
   for (; level + 1 < levels_.size(); ++level) {
-    if (!levels_[level].elements.empty()) Close(level);
+    if (!levels_[level].elements.empty()) Close(level, /*kept=*/0);
   }
   // Nothing is above this one, so it is the root, unless all it says is where that is.
   const OpenPage& top = levels_[level];

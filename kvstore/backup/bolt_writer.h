@@ -50,6 +50,9 @@ class BoltWriter {
   struct OpenPage {
     std::vector<Element> elements;
     std::string bytes;  // of keys and values
+
+    // Returns the size of the keys and values of the last `count` elements.
+    size_t BytesOfLast(size_t count) const;
   };
   struct Bucket {
     std::string name;
@@ -57,8 +60,8 @@ class BoltWriter {
   };
 
   void AddTo(size_t level, std::string_view key, std::string_view value, uint64_t child);
-  // Writes the page, and adds it to the one above.
-  void Close(size_t level);
+  // Writes the page and adds it to the level above. Its last `kept` elements start the next page.
+  void Close(size_t level, size_t kept);
   uint64_t Write(BoltPageKind kind, const OpenPage& page, bool of_buckets = false);
   void WriteMetas();
   void WriteRoot();

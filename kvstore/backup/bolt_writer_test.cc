@@ -92,6 +92,21 @@ TEST(BoltWriterTest, TreesGrowAsHighAsTheyMust) {
   EXPECT_GT(walked->depth, 3u);
 }
 
+// The walker rejects such a branch. With these keys a page is full after two or four elements, so
+// the counts leave every possible remainder on three levels.
+TEST(BoltWriterTest, NoBranchHasOneChild) {
+  for (const size_t key_bytes : {kBoltKeyBytesMax, kBoltKeyBytesMax / 2}) {
+    Database database;
+    for (size_t count = 1; count <= 40; ++count) {
+      database["key"][std::string(key_bytes, static_cast<char>('A' + count))] = "value";
+      const absl::StatusOr<WalkedImage> walked =
+          ImageWalker::Walk(Write(database, 3 * BoltWriter::PagesFor(BytesOf(database))));
+      ASSERT_TRUE(walked.ok()) << count << " keys of " << key_bytes << ": " << walked.status();
+      EXPECT_EQ(walked->buckets.at("key").size(), count);
+    }
+  }
+}
+
 TEST(BoltWriterTest, SaysWhenThereAreTooFewPages) {
   const Database database = {{"key", {{"a", std::string(50'000, 'a')}}}};
   EXPECT_EQ(Write(database, 10), "");

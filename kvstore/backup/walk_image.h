@@ -123,6 +123,8 @@ class ImageWalker {
       leaf_depth_ = depth;
     } else if (header.kind != BoltPageKind::kBranch || header.elements == 0) {
       return Fail(fmt::format("page {} is no part of a tree", number));
+    } else if (header.elements == 1) {
+      return Fail(fmt::format("branch page {} has one child, on which bbolt panics", number));
     }
     for (size_t i = 0; i < header.elements && error_.empty(); ++i) {
       const char* const at = page.data() + kBoltPageHeaderBytes + i * kBoltElementBytes;
