@@ -40,7 +40,10 @@ class Place {
 class SnapshotReply : public PacedAnswer {
  public:
   SnapshotReply(const ApiContext& context, CallRef call, std::unique_ptr<Place> place)
-      : PacedAnswer(context, std::move(call)), place_(std::move(place)) {}
+      : PacedAnswer(context, std::move(call)),
+        place_(std::move(place)),
+        stream_(std::make_shared<SnapshotStream>(WithoutPatch(context.options->reported_version))) {
+  }
 
   // A piece as it is made, as it is sent, and in the call's queue.
   static uint64_t MemoryFor(const SnapshotOptions& options) { return 8 * options.piece_bytes; }
@@ -137,7 +140,7 @@ class SnapshotReply : public PacedAnswer {
   }
 
   std::unique_ptr<Place> place_;
-  const std::shared_ptr<SnapshotStream> stream_ = std::make_shared<SnapshotStream>();
+  const std::shared_ptr<SnapshotStream> stream_;
   SharedView view_;
   Instant begun_at_{};
   Instant next_at_{};

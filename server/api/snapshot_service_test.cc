@@ -38,6 +38,7 @@ class SnapshotServiceTest : public ::testing::Test {
     uint64_t remaining = 0;
     for (const SnapshotResponse& response : call.TakeSent<SnapshotResponse>()) {
       EXPECT_FALSE(response.has_header());
+      EXPECT_EQ(response.version(), "3.6.0");
       EXPECT_LE(response.blob().size(), 32'768u);
       if (!file.empty() && remaining > 0) {
         EXPECT_EQ(response.remaining_bytes() + response.blob().size(), remaining);

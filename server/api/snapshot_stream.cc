@@ -18,13 +18,15 @@ constexpr size_t kBlobBytesMax = 32 << 10;
 // SnapshotResponse (etcd-v3-wire.md section 3.7).
 constexpr char kRemainingTag = kv::WireTag(2, kv::kVarintWire);
 constexpr char kBlobTag = kv::WireTag(3, kv::kLengthDelimitedWire);
+constexpr char kStorageVersionTag = kv::WireTag(4, kv::kLengthDelimitedWire);
 
-std::string Message(uint64_t remaining, std::string_view blob) {
-  constexpr size_t kNumbersMax = 16;
+std::string Message(uint64_t remaining, std::string_view blob, std::string_view version) {
+  constexpr size_t kNumbersMax = 24;
   std::string message;
-  message.reserve(blob.size() + kNumbersMax);
+  message.reserve(blob.size() + version.size() + kNumbersMax);
   kv::AppendNumberField(kRemainingTag, static_cast<int64_t>(remaining), message);
   kv::AppendBytesField(kBlobTag, blob, message);
+  kv::AppendBytesField(kStorageVersionTag, version, message);
   return message;
 }
 
@@ -59,10 +61,10 @@ absl::StatusOr<SnapshotStream::Piece> SnapshotStream::Next(const kv::StoreView& 
     const std::string_view blob = rest.substr(0, kBlobBytesMax);
     rest.remove_prefix(blob.size());
     remaining_ -= blob.size();
-    piece.messages.push_back(Message(remaining_, blob));
+    piece.messages.push_back(Message(remaining_, blob, version_));
   }
   piece.last = image_->complete();
-  if (piece.last) piece.messages.push_back(Message(0, digest_.Finish()));
+  if (piece.last) piece.messages.push_back(Message(0, digest_.Finish(), version_));
   return piece;
 }
 

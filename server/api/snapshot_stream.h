@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -32,6 +33,9 @@ class Sha256 {
 
 class SnapshotStream {
  public:
+  // `version` is the storage version that every message names, such as "3.6.0".
+  explicit SnapshotStream(std::string version) : version_(std::move(version)) {}
+
   struct Piece {
     std::vector<std::string> messages;  // SnapshotResponses as bytes; maybe none
     bool last = false;
@@ -40,6 +44,7 @@ class SnapshotStream {
   absl::StatusOr<Piece> Next(const kv::StoreView& view, size_t bytes);
 
  private:
+  const std::string version_;
   std::optional<kv::BackupImage> image_;
   uint64_t remaining_ = 0;  // of the image
   Sha256 digest_;
