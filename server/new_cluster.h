@@ -1,7 +1,7 @@
 // --force-new-cluster: makes a cluster of one member out of what it holds, when the others are gone
 // for good. Its log gets entries that remove them, in one record, so that a crash leaves all of
-// that or nothing. Nothing that was committed is lost: everything that this member has in its log
-// counts from then on. Pure functions, any lane.
+// that or nothing. Everything in this member's log counts as committed from then on. Acknowledged
+// writes that had not reached this member are lost. Pure functions, any lane.
 #pragma once
 
 #include <optional>
@@ -15,7 +15,7 @@
 namespace conclave::server {
 
 // What is to be appended to the log; nothing if `self` is the only member already.
-// FailedPrecondition if it lacks some of what was committed.
+// FailedPrecondition if damage has cost it part of its log or its state.
 absl::StatusOr<std::optional<raft::AppendTask>> TaskOfNewCluster(const Recovered& recovered,
                                                                  const kv::Store& store,
                                                                  raft::NodeId self);

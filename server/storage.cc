@@ -1,7 +1,9 @@
 #include "server/storage.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -115,6 +117,11 @@ absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
         "out, or the next start removes whoever was added until then");
     return absl::OkStatus();
   }
+  const raft::RecoveredState& log = storage.recovered.core;
+  storage.notes.push_back(fmt::format(
+      "--force-new-cluster: the new cluster has only this member's log, which ends at raft index "
+      "{}: if the member lagged behind, acknowledged writes after that index are lost",
+      log.snapshot_index.value() + log.entries.size()));
   CloseLog(fs, std::move(storage.wal));
   absl::Status status = AppendToLog(fs, WalOptionsOf(*storage.data_dir), **task);
   raft::WalContents found;
@@ -125,6 +132,30 @@ absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
       "--force-new-cluster: all other members were removed for good: leave the flag out from now "
       "on, and never start the others on their data again");
   return absl::OkStatus();
+}
+
+// A restore with only --data-dir makes a cluster of one member at a default URL. The member starts
+// whatever its flags say, as in etcd, so the log must tell where they differ.
+void WarnIfRestoredWithOtherFlags(const ServerConfig& config, Storage& storage) {
+  const Identity& identity = storage.data_dir->identity();
+  if (!IsRestored(identity) || identity.members.size() != 1) return;
+  const std::vector<etcdserverpb::Member> members = storage.store->Members();
+  if (members.size() != 1) return;
+  if (config.initial_cluster.size() > 1) {
+    storage.notes.push_back(fmt::format(
+        "--initial-cluster lists {} members, but {} was restored as a cluster of one and does not "
+        "replicate to them; add them with conclavectl member add, or restore every member with "
+        "--initial-cluster",
+        config.initial_cluster.size(), config.data_dir));
+  }
+  const auto& stored = members.front().peerurls();
+  const std::vector<std::string> advertised = ToStrings(config.initial_advertise_peer_urls);
+  if (!std::is_permutation(stored.begin(), stored.end(), advertised.begin(), advertised.end())) {
+    storage.notes.push_back(fmt::format(
+        "this member was restored with the peer URL {}; before you add members, run: conclavectl "
+        "member update {} --peer-urls={}",
+        fmt::join(stored, ","), HexId(identity.member_id), fmt::join(advertised, ",")));
+  }
 }
 
 // One that knows it must not come back; its peers would only tell it so again.
@@ -192,6 +223,7 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   storage.store = *std::move(store);
   if (absl::Status status = CheckNotRemoved(config, storage); !status.ok()) return status;
   if (absl::Status status = RecoverLog(std::move(found), storage); !status.ok()) return status;
+  WarnIfRestoredWithOtherFlags(config, storage);
   if (config.force_new_cluster) {
     if (absl::Status status = LeaveOthers(fs, lane, storage); !status.ok()) return status;
   }

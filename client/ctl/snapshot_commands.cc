@@ -62,17 +62,28 @@ int RunFor(const std::vector<std::string>& arguments, std::string& output) {
 
 std::string FileOf(const Words& words, const char* command) {
   const std::vector<std::string> all = words.All();
-  if (all.size() == 1) return all[0];
-  throw Failure(kBadArguments, fmt::format("snapshot {} requires exactly one argument", command));
+  if (all.size() != 1) {
+    throw Failure(kBadArguments, fmt::format("snapshot {} requires exactly one argument", command));
+  }
+  if (all[0] == "-" && isatty(STDIN_FILENO) == 1) {
+    throw Failure(kBadArguments,
+                  "cannot read a snapshot from a terminal; redirect standard input or name a file");
+  }
+  return all[0];
 }
 
 class SnapshotStatus : public Command {
  public:
+  void AddFlags(Flags& flags) override {
+    flags.Switch("--skip-hash-check", skip_hash_check_, "do not verify the file's checksum");
+  }
+
   int Run(Tool& tool, const Words& words) override {
-    const std::string file = FileOf(words, "status");
+    std::vector<std::string> arguments = {"status", FileOf(words, "status")};
+    if (skip_hash_check_) arguments.emplace_back("--skip-hash-check");
     Printer& printer = tool.printer();
     std::string output;
-    if (const int status = RunFor({"status", file}, output); status != kDone) return status;
+    if (const int status = RunFor(arguments, output); status != kDone) return status;
     const nlohmann::json json = nlohmann::json::parse(output);
     printer.Snapshot({.hash = json.at("hash"),
                       .revision = json.at("revision"),
@@ -81,6 +92,9 @@ class SnapshotStatus : public Command {
                       .version = json.at("version")});
     return kDone;
   }
+
+ private:
+  bool skip_hash_check_ = false;
 };
 
 class SnapshotRestore : public Command {
@@ -139,10 +153,10 @@ class SnapshotRestore : public Command {
 }  // namespace
 
 std::vector<CommandEntry> SnapshotCommands() {
-  return {
-      {"snapshot status", "<filename>", "Tells what a snapshot file holds", Make<SnapshotStatus>},
-      {"snapshot restore", "<filename>", "Makes the data directory of a new member of a snapshot",
-       Make<SnapshotRestore>}};
+  return {{"snapshot status", "<filename>", "Verifies a snapshot file and tells what it holds",
+           Make<SnapshotStatus>},
+          {"snapshot restore", "<filename>",
+           "Makes the data directory of a new member of a snapshot", Make<SnapshotRestore>}};
 }
 
 }  // namespace conclave::ctl

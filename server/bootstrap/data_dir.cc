@@ -1,6 +1,8 @@
 #include "server/bootstrap/data_dir.h"
 
 #include <algorithm>
+#include <filesystem>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -51,6 +53,35 @@ bool IsOfEtcd(FileSystem& fs, const std::string& member) {
                      [](const std::string& name) { return name.ends_with(".wal"); });
 }
 
+// Returns true if `directory` is the data directory of a member, or of an unfinished restore.
+bool HoldsMember(FileSystem& fs, const std::filesystem::path& directory) {
+  const auto path = [&directory](std::string_view name) {
+    return (directory / name).lexically_normal().string();
+  };
+  if (fs.Exists(path("member/identity.json")) || fs.Exists(path("member/restoring"))) return true;
+  // The service's user cannot look into a directory that root has restored.
+  return fs.Exists(path("LOCK")) && absl::IsPermissionDenied(fs.List(path("member")).status());
+}
+
+// Returns a directory directly below `root` that holds a member.
+std::optional<std::string> FindMemberBelow(FileSystem& fs, const std::string& root) {
+  const absl::StatusOr<std::vector<std::string>> names = ListIfThere(fs, root);
+  if (!names.ok()) return std::nullopt;  // locking the directory reports the cause
+  for (const std::string& name : *names) {
+    const std::filesystem::path child = std::filesystem::path(root) / name;
+    if (HoldsMember(fs, child)) return child.string();
+  }
+  return std::nullopt;
+}
+
+// Returns a directory one level above or below `root` that holds a member. A restore and a start
+// that disagree about --data-dir most often differ by that much.
+std::optional<std::string> FindMemberNear(FileSystem& fs, const std::string& root) {
+  std::filesystem::path parent = (std::filesystem::path(root) / "..").lexically_normal();
+  if (!parent.has_filename()) parent = parent.parent_path();
+  return HoldsMember(fs, parent) ? parent.string() : FindMemberBelow(fs, root);
+}
+
 std::string Describe(const Identity& identity) {
   return fmt::format("member {} ({}) of cluster {}", HexId(identity.member_id.value()),
                      identity.name, HexId(identity.cluster_id));
@@ -80,6 +111,19 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(FileSystem& fs, const Ser
   }
   // Before anything is made, so that a mistyped setting leaves nothing behind.
   const bool has_data = fs.Exists(opened->identity_path_);
+  if (const std::optional<std::string> near = FindMemberNear(fs, opened->root_)) {
+    if (!has_data && config.initial_cluster_state == "new") {
+      return Refuse(
+          "--data-dir: cannot start an empty cluster in {0}: {1} holds the data of a member, "
+          "perhaps a restored one; to serve that data, restore into {0} or start with "
+          "--data-dir={1}; to start empty, move {1}/member away",
+          opened->root_, *near);
+    }
+    opened->warnings_.push_back(fmt::format(
+        "--data-dir: this member uses {} and ignores the data in {}; if you restored a snapshot "
+        "there, stop the member and restore into its data directory",
+        opened->root_, *near));
+  }
   absl::StatusOr<Identity> identity = Identity();
   if (!has_data) {
     HostNames names;
@@ -94,7 +138,8 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(FileSystem& fs, const Ser
 }
 
 absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
-                                                               const ServerConfig& config) {
+                                                               const ServerConfig& config,
+                                                               std::string_view origin) {
   std::unique_ptr<DataDir> opened(new DataDir(fs, config, kRestoring));
   if (fs.Exists(opened->identity_path_) || IsOfEtcd(fs, opened->member_)) {
     return Refuse(
@@ -102,10 +147,17 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
         "directory, or one that is not there yet",
         opened->root_);
   }
+  if (const std::optional<std::string> below = FindMemberBelow(fs, opened->root_)) {
+    return Refuse(
+        "--data-dir: cannot restore into {0}: it contains the data directory {1}, whose member "
+        "would ignore the restored data; move {1} away and restore with --data-dir={1}",
+        opened->root_, *below);
+  }
   HostNames names;
   if (absl::Status s = CheckInitialCluster(config, names); !s.ok()) return s;
   absl::StatusOr<Identity> identity = InitialIdentity(config);
   if (!identity.ok()) return identity.status();
+  identity->cluster_id = RestoredClusterId(identity->members, origin);
   absl::Status status = opened->MakeAndLock();
   if (status.ok()) status = opened->StartNew(*std::move(identity));
   if (!status.ok()) return status;
@@ -171,10 +223,13 @@ absl::Status DataDir::CheckOwner(const ServerConfig& config, const Identity& sto
   // One that was renamed may be in it by its old name only.
   const absl::StatusOr<Identity> configured = InitialIdentity(config);
   if (configured.ok() && configured->member_id == stored.member_id &&
-      configured->cluster_id == stored.cluster_id) {
+      configured->cluster_id == InitialClusterId(stored.members)) {
     return absl::OkStatus();
   }
-  if (!configured.ok() || configured->member_id == stored.member_id || config.name == stored.name) {
+  // A restore with only --data-dir makes a cluster of one member, with a default name and URL.
+  const bool restored_alone = IsRestored(stored) && stored.members.size() == 1;
+  if (!configured.ok() || configured->member_id == stored.member_id || config.name == stored.name ||
+      restored_alone) {
     warnings_.push_back(fmt::format("--initial-cluster: ignored, for --data-dir has the data of {}",
                                     Describe(stored)));
     return absl::OkStatus();

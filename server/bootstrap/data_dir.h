@@ -32,17 +32,18 @@ class DataDir {
   // Locks the directory and finds out whose it is; makes a new one if it is absent or empty, or if
   // making it was interrupted. `config` is completed, and not kept. Errors are one line
   // that names the flag and what was expected: FailedPrecondition if another process has the
-  // directory, if it belongs to another member, to etcd or to nobody known; InvalidArgument if a
-  // new member's initial-* settings are wrong (validate.h); others are `new_identity`'s or the
-  // disk's.
+  // directory, if it belongs to another member, to etcd or to nobody known, or if a new cluster
+  // would start one level above or below a member's data; InvalidArgument if a new member's
+  // initial-* settings are wrong (validate.h); others are `new_identity`'s or the disk's.
   static absl::StatusOr<std::unique_ptr<DataDir>> Open(FileSystem& fs, const ServerConfig& config,
                                                        NewIdentity new_identity);
 
   // Makes the directory of a new member whose state comes from a backup. It must be absent or
-  // empty, or have been left behind by an earlier call. Until Commit no member starts on it. Errors
-  // as of Open.
+  // empty, or have been left behind by an earlier call. Until Commit no member starts on it.
+  // `origin` is mixed into the cluster's id (RestoredClusterId). Errors as of Open.
   static absl::StatusOr<std::unique_ptr<DataDir>> StartRestore(FileSystem& fs,
-                                                               const ServerConfig& config);
+                                                               const ServerConfig& config,
+                                                               std::string_view origin);
   // Whether `config` leads to a member that has been made already.
   static bool HasMember(FileSystem& fs, const ServerConfig& config);
 

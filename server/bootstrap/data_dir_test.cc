@@ -11,7 +11,9 @@ namespace conclave::server {
 namespace {
 
 using ::testing::AllOf;
+using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 using ::testing::Not;
 
 constexpr char kThree[] =
@@ -52,6 +54,16 @@ class DataDirTest : public ::testing::Test {
     ASSERT_TRUE(dir->is_new());
     Fill(*dir);
     ASSERT_TRUE(dir->Commit().ok());
+  }
+  void Restore(const ServerConfig& config) {
+    const auto dir = DataDir::StartRestore(fs_, config, "backup");
+    ASSERT_TRUE(dir.ok()) << dir.status();
+    Fill(**dir);
+    ASSERT_TRUE((*dir)->Commit().ok());
+  }
+  static ServerConfig In(const std::string& directory, ServerConfig config = Member("m1")) {
+    config.data_dir = directory;
+    return config;
   }
   void Fill(const DataDir& dir) {
     ASSERT_TRUE(fs_.CreateDirectory(dir.wal()).ok());
@@ -279,27 +291,77 @@ TEST_F(DataDirTest, AFreshlyFormattedDiskIsEmpty) {
 // Half a backup must not become an empty member.
 TEST_F(DataDirTest, NoMemberStartsOnAnInterruptedRestore) {
   const ServerConfig config = Member("m1");
-  Fill(**DataDir::StartRestore(fs_, config));
+  Fill(**DataDir::StartRestore(fs_, config, "backup"));
   fs_.KillProcess();
   EXPECT_THAT(Error(config), HasSubstr("a restore into /d was interrupted"));
-  const auto again = DataDir::StartRestore(fs_, config);
+  const auto again = DataDir::StartRestore(fs_, config, "backup");
   ASSERT_TRUE(again.ok()) << again.status();
   EXPECT_FALSE(fs_.Exists("/d/member/db/1"));
   Fill(**again);
   ASSERT_TRUE((*again)->Commit().ok());
   fs_.KillProcess();
   EXPECT_FALSE(MustOpen(config)->is_new());
-  EXPECT_THAT(DataDir::StartRestore(fs_, config).status().ToString(), HasSubstr("is not empty"));
+  EXPECT_THAT(DataDir::StartRestore(fs_, config, "backup").status().ToString(),
+              HasSubstr("is not empty"));
 }
 
 TEST_F(DataDirTest, ARestoreThatIsGivenUpLeavesNothing) {
   const ServerConfig config = Member("m1");
   {
-    const auto dir = DataDir::StartRestore(fs_, config);
+    const auto dir = DataDir::StartRestore(fs_, config, "backup");
     Fill(**dir);
     ASSERT_TRUE((*dir)->Abandon().ok());
   }
   Make(config);
+}
+
+TEST_F(DataDirTest, ARestoredMemberHasANewClusterIdAndStartsWithoutWarnings) {
+  Restore(Member("m1"));
+  const Identity before = *InitialIdentity(Member("m1"));
+  const std::unique_ptr<DataDir> dir = MustOpen(Member("m1"));
+  EXPECT_EQ(dir->identity().member_id, before.member_id);
+  EXPECT_NE(dir->identity().cluster_id, before.cluster_id);
+  EXPECT_THAT(dir->warnings(), IsEmpty());
+}
+
+TEST_F(DataDirTest, ARestoreWithOnlyADataDirectoryStartsUnderAnyName) {
+  Restore(Config({}));
+  const std::unique_ptr<DataDir> dir =
+      MustOpen(Member("m2", {"--initial-cluster=m2=http://127.0.0.1:22380"}));
+  ASSERT_NE(dir, nullptr);
+  EXPECT_FALSE(dir->is_new());
+  EXPECT_EQ(dir->identity().name, "m2");
+}
+
+TEST_F(DataDirTest, TheRestoredDirectoryOfAnotherMemberIsRejected) {
+  Restore(Member("m1"));
+  EXPECT_THAT(Error(Member("m2")), HasSubstr("/d belongs to member"));
+}
+
+TEST_F(DataDirTest, NoEmptyClusterStartsOneLevelFromRestoredData) {
+  Restore(In("/lib/conclave"));
+  for (const char* directory : {"/lib/conclave/data", "/lib/conclave/data/", "/lib"}) {
+    EXPECT_THAT(Error(In(directory)), HasSubstr(": /lib/conclave holds the data of a member"));
+  }
+  EXPECT_FALSE(fs_.Exists("/lib/conclave/data") || fs_.Exists("/lib/member"));
+  EXPECT_THAT(MustOpen(In("/lib/other"))->warnings(), IsEmpty()) << "members may share a parent";
+}
+
+TEST_F(DataDirTest, AMemberThatJoinsOrHasDataWarnsOfRestoredDataNearby) {
+  Make(Member("m1"));
+  Restore(In("/d/restored"));
+  EXPECT_THAT(MustOpen(Member("m1"))->warnings(),
+              ElementsAre(HasSubstr("ignores the data in /d/restored")));
+  EXPECT_THAT(
+      MustOpen(In("/d/new", Member("m2", {"--initial-cluster-state=existing"})))->warnings(),
+      ElementsAre(HasSubstr("ignores the data in /d;")));
+}
+
+TEST_F(DataDirTest, ARestoreAboveADataDirectoryIsRejected) {
+  Make(In("/d/data"));
+  EXPECT_THAT(DataDir::StartRestore(fs_, Member("m1"), "backup").status().ToString(),
+              HasSubstr("restore with --data-dir=/d/data"));
+  EXPECT_FALSE(fs_.Exists("/d/member"));
 }
 
 TEST_F(DataDirTest, AWalDirectoryApartMustBeEmptyAtFirst) {

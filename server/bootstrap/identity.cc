@@ -145,6 +145,16 @@ uint64_t InitialClusterId(std::span<const InitialMember> members) {
   return HashToId(bytes);
 }
 
+uint64_t RestoredClusterId(std::span<const InitialMember> members, std::string_view origin) {
+  std::string bytes;
+  AppendBigEndian(bytes, InitialClusterId(members));
+  return HashToId(bytes.append(origin));
+}
+
+bool IsRestored(const Identity& identity) {
+  return !identity.joined() && identity.cluster_id != InitialClusterId(identity.members);
+}
+
 absl::StatusOr<Identity> InitialIdentity(const ServerConfig& config) {
   Identity identity;
   identity.name = config.name;

@@ -48,6 +48,13 @@ raft::NodeId InitialMemberId(std::vector<std::string> peer_urls, std::string_vie
 // The id of the cluster that is started with these members.
 uint64_t InitialClusterId(std::span<const InitialMember> members);
 
+// Returns the id of a cluster that is restored with these members. `origin` identifies the restored
+// state, so that members of the lost cluster, which may have the same ids, are rejected as peers.
+uint64_t RestoredClusterId(std::span<const InitialMember> members, std::string_view origin);
+
+// Returns true if a restore made the member, which its cluster's id shows.
+bool IsRestored(const Identity& identity);
+
 // The identity that a completed config gives a member without data. InvalidArgument names
 // --initial-cluster if this member is not in it.
 absl::StatusOr<Identity> InitialIdentity(const ServerConfig& config);

@@ -1,10 +1,13 @@
 #include "server/restore/restore_member.h"
 
+#include <fmt/format.h>
+
 #include <memory>
 #include <utility>
 
 #include "kvstore/backup/bolt_reader.h"
 #include "kvstore/engine/leveldb_home.h"
+#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "raft/wal/wal.h"
 #include "server/bootstrap/data_dir.h"
@@ -59,21 +62,31 @@ absl::StatusOr<kv::RestoredStore> Fill(FileSystem& fs, const DataDir& data_dir,
   absl::StatusOr<kv::RestoredStore> restored = FillEngine(fs, data_dir, snapshot, options);
   if (!restored.ok()) return restored;
   if (absl::Status status = MakeLog(fs, data_dir); !status.ok()) return status;
+  restored->notes.push_back(
+      fmt::format("The new cluster has the ID {}", HexId(identity.cluster_id)));
   return restored;
+}
+
+// Returns the nearest existing directory on the way to `path`. Unlike /tmp, which may be in memory,
+// its disk is meant for data of this size.
+std::string NearestDirectory(FileSystem& fs, std::string path) {
+  while (!fs.Exists(path) && DirectoryOf(path) != path) path = DirectoryOf(path);
+  return path;
 }
 
 }  // namespace
 
 absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConfig& config,
                                                 const RestoreRequest& request) {
-  absl::StatusOr<SnapshotImage> image = OpenSnapshotImage(fs, request.snapshot, request.digest);
+  absl::StatusOr<SnapshotImage> image = OpenSnapshotImage(fs, request.snapshot, request.digest,
+                                                          NearestDirectory(fs, config.data_dir));
   if (!image.ok()) return image.status();
-  absl::StatusOr<kv::BoltReader> snapshot = kv::BoltReader::Open(image->file.get(), image->bytes);
-  if (!snapshot.ok()) return snapshot.status();
-  absl::StatusOr<std::unique_ptr<DataDir>> data_dir = DataDir::StartRestore(fs, config);
+  // Members that start from different states must not form a cluster.
+  const std::string origin = fmt::format("{}+{}", image->digest, request.bump_revision);
+  absl::StatusOr<std::unique_ptr<DataDir>> data_dir = DataDir::StartRestore(fs, config, origin);
   if (!data_dir.ok()) return data_dir.status();
   absl::StatusOr<kv::RestoredStore> restored =
-      Fill(fs, **data_dir, *snapshot, request.bump_revision);
+      Fill(fs, **data_dir, image->reader, request.bump_revision);
   if (!restored.ok()) {
     (*data_dir)->Abandon().IgnoreError();  // the next call does it
     return restored;

@@ -17,7 +17,7 @@
 namespace conclave::server {
 
 struct RestoreRequest {
-  std::string snapshot;  // path
+  std::string snapshot;  // path, or "-" for standard input
   DigestCheck digest = DigestCheck::kRequired;
   int64_t bump_revision = 0;  // with it, all revisions of the snapshot count as compacted
 };

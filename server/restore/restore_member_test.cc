@@ -24,14 +24,15 @@
 namespace conclave::server {
 namespace {
 
+using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::SizeIs;
 
 // What `snapshot save` makes of a store with a few keys.
-std::string SavedSnapshot() {
+std::string SavedSnapshot(const std::string& value = "1") {
   kv::TestStore store;
-  for (const char* key : {"a", "b", "c"}) EXPECT_TRUE(store.Put(key, "1").ok());
+  for (const char* key : {"a", "b", "c"}) EXPECT_TRUE(store.Put(key, value).ok());
   const kv::StoreView view = store->ViewAll();
   kv::BackupImage image(view);
   std::string bytes;
@@ -113,6 +114,36 @@ TEST_F(RestoreMemberTest, AllMembersStartWithTheSameState) {
   EXPECT_EQ(hashes[0], hashes[2]);
 }
 
+TEST_F(RestoreMemberTest, TheClusterIdDependsOnTheRestoredState) {
+  const std::string saved = SavedSnapshot();
+  ASSERT_TRUE(ReplaceFile(fs_, home_ + "/bare", saved.substr(0, saved.size() - 32)).ok());
+  ASSERT_TRUE(ReplaceFile(fs_, home_ + "/other", SavedSnapshot("2")).ok());
+  const auto id_after = [this](const std::string& name, RestoreRequest request) {
+    const ServerConfig config = Config(name);
+    request.snapshot = home_ + "/" + request.snapshot;
+    EXPECT_TRUE(fs_.RemoveTree(config.data_dir).ok());
+    EXPECT_TRUE(RestoreMember(fs_, config, request).ok());
+    return DecodeIdentity(*ReadFile(fs_, config.data_dir + "/member/identity.json"))->cluster_id;
+  };
+  const uint64_t id = id_after("m1", {.snapshot = "saved"});
+  EXPECT_NE(id, InitialIdentity(Config("m1"))->cluster_id);
+  EXPECT_EQ(id, id_after("m2", {.snapshot = "saved"}));
+  EXPECT_EQ(id, id_after("m2", {.snapshot = "bare", .digest = DigestCheck::kLeftOut}));
+  EXPECT_NE(id, id_after("m2", {.snapshot = "other"}));
+  EXPECT_NE(id, id_after("m2", {.snapshot = "saved", .bump_revision = 10}));
+}
+
+TEST_F(RestoreMemberTest, AMemberRestoredAloneWarnsThatItsFlagsDiffer) {
+  const absl::StatusOr<ParseOutcome> alone =
+      ParseCommandLine(std::vector<std::string>{"--data-dir=" + home_ + "/m2"}, {}, nullptr);
+  ASSERT_TRUE(RestoreMember(fs_, alone->config, {.snapshot = home_ + "/saved"}).ok());
+  absl::StatusOr<Storage> storage = Open(Config("m2"));
+  ASSERT_TRUE(storage.ok()) << storage.status();
+  EXPECT_THAT(storage->notes, Contains(HasSubstr("was restored as a cluster of one")));
+  EXPECT_THAT(storage->notes, Contains(HasSubstr("--peer-urls=http://h:2")));
+  Close(*storage);
+}
+
 TEST_F(RestoreMemberTest, RefusesAndLeavesNothing) {
   const std::string saved = *ReadFile(fs_, home_ + "/saved");
   std::string damaged = saved;
@@ -132,7 +163,7 @@ TEST_F(RestoreMemberTest, RefusesAndLeavesNothing) {
 // A process that was killed on the way must not leave what starts as an empty member.
 TEST_F(RestoreMemberTest, AnInterruptedRestoreIsDoneAgain) {
   {
-    const auto begun = DataDir::StartRestore(fs_, Config("m1"));
+    const auto begun = DataDir::StartRestore(fs_, Config("m1"), "backup");
     ASSERT_TRUE(begun.ok()) << begun.status();
     ASSERT_TRUE(ReplaceFile(fs_, (*begun)->db() + "/db-current", "1\n").ok());
   }
@@ -157,6 +188,10 @@ TEST_F(RestoreMemberTest, OneMemberGoesOnWithoutTheOthers) {
     EXPECT_THAT(change->configuration.voters, ElementsAre(self));
     EXPECT_EQ(log.hard_state, (raft::HardState{raft::Term(2), self}));
     EXPECT_THAT(storage->notes.back(), HasSubstr(again ? "the only one" : "removed for good"));
+    if (!again) {
+      EXPECT_THAT(storage->notes,
+                  Contains(HasSubstr("index 1: if the member lagged behind, acknowledged writes")));
+    }
     // What is applied of it is the member list of one.
     for (const raft::Entry& entry : log.entries) {
       const auto decoded = raft::DecodeConfigurationEntry(entry.payload.view());

@@ -4,12 +4,13 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 #include <utility>
 
 #include "kvstore/backup/bolt_format.h"
 #include "raft/base/check.h"
+#include "raft/base/text.h"
+#include "server/restore/snapshot_input.h"
 
 namespace conclave::server {
 
@@ -21,10 +22,8 @@ using kv::kSnapshotDigestBytes;
 constexpr uint64_t kSectorBytes = 512;
 constexpr size_t kPartBytes = 1 << 20;
 
-using Digest = std::array<unsigned char, kSnapshotDigestBytes>;
-
 // Of the first `bytes`.
-absl::StatusOr<Digest> DigestOf(File& file, uint64_t bytes) {
+absl::StatusOr<std::string> DigestOf(File& file, uint64_t bytes) {
   const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> sum(EVP_MD_CTX_new(),
                                                                     EVP_MD_CTX_free);
   CHECK(EVP_DigestInit_ex(sum.get(), EVP_sha256(), nullptr) == 1);
@@ -37,8 +36,9 @@ absl::StatusOr<Digest> DigestOf(File& file, uint64_t bytes) {
     CHECK(EVP_DigestUpdate(sum.get(), part.data(), *read) == 1);
     at += *read;
   }
-  Digest digest{};
-  CHECK(EVP_DigestFinal_ex(sum.get(), digest.data(), nullptr) == 1);
+  std::string digest(kSnapshotDigestBytes, '\0');
+  CHECK(EVP_DigestFinal_ex(sum.get(), reinterpret_cast<unsigned char*>(digest.data()), nullptr) ==
+        1);
   return digest;
 }
 
@@ -48,32 +48,62 @@ std::string HexOf(std::string_view bytes) {
   return text;
 }
 
+// Checks a file of `size` bytes that does not end with a digest.
+absl::Status CheckWithoutDigest(const std::string& name, uint64_t size,
+                                const absl::StatusOr<kv::BoltReader>& reader, DigestCheck check) {
+  std::string_view cause;
+  if (!reader.ok()) {
+    cause = MessageOf(reader.status());
+  } else if (size % kSectorBytes != 0) {
+    cause = "its checksum is truncated, or other data was appended to it";
+  } else if (size == reader->size_bytes()) {
+    cause =
+        "it was truncated just before its checksum, or is a member/snap/db from a data directory "
+        "of etcd, which needs --skip-hash-check";
+  } else if (check == DigestCheck::kRequired) {
+    // Only a database that bbolt has written to has spare room after its last page.
+    cause =
+        "it looks like a member/snap/db from a data directory of etcd, which has no checksum and "
+        "needs --skip-hash-check";
+  } else {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError(
+      fmt::format("{}: snapshot missing hash but --skip-hash-check=false: {}", name, cause));
+}
+
 }  // namespace
 
 absl::StatusOr<SnapshotImage> OpenSnapshotImage(FileSystem& fs, const std::string& path,
-                                                DigestCheck check) {
-  absl::StatusOr<std::unique_ptr<File>> file = fs.Open(path, OpenMode::kReadOnly);
+                                                DigestCheck check,
+                                                const std::string& temporary_directory) {
+  absl::StatusOr<std::unique_ptr<File>> file = OpenSnapshotInput(fs, path, temporary_directory);
   if (!file.ok()) return file.status();
   const absl::StatusOr<uint64_t> size = (*file)->Size();
   if (!size.ok()) return size.status();
   const bool has_digest = *size % kSectorBytes == kSnapshotDigestBytes;
-  SnapshotImage image{.file = *std::move(file),
-                      .bytes = has_digest ? *size - kSnapshotDigestBytes : *size};
-  if (check == DigestCheck::kLeftOut) return image;
-  if (!has_digest) {
-    return absl::DataLossError(fmt::format(
-        "{}: snapshot missing hash but --skip-hash-check=false: expected a whole file of snapshot "
-        "save; only a db file out of a data directory has none",
-        path));
+  const uint64_t bytes = has_digest ? *size - kSnapshotDigestBytes : *size;
+  absl::StatusOr<kv::BoltReader> reader = kv::BoltReader::Open(file->get(), bytes);
+  const std::string name = NameOfSnapshotInput(path);
+  if (!has_digest && check != DigestCheck::kLeftOut) {
+    if (absl::Status s = CheckWithoutDigest(name, *size, reader, check); !s.ok()) return s;
   }
-  const absl::StatusOr<std::string> stored = image.file->ReadAt(image.bytes, kSnapshotDigestBytes);
-  if (!stored.ok()) return stored.status();
-  const absl::StatusOr<Digest> computed = DigestOf(*image.file, image.bytes);
-  if (!computed.ok()) return computed.status();
-  const std::string_view found(reinterpret_cast<const char*>(computed->data()), computed->size());
-  if (found == *stored) return image;
-  return absl::DataLossError(
-      fmt::format("{} is damaged: expected sha256 {}, got {}", path, HexOf(*stored), HexOf(found)));
+  absl::StatusOr<std::string> digest = DigestOf(**file, bytes);
+  if (!digest.ok()) return digest.status();
+  const bool verify = has_digest && check != DigestCheck::kLeftOut;
+  if (verify) {
+    const absl::StatusOr<std::string> stored = (*file)->ReadAt(bytes, kSnapshotDigestBytes);
+    if (!stored.ok()) return stored.status();
+    if (*stored != *digest) {
+      return absl::DataLossError(fmt::format("{} is damaged: expected sha256 {}, got {}", name,
+                                             HexOf(*stored), HexOf(*digest)));
+    }
+  }
+  if (!reader.ok()) return reader.status();
+  return SnapshotImage{.file = *std::move(file),
+                       .reader = *std::move(reader),
+                       .digest = *std::move(digest),
+                       .verified = verify};
 }
 
 }  // namespace conclave::server

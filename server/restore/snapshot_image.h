@@ -1,30 +1,34 @@
-// The file that a snapshot was saved in: a database, and after it its SHA-256
-// (docs/reference/etcd-v3-snapshot-file.md section 1). A file out of a data directory has no
-// digest. Blocks.
+// Opens and verifies a snapshot file: a bbolt database followed by its SHA-256
+// (docs/reference/etcd-v3-snapshot-file.md section 1). The file member/snap/db in a data directory
+// of etcd has no digest. Blocks.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "kvstore/backup/bolt_reader.h"
 #include "raft/base/file_system.h"
 
 namespace conclave::server {
 
 enum class DigestCheck {
   kRequired,
-  kLeftOut,  // whether there is one or not
+  kRequiredOfSnapshots,  // accepts a file that looks like member/snap/db without one
+  kLeftOut,              // whether there is one or not
 };
 
 struct SnapshotImage {
   std::unique_ptr<File> file;
-  uint64_t bytes = 0;  // without the digest
+  kv::BoltReader reader;  // reads `file`
+  std::string digest;     // SHA-256 of the database as it was read
+  bool verified = false;  // the file ends with the same digest
 };
 
-// Errors: those of the disk; DataLoss, in words that etcdutl has too, if the digest is missing or
-// differs.
+// Opens `path` as OpenSnapshotInput does, and fails with its errors or those of BoltReader::Open.
+// Fails with DataLoss, in the words of etcdutl, if the digest is missing or differs.
 absl::StatusOr<SnapshotImage> OpenSnapshotImage(FileSystem& fs, const std::string& path,
-                                                DigestCheck check);
+                                                DigestCheck check,
+                                                const std::string& temporary_directory);
 
 }  // namespace conclave::server

@@ -1,20 +1,21 @@
 // conclave-snapshot: reads a snapshot file. conclavectl starts it for its commands of the same
 // names, so that whoever only talks to a cluster needs no store (decision 20).
 //
-//   conclave-snapshot status FILE                prints what the file holds, as JSON
-//   conclave-snapshot restore FILE [--FLAG=X]... makes the data directory of a new member of it
+//   conclave-snapshot status FILE [--skip-hash-check]  prints what the file holds, as JSON
+//   conclave-snapshot restore FILE [--FLAG=X]...       makes the data directory of a new member
 //
+// FILE may be compressed with gzip. "-" is standard input.
 // Errors are one line on standard error. Exit status: 0 done, 1 failed, 128 wrong arguments.
 #include <fmt/format.h>
 
 #include <charconv>
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "kvstore/backup/bolt_reader.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "nlohmann/json.hpp"
 #include "raft/base/posix_file_system.h"
@@ -35,14 +36,24 @@ int Fail(const absl::Status& status, int exit_status = kFailed) {
   return exit_status;
 }
 
-int PrintStatus(const std::string& path) {
+// The default is /var/tmp because /tmp is often in memory.
+std::string TemporaryDirectory(FileSystem& fs) {
+  const char* const chosen = std::getenv("TMPDIR");
+  if (chosen != nullptr && *chosen != '\0') return chosen;
+  return fs.Exists("/var/tmp") ? "/var/tmp" : "/tmp";
+}
+
+int PrintStatus(const std::string& path, DigestCheck check) {
   PosixFileSystem fs;
-  absl::StatusOr<SnapshotImage> image = OpenSnapshotImage(fs, path, DigestCheck::kLeftOut);
+  absl::StatusOr<SnapshotImage> image = OpenSnapshotImage(fs, path, check, TemporaryDirectory(fs));
   if (!image.ok()) return Fail(image.status());
-  absl::StatusOr<kv::BoltReader> reader = kv::BoltReader::Open(image->file.get(), image->bytes);
-  if (!reader.ok()) return Fail(reader.status());
-  const absl::StatusOr<kv::SnapshotStatus> status = kv::ReadSnapshotStatus(*reader);
+  const absl::StatusOr<kv::SnapshotStatus> status = kv::ReadSnapshotStatus(image->reader);
   if (!status.ok()) return Fail(status.status());
+  if (!image->verified && check != DigestCheck::kLeftOut) {
+    fmt::print(stderr,
+               "Warning: the file has no checksum, like a member/snap/db from a data directory of "
+               "etcd, so only its structure was checked; restore it with --skip-hash-check\n");
+  }
   const nlohmann::ordered_json json = {{"hash", status->hash},
                                        {"revision", status->revision},
                                        {"totalKey", status->keys},
@@ -108,7 +119,12 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
 }
 
 int Main(const std::vector<std::string>& arguments) {
-  if (arguments.size() == 2 && arguments[0] == "status") return PrintStatus(arguments[1]);
+  if (arguments.size() == 2 && arguments[0] == "status") {
+    return PrintStatus(arguments[1], DigestCheck::kRequiredOfSnapshots);
+  }
+  if (arguments.size() == 3 && arguments[0] == "status" && arguments[2] == "--skip-hash-check") {
+    return PrintStatus(arguments[1], DigestCheck::kLeftOut);
+  }
   if (arguments.size() >= 2 && arguments[0] == "restore") {
     return Restore(arguments[1], {arguments.begin() + 2, arguments.end()});
   }
