@@ -3,14 +3,15 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <openssl/evp.h>
+#include <sys/stat.h>
 #include <unistd.h>
+#include <zlib.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <memory>
+#include <filesystem>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -19,73 +20,108 @@
 namespace conclave::ctl {
 namespace {
 
-constexpr std::uint64_t kDigestBytes = 32;
+constexpr std::size_t kDigestBytes = 32;
 constexpr std::uint64_t kSectorBytes = 512;  // the data before the digest fills whole ones
 
-using Digest = std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)>;
-
-// Whether the file ends with the SHA-256 of what comes before.
-bool HasDigest(int fd, std::uint64_t size) {
-  const Digest digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
-  EVP_DigestInit_ex(digest.get(), EVP_sha256(), nullptr);
-  std::array<char, 1 << 16> part{};
-  const std::uint64_t data = size - kDigestBytes;
-  for (std::uint64_t at = 0; at < data;) {
-    const std::size_t wanted = std::min<std::uint64_t>(part.size(), data - at);
-    const ssize_t got = pread(fd, part.data(), wanted, static_cast<off_t>(at));
-    if (got <= 0) return false;
-    EVP_DigestUpdate(digest.get(), part.data(), static_cast<std::size_t>(got));
-    at += static_cast<std::uint64_t>(got);
+// Returns a descriptor of standard output, and redirects standard output to standard error.
+int TakeStandardOutput() {
+  if (isatty(STDOUT_FILENO) == 1) {
+    throw Failure(kBadArguments,
+                  "cannot write a snapshot to a terminal; redirect standard output or name a file");
   }
-  std::array<unsigned char, kDigestBytes> computed{};
-  EVP_DigestFinal_ex(digest.get(), computed.data(), nullptr);
-  return pread(fd, part.data(), kDigestBytes, static_cast<off_t>(data)) ==
-             static_cast<ssize_t>(kDigestBytes) &&
-         std::memcmp(part.data(), computed.data(), kDigestBytes) == 0;
+  const int fd = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  if (fd >= 0) dup2(STDERR_FILENO, STDOUT_FILENO);
+  return fd;
+}
+
+// Returns true if a rename to `path` would replace something other than a regular file.
+bool IsSpecialFile(const std::string& path) {
+  struct stat status {};
+  return path.starts_with("/dev/fd/") || path.starts_with("/proc/self/fd/") ||
+         (stat(path.c_str(), &status) == 0 && !S_ISREG(status.st_mode));
+}
+
+// Pipes, and directories on some file systems, cannot be synced.
+bool SyncIfPossible(int fd) { return fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP; }
+
+bool SyncDirectoryOf(const std::string& path) {
+  const std::filesystem::path directory = std::filesystem::path(path).parent_path() / ".";
+  const int fd = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return errno == EACCES;  // a drop directory may be writable but not readable
+  const bool synced = SyncIfPossible(fd);
+  close(fd);
+  return synced;
 }
 
 }  // namespace
 
-SnapshotFile::SnapshotFile(std::string path) : path_(std::move(path)), part_(path_ + ".part") {
-  fd_ = open(part_.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd_ < 0) {
-    std::string error = std::strerror(errno);
-    error[0] = absl::ascii_tolower(static_cast<unsigned char>(error[0]));  // as Go writes it
-    throw Failure(kInterrupted, fmt::format("could not open {0} (open {0}: {1})", part_, error));
+SnapshotFile::SnapshotFile(std::string path)
+    : path_(std::move(path)),
+      output_(nullptr, gzclose),
+      digest_(EVP_MD_CTX_new(), EVP_MD_CTX_free) {
+  EVP_DigestInit_ex(digest_.get(), EVP_sha256(), nullptr);
+  Open();
+  // With "T", zlib writes the bytes unchanged.
+  output_.reset(gzdopen(fcntl(fd_, F_DUPFD_CLOEXEC, 0), path_.ends_with(".gz") ? "wb" : "wbT"));
+}
+
+void SnapshotFile::Open() {
+  if (path_ == "-" || path_ == "/dev/stdout") {
+    fd_ = TakeStandardOutput();
+  } else if (IsSpecialFile(path_)) {
+    fd_ = open(path_.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC);
+  } else {
+    part_ = path_ + ".part";
+    fd_ = open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   }
+  if (fd_ >= 0) return;
+  std::string error = std::strerror(errno);
+  error[0] = absl::ascii_tolower(static_cast<unsigned char>(error[0]));  // as Go writes it
+  throw Failure(kInterrupted, fmt::format("could not open {0} (open {0}: {1})",
+                                          part_.empty() ? path_ : part_, error));
 }
 
 SnapshotFile::~SnapshotFile() {
-  if (fd_ < 0) return;
   close(fd_);
-  unlink(part_.c_str());
+  if (!part_.empty()) unlink(part_.c_str());
 }
 
 void SnapshotFile::Fail(std::string_view what) const {
-  throw Failure(kInterrupted,
-                fmt::format("could not {} {}: {}", what, part_, std::strerror(errno)));
+  const char* const cause = std::strerror(errno);
+  const std::string name = path_ == "-" ? "standard output" : part_.empty() ? path_ : part_;
+  throw Failure(kInterrupted, fmt::format("could not {} {}: {}", what, name, cause));
 }
 
 void SnapshotFile::Write(std::string_view bytes) {
+  if (bytes.empty()) return;
+  if (gzfwrite(bytes.data(), 1, bytes.size(), output_.get()) != bytes.size()) Fail("write");
   size_ += bytes.size();
-  while (!bytes.empty()) {
-    const ssize_t written = write(fd_, bytes.data(), bytes.size());
-    if (written < 0) Fail("write");
-    bytes.remove_prefix(static_cast<std::size_t>(written));
+  tail_.append(bytes);
+  const std::size_t data = tail_.size() - std::min(tail_.size(), kDigestBytes);
+  EVP_DigestUpdate(digest_.get(), tail_.data(), data);
+  tail_.erase(0, data);
+}
+
+void SnapshotFile::CheckDigest() {
+  if (size_ % kSectorBytes != kDigestBytes) {
+    throw Failure(kInterrupted, fmt::format("sha256 checksum not found [bytes: {}]", size_));
+  }
+  std::string computed(kDigestBytes, '\0');
+  EVP_DigestFinal_ex(digest_.get(), reinterpret_cast<unsigned char*>(computed.data()), nullptr);
+  if (computed != tail_) {
+    throw Failure(kInterrupted, "the snapshot is damaged: its sha256 checksum does not fit",
+                  "Save it again, from another member if that does not help.");
   }
 }
 
 void SnapshotFile::Finish() {
-  if (size_ % kSectorBytes != kDigestBytes) {
-    throw Failure(kInterrupted, fmt::format("sha256 checksum not found [bytes: {}]", size_));
-  }
-  if (!HasDigest(fd_, size_)) {
-    throw Failure(kInterrupted, "the snapshot is damaged: its sha256 checksum does not fit",
-                  "Save it again, from another member if that does not help.");
-  }
-  if (fsync(fd_) != 0) Fail("sync");
+  CheckDigest();
+  if (gzclose(output_.release()) != Z_OK) Fail("write");
+  if (!SyncIfPossible(fd_)) Fail("sync");
+  if (part_.empty()) return;
   if (std::rename(part_.c_str(), path_.c_str()) != 0) Fail("rename");
-  close(std::exchange(fd_, -1));
+  part_.clear();
+  if (!SyncDirectoryOf(path_)) Fail("sync the directory of");
 }
 
 }  // namespace conclave::ctl
