@@ -59,6 +59,8 @@ conclave_script_test(ctl_migrate LABELS e2e ci load COMMAND ctl/migrate_test.py 
 conclave_script_test(ctl_differential LABELS e2e ci COST 90 COMMAND differential/tool_run.py ${server} ${ctl})
 conclave_script_test(tls LABELS e2e ci load COMMAND tls/run.py ${server} ${ctl})
 conclave_script_test(restore LABELS e2e ci COMMAND restore/run.py ${server} ${ctl})
+conclave_script_test(restore_documented LABELS e2e ci COMMAND restore/documented.py ${server} ${ctl})
+conclave_script_test(backup_files LABELS e2e ci COMMAND backup/files.py ${server} ${ctl})
 conclave_script_test(auth LABELS e2e ci load COMMAND auth/run.py ${server} ${driver} --wal $<TARGET_FILE:conclave-wal>)
 foreach(topic IN ITEMS metrics gateway starting)
   conclave_script_test(${topic} LABELS e2e ci COMMAND ${topic}/run.py ${server})
