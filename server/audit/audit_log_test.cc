@@ -1,5 +1,6 @@
 #include "server/audit/audit_log.h"
 
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -8,6 +9,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -158,6 +160,29 @@ TEST_F(AuditFileTest, TheJournalGetsADatagramForEachLine) {
         AllOf(StartsWith("PRIORITY=6\nSYSLOG_IDENTIFIER=conclave-audit\nMESSAGE={\"time\":"),
               HasSubstr(fmt::format("\"key\":\"{}\"", key))));
   }
+}
+
+TEST_F(AuditFileTest, TheJournalGetsALongLineAsASealedFile) {
+  const std::string path = directory_ + "/journal";
+  const SocketAddress address = *SocketAddress::FromUnixPath(path);
+  const ScopedFd journal(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  ASSERT_EQ(::bind(journal.get(), address.kernel(), address.kernel_size()), 0);
+  const std::string line = std::string(3 << 20, 'x') + "\n";
+  ASSERT_EQ((*OpenAuditOutput("journal", path))->Write(line).value(), line.size());
+
+  int descriptor = -1;
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(descriptor))] = {};
+  msghdr message = {};
+  message.msg_control = control;
+  message.msg_controllen = sizeof(control);
+  ASSERT_EQ(::recvmsg(journal.get(), &message, MSG_DONTWAIT), 0);
+  ASSERT_NE(CMSG_FIRSTHDR(&message), nullptr);
+  std::memcpy(&descriptor, CMSG_DATA(CMSG_FIRSTHDR(&message)), sizeof(descriptor));
+  const ScopedFd file(descriptor);
+  EXPECT_NE(::fcntl(file.get(), F_GET_SEALS) & F_SEAL_WRITE, 0);
+  std::string entry(4 << 20, '\0');
+  entry.resize(::pread(file.get(), entry.data(), entry.size(), 0));
+  EXPECT_TRUE(entry == "PRIORITY=6\nSYSLOG_IDENTIFIER=conclave-audit\nMESSAGE=" + line);
 }
 
 TEST_F(AuditFileTest, StandardErrorGoesByName) {

@@ -23,8 +23,8 @@ class Journal {
   // Unavailable if no journal listens at `socket`.
   static absl::StatusOr<std::unique_ptr<Journal>> Open(const std::string& socket = kJournalSocket);
 
-  // `message` is one line without its end; `identifier` is what journalctl -t selects by. One that
-  // is too long for this system's datagrams is lost, for it would hold up all others.
+  // `message` is one line without its end; `identifier` is what journalctl -t selects by. An entry
+  // that is too long for a datagram is passed in a sealed memory file.
   absl::Status Send(JournalPriority priority, std::string_view identifier,
                     std::string_view message);
 
