@@ -54,6 +54,7 @@ class LongTxn : public PacedAnswer {
     kv::ReadAllowance allowance;
     absl::Status status;
     EncodedAnswer answer;  // if it is one
+    TxnResponse outline;   // the answer's header and branch, for the audit log
   };
 
   // All was read.
@@ -78,7 +79,10 @@ class LongTxn : public PacedAnswer {
          most = context().options->max_response_bytes]() mutable {
           reading->status = work(reading->allowance, &response);
           const bool whole = reading->status.ok() && !reading->allowance.spent();
-          if (whole && is_answer) reading->answer.Encode(response, most);
+          if (!whole || !is_answer) return;
+          reading->answer.Encode(response, most);
+          *reading->outline.mutable_header() = response.header();
+          reading->outline.set_succeeded(response.succeeded());
         },
         [this, still = alive(), reading](const absl::Status& status) {
           if (!*still) return;
@@ -116,6 +120,7 @@ class ReadOnlyTxn : public LongTxn {
  private:
   void OnRead(Reading& reading) override {
     if (!reading.status.ok()) return call().Finish(reading.status);
+    call().NoteResult(reading.outline);
     FinishWith(std::move(reading.answer));
   }
   bool IsAnswer() const override { return true; }
@@ -138,9 +143,10 @@ class WrittenTxn : public LongTxn {
   void OnRead(Reading&) override {
     context().node->Propose(
         kind_, command_,
-        [this, still = alive()](kv::ApplyResult result) {
-          if (!*still) return;
-          if (!result.status.ok()) return call().Finish(result.status);
+        [this, still = alive(), client = call_ref()](kv::ApplyResult result) {
+          // The audit log needs the result even if the client has left.
+          if (result.status.ok()) client->NoteResult(std::get<Response>(result.response));
+          if (!*still || !result.status.ok()) return client->Finish(result.status);
           Reply(result);
         },
         identity_, call().principal());

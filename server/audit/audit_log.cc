@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -13,6 +14,8 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "kvstore/errors.h"
+#include "kvstore/proto/rpc.pb.h"
 #include "raft/base/text.h"
 #include "server/audit/audit_record.h"
 #include "server/audit/audit_requests.h"
@@ -27,6 +30,28 @@ constexpr Duration kLastFlushLimit = Seconds(2);
 constexpr Duration kGatherFor = Milliseconds(10);
 // Records are queued, written and dropped by so many bytes of them.
 constexpr size_t kBatchBytesMax = 64 << 10;
+
+// Returns true if the caller was not authenticated or lacks a permission. etcd's API reports these
+// under several codes, and the Lock and Election services keep only the text.
+bool IsDenial(const absl::Status& outcome, const google::protobuf::Message* request) {
+  if (outcome.ok()) return false;
+  if (absl::IsPermissionDenied(outcome) || absl::IsUnauthenticated(outcome)) return true;
+  // A new user without a name gets the same error as a caller without one.
+  const auto* const addition = dynamic_cast<const etcdserverpb::AuthUserAddRequest*>(request);
+  if (addition != nullptr && addition->name().empty()) return false;
+  static const auto* const denials =
+      new std::array{kv::ErrPermissionDenied(), kv::ErrInvalidAuthToken(), kv::ErrUserNameEmpty(),
+                     kv::ErrAuthOldRevision(),  kv::ErrAuthFailed(),       kv::ErrNoPasswordUser()};
+  return std::ranges::any_of(
+      *denials, [&](const absl::Status& denial) { return denial.message() == outcome.message(); });
+}
+
+// Returns true if a call with this outcome may have been executed.
+bool MayHaveRun(const absl::Status& outcome) {
+  return outcome.ok() || absl::IsCancelled(outcome) || absl::IsUnknown(outcome) ||
+         absl::IsDeadlineExceeded(outcome) || absl::IsUnavailable(outcome) ||
+         absl::IsInternal(outcome);
+}
 
 }  // namespace
 
@@ -216,7 +241,7 @@ AuditLog::~AuditLog() {
 }
 
 void AuditLog::Write(const CallSource& source, const google::protobuf::Message* request,
-                     const absl::Status& outcome, Duration took, const AuditResult*) {
+                     const absl::Status& outcome, Duration took, const AuditResult* result) {
   const int64_t now = clock_->WallMilliseconds();
   AuditRecord record(values_);
   record.Number(AuditField::kTime, now);
@@ -224,8 +249,14 @@ void AuditLog::Write(const CallSource& source, const google::protobuf::Message* 
   record.Text(AuditField::kCertificate, source.certificate);
   record.Text(AuditField::kAddress, source.address);
   record.Text(AuditField::kMethod, source.method);
-  if (request != nullptr) DescribeRequest(*request, record);
-  record.Number(AuditField::kOutcome, static_cast<int64_t>(outcome.code()));
+  const bool denied = IsDenial(outcome, request);
+  const bool rejected = result == nullptr && (denied || !MayHaveRun(outcome));
+  if (request != nullptr) DescribeRequest(*request, record, result, rejected);
+  const absl::StatusCode code = denied ? absl::StatusCode::kPermissionDenied : outcome.code();
+  record.Number(AuditField::kOutcome, static_cast<int64_t>(code));
+  if (code != outcome.code()) {
+    record.Number(AuditField::kCode, static_cast<int64_t>(outcome.code()));
+  }
   const std::string_view message = MessageOf(outcome);
   if (!outcome.ok() && (request == nullptr || !HoldsPassword(*request) || IsFixedText(message))) {
     record.Text(AuditField::kMessage, message);

@@ -16,7 +16,7 @@
 namespace conclave::server {
 namespace {
 
-enum class Form : uint8_t { kText, kNumber, kId, kNull, kTime, kCode, kMessage };
+enum class Form : uint8_t { kText, kNumber, kId, kNull, kTrue, kTime, kCode, kMessage };
 
 struct FieldForm {
   std::string_view name;
@@ -25,7 +25,7 @@ struct FieldForm {
 };
 
 // In the order of AuditField.
-constexpr std::array<FieldForm, 26> kFields = {{
+constexpr std::array<FieldForm, 30> kFields = {{
     {"time", Form::kTime},
     {"user"},
     {"certificate"},
@@ -36,7 +36,10 @@ constexpr std::array<FieldForm, 26> kFields = {{
     {"end", Form::kText, true},
     {"end", Form::kNull, true},
     {"value", Form::kText, true},
+    {"deleted", Form::kNumber, true},
+    {"uncertain", Form::kTrue, true},
     {"more_keys", Form::kNumber},
+    {"branch"},
     {"target_user"},
     {"target_role"},
     {"member", Form::kId},
@@ -49,6 +52,7 @@ constexpr std::array<FieldForm, 26> kFields = {{
     {"alarm"},
     {"version"},
     {"outcome", Form::kCode},
+    {"code", Form::kCode},
     {"message", Form::kMessage},
     {"duration_us", Form::kNumber},
     {"dropped", Form::kNumber},
@@ -134,6 +138,9 @@ void AppendField(const EncodedField& field, std::string& line) {
       return;
     case Form::kNull:
       line += fmt::format("\"{}\":null", name);
+      return;
+    case Form::kTrue:
+      line += fmt::format("\"{}\":true", name);
       return;
     case Form::kTime: {
       const auto milliseconds = static_cast<int64_t>(field.Number());

@@ -19,12 +19,15 @@ enum class AuditField : uint8_t {
   kCertificate,
   kAddress,
   kMethod,
-  kOperation,  // begins an entry of the keys; the next four belong to it
+  kOperation,  // begins an entry of the keys; the next six belong to it
   kKey,
   kEnd,
   kNoEnd,
   kValue,
+  kDeleted,
+  kUncertain,
   kMoreKeys,
+  kBranch,
   kTargetUser,
   kTargetRole,
   kMember,
@@ -37,6 +40,7 @@ enum class AuditField : uint8_t {
   kAlarm,
   kVersion,
   kOutcome,  // an absl::StatusCode
+  kCode,     // likewise
   kMessage,
   kDuration,  // microseconds
   kDropped,
@@ -53,6 +57,9 @@ class AuditRecord {
   void Text(AuditField field, std::string_view text);
   void Number(AuditField field, uint64_t number);
   void Number(AuditField field, int64_t number) { Number(field, static_cast<uint64_t>(number)); }
+
+  // Adds a field whose value is `true`.
+  void Flag(AuditField field) { Put(field, {}); }
 
   // One entry of the keys: what was done, and to which.
   void Keys(std::string_view operation, const kv::KeySpan& span);

@@ -1,13 +1,13 @@
 #include "server/audit/audit_requests.h"
 
 #include <string>
-#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "server/audit/audit_transaction.h"
 
 namespace conclave::server {
 namespace {
@@ -15,36 +15,6 @@ namespace {
 using google::protobuf::Descriptor;
 using google::protobuf::Message;
 using kv::KeySpan;
-using kv::KeyUse;
-
-std::string_view NameOf(KeyUse use) {
-  switch (use) {
-    case KeyUse::kCompare:
-      return "compare";
-    case KeyUse::kGet:
-      return "get";
-    case KeyUse::kPut:
-      return "put";
-    case KeyUse::kDelete:
-      return "delete";
-  }
-  return "";
-}
-
-// The puts of a transaction in the order of KeysOf.
-void AddPuts(const etcdserverpb::TxnRequest& request,
-             std::vector<const etcdserverpb::PutRequest*>& puts) {
-  for (const auto* operations : {&request.success(), &request.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *operations) {
-      if (op.has_request_put()) puts.push_back(&op.request_put());
-      if (op.has_request_txn()) AddPuts(op.request_txn(), puts);
-    }
-  }
-}
-
-void DescribeValue(const etcdserverpb::PutRequest& request, AuditRecord& record) {
-  if (!request.ignore_value()) record.Value(request.value());
-}
 
 void DescribeOne(const etcdserverpb::RangeRequest& request, AuditRecord& record) {
   for (const kv::UsedKeys& keys : kv::KeysOf(request).uses) record.Keys("get", keys.span);
@@ -52,33 +22,12 @@ void DescribeOne(const etcdserverpb::RangeRequest& request, AuditRecord& record)
 
 void DescribeOne(const etcdserverpb::PutRequest& request, AuditRecord& record) {
   for (const kv::UsedKeys& keys : kv::KeysOf(request).uses) record.Keys("put", keys.span);
-  DescribeValue(request, record);
+  if (!request.ignore_value()) record.Value(request.value());
   if (request.lease() != 0) record.Number(AuditField::kLease, request.lease());
 }
 
 void DescribeOne(const etcdserverpb::DeleteRangeRequest& request, AuditRecord& record) {
   for (const kv::UsedKeys& keys : kv::KeysOf(request).uses) record.Keys("delete", keys.span);
-}
-
-void DescribeOne(const etcdserverpb::TxnRequest& request, AuditRecord& record) {
-  const kv::RequestKeys keys = kv::KeysOf(request);
-  std::vector<const etcdserverpb::PutRequest*> puts;
-  if (record.with_values()) AddPuts(request, puts);
-  size_t written = 0;
-  for (const bool writes : {true, false}) {
-    size_t put = 0;
-    for (const kv::UsedKeys& one : keys.uses) {
-      const bool is_put = one.use == KeyUse::kPut;
-      if (writes != (is_put || one.use == KeyUse::kDelete)) continue;
-      if (written == kAuditedKeysMax) break;
-      ++written;
-      record.Keys(NameOf(one.use), one.span);
-      if (is_put && !puts.empty()) DescribeValue(*puts[put++], record);
-    }
-  }
-  if (keys.uses.size() > written) {
-    record.Number(AuditField::kMoreKeys, uint64_t{keys.uses.size() - written});
-  }
 }
 
 void DescribeOne(const etcdserverpb::CompactionRequest& request, AuditRecord& record) {
@@ -237,7 +186,7 @@ Describers DescribersOf() {
 Describers AllDescribers() {
   using namespace etcdserverpb;  // NOLINT(google-build-using-namespace): a list of its messages
   return DescribersOf<
-      RangeRequest, PutRequest, DeleteRangeRequest, TxnRequest, CompactionRequest, WatchRequest,
+      RangeRequest, PutRequest, DeleteRangeRequest, CompactionRequest, WatchRequest,
       LeaseGrantRequest, LeaseRevokeRequest, LeaseKeepAliveRequest, LeaseTimeToLiveRequest,
       v3lockpb::LockRequest, v3lockpb::UnlockRequest, v3electionpb::CampaignRequest,
       v3electionpb::ProclaimRequest, v3electionpb::ResignRequest, v3electionpb::LeaderRequest,
@@ -250,10 +199,24 @@ Describers AllDescribers() {
 
 }  // namespace
 
-void DescribeRequest(const Message& request, AuditRecord& record) {
+void DescribeRequest(const Message& request, AuditRecord& record, const AuditResult* result,
+                     bool rejected) {
   static const auto* const describers = new Describers(AllDescribers());
   const auto found = describers->find(request.GetDescriptor());
   if (found != describers->end()) found->second(request, record);
+  const auto* const txn = dynamic_cast<const etcdserverpb::TxnRequest*>(&request);
+  if (txn != nullptr) DescribeTransaction(*txn, result, rejected, record);
+  if (result == nullptr) return;
+  if (txn == nullptr && !result->deleted.empty()) {
+    record.Number(AuditField::kDeleted, result->deleted.front());
+  }
+  // A request that chose its lease's ID has named it above.
+  const auto* const grant = dynamic_cast<const etcdserverpb::LeaseGrantRequest*>(&request);
+  if (grant != nullptr && grant->id() == 0 && result->lease) {
+    record.Number(AuditField::kLease, *result->lease);
+  }
+  if (result->member) record.Number(AuditField::kMember, *result->member);
+  if (result->revision) record.Number(AuditField::kRevision, *result->revision);
 }
 
 bool HoldsPassword(const Message& request) {

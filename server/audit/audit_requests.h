@@ -4,15 +4,14 @@
 
 #include "google/protobuf/message.h"
 #include "server/audit/audit_record.h"
+#include "server/audit/audit_result.h"
 
 namespace conclave::server {
 
-// Of a transaction, so many keys or ranges are written and the number of the others, those that it
-// writes before those that it reads.
-inline constexpr size_t kAuditedKeysMax = 16;
-
-// Adds what the request is about.
-void DescribeRequest(const google::protobuf::Message& request, AuditRecord& record);
+// Adds what the request is about, and what it did. `result` is null unless the request is known to
+// have been executed. `rejected` means that it is known not to have been.
+void DescribeRequest(const google::protobuf::Message& request, AuditRecord& record,
+                     const AuditResult* result = nullptr, bool rejected = false);
 
 // Whether the request holds a password or its hash.
 bool HoldsPassword(const google::protobuf::Message& request);

@@ -16,6 +16,7 @@
 #include "raft/base/manual_executor.h"
 #include "raft/base/text.h"
 #include "server/audit/audit_log.h"
+#include "server/audit/audit_transaction.h"
 
 namespace conclave::server {
 namespace {
@@ -26,7 +27,7 @@ using ::testing::SizeIs;
 // What the record of a request says, without the braces and the newline.
 std::string Describe(const google::protobuf::Message& request, bool values = false) {
   AuditRecord record(values);
-  DescribeRequest(request, record);
+  DescribeRequest(request, record, nullptr, /*rejected=*/true);
   std::string line;
   AppendAuditLine(record.bytes(), line);
   return line.substr(1, line.size() - 3);
@@ -122,7 +123,7 @@ TEST(AuditRequestsTest, EachKindOfRequestSaysWhatItIsAbout) {
   EXPECT_EQ(Describe(StatusRequest()), "");
 }
 
-TEST(AuditRequestsTest, OfATransactionTheWritesComeFirstAndTheRestIsCounted) {
+TEST(AuditRequestsTest, ARejectedTransactionListsWritesFirstAndCountsTheRest) {
   etcdserverpb::TxnRequest txn;
   for (int i = 0; i < 15; ++i) txn.add_compare()->set_key(fmt::format("c{}", i));
   txn.add_success()->mutable_request_range()->set_key("g");
@@ -141,6 +142,24 @@ TEST(AuditRequestsTest, OfATransactionTheWritesComeFirstAndTheRestIsCounted) {
   EXPECT_EQ(line["keys"][3].dump(), R"({"key":"c0","op":"compare"})");
   EXPECT_EQ(line["more_keys"], 3);
   EXPECT_THAT(Describe(txn), ::testing::Not(HasSubstr("value")));
+}
+
+TEST(AuditRequestsTest, OperationsAfterAnIncompleteResponseAreUncertain) {
+  etcdserverpb::TxnRequest txn;
+  ASSERT_TRUE(google::protobuf::TextFormat::ParseFromString(
+      R"(success { request_put { key: "a" } }
+         success { request_txn { success { request_put { key: "b" } }
+                                 failure { request_delete_range { key: "c" } } } }
+         failure { request_put { key: "d" } })",
+      &txn));
+  const AuditResult result{.revision = 7, .succeeded = {true}};
+  AuditRecord record(false);
+  DescribeRequest(txn, record, &result);
+  std::string line;
+  AppendAuditLine(record.bytes(), line);
+  EXPECT_EQ(line, R"({"keys":[{"op":"put","key":"a"},{"op":"put","key":"b","uncertain":true},)"
+                  R"({"op":"delete","key":"c","uncertain":true}],"branch":"success","revision":7})"
+                  "\n");
 }
 
 TEST(AuditRequestsTest, AnyKeyIsValidJsonAndStaysWhatItIs) {
