@@ -7,6 +7,7 @@
 #include "client/ctl/command.h"
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -107,7 +108,7 @@ class Status : public EndpointCommand {
         answers.push_back({endpoint, *std::move(answer)});
         continue;
       }
-      fmt::print(stderr, "Failed to get the status of endpoint {} ({})\n", endpoint,
+      PrintError("Failed to get the status of endpoint {} ({})\n", endpoint,
                  Tool::TextOf(answer.status()));
       status = kError;
     }
@@ -137,8 +138,7 @@ class HashKv : public EndpointCommand {
         continue;
       }
       last = answer.status();
-      fmt::print(stderr, "Failed to get the hash of endpoint {} ({})\n", endpoint,
-                 Tool::TextOf(last));
+      PrintError("Failed to get the hash of endpoint {} ({})\n", endpoint, Tool::TextOf(last));
     }
     printer.Hashes(answers);
     if (!last.ok()) tool.Fail(last);

@@ -65,10 +65,10 @@ class ContextList : public Command {
       const std::string line =
           fmt::format("{} {}  {}", in_use ? '*' : ' ', Fitted(Visible(context.name), width),
                       Visible(context.endpoints));
-      Print(Coloured(STDOUT_FILENO, in_use ? Colour::kGreen : Colour::kNone, line) + "\n");
+      PrintUnescaped(Coloured(STDOUT_FILENO, in_use ? Colour::kGreen : Colour::kNone, line) + "\n");
     }
     if (file.contexts.empty() && IsLive(STDERR_FILENO)) {
-      fmt::print(stderr, "There are no contexts yet. {}\n", AdviceOnContexts(file));
+      PrintError("There are no contexts yet. {}\n", AdviceOnContexts(file));
     }
     return kDone;
   }

@@ -13,6 +13,7 @@
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -170,11 +171,11 @@ wire::DeleteRangeRequest DeleteWords::Request(const std::vector<std::string>& wo
   request.set_prev_kv(previous_);
   if (words.size() == 2 && !range_) {
     // Who took the second word for another key can still stop it.
-    fmt::print(stderr,
-               "Warning: Keys between {} and {} will be deleted. Please interrupt the command "
-               "within next 2 seconds to cancel. You can provide `--range` flag to avoid the "
-               "delay.\n",
-               Quoted(words[0]), Quoted(words[1]));
+    PrintError(
+        "Warning: Keys between {} and {} will be deleted. Please interrupt the command "
+        "within next 2 seconds to cancel. You can provide `--range` flag to avoid the "
+        "delay.\n",
+        Quoted(words[0]), Quoted(words[1]));
     sleep(kDeletePauseS);
   }
   return request;

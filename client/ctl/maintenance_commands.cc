@@ -10,6 +10,7 @@
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/snapshot_file.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -56,7 +57,7 @@ class Defrag : public Command {
         Print(fmt::format("Finished defragmenting etcd member[{}]. took {}\n", endpoint, took));
         continue;
       }
-      fmt::print(stderr, "Failed to defragment etcd member[{}]. took {}. ({})\n", endpoint, took,
+      PrintError("Failed to defragment etcd member[{}]. took {}. ({})\n", endpoint, took,
                  Tool::TextOf(answer.status()));
       status = kError;
     }

@@ -17,6 +17,7 @@
 #include "absl/strings/str_split.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
 
 extern char** environ;
@@ -215,7 +216,7 @@ void WarnOfUnknownVariables(const CLI::App& app) {
     const bool known = std::any_of(options.begin(), options.end(), [name](const auto* option) {
       return option->get_envname() == name;
     });
-    if (!known) fmt::print(stderr, "Warning: unrecognized environment variable {}\n", text);
+    if (!known) PrintError("Warning: unrecognized environment variable {}\n", text);
   }
 }
 
@@ -255,7 +256,7 @@ ClientOptions ClientOptionsOf(const GlobalOptions& options) {
   SignIn(options, client);
   if (options.debug) {
     client.observer = [](const CallRecord& call) {
-      fmt::print(stderr, "debug: {} at {}: {} after {}, {} attempts\n", call.method, call.endpoint,
+      PrintError("debug: {} at {}: {} after {}, {} attempts\n", call.method, call.endpoint,
                  call.status.ToString(), DurationText(call.duration), call.attempts);
     };
   }

@@ -124,12 +124,15 @@ int RunTool(const std::vector<std::string>& arguments) {
     return RunCommandLine(arguments);
   } catch (const Failure& failure) {
     std::fflush(stdout);
+    if (HasColour(STDERR_FILENO)) {
+      std::fputs(Coloured(STDERR_FILENO, Colour::kRed, "Error:").c_str(), stderr);
+      PrintError(" {}\n", failure.what());
+    } else {
+      PrintError("Error: {}\n", failure.what());
+    }
     // Scripts compare what etcdctl says; the rest is for people.
-    const bool for_people = isatty(STDERR_FILENO) == 1;
-    fmt::print(stderr, "{} {}\n", Coloured(STDERR_FILENO, Colour::kRed, "Error:"),
-               for_people ? VisibleLines(failure.what()) : failure.what());
-    if (!failure.advice().empty() && for_people) {
-      fmt::print(stderr, "{}\n", failure.advice());
+    if (!failure.advice().empty() && isatty(STDERR_FILENO) == 1) {
+      PrintError("{}\n", failure.advice());
     }
     return failure.status();
   }

@@ -95,12 +95,23 @@ std::string Visible(std::string_view text) {
 std::string VisibleLines(std::string_view text) {
   std::string visible;
   while (true) {
-    const std::size_t end = text.find('\n');
+    const std::size_t end = text.find_first_of("\n\t");
     visible += Visible(text.substr(0, end));
     if (end == std::string_view::npos) return visible;
-    visible += '\n';
+    visible += text[end];
     text.remove_prefix(end + 1);
   }
+}
+
+std::string PrintableName(std::string_view name) {
+  // Cached, because a response can have a million keys.
+  static const bool on_terminal = isatty(STDOUT_FILENO) == 1;
+  return on_terminal ? Visible(name) : std::string(name);
+}
+
+void WriteError(std::string_view text) {
+  const std::string shown = isatty(STDERR_FILENO) == 1 ? VisibleLines(text) : std::string(text);
+  std::fwrite(shown.data(), 1, shown.size(), stderr);
 }
 
 std::size_t WidthOf(std::string_view text) {

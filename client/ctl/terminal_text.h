@@ -1,10 +1,13 @@
 // Text for people's terminals: colours where they are wanted, tables that are drawn again in place,
-// and users' texts without what would steer the terminal. One thread.
+// and escapes for control characters. One thread, but PrintError is thread-safe.
 #pragma once
+
+#include <fmt/format.h>
 
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace conclave::ctl {
@@ -22,8 +25,19 @@ std::string Coloured(int fd, Colour colour, std::string_view text);
 // With escapes as \n and \x1b for what cannot be seen or would steer the terminal. UTF-8 stays, so
 // do quotes and backslashes: the text is for reading, not for reading back.
 std::string Visible(std::string_view text);
-// The same for each line, and the lines stay.
+// Returns Visible(text), except that line breaks and tabs stay.
 std::string VisibleLines(std::string_view text);
+// Returns Visible(name) if the standard output is a terminal, and otherwise the same bytes. Use it
+// for keys and names, in which a line break would look like the start of another one.
+std::string PrintableName(std::string_view name);
+
+// Writes to the standard error, as VisibleLines if that is a terminal. Ignores write errors.
+void WriteError(std::string_view text);
+// Formats a message and passes it to WriteError.
+template <typename... Arguments>
+void PrintError(fmt::format_string<Arguments...> format, Arguments&&... arguments) {
+  WriteError(fmt::format(format, std::forward<Arguments>(arguments)...));
+}
 
 // Columns that a text takes: characters, without colours. East Asian ones count as one.
 std::size_t WidthOf(std::string_view text);
@@ -48,7 +62,7 @@ class LiveText {
   LiveText(const LiveText&) = delete;
   LiveText& operator=(const LiveText&) = delete;
 
-  // What does not fit the terminal now is cut off.
+  // Cuts off what does not fit the terminal. Users' text in `lines` must be Visible already.
   void Show(const std::vector<std::string>& lines);
 
  private:

@@ -15,6 +15,7 @@ TEST(TerminalTextTest, WhatSteersTheTerminalIsShownInstead) {
   EXPECT_EQ(Visible(""), "");
   EXPECT_EQ(Visible("\\"), "\\");
   EXPECT_EQ(VisibleLines("a\x1b\n\nb"), "a\\x1b\n\nb");
+  EXPECT_EQ(VisibleLines("\ta\r\n\x9b\t"), "\ta\\r\n\\x9b\t");
 }
 
 TEST(TerminalTextTest, WidthCountsCharacters) {

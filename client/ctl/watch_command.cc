@@ -20,6 +20,7 @@
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
+#include "client/ctl/terminal_text.h"
 #include "client/ctl/typed_lines.h"
 #include "client/ctl/watch_stream.h"
 #include "raft/base/text.h"
@@ -130,13 +131,13 @@ class Following {
     wire::WatchResponse answer;
     if (!answer.ParseFromString(message)) throw Failure(kError, "cannot read the store's answer");
     if (answer.created() && WasRestored(answer.header())) {
-      fmt::print(stderr, "watch was canceled ({})\n", MessageOf(core::RestoredError()));
+      PrintError("watch was canceled ({})\n", MessageOf(core::RestoredError()));
       return false;
     }
     const std::lock_guard<std::mutex> lock(printing_);
     restores_.Observe(answer.header());
     if (answer.canceled()) {
-      fmt::print(stderr, "watch was canceled ({})\n", ReasonOf(answer));
+      PrintError("watch was canceled ({})\n", ReasonOf(answer));
       tool_.printer().Watch(answer);
       return false;
     }
@@ -210,7 +211,7 @@ class Followings {
       try {
         following.Run();
       } catch (const Failure& failure) {
-        fmt::print(stderr, "Error: {}\n", failure.what());
+        PrintError("Error: {}\n", failure.what());
       }
     });
   }
@@ -301,13 +302,13 @@ class Watch : public Command {
     for (std::string line; std::getline(std::cin, line) && !std::cin.eof();) {
       const std::vector<std::string> words = SplitTypedLine(line);
       if (words.empty()) {
-        fmt::print(stderr, "Invalid command: {} (watch and progress supported)\n", line);
+        PrintError("Invalid command: {} (watch and progress supported)\n", line);
       } else if (words[0] == "progress") {
         followings.AskProgress();
       } else if (words[0] != "watch") {
-        fmt::print(stderr, "Invalid command {} (only support watch)\n", line);
+        PrintError("Invalid command {} (only support watch)\n", line);
       } else if (words.size() < 2 && Variable("ETCDCTL_WATCH_KEY").empty()) {
-        fmt::print(stderr, "Invalid command {} (command type or key is not provided)\n", line);
+        PrintError("Invalid command {} (command type or key is not provided)\n", line);
       } else {
         BeginTyped(line, {words.begin() + 1, words.end()}, followings);
       }
@@ -339,7 +340,7 @@ class Watch : public Command {
     try {
       followings.Begin(watch.RequestFor(keys), words.after);
     } catch (const Failure& failure) {
-      fmt::print(stderr, "Invalid command {} ({})\n", line, failure.what());
+      PrintError("Invalid command {} ({})\n", line, failure.what());
     }
   }
 

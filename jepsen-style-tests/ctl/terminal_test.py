@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What conclavectl does for people, on real terminals and with real servers: completion, contexts and `top`.
+"""What conclavectl does for people, on real terminals and with real servers: completion, contexts, escaping and `top`.
 
     terminal_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
 
@@ -28,7 +28,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
 from ctl.harness import LONG_TTL_S, OPTIONS, main, tool_environment  # noqa: E402
 
@@ -309,6 +309,78 @@ class ContextTest(TerminalTest):
                          (3, f"Error: {path}, line 2: it is indented with a tab: YAML wants spaces\n"))
         self.assertEqual(self.ctl("--context=", "put", "a", "b").stdout, "OK\n")
         self.assertEqual(self.ctl("version").returncode, 0)
+
+
+class EscapeTest(TerminalTest):
+    # Window title, colour, carriage return, backspace, DEL, CSI as a C1 control, right-to-left override.
+    CONTROLS = "<\x1b]0;t\a\x1b[8m\r\b\x7f\u009b\u202eü>"
+    ESCAPED = r"<\x1b]0;t\a\x1b[8m\r\b\x7f\u009b\u202eü>"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.environment["NO_COLOR"] = "1"
+        self.store = rpc.Connection(CLUSTER.endpoints[0])
+        self.addCleanup(self.store.close)
+
+    def shown(self, *arguments: str, until: str | None = None) -> str:
+        """Returns what the command writes to a terminal, and checks that it has no control characters or invalid UTF-8."""
+        terminal = self.start("sh", "-c", '"$@"; echo THE END', "sh", OPTIONS.ctl, *arguments)
+        text = terminal.expect(until or "THE END").replace("\r\n", "\n").removesuffix("THE END")
+        self.assertNotRegex(text, "[\x00-\x08\x0b-\x1f\x7f-\x9f\u202e\ufffd]", arguments)
+        return text
+
+    def test_keys_and_values(self) -> None:
+        key, value = f"escape/{self.CONTROLS}\nkey", self.CONTROLS.encode() + b"\x9b\xff\n\tline"
+        lease = self.store.call("Lease.LeaseGrant", TTL=LONG_TTL_S).ID
+        self.addCleanup(self.store.call, "Lease.LeaseRevoke", ID=lease)
+        revision = self.store.call("KV.Put", key=key.encode(), value=value, lease=lease).header.revision
+        pair = f"escape/{self.ESCAPED}\\nkey\n{self.ESCAPED}\\x9b\\xff\n\tline\n"
+        self.assertEqual(self.shown("get", key), pair)
+        self.assertEqual(self.shown("watch", key, f"--rev={revision}", until="line\r\n"), "PUT\n" + pair)
+        self.assertIn(self.ESCAPED, self.shown("lease", "timetolive", f"{lease:x}", "--keys"))
+        for form in ("fields", "protobuf"):
+            self.assertIn(self.ESCAPED, self.shown("get", key, "-w", form))
+        piped = subprocess.run([OPTIONS.ctl, "get", key], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
+        self.assertEqual(piped.stdout, key.encode() + b"\n" + value + b"\n")
+        self.assertEqual(self.shown("del", key, "--prev-kv"), "1\n" + pair)
+
+    def test_elections(self) -> None:
+        self.assertIn(self.ESCAPED, self.shown("elect", "escaped", self.CONTROLS, until="ü>"))
+        self.assertIn(self.ESCAPED, self.shown("elect", "--listen", "escaped", until="ü>"))
+
+    def test_users_and_roles(self) -> None:
+        name = self.CONTROLS
+        self.addCleanup(self.ctl, "role", "delete", name)
+        self.addCleanup(self.ctl, "user", "delete", name)
+        for command in (["role", "add", name], ["role", "grant-permission", name, "read", name], ["role", "get", name],
+                        ["role", "list"], ["user", "add", name, "--no-password"], ["user", "grant-role", name, name],
+                        ["user", "get", name, "--detail"], ["user", "list"]):
+            self.assertIn(self.ESCAPED, self.shown(*command))
+        self.assertIn(r"\u009b\u202eü", self.shown("user", "list", "-w", "json"))
+
+    def test_member_names(self) -> None:
+        def rename(member) -> None:
+            member.cluster_flags = [f"--name={self.CONTROLS}", f"--initial-cluster={self.CONTROLS}={member.peer_url}"]
+
+        with Cluster(Binary.of(OPTIONS.server), 1, prepare=rename) as cluster:
+            self.environment.update(ETCDCTL_ENDPOINTS=cluster.endpoints[0], TERM="dumb")
+            self.assertIn(self.ESCAPED, self.shown("member", "list"))
+            table = self.shown("member", "list", "-w", "table")
+            self.assertIn(self.ESCAPED, table)
+            self.assertEqual(len({len(line) for line in table.splitlines()}), 1, table)
+            self.assertIn(r"\u009b\u202eü", self.shown("member", "list", "-w", "json"))
+
+    def test_configurations(self) -> None:
+        self.store.call("KV.Put", key=b"config/escaped", value=json.dumps({"text": self.CONTROLS}).encode())
+        self.addCleanup(self.store.call, "KV.DeleteRange", key=b"config/escaped")
+        self.assertIn(r"\u009b\u202eü", self.shown("config", "watch", "escaped", until="}"))
+
+    def test_standard_error(self) -> None:
+        self.assertIn(self.ESCAPED, self.shown("config", "publish", self.CONTROLS))
+        self.environment["ETCDCTL_UNKNOWN"] = self.CONTROLS
+        self.assertIn(self.ESCAPED, self.shown("version"))
+        piped = subprocess.run([OPTIONS.ctl, "version"], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
+        self.assertIn(self.CONTROLS.encode(), piped.stderr)
 
 
 class TopTest(TerminalTest):

@@ -16,6 +16,7 @@
 #include "client/config/text/document.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -70,7 +71,7 @@ void RunEditor(const std::string& path) {
 
 // One answer from the terminal; an empty one is `usual`.
 bool Ask(std::string_view question, bool usual) {
-  fmt::print(stderr, "{} [{}] ", question, usual ? "Y/n" : "y/N");
+  PrintError("{} [{}] ", question, usual ? "Y/n" : "y/N");
   std::string answer;
   if (!std::getline(std::cin, answer)) return false;
   return answer.empty() ? usual : answer[0] == 'y' || answer[0] == 'Y';
@@ -112,7 +113,7 @@ class Edit : public ChangingCommand {
         faults = failure.what();
       }
       if (faults.empty()) break;
-      fmt::print(stderr, "{}\n", VisibleLines(faults));
+      PrintError("{}\n", faults);
       if (yes_ || !Ask("Edit it again?", true)) {
         draft.Keep();
         throw Failure(kInvalidInput, "nothing was published", "Your text is in " + draft.path());
@@ -134,7 +135,7 @@ class Edit : public ChangingCommand {
               std::int64_t based_on, Draft& draft) const {
     const std::string diff = config::DiffLines(before, now, document + " (in the store)", document);
     if (diff.empty()) {
-      fmt::print(stderr, "Nothing has changed.\n");
+      PrintError("Nothing has changed.\n");
       return kDone;
     }
     ConfigChange change = Change();
@@ -146,14 +147,14 @@ class Edit : public ChangingCommand {
         throw Failure(kError, "nothing was published", "Your text is in " + draft.path());
       }
       if (change.reason.empty()) {
-        fmt::print(stderr, "Why? ");
+        PrintError("Why? ");
         std::getline(std::cin, change.reason);
       }
     }
     const auto versions = store.Publish({{document, now}}, change).Wait();
     if (!versions.ok()) {
       draft.Keep();
-      fmt::print(stderr, "Your text is in {}\n", draft.path());
+      PrintError("Your text is in {}\n", draft.path());
       FailConfig(versions.status());
     }
     return Tell(tool, name, versions->at(name));

@@ -33,14 +33,15 @@ class RollOutTable {
       ++states[instance.state];
       if (instance.reason.empty() || troubles.size() == kTroublesMax) continue;
       troubles.push_back(Coloured(STDOUT_FILENO, Colour::kRed,
-                                  fmt::format("  {} {}: {}", Visible(instance.name), instance.state,
-                                              Visible(instance.reason))));
+                                  fmt::format("  {} {}: {}", Visible(instance.name),
+                                              Visible(instance.state), Visible(instance.reason))));
     }
     std::vector<std::string> lines{fmt::format(
         "{} of version {}: {} of {} instances run it", fmt::format("{} %", stage.percent),
         stage.version.number, states["applied"], instances.size())};
     for (const auto& [state, count] : states) {
-      if (state != "applied" && count > 0) lines[0] += fmt::format(", {} {}", count, state);
+      if (state != "applied" && count > 0)
+        lines[0] += fmt::format(", {} {}", count, Visible(state));
     }
     lines.insert(lines.end(), troubles.begin(), troubles.end());
     const std::lock_guard lock(mutex_);

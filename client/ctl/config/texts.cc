@@ -72,8 +72,8 @@ std::string AuthorHere() {
 }
 
 void PrintText(std::string_view text) {
-  if (isatty(STDOUT_FILENO) == 0) return Print(text);
-  Print(VisibleLines(text) + (text.empty() || text.ends_with('\n') ? "" : "\n"));
+  Print(text);
+  if (isatty(STDOUT_FILENO) == 1 && !text.empty() && !text.ends_with('\n')) Print("\n");
 }
 
 std::vector<std::string> TableOf(const std::vector<std::vector<std::string>>& rows) {
@@ -99,7 +99,7 @@ std::vector<std::string> TableOf(const std::vector<std::vector<std::string>>& ro
 void PrintLines(const std::vector<std::string>& lines) {
   std::string text;
   for (const std::string& line : lines) text += line + "\n";
-  Print(text);
+  PrintUnescaped(text);
 }
 
 void PrintJson(const nlohmann::json& value) {

@@ -27,6 +27,7 @@ std::string AuthorHere();
 void PrintText(std::string_view text);
 // Rows whose columns begin below each other; the first is their head.
 std::vector<std::string> TableOf(const std::vector<std::vector<std::string>>& rows);
+// Prints the lines of TableOf, with their colours.
 void PrintLines(const std::vector<std::string>& lines);
 void PrintJson(const nlohmann::json& value);
 // "version 12, by ada at 2026-12-22T07:50:33Z: more for the sale".

@@ -9,6 +9,7 @@
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/guard/signals.h"
+#include "client/ctl/terminal_text.h"
 #include "client/ctl/wait.h"
 
 namespace conclave::ctl {
@@ -38,7 +39,7 @@ class Watch : public Command {
       if (!changes.ok()) FailConfig(changes.status());
       const auto contents = store.Read(name).Wait();
       if (!contents.ok()) {
-        fmt::print(stderr, "Warning: {}\n", std::string(contents.status().message()));
+        PrintError("Warning: {}\n", std::string(contents.status().message()));
         continue;
       }
       try {
@@ -46,7 +47,7 @@ class Watch : public Command {
         if (last == value) continue;
         last = std::move(value);
       } catch (const Failure& failure) {
-        fmt::print(stderr, "Warning: refused: {}\n", failure.what());
+        PrintError("Warning: refused: {}\n", failure.what());
         continue;
       }
       if (words.after.empty()) {
@@ -82,7 +83,7 @@ class Watch : public Command {
     if (child < 0 || waitpid(child, &status, 0) < 0)
       throw Failure(kIo, "no process can be started");
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return;
-    fmt::print(stderr, "Warning: {} ended with status {}\n", command[0],
+    PrintError("Warning: {} ended with status {}\n", command[0],
                WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
   }
 

@@ -2,6 +2,7 @@
 #include <cctype>
 
 #include "client/ctl/print/printer.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -58,8 +59,8 @@ class ProtobufPrinter : public Printer {
   }
 };
 
-// In columns, as wide as they are on a terminal: bytes that begin a character.
-std::size_t WidthOf(std::string_view text) {
+// Counts the bytes that begin a character. Unlike WidthOf, it does not skip colours.
+std::size_t CharacterCount(std::string_view text) {
   return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char c) {
     return (static_cast<unsigned char>(c) & 0xC0) != 0x80;
   }));
@@ -71,8 +72,11 @@ void PrintTable(Rows rows) {
                    [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
   }
   std::vector<std::size_t> widths(rows[0].size(), 0);
-  for (const auto& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], WidthOf(row[i]));
+  for (auto& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      row[i] = PrintableName(row[i]);
+      widths[i] = std::max(widths[i], CharacterCount(row[i]));
+    }
   }
   const auto line = [&widths](std::string_view left, std::string_view middle,
                               std::string_view right) {
@@ -88,7 +92,7 @@ void PrintTable(Rows rows) {
     if (at == 1) text += line("├", "┼", "┤");
     text += "│";
     for (std::size_t i = 0; i < widths.size(); ++i) {
-      const std::size_t spare = widths[i] - WidthOf(rows[at][i]);
+      const std::size_t spare = widths[i] - CharacterCount(rows[at][i]);
       const std::size_t left = at == 0 ? spare / 2 : spare;  // titles are centred
       text += std::string(left + 1, ' ') + rows[at][i] + std::string(spare - left + 1, ' ') + "│";
     }

@@ -1,12 +1,14 @@
 #include "client/ctl/print/printer.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <cstdio>
 
 #include "absl/strings/str_join.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -32,6 +34,11 @@ std::unique_ptr<Printer> MakePrinter(const PrinterOptions& options) {
 }
 
 void Print(std::string_view text) {
+  if (isatty(STDOUT_FILENO) == 1) return PrintUnescaped(VisibleLines(text));
+  PrintUnescaped(text);
+}
+
+void PrintUnescaped(std::string_view text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
   if (std::fflush(stdout) != 0) throw Failure(kIo, "cannot write to the standard output");
 }

@@ -105,8 +105,11 @@ std::unique_ptr<Printer> MakeJsonPrinter(bool hex);
 std::unique_ptr<Printer> MakeProtobufPrinter();
 std::unique_ptr<Printer> MakeTablePrinter();
 
-// Writes all of it at once, so that a reader of a pipe sees whole answers.
+// Writes to the standard output and flushes it, so that a reader of a pipe sees whole responses.
+// A terminal gets VisibleLines(text), and anything else the same bytes. Throws Failure.
 void Print(std::string_view text);
+// Like Print, but never escapes. For Coloured text, in which users' text must be Visible already.
+void PrintUnescaped(std::string_view text);
 
 std::string_view NameOf(wire::AlarmType alarm);
 

@@ -1,12 +1,12 @@
 #include <fmt/format.h>
 
-#include <cstdio>
 #include <span>
 
 #include "absl/strings/str_join.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
 #include "client/ctl/print/printer.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -19,7 +19,9 @@ std::string HexBytes(std::string_view bytes) {
 
 void PrintLines(const Rows& rows) {
   std::string text;
-  for (const auto& row : std::span(rows).subspan(1)) text += absl::StrJoin(row, ", ") + "\n";
+  for (const auto& row : std::span(rows).subspan(1)) {
+    text += PrintableName(absl::StrJoin(row, ", ")) + "\n";
+  }
   Print(text);
 }
 
@@ -67,7 +69,7 @@ class SimplePrinter : public Printer {
       return;
     }
     const std::string attached =
-        keys ? ", attached keys([" + absl::StrJoin(answer.keys(), " ") + "])" : "";
+        keys ? ", attached keys([" + PrintableName(absl::StrJoin(answer.keys(), " ")) + "])" : "";
     Print(fmt::format("lease {:016x} granted with TTL({}s), remaining({}s){}\n", answer.id(),
                       answer.grantedttl(), answer.ttl(), attached));
   }
@@ -110,8 +112,8 @@ class SimplePrinter : public Printer {
                       answer.authrevision()));
   }
   void User(const std::string& name, const wire::AuthUserGetResponse& answer) override {
-    std::string text = fmt::format("User: {}\nRoles:", name);
-    for (const std::string& role : answer.roles()) text += " " + role;
+    std::string text = fmt::format("User: {}\nRoles:", PrintableName(name));
+    for (const std::string& role : answer.roles()) text += " " + PrintableName(role);
     PrintLine(text);
   }
   void Users(const wire::AuthUserListResponse& answer) override { PrintEach(answer.users()); }
@@ -119,7 +121,7 @@ class SimplePrinter : public Printer {
     // Nobody grants root anything: it may do everything.
     const bool all = name == "root" && answer.perm().empty();
     const std::string any = all ? "\t[, <open ended>\n" : "";
-    Print(fmt::format("Role {}\nKV Read:\n{}{}KV Write:\n{}{}", name, any,
+    Print(fmt::format("Role {}\nKV Read:\n{}{}KV Write:\n{}{}", PrintableName(name), any,
                       Ranges(answer, wire::Permission::READ), any,
                       Ranges(answer, wire::Permission::WRITE)));
   }
@@ -131,8 +133,7 @@ class SimplePrinter : public Printer {
         Print(fmt::format("{} is healthy: successfully committed proposal: took = {}\n",
                           each.endpoint, DurationText(each.took)));
       } else {
-        fmt::print(stderr, "{} is unhealthy: failed to commit proposal: {}\n", each.endpoint,
-                   each.error);
+        PrintError("{} is unhealthy: failed to commit proposal: {}\n", each.endpoint, each.error);
       }
     }
   }
@@ -149,7 +150,7 @@ class SimplePrinter : public Printer {
   template <typename Strings>
   static void PrintEach(const Strings& lines) {
     std::string text;
-    for (const std::string& line : lines) text += line + "\n";
+    for (const std::string& line : lines) text += PrintableName(line) + "\n";
     Print(text);
   }
 
@@ -164,14 +165,14 @@ class SimplePrinter : public Printer {
       const std::string& end = permission.range_end();
       text += "\t";
       if (end.empty()) {
-        text += key;
+        text += PrintableName(key);
       } else if (end == kNoLimit) {
-        text += fmt::format("[{}, <open ended>", key);
+        text += fmt::format("[{}, <open ended>", PrintableName(key));
       } else {
-        text += fmt::format("[{}, {})", key, end);
+        text += fmt::format("[{}, {})", PrintableName(key), PrintableName(end));
       }
       if (!key.empty() && !end.empty() && end == EndOfPrefix(key)) {
-        text += fmt::format(" (prefix {})", key);
+        text += fmt::format(" (prefix {})", PrintableName(key));
       }
       text += "\n";
     }
@@ -194,7 +195,8 @@ class SimplePrinter : public Printer {
   }
   std::string Pair(const wire::KeyValue& pair) const {
     const std::string value = (hex_ ? HexBytes(pair.value()) : pair.value()) + "\n";
-    return values_only_ ? value : (hex_ ? HexBytes(pair.key()) : pair.key()) + "\n" + value;
+    if (values_only_) return value;
+    return (hex_ ? HexBytes(pair.key()) : PrintableName(pair.key())) + "\n" + value;
   }
 
   const bool hex_;
