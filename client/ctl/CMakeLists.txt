@@ -39,7 +39,8 @@ conclave_test(ctl_batches_test SOURCES mirror/batched_writer_test.cc DEPS concla
 
 # What single commands need.
 conclave_library(conclave_ctl_work
-  SOURCES check/load.cc check/resident_memory.cc mirror/destination.cc snapshot_file.cc watch_stream.cc
+  SOURCES check/load.cc check/resident_memory.cc mirror/destination.cc mirror/patience.cc mirror/same_cluster.cc
+    snapshot_file.cc watch_stream.cc
   DEPS conclave_client_library conclave_ctl_batches conclave_ctl_line
   OWN absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 

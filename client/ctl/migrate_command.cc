@@ -24,6 +24,8 @@ class Migrate : public Command {
     flags.Switch("--until-switched", until_switched_, "end once clients use the destination");
     flags.Switch("--no-users", no_users_, "copy no users and roles");
     flags.Switch("--replace", replace_, "also to a destination with other keys, which go");
+    flags.Switch("--keep-lease-expiry", keep_lease_expiry_,
+                 "copy the remaining time of leases as their TTL");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -41,7 +43,9 @@ class Migrate : public Command {
                      {.destination = tool.options().endpoints,
                       .users = !no_users_,
                       .until_switched = until_switched_,
-                      .replace = replace_},
+                      .replace = replace_,
+                      .keep_lease_expiry = keep_lease_expiry_,
+                      .destination_user = destination.user},
                      &interrupts)
         .Run();
   }
@@ -51,6 +55,7 @@ class Migrate : public Command {
   bool until_switched_ = false;
   bool no_users_ = false;
   bool replace_ = false;
+  bool keep_lease_expiry_ = false;
 };
 
 }  // namespace

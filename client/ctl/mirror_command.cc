@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <condition_variable>
-#include <cstdio>
 #include <functional>
 #include <mutex>
 #include <optional>
@@ -17,6 +16,8 @@
 #include "client/ctl/mirror/destination.h"
 #include "client/ctl/mirror/page_reader.h"
 #include "client/ctl/mirror/patience.h"
+#include "client/ctl/mirror/same_cluster.h"
+#include "client/ctl/terminal_text.h"
 #include "conclave/watch.h"
 
 namespace conclave::ctl {
@@ -68,10 +69,10 @@ class Mirror {
         continue;
       }
       if (continued && from == first) throw Failure(kError, kCompacted);
-      fmt::print(stderr,
-                 "Warning: the source has compacted revision {}, which was not copied yet; "
-                 "copying all keys again\n",
-                 from);
+      PrintError(
+          "Warning: the source has compacted revision {}, which was not copied yet; "
+          "copying all keys again\n",
+          from);
       from = CopyAll() + 1;
     }
   }
@@ -86,11 +87,13 @@ class Mirror {
 
   void CheckStores() {
     const auto source =
-        Tool::CallOn<wire::StatusResponse>(source_, "Maintenance/Status", wire::StatusRequest());
+        Patience("the source")
+            .Call<wire::StatusResponse>(source_, "Maintenance/Status", wire::StatusRequest());
     if (!source.ok()) throw Failure(kError, Tool::TextOf(source.status()));
-    const bool same = destination_.Connect() == source->header().cluster_id();
-    if (same &&
-        (prefix_.starts_with(destination_prefix_) || destination_prefix_.starts_with(prefix_))) {
+    const bool same_id = destination_.Connect() == source->header().cluster_id();
+    const bool overlap =
+        prefix_.starts_with(destination_prefix_) || destination_prefix_.starts_with(prefix_);
+    if (same_id && overlap && IsSameCluster(source_, destination_.client())) {
       throw Failure(kBadArguments, "the destination is the source: copies would be copied again",
                     "Within one cluster, --prefix and --dest-prefix must not overlap.");
     }

@@ -50,8 +50,15 @@ class Tool {
   template <typename Response, typename Request>
   static absl::StatusOr<Response> CallOn(const Client& client, std::string_view method,
                                          const Request& request) {
-    const absl::StatusOr<std::string> answer =
-        client.Call("/etcdserverpb." + std::string(method), request.SerializeAsString()).Wait();
+    return Parse<Response>(
+        method,
+        client.Call("/etcdserverpb." + std::string(method), request.SerializeAsString()).Wait());
+  }
+
+  // Returns the parsed response, the error of the call, or Internal if the response is malformed.
+  template <typename Response>
+  static absl::StatusOr<Response> Parse(std::string_view method,
+                                        const absl::StatusOr<std::string>& answer) {
     if (!answer.ok()) return answer.status();
     Response response;
     if (!response.ParseFromString(*answer)) {

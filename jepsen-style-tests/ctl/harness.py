@@ -9,7 +9,7 @@ import sys
 import tempfile
 import unittest
 
-from cluster import HANG_LIMIT_S, wait_until
+from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
 
 # Longer than any test, so a lease with this TTL needs no renewal.
 LONG_TTL_S = 1000
@@ -27,6 +27,12 @@ def pause(process: subprocess.Popen) -> None:
     """Sends SIGSTOP and blocks until all threads of the process have stopped."""
     process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
+def take_identity(member: Member, cluster: Cluster) -> None:
+    """Gives a single member the member ID and cluster ID of another one, as default flags do. Call it before the first start."""
+    member.peer_address = cluster.members[0].peer_address
+    member.cluster_flags = cluster.members[0].cluster_flags
 
 
 def is_unlocked(path: str) -> bool:

@@ -19,7 +19,8 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import grpc  # noqa: E402
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
-from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, tool_environment  # noqa: E402
+from ctl.harness import LONG_TTL_S, OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
+from ctl.proxy import Proxy  # noqa: E402
 
 ALL = {"key": b"\0", "range_end": b"\0"}
 MARKER = b"conclave/migration"
@@ -70,8 +71,8 @@ class Load:
 
 
 class MigrateTest(unittest.TestCase):
-    def cluster(self, server: str) -> Cluster:
-        cluster = Cluster(Binary.of(server), 1)
+    def cluster(self, server: str, **options) -> Cluster:
+        cluster = Cluster(Binary.of(server), 1, **options)
         cluster.__enter__()
         self.addCleanup(cluster.__exit__, None, None, None)
         return cluster
@@ -81,7 +82,12 @@ class MigrateTest(unittest.TestCase):
         self.addCleanup(connection.close)
         return connection
 
-    def start(self, source: Cluster, destination: Cluster, *flags: str) -> subprocess.Popen:
+    def proxy(self, cluster: Cluster, **options) -> Proxy:
+        proxy = Proxy(cluster.endpoints[0], **options)
+        self.addCleanup(proxy.close)
+        return proxy
+
+    def start(self, source: Cluster | Proxy, destination: Cluster | Proxy, *flags: str) -> subprocess.Popen:
         """Its output is in self.said()."""
         self.output = tempfile.NamedTemporaryFile(prefix="conclave-migrate-")  # noqa: SIM115, closed below
         self.addCleanup(self.output.close)
@@ -151,7 +157,7 @@ class MigrateTest(unittest.TestCase):
         self.expect_same(source, destination)
         self.assertRegex(said, r"holds what the source held at revision \d+: \d+ keys, \d+ leases")
 
-    def test_leases_have_what_they_had_left(self) -> None:
+    def test_leases_keep_their_expiry_on_request(self) -> None:
         etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
         source, destination = self.connection(etcd), self.connection(conclave)
 
@@ -162,7 +168,7 @@ class MigrateTest(unittest.TestCase):
         source.call("KV.Put", key=b"session", value=b"v", lease=renewed)
         wait_until(lambda: lease(source, renewed).TTL <= LONG_TTL_S - 4, HANG_LIMIT_S, "the lease to age")
         left_before = lease(source, renewed).TTL
-        process = self.start(etcd, conclave)
+        process = self.start(etcd, conclave, "--keep-lease-expiry")
         self.wait_for("following: 0 revisions behind", process)
         copy = lease(destination, renewed)
         self.assertGreaterEqual(copy.TTL, lease(source, renewed).TTL)
@@ -177,6 +183,23 @@ class MigrateTest(unittest.TestCase):
         self.end(process)
         self.assertEqual(lease(destination, renewed).grantedTTL, LONG_TTL_S)
         self.assertEqual(self.pairs(destination), {b"session": (b"v", renewed)})
+
+    def test_leases_keep_their_ttl(self) -> None:
+        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        source, destination = self.connection(old), self.connection(new)
+        for number in (7, 8):
+            source.call("Lease.LeaseGrant", TTL=LONG_TTL_S, ID=number)
+            source.call("KV.Put", key=b"%d" % number, value=b"v", lease=number)
+        # An interrupted copy may have left a lease with a shorter TTL, and more time than its original has left.
+        wait_until(lambda: source.call("Lease.LeaseTimeToLive", ID=8).TTL <= LONG_TTL_S - 4, HANG_LIMIT_S, "the leases to age")
+        destination.call("Lease.LeaseGrant", TTL=LONG_TTL_S - 1, ID=8)
+        process = self.start(old, new)
+        self.wait_for("following: 0 revisions behind", process)
+        self.assertIn("may expire later", self.end(process))
+        for number in (7, 8):
+            renewal = rpc.request_of("Lease.LeaseKeepAlive", ID=number)
+            self.assertEqual(next(destination.stream("Lease.LeaseKeepAlive", iter([renewal]))).TTL, LONG_TTL_S)
+        self.assertEqual(self.pairs(destination), self.pairs(source))
 
     def timing_short_lease_is_renewed_at_the_destination(self) -> None:
         etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
@@ -194,7 +217,7 @@ class MigrateTest(unittest.TestCase):
         renewals.start()
         self.addCleanup(renewals.join)
         self.addCleanup(stopped.set)
-        process = self.start(etcd, conclave)
+        process = self.start(etcd, conclave, "--keep-lease-expiry")
         # It is renewed at the source, so its copy is, too, and is granted as long in the end.
         wait_until(lambda: destination.call("Lease.LeaseTimeToLive", ID=session).grantedTTL == 6, HANG_LIMIT_S, "6 s")
         wait_until(lambda: self.pairs(destination).get(b"session") == (b"v", session), HANG_LIMIT_S, "the key")
@@ -221,6 +244,133 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(destination.call("Auth.RoleGet", role="reader").perm,
                          source.call("Auth.RoleGet", role="reader").perm)
         self.expect_same(source, destination)
+
+    def add_user(self, side: rpc.Connection, name: str) -> None:
+        """Adds a user and a role of the same name."""
+        side.call("Auth.RoleAdd", rpc.pb.AuthRoleAddRequest(name=name))
+        side.call("Auth.UserAdd", rpc.pb.AuthUserAddRequest(name=name, password="p"))
+        side.call("Auth.UserGrantRole", user=name, role=name)
+
+    def delete_user(self, side: rpc.Connection, name: str) -> None:
+        side.call("Auth.UserDelete", rpc.pb.AuthUserDeleteRequest(name=name))
+        side.call("Auth.RoleDelete", role=name)
+
+    def expect_users(self, side: rpc.Connection, names: list[str]) -> None:
+        self.assertEqual(list(side.call("Auth.UserList").users), names)
+        self.assertEqual(list(side.call("Auth.RoleList").roles), names)
+
+    def grant(self, side: rpc.Connection, kind: str | int, key: bytes, end: bytes) -> None:
+        permission = {"permType": kind, "key": key, "range_end": end}
+        side.call("Auth.RoleGrantPermission", rpc.pb.AuthRoleGrantPermissionRequest(name="app", perm=permission))
+
+    def permissions(self, side: rpc.Connection) -> list[tuple[bytes, bytes, int]]:
+        return sorted((each.key, each.range_end, each.permType) for each in side.call("Auth.RoleGet", role="app").perm)
+
+    def test_deleted_users_and_roles_are_deleted_at_the_destination(self) -> None:
+        old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
+        source, destination = self.connection(old), self.connection(new)
+        for name in ("between", "during", "root", "stays"):
+            self.add_user(source, name)
+        self.add_user(destination, "own")
+        killed = self.start(old, new)
+        self.wait_for("following: 0 revisions behind", killed)
+        killed.kill()
+        killed.wait()
+        self.delete_user(source, "between")
+        process = self.start(old, new)
+        self.wait_for("following: 0 revisions behind", process)
+        self.delete_user(source, "during")
+        self.delete_user(source, "root")
+        self.assertIn("Only the destination has these users: own, root\n", self.end(process))
+        self.expect_users(destination, ["own", "root", "stays"])
+        self.assertEqual(self.pairs(destination), {})
+
+    def test_users_are_copied_again_at_the_switch(self) -> None:
+        old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
+        source, destination = self.connection(old), self.connection(new)
+        self.add_user(source, "deleted")
+        process = self.start(old, new, "--until-switched")
+        self.wait_for("following: 0 revisions behind", process)
+        self.delete_user(source, "deleted")
+        self.add_user(source, "added")
+        destination.call("KV.Put", key=b"a", value=b"new")
+        self.assertEqual(process.wait(HANG_LIMIT_S), 0, self.said())
+        self.assertIn("for: added\n", self.said())
+        self.expect_users(destination, ["added"])
+        self.assertEqual(self.pairs(destination), {b"a": (b"new", 0)})
+
+    def test_duplicate_permissions_are_merged_and_empty_ranges_skipped(self) -> None:
+        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        source, destination = self.connection(etcd), self.connection(conclave)
+        source.call("Auth.RoleAdd", rpc.pb.AuthRoleAddRequest(name="app"))
+        # A grant in etcd compares only the first permission with the same key.
+        for kind, key, end in [("READ", b"a", b""), ("READ", b"a", b"b"), ("WRITE", b"a", b"b"), ("WRITE", b"c", b"\0"),
+                               ("READ", b"z", b"a"), ("READ", b"m", b"m"), ("READ", b"", b"\0"), (7, b"n", b"")]:
+            self.grant(source, kind, key, end)
+        self.assertEqual(len(self.permissions(source)), 8)
+        process = self.start(etcd, conclave)
+        self.wait_for("following: 0 revisions behind", process)
+        self.assertEqual(self.end(process).count("allows nothing"), 4)
+        self.assertEqual(self.permissions(destination), [(b"a", b"", 0), (b"a", b"b", 2), (b"c", b"\0", 1)])
+
+    def test_a_reduced_permission_replaces_the_old_one_in_etcd(self) -> None:
+        conclave, etcd = self.cluster(OPTIONS.server), self.cluster("etcd")
+        source, destination = self.connection(conclave), self.connection(etcd)
+        source.call("Auth.RoleAdd", rpc.pb.AuthRoleAddRequest(name="app"))
+        self.grant(source, "READ", b"a", b"")
+        self.grant(source, "READWRITE", b"a", b"b")
+        process = self.start(conclave, etcd)
+        self.wait_for("following: 0 revisions behind", process)
+        self.grant(source, "READ", b"a", b"b")
+        self.end(process)
+        self.assertEqual(self.permissions(destination), [(b"a", b"", 0), (b"a", b"b", 0)])
+
+    def test_equal_cluster_ids_are_rejected_only_for_the_same_cluster(self) -> None:
+        old = self.cluster(OPTIONS.server)
+        new = self.cluster(OPTIONS.server, prepare=lambda member: take_identity(member, old))
+        source, destination = self.connection(old), self.connection(new)
+        header = source.call("KV.Put", key=b"a", value=b"1").header
+        self.assertEqual(destination.call("Maintenance.Status").header.cluster_id, header.cluster_id)
+        self.assertEqual(self.start(old, self.proxy(old), "--replace").wait(HANG_LIMIT_S), 128)
+        self.assertEqual(self.said(), "Error: the source and the destination are the same cluster\n")
+        process = self.start(old, new)
+        self.wait_for("following: 0 revisions behind", process)
+        self.end(process)
+        self.assertEqual(self.pairs(destination), {b"a": (b"1", 0)})
+        self.assertEqual(self.leases(source) | self.leases(destination), set())
+        self.assertEqual(source.call("KV.Range", key=b"a").header.revision, header.revision)
+
+    def test_rate_limits_delay_the_copy(self) -> None:
+        old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
+        source, destination = self.connection(old), self.connection(new)
+        self.add_user(source, "app")
+        source.call("KV.Put", key=b"a", value=b"1")
+        process = self.start(self.proxy(old, rate_limited=True), self.proxy(new, rate_limited=True))
+        self.wait_for("following: 0 revisions behind", process)
+        source.call("KV.Put", key=b"b", value=b"1")
+        said = self.end(process)
+        self.assertIn(": 2 keys, 0 leases, 1 users, 1 roles", said)
+        self.assertEqual(said.count("limits the rate of requests"), 2, said)
+        self.assertEqual(self.pairs(destination), self.pairs(source))
+
+    def copy_through_proxies(self, count: int, size: int, *flags: str, **options) -> None:
+        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        source, destination = self.connection(old), self.connection(new)
+        for i in range(count):
+            source.call("KV.Put", key=b"%d" % i, value=bytes(size))
+        process = self.start(self.proxy(old, **options), self.proxy(new, **options), *flags)
+        self.wait_for("following: 0 revisions behind", process)
+        self.end(process)
+        self.assertEqual(self.pairs(destination), self.pairs(source))
+
+    def test_a_page_that_is_too_large_shrinks(self) -> None:
+        self.copy_through_proxies(40, 1000, response_bytes_max=10_000)
+
+    def timing_pages_and_transactions_take_longer_than_the_timeout(self) -> None:
+        self.copy_through_proxies(40, 20_000, "--command-timeout=500ms", bytes_per_s=500_000)
+
+    def timing_one_value_takes_longer_than_the_timeout(self) -> None:
+        self.copy_through_proxies(1, 400_000, "--command-timeout=500ms", bytes_per_s=500_000)
 
     def test_it_ends_with_the_switch(self) -> None:
         etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)

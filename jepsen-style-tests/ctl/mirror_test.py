@@ -13,7 +13,8 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
-from ctl.harness import OPTIONS, main, pause, tool_environment  # noqa: E402
+from ctl.harness import OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
+from ctl.proxy import Proxy  # noqa: E402
 
 
 class MirrorTest(unittest.TestCase):
@@ -21,8 +22,8 @@ class MirrorTest(unittest.TestCase):
         self.source = self.cluster()
         self.destination = self.cluster()
 
-    def cluster(self) -> Cluster:
-        cluster = Cluster(Binary.of(OPTIONS.server), 1)
+    def cluster(self, **options) -> Cluster:
+        cluster = Cluster(Binary.of(OPTIONS.server), 1, **options)
         cluster.__enter__()
         self.addCleanup(cluster.__exit__, None, None, None)
         return cluster
@@ -41,9 +42,14 @@ class MirrorTest(unittest.TestCase):
             found = connection.call("KV.Range", key=b"\0", range_end=b"\0").kvs
         return {pair.key.decode(): pair.value.decode() for pair in found}
 
-    def mirror(self, *flags: str) -> subprocess.Popen:
-        process = subprocess.Popen([OPTIONS.ctl, "--endpoints", self.source.endpoints[0], "make-mirror",
-                                    self.destination.endpoints[0], *flags], env=tool_environment(),
+    def proxy(self, cluster: Cluster, **options) -> Proxy:
+        proxy = Proxy(cluster.endpoints[0], **options)
+        self.addCleanup(proxy.close)
+        return proxy
+
+    def mirror(self, *flags: str, source: Proxy | None = None, destination: Proxy | None = None) -> subprocess.Popen:
+        process = subprocess.Popen([OPTIONS.ctl, "--endpoints", (source or self.source).endpoints[0], "make-mirror",
+                                    (destination or self.destination).endpoints[0], *flags], env=tool_environment(),
                                    text=True, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, start_new_session=True)
         self.addCleanup(process.stderr.close)
         self.addCleanup(process.wait)
@@ -92,6 +98,24 @@ class MirrorTest(unittest.TestCase):
     def test_copies_of_copies_are_refused(self) -> None:
         self.destination = self.source
         self.assertEqual(self.mirror("--prefix", "a", "--dest-prefix", "ab").wait(HANG_LIMIT_S), 128)
+
+    def test_same_cluster_under_two_addresses_is_rejected(self) -> None:
+        self.assertEqual(self.mirror(destination=self.proxy(self.source)).wait(HANG_LIMIT_S), 128)
+
+    def test_different_clusters_with_equal_ids(self) -> None:
+        self.destination = self.cluster(prepare=lambda member: take_identity(member, self.source))
+        self.put(self.source, {"a": "1"})
+        self.mirror()
+        self.expect({"a": "1"})
+
+    def test_rate_limits_and_pages_that_are_too_large(self) -> None:
+        pairs = {f"k{i}": "v" * 1000 for i in range(8)}
+        self.put(self.source, pairs)
+        self.mirror(source=self.proxy(self.source, response_bytes_max=7500, rate_limited=True),
+                    destination=self.proxy(self.destination, rate_limited=True))
+        self.expect(pairs)
+        self.put(self.source, {"later": "1"})
+        self.expect({**pairs, "later": "1"})
 
     def test_both_clusters_come_and_go(self) -> None:
         self.put(self.source, {"a": "1"})

@@ -3,16 +3,20 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/core/outcome.h"
 #include "client/ctl/key_range.h"
 
 namespace conclave::ctl {
 
 void ChangeFeed::OpenStream() {
-  // Signs in again if that is needed, which streams do not.
-  wire::RangeRequest question;
-  question.set_key(kNoLimit);
-  const auto answer = Tool::CallOn<wire::RangeResponse>(source_, "KV/Range", question);
-  if (!answer.ok()) return GiveUp(answer.status());
+  // Signs in again if that is needed, which streams do not. Under a rate limit the read could
+  // use up the quota that the watch is waiting for.
+  if (!rate_limited_) {
+    wire::RangeRequest question;
+    question.set_key(kNoLimit);
+    const auto answer = Tool::CallOn<wire::RangeResponse>(source_, "KV/Range", question);
+    if (!answer.ok()) return GiveUp(answer.status());
+  }
   wire::WatchRequest request;
   wire::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(kNoLimit);
@@ -26,6 +30,7 @@ void ChangeFeed::OpenStream() {
 
 void ChangeFeed::GiveUp(const absl::Status& status) {
   open_ = nullptr;
+  rate_limited_ = core::IsRateLimited(status);
   if (patience_ == nullptr) patience_ = std::make_unique<Patience>("the source");
   patience_->Wait(status);
 }
@@ -64,6 +69,7 @@ bool ChangeFeed::Take(const wire::WatchResponse& response) {
     return false;
   }
   patience_ = nullptr;
+  rate_limited_ = false;
   if (response.events_size() == 0) {
     if (!response.created()) next_ = std::max(next_, response.header().revision() + 1);
     return false;

@@ -31,6 +31,8 @@ class ChangeFeed {
 
   // All changes up to this revision have been returned.
   std::int64_t revision() const { return next_ - 1; }
+  // Returns true while a rate limit of the source keeps the watch from starting.
+  bool rate_limited() const { return rate_limited_; }
 
  private:
   struct Open {
@@ -45,6 +47,7 @@ class ChangeFeed {
 
   const Client source_;
   std::int64_t next_;
+  bool rate_limited_ = false;
   std::unique_ptr<Open> open_;
   std::unique_ptr<Patience> patience_;  // there during an outage
 };

@@ -2,12 +2,14 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <map>
+#include <optional>
 #include <random>
-#include <set>
-#include <utility>
 
+#include "absl/strings/str_split.h"
+#include "client/ctl/go_text.h"
+#include "client/ctl/key_range.h"
+#include "client/ctl/mirror/patience.h"
 #include "client/ctl/tool.h"
 
 namespace conclave::ctl {
@@ -15,132 +17,229 @@ namespace {
 
 constexpr char kRoot[] = "root";
 
-template <typename Response, typename Request>
-Response Ask(const Client& store, std::string_view method, const Request& request) {
-  auto answer = Tool::CallOn<Response>(store, method, request);
-  if (answer.ok()) return *std::move(answer);
-  throw Failure(kError,
-                fmt::format("cannot copy users and roles: {}", Tool::TextOf(answer.status())),
-                "Only root may read and write them: sign in as root, or leave them out with "
-                "--no-users.");
-}
-
 using Names = std::set<std::string>;
 using Permissions = std::map<std::pair<std::string, std::string>, wire::Permission::Type>;
 
-Names UsersOf(const Client& store) {
-  const auto answer =
-      Ask<wire::AuthUserListResponse>(store, "Auth/UserList", wire::AuthUserListRequest());
-  return {answer.users().begin(), answer.users().end()};
-}
+struct AuthState {
+  std::map<std::string, Names> users;  // with their roles
+  std::map<std::string, Permissions> roles;
+  std::vector<std::string> warnings;  // one for each permission that was left out
+};
 
-Names RolesOf(const Client& store) {
-  const auto answer =
-      Ask<wire::AuthRoleListResponse>(store, "Auth/RoleList", wire::AuthRoleListRequest());
-  return {answer.roles().begin(), answer.roles().end()};
-}
+// The Auth service of one cluster. All methods throw Failure.
+class AuthApi {
+ public:
+  AuthApi(Client client, std::string store, std::function<void()> check)
+      : client_(std::move(client)), store_(std::move(store)), check_(std::move(check)) {}
 
-Names RolesOfUser(const Client& store, const std::string& user) {
-  wire::AuthUserGetRequest request;
-  request.set_name(user);
-  const auto answer = Ask<wire::AuthUserGetResponse>(store, "Auth/UserGet", request);
-  return {answer.roles().begin(), answer.roles().end()};
-}
-
-Permissions PermissionsOf(const Client& store, const std::string& role) {
-  wire::AuthRoleGetRequest request;
-  request.set_role(role);
-  Permissions permissions;
-  const auto answer = Ask<wire::AuthRoleGetResponse>(store, "Auth/RoleGet", request);
-  for (const wire::Permission& each : answer.perm()) {
-    permissions[{each.key(), each.range_end()}] = each.permtype();
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> Try(const std::string& method, const Request& request) const {
+    return Patience(store_, check_).Call<Response>(client_, "Auth/" + method, request);
   }
-  return permissions;
+
+  template <typename Response, typename Request>
+  Response Call(const std::string& method, const Request& request) const {
+    return ValueOf(Try<Response>(method, request));
+  }
+
+  // Returns nullopt if the user or role was deleted after it was listed.
+  template <typename Response, typename Request>
+  std::optional<Response> Get(const std::string& method, const Request& request) const {
+    absl::StatusOr<Response> answer = Try<Response>(method, request);
+    if (answer.status().message().find("name not found") != std::string_view::npos) {
+      return std::nullopt;
+    }
+    return ValueOf(std::move(answer));
+  }
+
+ private:
+  template <typename Response>
+  static Response ValueOf(absl::StatusOr<Response> answer) {
+    if (answer.ok()) return *std::move(answer);
+    throw Failure(kError,
+                  fmt::format("cannot copy users and roles: {}", Tool::TextOf(answer.status())),
+                  "Only root may read and write them: sign in as root, or leave them out with "
+                  "--no-users.");
+  }
+
+  const Client client_;
+  const std::string store_;
+  const std::function<void()> check_;
+};
+
+// etcd 3.4 stores permissions that allow nothing. Later versions and Conclave reject them.
+bool AllowsAnything(const wire::Permission& permission) {
+  const std::string& end = permission.range_end();
+  return wire::Permission::Type_IsValid(permission.permtype()) && !permission.key().empty() &&
+         (end.empty() || end == kNoLimit || permission.key() < end);
 }
 
-void CopyPermissions(const Client& source, const Client& destination, const std::string& role) {
-  const Permissions wanted = PermissionsOf(source, role);
-  const Permissions there = PermissionsOf(destination, role);
-  for (const auto& [range, type] : there) {
-    if (wanted.contains(range)) continue;
+void AddRoleTo(AuthState& state, const std::string& role, const wire::AuthRoleGetResponse& answer) {
+  Permissions& permissions = state.roles[role];
+  if (role == kRoot) return;  // it may do everything, and etcd lists a made-up permission
+  for (const wire::Permission& each : answer.perm()) {
+    if (!AllowsAnything(each)) {
+      state.warnings.push_back(
+          fmt::format("the permission of role {} on [{}, {}) allows nothing and is not copied",
+                      Quoted(role), Quoted(each.key()), Quoted(each.range_end())));
+      continue;
+    }
+    // etcd can hold several permissions for one range, and allows what any of them allows.
+    wire::Permission::Type& type =
+        permissions.try_emplace({each.key(), each.range_end()}, each.permtype()).first->second;
+    if (type != each.permtype()) type = wire::Permission::READWRITE;
+  }
+}
+
+AuthState ReadAuthState(const AuthApi& store) {
+  AuthState state;
+  const auto roles =
+      store.Call<wire::AuthRoleListResponse>("RoleList", wire::AuthRoleListRequest());
+  for (const std::string& role : roles.roles()) {
+    wire::AuthRoleGetRequest request;
+    request.set_role(role);
+    const auto answer = store.Get<wire::AuthRoleGetResponse>("RoleGet", request);
+    if (answer) AddRoleTo(state, role, *answer);
+  }
+  const auto users =
+      store.Call<wire::AuthUserListResponse>("UserList", wire::AuthUserListRequest());
+  for (const std::string& user : users.users()) {
+    wire::AuthUserGetRequest request;
+    request.set_name(user);
+    const auto answer = store.Get<wire::AuthUserGetResponse>("UserGet", request);
+    if (!answer) continue;
+    Names& granted = state.users[user];
+    for (const std::string& role : answer->roles()) {
+      // A role that was created after the roles were listed cannot be granted yet.
+      if (role == kRoot || state.roles.contains(role)) granted.insert(role);
+    }
+  }
+  return state;
+}
+
+void CopyRole(const AuthApi& destination, const std::string& role, const Permissions& wanted,
+              AuthState& there) {
+  if (!there.roles.contains(role)) {
+    wire::AuthRoleAddRequest request;
+    request.set_name(role);
+    destination.Call<wire::AuthRoleAddResponse>("RoleAdd", request);
+  }
+  Permissions missing = wanted;
+  for (const auto& [range, type] : there.roles[role]) {
+    if (const auto same = wanted.find(range); same != wanted.end() && same->second == type) {
+      missing.erase(range);
+      continue;
+    }
+    // Also if only the type differs, because a grant in etcd may add to the old permission.
     wire::AuthRoleRevokePermissionRequest request;
     request.set_role(role);
     request.set_key(range.first);
     request.set_range_end(range.second);
-    Ask<wire::AuthRoleRevokePermissionResponse>(destination, "Auth/RoleRevokePermission", request);
+    destination.Call<wire::AuthRoleRevokePermissionResponse>("RoleRevokePermission", request);
   }
-  for (const auto& [range, type] : wanted) {
-    if (const auto same = there.find(range); same != there.end() && same->second == type) continue;
+  for (const auto& [range, type] : missing) {
     wire::AuthRoleGrantPermissionRequest request;
     request.set_name(role);
     request.mutable_perm()->set_key(range.first);
     request.mutable_perm()->set_range_end(range.second);
     request.mutable_perm()->set_permtype(type);
-    Ask<wire::AuthRoleGrantPermissionResponse>(destination, "Auth/RoleGrantPermission", request);
+    destination.Call<wire::AuthRoleGrantPermissionResponse>("RoleGrantPermission", request);
   }
 }
 
-void CopyRolesOfUser(const Client& source, const Client& destination, const std::string& user) {
-  const Names wanted = RolesOfUser(source, user);
-  const Names there = RolesOfUser(destination, user);
+// The user gets a random password, because a user without one could never be given one.
+void AddUserAt(const AuthApi& destination, const std::string& user) {
+  std::random_device random;
+  wire::AuthUserAddRequest request;
+  request.set_name(user);
+  for (int i = 0; i < 8; ++i) *request.mutable_password() += fmt::format("{:08x}", random());
+  destination.Call<wire::AuthUserAddResponse>("UserAdd", request);
+}
+
+void CopyRolesOfUser(const AuthApi& destination, const std::string& user, const Names& wanted,
+                     const Names& there) {
   for (const std::string& role : wanted) {
     if (there.contains(role)) continue;
     wire::AuthUserGrantRoleRequest request;
     request.set_user(user);
     request.set_role(role);
-    Ask<wire::AuthUserGrantRoleResponse>(destination, "Auth/UserGrantRole", request);
+    destination.Call<wire::AuthUserGrantRoleResponse>("UserGrantRole", request);
   }
   for (const std::string& role : there) {
     if (wanted.contains(role) || user == kRoot) continue;  // the destination may need its root
     wire::AuthUserRevokeRoleRequest request;
     request.set_name(user);
     request.set_role(role);
-    Ask<wire::AuthUserRevokeRoleResponse>(destination, "Auth/UserRevokeRole", request);
+    destination.Call<wire::AuthUserRevokeRoleResponse>("UserRevokeRole", request);
   }
 }
 
-std::string PasswordOfNobody() {
-  std::random_device random;
-  std::string password;
-  for (int i = 0; i < 8; ++i) password += fmt::format("{:08x}", random());
-  return password;
+// The lines of kCopiedNamesKey.
+std::string UserLine(const std::string& name) { return "user " + Quoted(name); }
+std::string RoleLine(const std::string& name) { return "role " + Quoted(name); }
+
+std::string NamesText(const AuthState& state) {
+  std::string text;
+  for (const auto& [user, roles] : state.users) text += UserLine(user) + "\n";
+  for (const auto& [role, permissions] : state.roles) text += RoleLine(role) + "\n";
+  return text;
+}
+
+// Deletes the users and roles that were copied and that the source no longer has.
+void DeleteStaleCopies(const AuthApi& destination, const std::string& copied_names,
+                       const std::string& own_user, const AuthState& wanted, AuthState& there) {
+  const Names copied = absl::StrSplit(copied_names, '\n');
+  const AuthState before = there;
+  for (const auto& [user, roles] : before.users) {
+    if (wanted.users.contains(user) || !copied.contains(UserLine(user))) continue;
+    if (user == kRoot || user == own_user) continue;
+    wire::AuthUserDeleteRequest request;
+    request.set_name(user);
+    destination.Call<wire::AuthUserDeleteResponse>("UserDelete", request);
+    there.users.erase(user);
+  }
+  for (const auto& [role, permissions] : before.roles) {
+    if (wanted.roles.contains(role) || !copied.contains(RoleLine(role)) || role == kRoot) continue;
+    wire::AuthRoleDeleteRequest request;
+    request.set_role(role);
+    destination.Call<wire::AuthRoleDeleteResponse>("RoleDelete", request);
+    for (auto& [user, roles] : there.users) roles.erase(role);
+  }
 }
 
 }  // namespace
 
-CopiedUsers CopyUsers(const Client& source, const Client& destination) {
-  CopiedUsers copied;
-  const Names roles = RolesOf(source);
-  Names there = RolesOf(destination);
-  for (const std::string& role : roles) {
-    if (!there.contains(role)) {
-      wire::AuthRoleAddRequest request;
-      request.set_name(role);
-      Ask<wire::AuthRoleAddResponse>(destination, "Auth/RoleAdd", request);
-    }
-    if (role != kRoot) CopyPermissions(source, destination, role);
+void UserCopier::Copy() {
+  const AuthApi source(source_, "the source", check_);
+  const AuthApi destination(destination_->client(), "the destination", check_);
+  const AuthState wanted = ReadAuthState(source);
+  AuthState there = ReadAuthState(destination);
+  for (const std::string& warning : wanted.warnings) {
+    if (warnings_.insert(warning).second) Warn(warning);
   }
-  const Names users = UsersOf(source);
-  there = UsersOf(destination);
-  for (const std::string& user : users) {
-    if (!there.contains(user)) {
-      // One without a password could never be given one.
-      wire::AuthUserAddRequest request;
-      request.set_name(user);
-      request.set_password(PasswordOfNobody());
-      Ask<wire::AuthUserAddResponse>(destination, "Auth/UserAdd", request);
-      copied.without_password.push_back(user);
-    }
-    CopyRolesOfUser(source, destination, user);
+  // In this order the list names every copy, wherever the process is interrupted.
+  DeleteStaleCopies(destination, destination_->copied_names(), own_user_, wanted, there);
+  destination_->SetCopiedNames(NamesText(wanted));
+  for (const auto& [role, permissions] : wanted.roles) {
+    CopyRole(destination, role, permissions, there);
   }
-  std::set_difference(there.begin(), there.end(), users.begin(), users.end(),
-                      std::back_inserter(copied.only_there));
-  const auto status =
-      Tool::CallOn<wire::AuthStatusResponse>(source, "Auth/AuthStatus", wire::AuthStatusRequest());
-  copied.sign_in = status.ok() && status->enabled();  // etcd 3.4 does not tell
-  copied.users = users.size();
-  copied.roles = roles.size();
-  return copied;
+  for (const auto& [user, roles] : wanted.users) {
+    if (!there.users.contains(user)) {
+      AddUserAt(destination, user);
+      copied_.without_password.insert(user);
+    }
+    CopyRolesOfUser(destination, user, roles, there.users[user]);
+  }
+  std::erase_if(copied_.without_password,
+                [&there](const std::string& user) { return !there.users.contains(user); });
+  copied_.only_there.clear();
+  for (const auto& [user, roles] : there.users) {
+    if (!wanted.users.contains(user)) copied_.only_there.push_back(user);
+  }
+  const auto status = source.Try<wire::AuthStatusResponse>("AuthStatus", wire::AuthStatusRequest());
+  copied_.sign_in = status.ok() && status->enabled();  // etcd 3.4 does not have this method
+  copied_.users = wanted.users.size();
+  copied_.roles = wanted.roles.size();
 }
 
 }  // namespace conclave::ctl

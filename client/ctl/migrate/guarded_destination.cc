@@ -60,7 +60,7 @@ std::string GuardedDestination::NextMarker() {
 wire::TxnResponse GuardedDestination::Try(const wire::TxnRequest& request) const {
   Patience patience("the destination", check_);
   while (true) {
-    auto answer = Tool::CallOn<wire::TxnResponse>(client_, "KV/Txn", request);
+    auto answer = patience.Call<wire::TxnResponse>(client_, "KV/Txn", request);
     if (answer.ok()) return *std::move(answer);
     patience.Wait(answer.status());
   }
@@ -75,8 +75,10 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, bool replace) {
   any.set_range_end(kNoLimit);
   any.set_limit(1);
   any.set_keys_only(true);
+  AddGet(*question.add_success(), kCopiedNamesKey);
   const wire::TxnResponse found = Try(question);
   marker_ = ValueIn(found.responses(0));
+  copied_names_ = ValueIn(found.responses(2));
   const auto& keys = found.responses(1).response_range().kvs();
   if (!replace && marker_.empty() && !keys.empty()) {
     throw Failure(kError,
@@ -105,7 +107,17 @@ void GuardedDestination::End() {
   wire::TxnRequest request;
   AddMarkerIs(request, marker_);
   request.add_success()->mutable_request_delete_range()->set_key(kMarkerKey);
+  request.add_success()->mutable_request_delete_range()->set_key(kCopiedNamesKey);
   Try(request);  // if the marker is not this process's, there is nothing to remove
+  marker_.clear();
+}
+
+void GuardedDestination::SetCopiedNames(std::string names) {
+  if (marker_.empty() || names == copied_names_) return;
+  Put(kCopiedNamesKey, names);
+  EndRevision();
+  Flush();
+  copied_names_ = std::move(names);
 }
 
 wire::TxnRequest GuardedDestination::Guarded(const std::vector<Write>& writes,
@@ -131,7 +143,7 @@ void GuardedDestination::Commit(const std::vector<Write>& writes) {
   const std::string next = NextMarker();
   Patience patience("the destination", check_);
   while (true) {
-    const auto answer = Tool::CallOn<wire::TxnResponse>(client_, "KV/Txn", Guarded(writes, next));
+    const auto answer = patience.Call<wire::TxnResponse>(client_, "KV/Txn", Guarded(writes, next));
     if (IsTooLarge(answer.status())) {
       if (writes.size() == 1) return CommitAlone(writes[0]);
       const auto middle = writes.begin() + static_cast<std::ptrdiff_t>(writes.size() / 2);
@@ -193,7 +205,7 @@ void GuardedDestination::CommitAlone(const Write& write) {
   *request.add_success() = write.operation;
   Patience patience("the destination", check_);
   while (true) {
-    const auto answer = Tool::CallOn<wire::TxnResponse>(client_, "KV/Txn", request);
+    const auto answer = patience.Call<wire::TxnResponse>(client_, "KV/Txn", request);
     if (answer.ok()) return Advance(answer->header().revision());
     if (IsTooLarge(answer.status())) {
       throw Failure(kError,
@@ -230,7 +242,7 @@ void GuardedDestination::JudgeRevisionsTo(std::int64_t last) {
 }
 
 void GuardedDestination::Judge(const Event& event) {
-  if (event.pair.key == kMarkerKey || event.pair.key == written_alone_) return;
+  if (IsMigrationKey(event.pair.key) || event.pair.key == written_alone_) return;
   if (event.deleted && event.previous && event.previous->lease != 0) {
     ended_.push_back(event.previous->lease);
     return;
@@ -242,7 +254,8 @@ void GuardedDestination::Judge(const Event& event) {
 void GuardedDestination::LookForOthers() {
   wire::RangeRequest request;
   request.set_key(kMarkerKey);
-  const auto answer = Tool::CallOn<wire::RangeResponse>(client_, "KV/Range", request);
+  const auto answer =
+      Patience("the destination", check_).Call<wire::RangeResponse>(client_, "KV/Range", request);
   // An outage shows when there is something to write.
   if (answer.ok()) JudgeRevisionsTo(answer->header().revision());
 }

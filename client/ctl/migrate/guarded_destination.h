@@ -17,6 +17,13 @@ namespace conclave::ctl {
 
 // There while a migration has not ended.
 inline constexpr char kMarkerKey[] = "conclave/migration";
+// Lists the users and roles that were copied, until the migration ends.
+inline constexpr char kCopiedNamesKey[] = "conclave/migration/users";
+
+// Returns true for the keys in which migrate keeps its own state. They are never copied.
+inline bool IsMigrationKey(const std::string& key) {
+  return key == kMarkerKey || key == kCopiedNamesKey;
+}
 
 // Thrown: clients use the destination.
 struct Switched {
@@ -31,8 +38,13 @@ class GuardedDestination : public BatchedWriter {
   // Sets the marker. Throws Failure if there are keys that no migration from this source has left
   // unfinished, unless they may be replaced.
   void Begin(std::uint64_t source_cluster, bool replace);
-  // Removes the marker.
+  // Removes the marker and kCopiedNamesKey.
   void End();
+
+  // Returns the value of kCopiedNamesKey, which an interrupted migration may have written.
+  const std::string& copied_names() const { return copied_names_; }
+  // Writes kCopiedNamesKey, unless End was called. Throws like Flush.
+  void SetCopiedNames(std::string names);
 
   // Throws Switched if anybody else has written since this process last did.
   void LookForOthers();
@@ -57,7 +69,8 @@ class GuardedDestination : public BatchedWriter {
   const std::string run_;  // this process, among all that write such markers
   std::uint64_t source_cluster_ = 0;
   std::int64_t writes_ = 0;
-  std::string marker_;
+  std::string marker_;  // empty after End
+  std::string copied_names_;
   std::int64_t revision_ = 0;  // all up to it is known
   std::string written_alone_;  // the last key without conditions
   std::vector<std::int64_t> ended_;

@@ -39,9 +39,9 @@ bool IsThere(const absl::StatusOr<Response>& answer) {
   throw Failure(kError, Tool::TextOf(answer.status()));
 }
 
-absl::StatusOr<std::vector<std::int64_t>> LeasesOf(const Client& store) {
-  const auto answer = Tool::CallOn<wire::LeaseLeasesResponse>(store, "Lease/LeaseLeases",
-                                                              wire::LeaseLeasesRequest());
+absl::StatusOr<std::vector<std::int64_t>> LeasesOf(const Client& store, Patience& patience) {
+  const auto answer = patience.Call<wire::LeaseLeasesResponse>(store, "Lease/LeaseLeases",
+                                                               wire::LeaseLeasesRequest());
   if (!answer.ok()) return answer.status();
   std::vector<std::int64_t> ids;
   for (const wire::LeaseStatus& lease : answer->leases()) ids.push_back(lease.id());
@@ -58,8 +58,8 @@ void LeaseCopies::Begin() {
   std::optional<std::vector<std::int64_t>> wanted;
   Patience patience("a store", check_);
   while (!there || !wanted) {
-    const auto destination = LeasesOf(destination_->client());
-    const auto source = LeasesOf(source_);
+    const auto destination = LeasesOf(destination_->client(), patience);
+    const auto source = LeasesOf(source_, patience);
     if (destination.ok()) there = *destination;
     if (source.ok()) wanted = *source;
     if (!destination.ok()) patience.Wait(destination.status());
@@ -97,8 +97,9 @@ void LeaseCopies::Copy(std::vector<std::int64_t> ids) {
         away = answers[i].status();
         open.push_back(ids[i]);
       } else if (answers[i]->grantedttl() > 0) {
-        found[ids[i]] = std::min(std::max<std::int64_t>(answers[i]->ttl(), 0) + kLonger,
-                                 answers[i]->grantedttl());
+        const std::int64_t ttl = answers[i]->grantedttl();
+        const std::int64_t left = std::max<std::int64_t>(answers[i]->ttl(), 0) + kLonger;
+        found[ids[i]] = keep_expiry_ ? std::min(left, ttl) : ttl;
       }
     }
     Grant(found);
@@ -140,7 +141,8 @@ void LeaseCopies::Grant(const std::map<std::int64_t, std::int64_t>& seconds_by_i
 }
 
 void LeaseCopies::Update() {
-  const auto listed = LeasesOf(source_);
+  Patience patience("the source", check_);
+  const auto listed = LeasesOf(source_, patience);
   if (!IsThere(listed)) return;
   Copy(*listed);
   const std::set<std::int64_t> there(listed->begin(), listed->end());
@@ -194,12 +196,11 @@ void LeaseCopies::LookAt(std::int64_t id, const wire::LeaseTimeToLiveResponse& s
     copy.gone = true;
     return;
   }
-  if (source.ttl() > there.ttl()) {  // it was renewed
-    if (there.grantedttl() >= source.grantedttl()) {
-      to_renew_.push_back(id);
-    } else {
-      to_grant_anew_[id] = source.grantedttl();
-    }
+  const bool renewed = source.ttl() > there.ttl();
+  if (there.grantedttl() < source.grantedttl() && (renewed || !keep_expiry_)) {
+    to_grant_anew_[id] = source.grantedttl();
+  } else if (renewed) {
+    to_renew_.push_back(id);
   }
   copy.look = Clock::now() + UntilNextLook(there.ttl());
 }
@@ -234,9 +235,8 @@ void LeaseCopies::Renew() {
   to_renew_.clear();
 }
 
-// A lease that is renewed at the source needs all of its time at the destination, too, which
-// granted it only what was left. No store can change that, so it gets another one of the same id;
-// its keys have none in between.
+// Replaces copies whose TTL is too short. A TTL cannot be changed, so the lease is revoked and
+// granted again with the same ID. Its keys are detached in between.
 void LeaseCopies::GrantAnew() {
   if (to_grant_anew_.empty()) return;
   std::vector<std::int64_t> ids;

@@ -1,6 +1,6 @@
-// Leases of the source at the destination: the same ids, with the time that they have left. Those
-// that are renewed at the source are renewed there too, so the destination could take over at any
-// moment. One thread.
+// Copies leases with their IDs and TTLs, and renews a copy when its original is renewed, so that
+// the destination could take over at any moment. The API cannot set a lease's TTL and its remaining
+// time separately, so a copy keeps only one of them. One thread.
 #pragma once
 
 #include <chrono>
@@ -18,9 +18,14 @@ namespace conclave::ctl {
 
 class LeaseCopies {
  public:
+  // With `keep_expiry`, a copy's TTL is the remaining time of its original, until that is renewed.
   // `check` as in Patience.
-  LeaseCopies(Client source, GuardedDestination* destination, std::function<void()> check)
-      : source_(std::move(source)), destination_(destination), check_(std::move(check)) {}
+  LeaseCopies(Client source, GuardedDestination* destination, bool keep_expiry,
+              std::function<void()> check)
+      : source_(std::move(source)),
+        destination_(destination),
+        keep_expiry_(keep_expiry),
+        check_(std::move(check)) {}
 
   // Learns what the destination has, and copies all leases.
   void Begin();
@@ -62,6 +67,7 @@ class LeaseCopies {
 
   const Client source_;
   GuardedDestination* const destination_;
+  const bool keep_expiry_;
   const std::function<void()> check_;
   std::map<std::int64_t, CopiedLease> copies_;
   std::vector<std::int64_t> to_renew_;

@@ -3,13 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <thread>
 #include <utility>
 
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
 #include "client/ctl/mirror/page_reader.h"
+#include "client/ctl/mirror/same_cluster.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 
@@ -31,7 +32,7 @@ class Migration::PairsThere {
       if (more_) next_ = page_.kvs().rbegin()->key() + '\0';
     }
     if (place_ == page_.kvs_size()) return nullptr;
-    if (page_.kvs(place_).key() != kMarkerKey) return &page_.kvs(place_);
+    if (!IsMigrationKey(page_.kvs(place_).key())) return &page_.kvs(place_);
     Pop();
     return Peek();
   }
@@ -52,10 +53,19 @@ Migration::Migration(Client source, Client destination, MigrationPlan plan, Inte
       interrupts_(interrupts),
       check_([interrupts] { interrupts->Check(); }),
       destination_(std::move(destination), check_),
-      leases_(quick_source_, &destination_, check_),
+      leases_(quick_source_, &destination_, plan_.keep_lease_expiry, check_),
+      users_(source_, &destination_, plan_.destination_user, check_),
       report_(plan_.destination, plan_.until_switched) {}
 
 int Migration::Run() {
+  try {
+    return CopyAndFollow();
+  } catch (const Interrupted&) {
+    return EndInterrupted();
+  }
+}
+
+int Migration::CopyAndFollow() {
   try {
     Begin();
     while (true) {
@@ -64,36 +74,35 @@ int Migration::Run() {
         Follow();
         return Finish();
       } catch (const CompareAgain& again) {
-        fmt::print(stderr, "Warning: {}; comparing all keys again\n", again.why);
+        PrintError("Warning: {}; comparing all keys again\n", again.why);
         destination_.Discard();
       }
     }
   } catch (const Switched& switched) {
     return EndSwitched(switched);
-  } catch (const Interrupted&) {
-    return EndInterrupted();
   }
 }
 
 void Migration::Begin() {
-  const auto status = [](const Client& store, const std::string& name) {
+  const auto status = [this](const Client& store, const std::string& name) {
     const auto answer =
-        Tool::CallOn<wire::StatusResponse>(store, "Maintenance/Status", wire::StatusRequest());
+        Patience(name, check_)
+            .Call<wire::StatusResponse>(store, "Maintenance/Status", wire::StatusRequest());
     if (answer.ok()) return answer->header().cluster_id();
     throw Failure(kError, fmt::format("{}: {}", name, Tool::TextOf(answer.status())));
   };
   const std::uint64_t cluster = status(source_, "the source");
-  if (cluster == status(destination_.client(), "the destination")) {
+  if (cluster == status(destination_.client(), "the destination") &&
+      IsSameCluster(source_, destination_.client(), check_)) {
     throw Failure(kBadArguments, "the source and the destination are the same cluster");
   }
   destination_.Begin(cluster, plan_.replace);
-  if (!plan_.users) return;
-  users_ = CopyUsers(source_, destination_.client());
-  without_password_ = users_.without_password;
+  if (plan_.users) users_.Copy();
 }
 
 void Migration::CopyKeys() {
   pages_.clear();
+  all_written_ = false;
   next_key_ = kNoLimit;
   keys_ = 0;
   feed_ = nullptr;
@@ -115,6 +124,7 @@ void Migration::CopyKeys() {
   }
   if (!pages_.empty()) CatchUp(pages_.back().revision);
   Flush();
+  all_written_ = true;
 }
 
 void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
@@ -134,7 +144,7 @@ void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
   if (page.more()) next_key_ = end;
   for (wire::KeyValue& pair : *page.mutable_kvs()) {
     ++keys_;
-    if (pair.key() == kMarkerKey) continue;
+    if (IsMigrationKey(pair.key())) continue;
     delete_up_to(pair.key());
     const std::int64_t lease = leases_.CopyOf(pair.lease());
     const wire::KeyValue* const old = there.Peek();
@@ -196,7 +206,7 @@ void Migration::Apply(wire::WatchResponse changes) {
 }
 
 bool Migration::IsCarried(const wire::KeyValue& pair) const {
-  if (pair.key() == kMarkerKey || (next_key_ && pair.key() >= *next_key_)) return false;
+  if (IsMigrationKey(pair.key()) || (next_key_ && pair.key() >= *next_key_)) return false;
   for (const ReadPage& page : pages_) {
     if (pair.key() < page.begin) return true;
     if (page.end.empty() || pair.key() < page.end) return pair.mod_revision() > page.revision;
@@ -227,7 +237,9 @@ void Migration::Tick() {
   report_.Show(State());
   const auto now = std::chrono::steady_clock::now();
   if (now < next_tick_) return;
-  if (AskNewest()) {
+  if (feed_->rate_limited()) {
+    leases_.Update();  // a read would use up the quota that the watch is waiting for
+  } else if (AskNewest()) {
     leases_.RevokeGone(copied_, newest_);
     leases_.Update();
   }
@@ -254,7 +266,8 @@ void Migration::CheckEndedLeases() {
 std::optional<std::int64_t> Migration::AskNewest() {
   wire::RangeRequest request;
   request.set_key(kMarkerKey);
-  const auto answer = Tool::CallOn<wire::RangeResponse>(quick_source_, "KV/Range", request);
+  const auto answer =
+      Patience("the source", check_).Call<wire::RangeResponse>(quick_source_, "KV/Range", request);
   if (!answer.ok()) return std::nullopt;
   newest_ = std::max(newest_, answer->header().revision());
   return newest_;
@@ -262,12 +275,14 @@ std::optional<std::int64_t> Migration::AskNewest() {
 
 MigrationState Migration::State() const {
   const std::int64_t revision = feed_ == nullptr ? 0 : feed_->revision();
-  return {.following = follows(),
+  // "0 behind" tells the user to switch, so it must wait for changes that are not written yet.
+  const std::int64_t unwritten = destination_.empty() ? 0 : 1;
+  return {.following = all_written_,
           .keys = keys_,
           .keys_of = keys_of_,
           .leases = static_cast<std::int64_t>(leases_.count()),
           .revision = revision,
-          .behind = std::max<std::int64_t>(0, newest_ - revision)};
+          .behind = std::max(unwritten, newest_ - revision)};
 }
 
 int Migration::Finish() {
@@ -281,40 +296,38 @@ int Migration::Finish() {
     if (newest) leases_.RevokeGone(copied_, *newest);
     destination_.LookForOthers();
     CheckEndedLeases();
-    if (plan_.users) {
-      users_ = CopyUsers(source_, destination_.client());
-      for (const std::string& user : users_.without_password) without_password_.push_back(user);
-    }
+    if (plan_.users) users_.Copy();
     CountKeys();
   }
   destination_.End();
-  MigrationReport::PrintCopied(State(), plan_.users ? &users_ : nullptr);
-  PrintSource(newest);
-  MigrationReport::PrintUsers(without_password_, users_);
+  PrintResult(State(), newest);
   return kDone;
 }
 
 // At both, as a proof. Keys that go with their leases may go at one of them first.
 void Migration::CountKeys() {
-  const auto count = [this](const Client& store, std::int64_t revision) {
+  const auto count = [this](const Client& store, const std::string& name, std::int64_t revision) {
     wire::TxnRequest request;
     wire::RangeRequest& all = *request.add_success()->mutable_request_range();
     all.set_key(kNoLimit);
     all.set_range_end(kNoLimit);
     all.set_count_only(true);
     all.set_revision(revision);
-    wire::RangeRequest& marker = *request.add_success()->mutable_request_range();
-    marker.set_key(kMarkerKey);
-    marker.set_count_only(true);
-    marker.set_revision(revision);
-    const auto answer = Tool::CallOn<wire::TxnResponse>(store, "KV/Txn", request);
+    for (const char* const key : {kMarkerKey, kCopiedNamesKey}) {
+      wire::RangeRequest& own = *request.add_success()->mutable_request_range();
+      own.set_key(key);
+      own.set_count_only(true);
+      own.set_revision(revision);
+    }
+    const auto answer = Patience(name, check_).Call<wire::TxnResponse>(store, "KV/Txn", request);
     if (!answer.ok()) return std::int64_t{-1};
     return answer->responses(0).response_range().count() -
-           answer->responses(1).response_range().count();
+           answer->responses(1).response_range().count() -
+           answer->responses(2).response_range().count();
   };
   for (int attempt = 0; attempt < 10; ++attempt) {
-    const std::int64_t there = count(destination_.client(), 0);
-    const std::int64_t here = count(source_, copied_);
+    const std::int64_t there = count(destination_.client(), "the destination", 0);
+    const std::int64_t here = count(source_, "the source", copied_);
     keys_ = there;
     if (there == here || there < 0 || here < 0) return;
     std::this_thread::sleep_for(milliseconds(300));
@@ -324,20 +337,26 @@ void Migration::CountKeys() {
   throw CompareAgain{"the destination does not have as many keys as the source"};
 }
 
-void Migration::PrintSource(std::optional<std::int64_t> newest) const {
+void Migration::PrintResult(const MigrationState& state, std::optional<std::int64_t> newest) const {
+  MigrationReport::PrintCopied(state, plan_.users ? &users_.copied() : nullptr);
   if (!newest) {
     Print(fmt::format("The source does not answer. Its newest revision that was seen is {}.\n",
                       newest_));
+    if (plan_.users) Print("Changes to users and roles since the start may be missing.\n");
   } else if (*newest > copied_) {
     Print(
         fmt::format("The source is at revision {} by now: its clients still write there, and "
                     "that is not copied.\n",
                     *newest));
   }
+  if (state.leases > 0 && !plan_.keep_lease_expiry) {
+    Print("Leases were copied with their full TTL, so they may expire later than at the source.\n");
+  }
+  MigrationReport::PrintUsers(users_.copied());
 }
 
 int Migration::EndSwitched(const Switched& switched) {
-  if (!follows()) {
+  if (!all_written_) {
     throw Failure(
         kError, fmt::format("the destination is in use before all was copied: {}", switched.how),
         "Stop who uses it. The same command goes on, and makes it the same as the source.");
@@ -354,17 +373,16 @@ int Migration::EndSwitched(const Switched& switched) {
   const std::optional<std::int64_t> newest = AskNewest();
   destination_.End();
   Print(fmt::format("Clients use the destination: {}.\n", switched.how));
+  if (newest && plan_.users) users_.Copy();
   keys_ = -1;
   MigrationState state = State();
   state.revision = copied_;
-  MigrationReport::PrintCopied(state, plan_.users ? &users_ : nullptr);
-  PrintSource(newest);
-  MigrationReport::PrintUsers(without_password_, users_);
+  PrintResult(state, newest);
   return clean && newest.value_or(copied_) <= copied_ ? kDone : kError;
 }
 
 int Migration::EndInterrupted() {
-  if (follows()) {
+  if (all_written_) {
     Print(fmt::format("Interrupted. The destination holds what the source held at revision {}.\n",
                       copied_));
   } else {

@@ -25,10 +25,12 @@
 namespace conclave::ctl {
 
 struct MigrationPlan {
-  std::string destination;      // its endpoints, for advice
-  bool users = true;            // copy them and their roles
-  bool until_switched = false;  // end by itself once clients use the destination
-  bool replace = false;         // whatever the destination holds
+  std::string destination;         // its endpoints, for advice
+  bool users = true;               // copy them and their roles
+  bool until_switched = false;     // end by itself once clients use the destination
+  bool replace = false;            // whatever the destination holds
+  bool keep_lease_expiry = false;  // rather than the TTL
+  std::string destination_user;    // empty without --user
 };
 
 class Migration {
@@ -47,6 +49,7 @@ class Migration {
     std::int64_t revision = 0;
   };
 
+  int CopyAndFollow();
   void Begin();
   void CopyKeys();
   void CopyPage(wire::RangeResponse page, PairsThere& there);
@@ -55,8 +58,8 @@ class Migration {
   int EndSwitched(const Switched& switched);
   int EndInterrupted();
   void CountKeys();
-  // How the source differs by now. None: it does not answer.
-  void PrintSource(std::optional<std::int64_t> newest) const;
+  // Prints what was copied. `newest` is the source's revision, or nullopt if it does not answer.
+  void PrintResult(const MigrationState& state, std::optional<std::int64_t> newest) const;
 
   // Carries over all changes up to this revision.
   void CatchUp(std::int64_t revision);
@@ -81,6 +84,7 @@ class Migration {
   const std::function<void()> check_;
   GuardedDestination destination_;
   LeaseCopies leases_;
+  UserCopier users_;
   MigrationReport report_;
   std::unique_ptr<ChangeFeed> feed_;
   std::vector<std::int64_t> ended_leases_;
@@ -88,14 +92,13 @@ class Migration {
   // Pages that were read while older changes were still to come: those are in them. Oldest first.
   std::deque<ReadPage> pages_;
   std::optional<std::string> next_key_ = "";  // that is to be read; none: all were
+  bool all_written_ = false;                  // all pages have reached the destination
   std::int64_t keys_ = 0;
   std::int64_t keys_of_ = 0;
   std::int64_t applied_ = 0;  // the revision whose changes are being carried over
   std::int64_t copied_ = 0;   // the destination holds what the source held at this revision
   std::int64_t newest_ = 0;   // of the source
   std::chrono::steady_clock::time_point next_tick_;
-  CopiedUsers users_;
-  std::vector<std::string> without_password_;
 };
 
 }  // namespace conclave::ctl

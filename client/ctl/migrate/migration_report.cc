@@ -48,13 +48,12 @@ void MigrationReport::PrintCopied(const MigrationState& state, const CopiedUsers
   Print(text + ".\n");
 }
 
-void MigrationReport::PrintUsers(const std::vector<std::string>& without_password,
-                                 const CopiedUsers& users) {
-  if (!without_password.empty()) {
+void MigrationReport::PrintUsers(const CopiedUsers& users) {
+  if (!users.without_password.empty()) {
     Print(fmt::format(
         "Passwords cannot be read from a store. Set them with `conclavectl user passwd NAME` for: "
         "{}\n",
-        fmt::join(without_password, ", ")));
+        fmt::join(users.without_password, ", ")));
   }
   if (!users.only_there.empty()) {
     Print(fmt::format("Only the destination has these users: {}\n",

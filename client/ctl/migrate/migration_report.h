@@ -14,7 +14,7 @@
 namespace conclave::ctl {
 
 struct MigrationState {
-  bool following = false;    // all keys were read
+  bool following = false;    // all keys were copied
   std::int64_t keys = 0;     // that were read; -1: not counted
   std::int64_t keys_of = 0;  // that the source has
   std::int64_t leases = 0;
@@ -32,8 +32,7 @@ class MigrationReport {
 
   // Once, at the end, what was copied. No users: they were not.
   static void PrintCopied(const MigrationState& state, const CopiedUsers* users);
-  static void PrintUsers(const std::vector<std::string>& without_password,
-                         const CopiedUsers& users);
+  static void PrintUsers(const CopiedUsers& users);
 
  private:
   std::vector<std::string> LinesOf(const MigrationState& state) const;

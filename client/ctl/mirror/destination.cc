@@ -15,7 +15,8 @@ constexpr std::int64_t kKeysAtOnce = 1000;
 
 std::uint64_t Destination::Connect() {
   const auto answer =
-      Tool::CallOn<wire::StatusResponse>(client_, "Maintenance/Status", wire::StatusRequest());
+      Patience("the destination")
+          .Call<wire::StatusResponse>(client_, "Maintenance/Status", wire::StatusRequest());
   if (!answer.ok()) throw Failure(kError, Tool::TextOf(answer.status()));
   revision_ = answer->header().revision();
   return answer->header().cluster_id();
@@ -37,7 +38,7 @@ void Destination::Commit(const std::vector<Write>& writes) {
       compare.set_result(wire::Compare::LESS);
       compare.set_mod_revision(revision_ + 1);
     }
-    const auto answer = Tool::CallOn<wire::TxnResponse>(client_, "KV/Txn", request);
+    const auto answer = patience.Call<wire::TxnResponse>(client_, "KV/Txn", request);
     if (answer.ok()) {
       revision_ = std::max(revision_, answer->header().revision());
       if (answer->succeeded()) return;
@@ -62,7 +63,7 @@ wire::RangeResponse Destination::Keys(const std::string& from, const std::string
   request.set_limit(kKeysAtOnce);
   Patience patience("the destination");
   while (true) {
-    auto answer = Tool::CallOn<wire::RangeResponse>(client_, "KV/Range", request);
+    auto answer = patience.Call<wire::RangeResponse>(client_, "KV/Range", request);
     if (answer.ok()) return *std::move(answer);
     patience.Wait(answer.status());
   }

@@ -25,6 +25,8 @@ class Destination : public BatchedWriter {
   // The next keys of the range, without values; `more` says whether there are others.
   wire::RangeResponse Keys(const std::string& from, const std::string& end) const;
 
+  const Client& client() const { return client_; }
+
  private:
   void Commit(const std::vector<Write>& writes) override;
 

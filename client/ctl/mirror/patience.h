@@ -1,14 +1,11 @@
-// Errors that pass, for commands that go on while a store is away. One thread, which it makes
-// wait.
+// Retries for commands that keep running while a cluster is unavailable, slow or rate-limited.
+// One thread, which it blocks.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <chrono>
-#include <cstdio>
 #include <functional>
 #include <string>
-#include <thread>
+#include <string_view>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -16,41 +13,36 @@
 
 namespace conclave::ctl {
 
-// One outage of a store, told of once.
+// The attempts of one operation.
 class Patience {
  public:
-  // `check` is called after each wait; it may throw, so that the command can be ended.
+  // `store` names the cluster in warnings. `check` is called regularly while the operation waits,
+  // and may throw to abort it.
   explicit Patience(std::string store, std::function<void()> check = {})
       : store_(std::move(store)), check_(std::move(check)) {}
 
-  // Waits a moment. Throws Failure for what will be no better next time.
-  void Wait(const absl::Status& status) {
-    if (!Passes(status)) throw Failure(kError, Tool::TextOf(status));
-    if (!std::exchange(told_, true)) {
-      fmt::print(stderr, "Warning: {} does not answer ({}); trying again\n", store_,
-                 Tool::TextOf(status));
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
-    if (check_) check_();
+  // Makes a unary call, and repeats it only while a rate limit rejects it. After a timeout the
+  // next Call gets twice the time, because the link may be too slow for the message.
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> Call(const Client& client, std::string_view method,
+                                const Request& request) {
+    return Tool::Parse<Response>(method, Send(client, method, request.SerializeAsString()));
   }
 
-  static bool Passes(const absl::Status& status) {
-    switch (status.code()) {
-      case absl::StatusCode::kUnavailable:
-      case absl::StatusCode::kDeadlineExceeded:
-      case absl::StatusCode::kAborted:
-      case absl::StatusCode::kCancelled:  // by a member that ends
-      case absl::StatusCode::kUnknown:    // etcd's own time limits
-        return true;
-      default:
-        return status.message().find("too many requests") != std::string_view::npos;
-    }
-  }
+  // Warns and pauses before a retry. Throws Failure if the error is permanent.
+  void Wait(const absl::Status& status);
+
+  // Returns true if a retry may succeed.
+  static bool Passes(const absl::Status& status);
 
  private:
+  absl::StatusOr<std::string> Send(const Client& client, std::string_view method,
+                                   const std::string& request);
+
   const std::string store_;
   const std::function<void()> check_;
-  bool told_ = false;
+  std::chrono::milliseconds timeout_{0};  // replaces the client's timeout if it is longer
+  bool warned_ = false;
 };
 
 }  // namespace conclave::ctl
