@@ -4,7 +4,6 @@
 #include <openssl/ecdsa.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/pem.h>
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
@@ -13,12 +12,12 @@
 #include <iterator>
 #include <optional>
 #include <utility>
+#include <vector>
 
-#include "absl/strings/ascii.h"
 #include "fmt/format.h"
 #include "raft/base/check.h"
+#include "raft/base/pem.h"
 #include "raft/base/text.h"
-#include "server/config/config_text.h"
 
 namespace conclave::server {
 
@@ -91,74 +90,65 @@ absl::Status InvalidOptions(fmt::format_string<Parts...> format, Parts&&... part
                                     fmt::format(format, std::forward<Parts>(parts)...));
 }
 
-// The first block of a PEM text whose name ends like this, as OpenSSL wants it: without what
-// editors and mail leave around it and around its lines. Empty if there is none.
-std::string FindPemBlock(std::string_view bytes, std::string_view kind) {
-  const absl::StatusOr<std::string> decoded = DecodeConfigText(bytes);
-  std::string_view rest = decoded.ok() ? std::string_view(*decoded) : bytes;
-  std::string block;
-  while (!rest.empty()) {
-    const size_t end = std::min(rest.find('\n'), rest.size());
-    const std::string_view line = FromAbsl(absl::StripAsciiWhitespace(ToAbsl(rest.substr(0, end))));
-    rest.remove_prefix(std::min(end + 1, rest.size()));
-    const bool begins =
-        line.starts_with("-----BEGIN ") && line.ends_with(fmt::format("{}-----", kind));
-    if (block.empty() && !begins) continue;
-    block.append(line).append("\n");
-    if (line.starts_with("-----END ")) return block;
-  }
-  return "";
+const unsigned char* BytesOf(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-Freed<BIO> ReaderOf(const std::string& block) {
-  Freed<BIO> bio(BIO_new_mem_buf(block.data(), static_cast<int>(block.size())), BIO_free_all);
-  CHECK(bio != nullptr);
-  return bio;
+// The decoders return nullptr if the block holds something else.
+SharedKey DecodePrivateKey(const PemBlock& block) {
+  const unsigned char* der = BytesOf(block.der);
+  return Shared(d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(block.der.size())));
 }
 
-// Without this OpenSSL asks the terminal, and start-up would wait for an answer.
-int RefusePassphrase(char*, int, int, void*) { return -1; }
+// Accepts a SubjectPublicKeyInfo, a PKCS #1 key or a certificate.
+SharedKey DecodePublicKey(const PemBlock& block) {
+  const auto size = static_cast<long>(block.der.size());
+  const unsigned char* der = BytesOf(block.der);
+  if (EVP_PKEY* const key = d2i_PUBKEY(nullptr, &der, size)) return Shared(key);
+  der = BytesOf(block.der);
+  if (EVP_PKEY* const key = d2i_PublicKey(EVP_PKEY_RSA, nullptr, &der, size)) return Shared(key);
+  der = BytesOf(block.der);
+  const Freed<X509> certificate(d2i_X509(nullptr, &der, size), X509_free);
+  return certificate == nullptr ? nullptr : Shared(X509_get_pubkey(certificate.get()));
+}
+
+// Decodes `labelled`, or without it the first block, because etcd ignores the label.
+SharedKey DecodeKey(const std::vector<PemBlock>& blocks, const PemBlock* labelled,
+                    SharedKey (*decode)(const PemBlock&)) {
+  if (blocks.empty()) return nullptr;
+  SharedKey key = decode(labelled != nullptr ? *labelled : blocks.front());
+  ERR_clear_error();
+  return key;
+}
 
 absl::StatusOr<SharedKey> ReadPrivateKey(const JwtKeyFile& file) {
-  const std::string block = FindPemBlock(file.content, kPrivateBlock);
-  if (block.empty()) {
-    const bool is_public = !FindPemBlock(file.content, kPublicBlock).empty();
-    return InvalidOptions("priv-key {}: expected a private key in PEM (BEGIN PRIVATE KEY){}",
-                          file.path, is_public ? ", not a public one" : "");
-  }
-  if (block.find("ENCRYPTED") != std::string::npos) {
+  const std::vector<PemBlock> blocks = SplitPem(file.content);
+  const PemBlock* const block = FindPemBlock(blocks, kPrivateBlock);
+  if (block != nullptr && block->encrypted) {
     return InvalidOptions("priv-key {}: expected a key without a passphrase", file.path);
   }
-  EVP_PKEY* const key =
-      PEM_read_bio_PrivateKey(ReaderOf(block).get(), nullptr, RefusePassphrase, nullptr);
-  if (key != nullptr) {
-    ERR_clear_error();  // of what it tried before
-    return Shared(key);
+  if (SharedKey key = DecodeKey(blocks, block, DecodePrivateKey)) return key;
+  if (block != nullptr) {
+    return InvalidOptions("priv-key {}: the private key is damaged or of an unsupported type",
+                          file.path);
   }
-  return InvalidOptions("priv-key {}: the private key is damaged, or of a kind unknown here: {}",
-                        file.path, TakeReason());
+  return InvalidOptions("priv-key {}: expected a private key in PEM (BEGIN PRIVATE KEY){}",
+                        file.path,
+                        FindPemBlock(blocks, kPublicBlock) != nullptr ? ", not a public one" : "");
 }
 
 absl::StatusOr<SharedKey> ReadPublicKey(const JwtKeyFile& file) {
-  EVP_PKEY* key = nullptr;
-  if (const std::string block = FindPemBlock(file.content, kPublicBlock); !block.empty()) {
-    key = PEM_read_bio_PUBKEY(ReaderOf(block).get(), nullptr, RefusePassphrase, nullptr);
-  } else if (const std::string other = FindPemBlock(file.content, kCertificateBlock);
-             !other.empty()) {
-    const Freed<X509> certificate(
-        PEM_read_bio_X509(ReaderOf(other).get(), nullptr, RefusePassphrase, nullptr), X509_free);
-    if (certificate != nullptr) key = X509_get_pubkey(certificate.get());
-  } else {
-    const bool is_private = !FindPemBlock(file.content, kPrivateBlock).empty();
-    return InvalidOptions("pub-key {}: expected a public key in PEM (BEGIN PUBLIC KEY){}",
-                          file.path, is_private ? ", not a private one" : "");
+  const std::vector<PemBlock> blocks = SplitPem(file.content);
+  const PemBlock* block = FindPemBlock(blocks, kPublicBlock);
+  if (block == nullptr) block = FindPemBlock(blocks, kCertificateBlock);
+  if (SharedKey key = DecodeKey(blocks, block, DecodePublicKey)) return key;
+  if (block != nullptr) {
+    return InvalidOptions("pub-key {}: the public key is damaged or of an unsupported type",
+                          file.path);
   }
-  if (key != nullptr) {
-    ERR_clear_error();
-    return Shared(key);
-  }
-  return InvalidOptions("pub-key {}: the public key is damaged, or of a kind unknown here: {}",
-                        file.path, TakeReason());
+  return InvalidOptions(
+      "pub-key {}: expected a public key in PEM (BEGIN PUBLIC KEY){}", file.path,
+      FindPemBlock(blocks, kPrivateBlock) != nullptr ? ", not a private one" : "");
 }
 
 std::string CurveOf(const EVP_PKEY* key) {
@@ -201,10 +191,6 @@ std::string ToDer(std::string_view raw) {
 bool SetPadding(EVP_PKEY_CTX* how, bool pss, int salt_bytes) {
   return !pss || (EVP_PKEY_CTX_set_rsa_padding(how, RSA_PKCS1_PSS_PADDING) == 1 &&
                   EVP_PKEY_CTX_set_rsa_pss_saltlen(how, salt_bytes) == 1);
-}
-
-const unsigned char* BytesOf(std::string_view text) {
-  return reinterpret_cast<const unsigned char*>(text.data());
 }
 
 absl::StatusOr<SharedKey> SecretOf(std::string_view method, const JwtKeyFile& file) {
@@ -273,6 +259,23 @@ absl::StatusOr<JwtKey> JwtKey::Make(std::string_view method, const JwtKeyFile& p
 }
 
 std::string_view JwtKey::method() const { return method_->name; }
+
+std::string JwtKey::Weakness() const {
+  // The minimum sizes of RFC 7518, sections 3.2 and 3.3.
+  constexpr int kRsaBitsMin = 2048;
+  const std::string_view type = method_->key_type;
+  if (type == "RSA" && EVP_PKEY_get_bits(key_.get()) < kRsaBitsMin) {
+    return fmt::format("the RSA key has only {} bits; use at least {}",
+                       EVP_PKEY_get_bits(key_.get()), kRsaBitsMin);
+  }
+  if (type != "HMAC") return "";
+  size_t bytes = 0;
+  CHECK(EVP_PKEY_get_raw_private_key(key_.get(), nullptr, &bytes) == 1);
+  const auto bytes_min = static_cast<size_t>(EVP_MD_get_size(DigestOf(*method_)));
+  if (bytes >= bytes_min) return "";
+  return fmt::format("the {} secret has only {} bytes; use at least {} random bytes", method(),
+                     bytes, bytes_min);
+}
 
 absl::StatusOr<std::string> JwtKey::Sign(std::string_view text) const {
   if (!can_sign_) {

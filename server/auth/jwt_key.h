@@ -33,6 +33,8 @@ class JwtKey {
   // As a token's header has it.
   std::string_view method() const;
   bool can_sign() const { return can_sign_; }
+  // Returns a description and a remedy if the key is too short to be safe, and otherwise "".
+  std::string Weakness() const;
 
   // The signature, as raw bytes.
   absl::StatusOr<std::string> Sign(std::string_view text) const;

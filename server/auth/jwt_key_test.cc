@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_replace.h"
 #include "fmt/format.h"
 #include "raft/base/text.h"
 #include "server/auth/jwt_samples.h"
@@ -125,6 +126,28 @@ TEST(JwtKeyTest, TakesKeyFilesAsPeopleSaveThem) {
   EXPECT_TRUE(old_forms.ok()) << old_forms.status();
 }
 
+TEST(JwtKeyTest, AcceptsKeysUnderAnyLabel) {
+  for (const char* label : {"EC PRIVATE KEY", "ECDSA PRIVATE KEY", "SECRET"}) {
+    const absl::StatusOr<JwtKey> key =
+        KeyOf("ES256", absl::StrReplaceAll(kP256Key, {{"PRIVATE KEY", label}}),
+              absl::StrReplaceAll(kP256PublicKey, {{"PUBLIC KEY", "KEY"}}));
+    EXPECT_TRUE(key.ok()) << label << ": " << key.status();
+  }
+  // Many Go programs write a SubjectPublicKeyInfo under the label of PKCS #1.
+  const absl::StatusOr<JwtKey> key =
+      KeyOf("RS256", kRsaKey, absl::StrReplaceAll(kRsaPublicKey, {{"PUBLIC", "RSA PUBLIC"}}));
+  EXPECT_TRUE(key.ok()) << key.status();
+}
+
+TEST(JwtKeyTest, ReportsShortKeysAsWeak) {
+  EXPECT_THAT(KeyOf("RS256", kShortRsaKey)->Weakness(), HasSubstr("bits; use at least 2048"));
+  EXPECT_THAT(KeyOf("HS256", std::string(31, 'x'))->Weakness(), HasSubstr("only 31 bytes"));
+  EXPECT_THAT(KeyOf("HS512", std::string(32, 'x'))->Weakness(), HasSubstr("at least 64"));
+  EXPECT_EQ(KeyOf("HS256", std::string(32, 'x'))->Weakness(), "");
+  EXPECT_EQ(KeyOf("RS256", "", kRsaPublicKey)->Weakness(), "");
+  EXPECT_EQ(KeyOf("ES256", kP256Key)->Weakness(), "");
+}
+
 TEST(JwtKeyTest, ErrorsSayWhatIsWrongWithWhichFile) {
   const std::string cut = std::string(kP256Key).substr(0, 100);
   std::string damaged = kP256Key;
@@ -149,7 +172,7 @@ TEST(JwtKeyTest, ErrorsSayWhatIsWrongWithWhichFile) {
       {"PS512", kShortRsaKey, "", options, "/k.pem: the key cannot be used for PS512: "},
       {"ES256", kP256PublicKey, "", options, "priv-key /k.pem: expected a private key in PEM (BE"},
       {"ES256", "", kP256Key, options, "pub-key /k.pem: expected a public key in PEM (BEGIN PUB"},
-      {"ES256", cut, "", options, "priv-key /k.pem: expected a private key in PEM"},
+      {"ES256", cut, "", options, "priv-key /k.pem: the private key is damaged"},
       {"ES256", damaged, "", options, "priv-key /k.pem: the private key is damaged"},
       {"ES256", kEcKeyWithPassphrase, "", options, "/k.pem: expected a key without a passphrase"},
       {"ES256", kP256Key, "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n", options,

@@ -60,13 +60,17 @@ absl::StatusOr<JwtKeyFile> ReadKeyFile(std::string_view option, const std::strin
 }
 
 absl::StatusOr<std::unique_ptr<Tokens>> MakeJwtTokens(const TokenOptions& options,
-                                                      FileSystem& files, const Clock* clock) {
+                                                      FileSystem& files, const Clock* clock,
+                                                      std::vector<std::string>& warnings) {
   const auto private_key = ReadKeyFile("priv-key", options.private_key_file, files);
   if (!private_key.ok()) return private_key.status();
   const auto public_key = ReadKeyFile("pub-key", options.public_key_file, files);
   if (!public_key.ok()) return public_key.status();
   absl::StatusOr<JwtKey> key = JwtKey::Make(options.sign_method, *private_key, *public_key);
   if (!key.ok()) return key.status();
+  if (const std::string weakness = key->Weakness(); !weakness.empty()) {
+    warnings.push_back("--auth-token: weak key, tokens could be forged: " + weakness);
+  }
   return std::make_unique<JwtTokens>(*std::move(key), options.ttl, clock);
 }
 
@@ -76,7 +80,7 @@ absl::StatusOr<std::unique_ptr<Tokens>> MakeWhatIsAsked(std::string_view auth_to
                                                         std::vector<std::string>& warnings) {
   const absl::StatusOr<TokenOptions> options = ParseTokenOptions(auth_token, warnings);
   if (!options.ok()) return options.status();
-  if (options->kind == TokenKind::kJwt) return MakeJwtTokens(*options, files, clock);
+  if (options->kind == TokenKind::kJwt) return MakeJwtTokens(*options, files, clock, warnings);
   if (options->kind == TokenKind::kNone) return std::make_unique<NoTokens>();
   return std::make_unique<SimpleTokens>(simple_ttl, clock);
 }

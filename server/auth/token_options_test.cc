@@ -90,6 +90,11 @@ TEST_F(MakeTokensTest, ASecretIsTheWholeFile) {
   EXPECT_FALSE(other->Find(token).has_value());
 }
 
+TEST_F(MakeTokensTest, AWeakKeyIsAcceptedWithAWarning) {
+  MakeGood("jwt,sign-method=HS256,priv-key=/secret");
+  EXPECT_THAT(warnings_, ElementsAre(AllOf(HasSubstr("weak key"), HasSubstr("only 23 bytes"))));
+}
+
 TEST_F(MakeTokensTest, UnknownOptionsAreWarnedOf) {
   MakeGood("jwt,sign-method=ES256,priv-key=/private.pem,colour=red");
   EXPECT_THAT(warnings_, ElementsAre("--auth-token: unknown option \"colour\" is ignored"));
