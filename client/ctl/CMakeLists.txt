@@ -25,7 +25,7 @@ conclave_test(ctl_completion_test SOURCES completion/completion_test.cc DEPS con
 
 conclave_library(conclave_ctl_top
   SOURCES top/cluster_view.cc top/metrics_page.cc
-  DEPS conclave_ctl_line
+  DEPS conclave_client_tls_context conclave_ctl_line
   OWN nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto)
 conclave_test(ctl_top_test SOURCES top/top_test.cc DEPS conclave_ctl_top ONE_THREAD)
 
@@ -42,7 +42,7 @@ conclave_library(conclave_ctl_work
   SOURCES check/load.cc check/resident_memory.cc mirror/destination.cc mirror/patience.cc mirror/same_cluster.cc
     snapshot_file.cc watch_stream.cc
   DEPS conclave_client_library conclave_ctl_batches conclave_ctl_line
-  OWN absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
+  OWN absl::flat_hash_set conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
 conclave_library(conclave_ctl_migrate
   SOURCES

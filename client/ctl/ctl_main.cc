@@ -3,10 +3,12 @@
 
 #include "client/ctl/guard/guardian.h"
 #include "client/ctl/run_tool.h"
+#include "client/transport/grpc_tls.h"
 
 int main(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]) == "guard") {
     return conclave::ctl::RunGuardian(argv + 2);
   }
+  conclave::core::CaptureGrpcLog();
   return conclave::ctl::RunTool({argv + 1, argv + argc});
 }

@@ -194,7 +194,7 @@ void Http2Connection::OnReady(std::uint32_t events) {
     if ((events & EPOLLOUT) != 0) state_ = State::kUp;
   }
   if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0 && !Read()) {
-    Drop(absl::UnavailableError("the connection was lost"));
+    Drop(absl::UnavailableError(bytes_->DescribeLoss()));
   }
 }
 
@@ -278,7 +278,7 @@ SteadyClock::time_point Http2Loop::Prepare() {
       }
     }
     if (!connection.Write() || connection.IsUsedUp()) {
-      connection.Drop(absl::UnavailableError("the connection was lost"));
+      connection.Drop(absl::UnavailableError(connection.bytes_->DescribeLoss()));
     }
     connection.EndRefused();
     if (!connection.refused_.empty()) due = SteadyClock::time_point::min();

@@ -2,34 +2,36 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 #include <sys/socket.h>
 
 #include <cerrno>
 #include <csignal>
+#include <cstdio>
+#include <cstdlib>
 
+#include "client/transport/tls_context.h"
+#include "fmt/format.h"
 #include "raft/base/check.h"
+#include "raft/base/text.h"
 
 namespace conclave::client {
 
 std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files) {
   if (files.ca_file.empty()) return nullptr;
   std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
-  const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  SSL_CTX* const made = context.get();
-  SSL_CTX_set_verify(made, SSL_VERIFY_PEER, nullptr);
+  const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(
+      {.ca_file = files.ca_file, .cert_file = files.cert_file, .key_file = files.key_file});
+  if (!context.ok()) {
+    fmt::print(stderr, "Error: {}\n", MessageOf(context.status()));
+    std::exit(EXIT_FAILURE);
+  }
+  SSL_CTX* const made = context->get();
   SSL_CTX_set_mode(made, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   SSL_CTX_set_read_ahead(made, 1);
   SSL_CTX_set_options(made, SSL_OP_IGNORE_UNEXPECTED_EOF);
   const unsigned char protocols[] = {2, 'h', '2'};
   SSL_CTX_set_alpn_protos(made, protocols, sizeof(protocols));
-  CHECK_MSG(SSL_CTX_load_verify_file(made, files.ca_file.c_str()) == 1, "--cacert: bad file");
-  if (!files.cert_file.empty()) {
-    CHECK_MSG(SSL_CTX_use_certificate_chain_file(made, files.cert_file.c_str()) == 1 &&
-                  SSL_CTX_use_PrivateKey_file(made, files.key_file.c_str(), SSL_FILETYPE_PEM) == 1,
-              "--cert, --key: bad files");
-  }
-  return context;
+  return *context;
 }
 
 TlsSocket::TlsSocket(int socket, const std::shared_ptr<ssl_ctx_st>& context,
@@ -39,10 +41,7 @@ TlsSocket::TlsSocket(int socket, const std::shared_ptr<ssl_ctx_st>& context,
   ssl_.reset(SSL_new(context.get()), SSL_free);
   CHECK(ssl_ != nullptr && SSL_set_fd(ssl_.get(), socket) == 1);
   SSL_set_connect_state(ssl_.get());
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), host.c_str()) != 1) {
-    SSL_set1_host(ssl_.get(), host.c_str());
-    SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
-  }
+  core::ExpectServerName(ssl_.get(), host);
 }
 
 std::ptrdiff_t TlsSocket::Receive(char* buffer, std::size_t size) {
@@ -61,10 +60,20 @@ std::ptrdiff_t TlsSocket::Send(std::string_view bytes) {
   return Outcome(result, sent);
 }
 
+std::string TlsSocket::DescribeLoss() const {
+  return tls_failure_.empty() ? "the connection was lost" : "TLS failed: " + tls_failure_;
+}
+
 std::ptrdiff_t TlsSocket::Outcome(int result, std::size_t bytes) {
   if (result == 1) return static_cast<std::ptrdiff_t>(bytes);
   const int error = SSL_get_error(ssl_.get(), result);
   if (error == SSL_ERROR_ZERO_RETURN) return 0;
+  if (error == SSL_ERROR_SSL && tls_failure_.empty()) {
+    const long verified = SSL_get_verify_result(ssl_.get());
+    const char* const reason = verified != X509_V_OK ? X509_verify_cert_error_string(verified)
+                                                     : ERR_reason_error_string(ERR_peek_error());
+    if (reason != nullptr) tls_failure_ = reason;
+  }
   errno = error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? EAGAIN : EPROTO;
   return -1;
 }

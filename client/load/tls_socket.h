@@ -32,12 +32,15 @@ class TlsSocket {
   std::ptrdiff_t Send(std::string_view bytes);
   // A short read has not shown that there is no more.
   bool secure() const { return ssl_ != nullptr; }
+  // Returns the message for a lost connection, with the TLS cause if there is one.
+  std::string DescribeLoss() const;
 
  private:
   std::ptrdiff_t Outcome(int result, std::size_t bytes);
 
   int socket_ = -1;
   std::shared_ptr<ssl_st> ssl_;
+  std::string tls_failure_;
 };
 
 }  // namespace conclave::client

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "client/transport/tls_files.h"
+#include "client/transport/grpc_tls.h"
 #include "fmt/format.h"
 
 namespace conclave::core {
@@ -30,14 +30,6 @@ constexpr ChannelLimits kMainLimits = {
 // is idle, because no pings check it then.
 constexpr ChannelLimits kBulkLimits = {
     .connect = Seconds(10), .ping = Seconds(60), .idle = Seconds(10)};
-
-absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> MakeCredentials(const TlsOptions& tls) {
-  absl::StatusOr<TlsFiles> files = ReadTlsFiles(tls);
-  if (!files.ok()) return files.status();
-  return grpc::SslCredentials({.pem_root_certs = std::move(files->authorities),
-                               .pem_private_key = std::move(files->key),
-                               .pem_cert_chain = std::move(files->certificate)});
-}
 
 // grpc++ would go without a proxy that it cannot read.
 absl::Status CheckProxy(const std::string& proxy) {
@@ -86,7 +78,7 @@ absl::StatusOr<ChannelFactory> ChannelFactory::For(const std::string& endpoint,
   if (!proxy.ok()) return proxy;
   ChannelFactory factory;
   if (parsed->tls) {
-    auto credentials = MakeCredentials(options.tls);
+    auto credentials = MakeTlsCredentials(options.tls, parsed->host);
     if (!credentials.ok()) return credentials.status();
     factory.credentials_ = *std::move(credentials);
   } else {
@@ -95,6 +87,7 @@ absl::StatusOr<ChannelFactory> ChannelFactory::For(const std::string& endpoint,
   factory.endpoint_ = *std::move(parsed);
   factory.proxy_ = options.proxy;
   factory.server_name_ = options.tls.server_name;
+  factory.has_certificate_ = !options.tls.cert_file.empty();
   return factory;
 }
 
@@ -116,6 +109,10 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Make(const std::string& address,
                         fmt::format("{}:{}", endpoint_.host, endpoint_.port));
   }
   return grpc::CreateCustomChannel(Target(address), credentials_, arguments);
+}
+
+std::string ChannelFactory::Explain(std::string_view reason) const {
+  return endpoint_.tls ? ExplainTlsFailure(reason, has_certificate_) : std::string(reason);
 }
 
 std::string ChannelFactory::Target(const std::string& address) const {

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "absl/status/statusor.h"
 #include "client/transport/endpoint.h"
@@ -44,12 +45,16 @@ class ChannelFactory {
   // NeedsLookup, and otherwise the host. TLS and :authority always use the host.
   std::shared_ptr<grpc::Channel> Make(const std::string& address, ChannelUse use) const;
 
+  // Returns gRPC's reason for a failed connection, with the TLS cause if there is one.
+  std::string Explain(std::string_view reason) const;
+
  private:
   std::string Target(const std::string& address) const;
 
   Endpoint endpoint_;
   std::string proxy_;
   std::string server_name_;
+  bool has_certificate_ = false;
   std::shared_ptr<grpc::ChannelCredentials> credentials_;
 };
 

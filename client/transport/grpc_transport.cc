@@ -111,7 +111,7 @@ class GrpcConnection final : public Connection {
                                    extra_time, [this, index](const absl::Status& state) {
                                      if (main_ != nullptr) return Fail(Lost());
                                      if (state.ok()) return HandleUp(index);
-                                     HandleDialFailure(index, MessageOf(state));
+                                     HandleDialFailure(index, factory_->Explain(MessageOf(state)));
                                    }));
     timer_ = loop_->RunAt(loop_->Now() + kAddressHeadStart, [this] { DialNext(); });
   }

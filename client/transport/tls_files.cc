@@ -2,7 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
 
 #include <cerrno>
 #include <cstring>
@@ -10,14 +10,17 @@
 #include <memory>
 #include <sstream>
 #include <string_view>
+#include <utility>
 
 #include "fmt/format.h"
+#include "raft/base/check.h"
+#include "raft/base/pem.h"
+#include "raft/base/wildcard_name.h"
 
 namespace conclave::core {
 namespace {
 
-using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
-using Key = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
+using Certificates = std::vector<std::shared_ptr<X509>>;
 
 absl::StatusOr<std::string> ReadFile(const std::string& file) {
   errno = 0;
@@ -31,59 +34,122 @@ absl::StatusOr<std::string> ReadFile(const std::string& file) {
   return text.str();
 }
 
-// Reads the first of a kind from a text in PEM. Null: there is none.
-template <typename Object, typename Read>
-Object* First(const std::string& pem, Read read) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> in(
-      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
-  char no_password[] = "";  // else OpenSSL asks at the terminal
-  Object* const object = read(in.get(), nullptr, nullptr, no_password);
+// Returns nullptr if the block is not a certificate.
+std::shared_ptr<X509> DecodeCertificate(const PemBlock& block) {
+  const auto* der = reinterpret_cast<const unsigned char*>(block.der.data());
+  X509* const certificate = d2i_X509_AUX(nullptr, &der, static_cast<long>(block.der.size()));
   ERR_clear_error();
-  return object;
+  return {certificate, X509_free};
 }
 
-absl::StatusOr<Certificate> ReadCertificate(const std::string& file, const std::string& pem) {
-  Certificate certificate(First<X509>(pem, PEM_read_bio_X509), &X509_free);
-  if (certificate) return certificate;
+absl::StatusOr<Certificates> ReadCertificates(const std::string& file) {
+  if (file.empty()) return Certificates();
+  const absl::StatusOr<std::string> text = ReadFile(file);
+  if (!text.ok()) return text.status();
+  Certificates certificates;
+  for (const PemBlock& block : SplitPem(*text)) {
+    if (std::shared_ptr<X509> certificate = DecodeCertificate(block)) {
+      certificates.push_back(std::move(certificate));
+    } else if (block.label.ends_with("CERTIFICATE")) {
+      return absl::FailedPreconditionError(
+          fmt::format("certificate {} in {} is damaged", certificates.size() + 1, file));
+    }
+  }
+  if (!certificates.empty()) return certificates;
   return absl::FailedPreconditionError(fmt::format("{} holds no certificate in PEM", file));
+}
+
+absl::StatusOr<std::shared_ptr<EVP_PKEY>> ReadKey(const std::string& file) {
+  const absl::StatusOr<std::string> text = ReadFile(file);
+  if (!text.ok()) return text.status();
+  const std::vector<PemBlock> blocks = SplitPem(*text);
+  const PemBlock* const block = FindPemBlock(blocks, "PRIVATE KEY");
+  if (block != nullptr && !block->encrypted) {
+    const auto* der = reinterpret_cast<const unsigned char*>(block->der.data());
+    EVP_PKEY* const key = d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(block->der.size()));
+    ERR_clear_error();
+    if (key != nullptr) return std::shared_ptr<EVP_PKEY>(key, EVP_PKEY_free);
+  }
+  return absl::FailedPreconditionError(
+      fmt::format("{} holds no key in PEM that is readable without a password", file));
+}
+
+// Returns the text that `write` writes to the BIO that it is given.
+template <typename Write>
+std::string WrittenText(Write write) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new(BIO_s_mem()), &BIO_free);
+  CHECK(out != nullptr && write(out.get()) == 1);
+  char* data = nullptr;
+  const long size = BIO_get_mem_data(out.get(), &data);
+  return {data, static_cast<size_t>(size)};
 }
 
 }  // namespace
 
-absl::StatusOr<TlsFiles> ReadTlsFiles(const TlsOptions& options) {
+absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options) {
   if (options.cert_file.empty() != options.key_file.empty()) {
     return absl::InvalidArgumentError(
         "a certificate file needs a key file, and the other way round");
   }
-  TlsFiles files;
-  if (!options.ca_file.empty()) {
-    auto authorities = ReadFile(options.ca_file);
-    if (!authorities.ok()) return authorities.status();
-    const auto first = ReadCertificate(options.ca_file, *authorities);
-    if (!first.ok()) return first.status();
-    files.authorities = *std::move(authorities);
-  }
-  if (options.cert_file.empty()) return files;
-  auto chain = ReadFile(options.cert_file);
+  absl::StatusOr<Certificates> authorities = ReadCertificates(options.ca_file);
+  if (!authorities.ok()) return authorities.status();
+  absl::StatusOr<Certificates> chain = ReadCertificates(options.cert_file);
   if (!chain.ok()) return chain.status();
-  const auto certificate = ReadCertificate(options.cert_file, *chain);
-  if (!certificate.ok()) return certificate.status();
-  auto pem = ReadFile(options.key_file);
-  if (!pem.ok()) return pem.status();
-  const Key key(First<EVP_PKEY>(*pem, PEM_read_bio_PrivateKey), &EVP_PKEY_free);
-  if (!key) {
-    return absl::FailedPreconditionError(fmt::format(
-        "{} holds no key in PEM that is readable without a password", options.key_file));
-  }
-  const bool fits = X509_check_private_key(certificate->get(), key.get()) == 1;
+  ParsedTlsFiles files{*std::move(authorities), *std::move(chain), nullptr};
+  if (files.chain.empty()) return files;
+  absl::StatusOr<std::shared_ptr<EVP_PKEY>> key = ReadKey(options.key_file);
+  if (!key.ok()) return key.status();
+  files.key = *std::move(key);
+  const bool fits = X509_check_private_key(files.chain.front().get(), files.key.get()) == 1;
   ERR_clear_error();
-  if (!fits) {
-    return absl::FailedPreconditionError(
-        fmt::format("{} is not the key of {}", options.key_file, options.cert_file));
+  if (fits) return files;
+  return absl::FailedPreconditionError(
+      fmt::format("{} is not the key of {}", options.key_file, options.cert_file));
+}
+
+absl::StatusOr<TlsFiles> ReadTlsFiles(const TlsOptions& options) {
+  const absl::StatusOr<ParsedTlsFiles> parsed = ParseTlsFiles(options);
+  if (!parsed.ok()) return parsed.status();
+  TlsFiles files;
+  for (const std::shared_ptr<X509>& ca : parsed->authorities) {
+    // The _AUX form keeps the restrictions of a TRUSTED CERTIFICATE block.
+    files.authorities +=
+        WrittenText([&](BIO* out) { return PEM_write_bio_X509_AUX(out, ca.get()); });
   }
-  files.certificate = *std::move(chain);
-  files.key = *std::move(pem);
+  for (const std::shared_ptr<X509>& link : parsed->chain) {
+    files.certificate += WrittenText([&](BIO* out) { return PEM_write_bio_X509(out, link.get()); });
+  }
+  if (parsed->key == nullptr) return files;
+  files.key = WrittenText([&](BIO* out) {
+    return PEM_write_bio_PrivateKey(out, parsed->key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
   return files;
+}
+
+bool IsValidForHost(x509_st* certificate, const std::string& host) {
+  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
+      static_cast<GENERAL_NAMES*>(
+          X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
+      &GENERAL_NAMES_free);
+  // Like gRPC, this uses the common name only if there are no subject alternative names.
+  const unsigned int flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS |
+                             (names != nullptr ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT : 0);
+  if (X509_check_host(certificate, host.data(), host.size(), flags, nullptr) == 1) return true;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_DNS) continue;
+    const std::string_view pattern(
+        reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
+        static_cast<size_t>(ASN1_STRING_length(name->d.dNSName)));
+    if (MatchesWildcardName(pattern, host)) return true;
+  }
+  return false;
+}
+
+bool IsPemValidForHost(std::string_view pem, const std::string& host) {
+  const std::vector<PemBlock> blocks = SplitPem(pem);
+  const std::shared_ptr<X509> certificate = blocks.empty() ? nullptr : DecodeCertificate(blocks[0]);
+  return certificate != nullptr && IsValidForHost(certificate.get(), host);
 }
 
 }  // namespace conclave::core

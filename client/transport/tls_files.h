@@ -1,22 +1,42 @@
-// Reads the files of TlsOptions and sees that they fit, for grpc++ does not say what is wrong with
-// them. Any thread.
+// Reads and checks the files of TlsOptions, because gRPC does not report what is wrong with them
+// and accepts fewer forms of PEM than etcd. Any thread.
 #pragma once
 
+#include <memory>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "conclave/client.h"
 
+struct evp_pkey_st;  // OpenSSL's EVP_PKEY
+struct x509_st;      // OpenSSL's X509
+
 namespace conclave::core {
 
-// In PEM; empty: none.
+// A field is empty if its file is not configured.
+struct ParsedTlsFiles {
+  std::vector<std::shared_ptr<x509_st>> authorities;
+  std::vector<std::shared_ptr<x509_st>> chain;  // the client's certificate first
+  std::shared_ptr<evp_pkey_st> key;
+};
+
+// The same in standard PEM.
 struct TlsFiles {
   std::string authorities;
-  std::string certificate;  // with those between it and an authority
+  std::string certificate;
   std::string key;
 };
 
-// InvalidArgument: options that no file could mend. FailedPrecondition names the file.
+// Both return InvalidArgument if only one of the certificate and the key is configured, and
+// FailedPrecondition with the file's name if a file cannot be used.
+absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options);
 absl::StatusOr<TlsFiles> ReadTlsFiles(const TlsOptions& options);
+
+// Returns true if the certificate is valid for the host name, also by a wildcard like `*.etcd`.
+bool IsValidForHost(x509_st* certificate, const std::string& host);
+// Does the same for the first certificate in `pem`.
+bool IsPemValidForHost(std::string_view pem, const std::string& host);
 
 }  // namespace conclave::core

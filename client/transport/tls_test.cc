@@ -68,6 +68,7 @@ class TlsTest : public testing::Test {
       for ca in ours other; do new -subj /CN=$ca -keyout $ca.key -out $ca.pem; done
       signed() { new -CA ours.pem -CAkey ours.key -addext basicConstraints=critical,CA:FALSE "$@"; }
       signed -subj /CN=server -addext subjectAltName=DNS:store.test -keyout server.key -out server.pem
+      signed -subj /CN=wild -addext "subjectAltName=DNS:*.etcd" -keyout wild.key -out wild.pem
       signed -subj /CN=client -keyout client.key -out client.pem)";
     ASSERT_EQ(std::system(make.c_str()), 0) << Read("openssl.log");
   }
@@ -151,7 +152,16 @@ TEST_F(TlsTest, ChecksTheNameAndNotItsAddress) {
 TEST_F(TlsTest, ShowsTheClient) {
   StartEtcd({"--client-cert-auth", "--trusted-ca-file=" + File("ours.pem")});
   ExpectServed({File("ours.pem"), File("client.pem"), File("client.key"), "store.test"});
-  EXPECT_THAT(WhyRefused({File("ours.pem"), "", "", "store.test"}), HasSubstr("cannot connect"));
+  EXPECT_THAT(WhyRefused({File("ours.pem"), "", "", "store.test"}),
+              HasSubstr("a client certificate, and none is configured"));
+}
+
+TEST_F(TlsTest, AcceptsAWildcardAboveOneLabel) {
+  StartEtcd({"--cert-file=" + File("wild.pem"), "--key-file=" + File("wild.key")});
+  ExpectServed({File("ours.pem"), "", "", "etcd-0.etcd"});
+  for (const char* name : {"etcd-0.other", "a.etcd-0.etcd", "etcd"}) {
+    EXPECT_THAT(WhyRefused({File("ours.pem"), "", "", name}), HasSubstr("not in peer certificate"));
+  }
 }
 
 TEST_F(TlsTest, NamesFilesThatDoNotFit) {

@@ -11,13 +11,13 @@
 #include <string_view>
 
 #include "client/ctl/failure.h"
+#include "client/transport/tls_context.h"
 
 namespace conclave::ctl {
 namespace {
 
 constexpr std::string_view kSeries = "\nprocess_resident_memory_bytes ";
 
-using Context = std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)>;
 using Connection = std::unique_ptr<BIO, decltype(&BIO_free_all)>;
 
 [[noreturn]] void FailToFetch(const std::string& url) {
@@ -27,39 +27,22 @@ using Connection = std::unique_ptr<BIO, decltype(&BIO_free_all)>;
                 fmt::format("fetch error: {}: {}", url, reason == nullptr ? "no answer" : reason));
 }
 
-Context ContextFor(const TlsOptions& tls) {
-  Context context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
-  if (tls.ca_file.empty()) {
-    SSL_CTX_set_default_verify_paths(context.get());
-  } else {
-    SSL_CTX_load_verify_locations(context.get(), tls.ca_file.c_str(), nullptr);
-  }
-  if (!tls.cert_file.empty()) {
-    SSL_CTX_use_certificate_chain_file(context.get(), tls.cert_file.c_str());
-    SSL_CTX_use_PrivateKey_file(context.get(), tls.key_file.c_str(), SSL_FILETYPE_PEM);
-  }
-  return context;
-}
-
-// The certificate must be for the host that the address names.
-void ExpectHost(BIO* connection, const std::string& host) {
+Connection NewTlsConnection(const std::string& address, const TlsOptions& tls) {
+  const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(tls);
+  if (!context.ok()) throw Failure(kError, std::string(context.status().message()));
+  Connection connection(BIO_new_ssl_connect(context->get()), BIO_free_all);
+  BIO_set_conn_hostname(connection.get(), address.c_str());
   SSL* ssl = nullptr;
-  BIO_get_ssl(connection, &ssl);
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1) return;
-  SSL_set1_host(ssl, host.c_str());
-  SSL_set_tlsext_host_name(ssl, host.c_str());
+  BIO_get_ssl(connection.get(), &ssl);
+  core::ExpectServerName(
+      ssl, tls.server_name.empty() ? address.substr(0, address.rfind(':')) : tls.server_name);
+  return connection;
 }
 
 std::string Get(std::string address, bool secure, const TlsOptions& tls) {
   const std::string url = fmt::format("http{}://{}/metrics", secure ? "s" : "", address);
-  const Context context = ContextFor(tls);
-  const Connection connection(
-      secure ? BIO_new_ssl_connect(context.get()) : BIO_new_connect(address.c_str()), BIO_free_all);
-  if (secure) {
-    BIO_set_conn_hostname(connection.get(), address.c_str());
-    ExpectHost(connection.get(), address.substr(0, address.rfind(':')));
-  }
+  const Connection connection = secure ? NewTlsConnection(address, tls)
+                                       : Connection(BIO_new_connect(address.c_str()), BIO_free_all);
   // 1.0, so that the page comes in one piece.
   const std::string request = fmt::format("GET /metrics HTTP/1.0\r\nHost: {}\r\n\r\n", address);
   if (BIO_do_connect(connection.get()) != 1 ||

@@ -1,9 +1,7 @@
 #include "client/ctl/top/metrics_page.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -14,6 +12,8 @@
 #include <csignal>
 #include <map>
 #include <memory>
+
+#include "client/transport/tls_context.h"
 
 namespace conclave::ctl {
 namespace {
@@ -77,36 +77,16 @@ class Socket {
   int fd_ = -1;
 };
 
-using TlsContext = std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)>;
 using Tls = std::unique_ptr<SSL, decltype(&SSL_free)>;
 
 // A TLS connection to the member that the address names, or none.
 Tls Shake(const Socket& socket, const Address& address, const TlsOptions& options) {
   Tls none(nullptr, SSL_free);
-  const TlsContext context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
-  const int trusted =
-      options.ca_file.empty()
-          ? SSL_CTX_set_default_verify_paths(context.get())
-          : SSL_CTX_load_verify_locations(context.get(), options.ca_file.c_str(), nullptr);
-  if (trusted != 1) return none;
-  if (!options.cert_file.empty() &&
-      (SSL_CTX_use_certificate_chain_file(context.get(), options.cert_file.c_str()) != 1 ||
-       SSL_CTX_use_PrivateKey_file(context.get(), options.key_file.c_str(), SSL_FILETYPE_PEM) !=
-           1)) {
-    return none;
-  }
-  Tls tls(SSL_new(context.get()), SSL_free);
-  const std::string& name = options.server_name.empty() ? address.host : options.server_name;
-  std::array<unsigned char, sizeof(in6_addr)> binary{};
-  const bool number = inet_pton(AF_INET, name.c_str(), binary.data()) == 1 ||
-                      inet_pton(AF_INET6, name.c_str(), binary.data()) == 1;
-  if (number) {
-    X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls.get()), name.c_str());
-  } else {
-    SSL_set1_host(tls.get(), name.c_str());
-    SSL_set_tlsext_host_name(tls.get(), name.c_str());
-  }
+  const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(options);
+  if (!context.ok()) return none;
+  Tls tls(SSL_new(context->get()), SSL_free);
+  core::ExpectServerName(tls.get(),
+                         options.server_name.empty() ? address.host : options.server_name);
   SSL_set_fd(tls.get(), socket.fd());
   return SSL_connect(tls.get()) == 1 ? std::move(tls) : std::move(none);
 }
