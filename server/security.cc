@@ -17,9 +17,6 @@ namespace {
 
 constexpr int64_t kYearDays = 365;
 
-// A browser, a probe or a scraper that could speak either gets the pages; gRPC offers h2 alone.
-const std::vector<std::string> kClientProtocols = {"http/1.1", "h2"};
-
 TlsSettings CommonOf(const ServerConfig& config) {
   TlsSettings settings;
   settings.min_version = config.tls_min_version;
@@ -37,13 +34,17 @@ TlsSettings ClientsOf(const ServerConfig& config) {
   settings.wants_client_certificate = config.client_cert_auth || !config.trusted_ca_file.empty();
   settings.allowed_common_names = config.client_cert_allowed_cn;
   settings.allowed_hostnames = config.client_cert_allowed_hostname;
-  settings.protocols = kClientProtocols;
+  settings.protocols = {"http/1.1", "h2"};
   return settings;
+}
+
+TlsSettings HttpOnlyOf(TlsSettings clients) {
+  clients.protocols = {"http/1.1"};
+  return clients;
 }
 
 TlsSettings MetricsOf(TlsSettings clients) {
   clients.checks_remote_address = true;
-  clients.protocols = {"http/1.1"};
   return clients;
 }
 
@@ -70,6 +71,12 @@ TlsSettings PeersOf(const ServerConfig& config) {
 
 bool HasTls(const std::vector<Url>& urls) {
   return std::any_of(urls.begin(), urls.end(), [](const Url& url) { return url.IsTls(); });
+}
+
+bool DialsWithTls(const ServerConfig& config) {
+  return HasTls(config.listen_peer_urls) ||
+         std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
+                     [](const ClusterMember& member) { return HasTls(member.peer_urls); });
 }
 
 // Fills in a certificate for the hosts of `urls` if one is to be signed here.
@@ -104,9 +111,14 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
   if (const std::string warning = WarningOfPlainText(config); !warning.empty()) {
     LogWarning(warning);
   }
+  if (const std::string warning = WarningOfOpenGateway(config); !warning.empty()) {
+    LogWarning(warning);
+  }
   TlsSettings clients = ClientsOf(config);
   TlsSettings peers = PeersOf(config);
   std::vector<Url> client_urls = config.listen_client_urls;
+  client_urls.insert(client_urls.end(), config.listen_client_http_urls.begin(),
+                     config.listen_client_http_urls.end());
   client_urls.insert(client_urls.end(), config.listen_metrics_urls.begin(),
                      config.listen_metrics_urls.end());
   absl::Status status =
@@ -118,8 +130,10 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
   if (!status.ok()) return status;
   std::unique_ptr<ServerSecurity> security(
       new ServerSecurity(std::move(clients), std::move(peers), clock, files));
-  if (HasTls(client_urls)) status = security->clients_.CheckFiles();
-  if (status.ok() && HasTls(config.listen_peer_urls)) status = security->peers_.CheckFiles();
+  if (HasTls(client_urls)) status = security->clients_.CheckFiles(TlsEnd::kAcceptor);
+  if (HasTls(config.listen_peer_urls))
+    status.Update(security->peers_.CheckFiles(TlsEnd::kAcceptor));
+  if (DialsWithTls(config)) status.Update(security->peers_.CheckFiles(TlsEnd::kDialer));
   if (!status.ok()) return status;
   return security;
 }
@@ -129,7 +143,8 @@ ServerSecurity::ServerSecurity(TlsSettings clients, TlsSettings peers, const Clo
     : client_lane_(clock, "tls-clients"),
       peer_lane_(clock, "tls-peers"),
       clients_(clients, "client", &client_lane_, files, LogWarning),
-      metrics_(MetricsOf(clients), "metrics", &client_lane_, files, LogWarning),
+      http_only_(HttpOnlyOf(clients), "client", &client_lane_, files, LogWarning),
+      metrics_(MetricsOf(HttpOnlyOf(clients)), "metrics", &client_lane_, files, LogWarning),
       peers_(std::move(peers), "peer", &peer_lane_, files, LogWarning) {}
 
 }  // namespace conclave::server

@@ -23,8 +23,9 @@ class ServerSecurity {
                                                               const Clock* clock,
                                                               FileSystem& files);
 
-  // For https URLs of clients, and for those of --listen-metrics-urls.
+  // For https URLs of --listen-client-urls, --listen-client-http-urls and --listen-metrics-urls.
   TransportSecurity* clients() { return &clients_; }
+  TransportSecurity* http_only() { return &http_only_; }
   TransportSecurity* metrics() { return &metrics_; }
   // Of members; also dials https URLs where this one has none itself.
   TransportSecurity* peers() { return &peers_; }
@@ -36,6 +37,7 @@ class ServerSecurity {
   HandshakeLane client_lane_;
   HandshakeLane peer_lane_;
   TlsSecurity clients_;
+  TlsSecurity http_only_;
   TlsSecurity metrics_;
   TlsSecurity peers_;
 };

@@ -172,6 +172,7 @@ Server::Server(const ServerConfig& config, const ServerLanes& lanes, Clock* cloc
 Server::~Server() {
   io_lanes_.reset();
   clients_.reset();  // calls that are open end while what serves them is still there
+  http_only_.reset();
   metrics_only_.reset();
   if (removal_timer_ != 0) loop_->CancelTimer(removal_timer_);
   if (node_ != nullptr) node_->SetObserver(nullptr);
@@ -308,6 +309,12 @@ absl::Status Server::StartClients() {
       !status.ok()) {
     return status;
   }
+  http_only_ = std::make_unique<Http2Server>(shared, Http2Server::Protocols::kHttp1Only);
+  if (absl::Status status = Listen(*http_only_, config_.listen_client_http_urls,
+                                   "--listen-client-http-urls", security_->http_only());
+      !status.ok()) {
+    return status;
+  }
   if (config_.listen_metrics_urls.empty()) return absl::OkStatus();
   metrics_only.methods = nullptr;
   metrics_only.connections = &scraper_limit_;
@@ -348,10 +355,14 @@ void Server::Stop(Task done) {
   node_->StepAside([this, done = std::move(done)]() mutable {
     constexpr Duration kDrainMax = Seconds(2);
     const Instant limit = loop_->Now() + kDrainMax;
-    if (io_lanes_ == nullptr) return clients_->Shutdown(limit, std::move(done));
-    clients_->Shutdown(limit, [this, limit, done = std::move(done)]() mutable {
-      io_lanes_->Shutdown(limit, std::move(done));
-    });
+    // Both servers drain concurrently, and the second one to finish calls `done`.
+    const auto drained = [left = std::make_shared<int>(2),
+                          last = std::make_shared<Task>(std::move(done))] {
+      if (--*left == 0) (*last)();
+    };
+    http_only_->Shutdown(limit, drained);
+    if (io_lanes_ == nullptr) return clients_->Shutdown(limit, drained);
+    clients_->Shutdown(limit, [this, limit, drained] { io_lanes_->Shutdown(limit, drained); });
   });
 }
 

@@ -119,6 +119,7 @@ class Server : private NodeObserver {
   std::unique_ptr<Telemetry> telemetry_;
   std::unique_ptr<Http2Server> clients_;  // with I/O lanes, it only listens
   std::unique_ptr<IoLanes> io_lanes_;
+  std::unique_ptr<Http2Server> http_only_;  // for --listen-client-http-urls
   std::unique_ptr<Http2Server> metrics_only_;
   TimerId removal_timer_ = 0;
   std::atomic<bool> may_serve_ = false;

@@ -2,7 +2,7 @@
 """TLS in real processes: who is let in, etcd's tools, members that are killed, certificates that are replaced under load,
 and a cluster that moves from http to https.
 
-    run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--replacements 100]
+    run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl --bench build/release/bin/conclave-bench [--replacements 100]
 """
 
 import argparse
@@ -21,6 +21,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, rpc, wait_until  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
 from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
+from tls.interoperation import check_interoperation  # noqa: E402
 
 KILLS = 3
 
@@ -239,10 +240,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
     parser.add_argument("--ctl", required=True)
+    parser.add_argument("--bench", required=True)
     parser.add_argument("--replacements", type=int, default=100)
     options = parser.parse_args()
     binary = Binary.of(options.server)
     with tempfile.TemporaryDirectory(prefix="conclave-test-tls-") as directory:
+        check_interoperation(options.server, options.ctl, options.bench, directory)
         who_is_refused(binary, directory)
         authority = Authority(os.path.join(directory, "good"))
         tls = Tls(authority.cert, authority.issue("own"), authority.issue("client"))

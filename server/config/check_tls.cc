@@ -167,12 +167,13 @@ bool IsLoopback(const Url& url) {
 
 void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Problems& problems) {
   const Url* const clients = FindTls(config.listen_client_urls);
+  const Url* const http = FindTls(config.listen_client_http_urls);
   const Url* const metrics = FindTls(config.listen_metrics_urls);
   const Url* const peers = FindTls(config.listen_peer_urls);
   const bool dials =
       std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
                   [](const ClusterMember& member) { return FindTls(member.peer_urls) != nullptr; });
-  if (clients == nullptr && metrics == nullptr && peers == nullptr && !dials) {
+  if (clients == nullptr && http == nullptr && metrics == nullptr && peers == nullptr && !dials) {
     const std::vector<std::string_view> given = GivenFlags(config);
     if (given.empty()) return;
     warnings.push_back(
@@ -183,6 +184,8 @@ void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Pr
   CheckVersions(config, problems);
   if (clients != nullptr) {
     CheckSide(config, ClientsOf(config), "--listen-client-urls", clients, warnings, problems);
+  } else if (http != nullptr) {
+    CheckSide(config, ClientsOf(config), "--listen-client-http-urls", http, warnings, problems);
   } else if (metrics != nullptr) {
     CheckSide(config, ClientsOf(config), "--listen-metrics-urls", metrics, warnings, problems);
   }
@@ -197,9 +200,24 @@ void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Pr
   }
 }
 
+std::string WarningOfOpenGateway(const ServerConfig& config) {
+  const std::vector<Url>& urls = config.listen_client_http_urls;
+  const auto plain =
+      std::find_if(urls.begin(), urls.end(), [](const Url& u) { return !u.IsTls(); });
+  if (plain == urls.end() || !config.enable_grpc_gateway ||
+      !ClientsOf(config).AsksForCertificates()) {
+    return "";
+  }
+  return fmt::format(
+      "--listen-client-http-urls {}: the JSON gateway accepts reads and writes there without a "
+      "client certificate; use https or set --enable-grpc-gateway=false",
+      plain->ToString());
+}
+
 std::string WarningOfPlainText(const ServerConfig& config) {
   const std::pair<const char*, const std::vector<Url>&> flags[] = {
       {"--listen-client-urls", config.listen_client_urls},
+      {"--listen-client-http-urls", config.listen_client_http_urls},
       {"--listen-peer-urls", config.listen_peer_urls}};
   std::vector<std::string> open;
   for (const auto& [flag, urls] : flags) {

@@ -13,6 +13,10 @@ namespace conclave::server {
 // Flags that come to nothing are warned of, as in etcd.
 void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Problems& problems);
 
+// Returns a warning if the gateway on a plain --listen-client-http-urls port bypasses mutual TLS,
+// and otherwise "".
+std::string WarningOfOpenGateway(const ServerConfig& config);
+
 // One line if anybody but this machine can reach the member without TLS, else "".
 std::string WarningOfPlainText(const ServerConfig& config);
 

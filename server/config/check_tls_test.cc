@@ -66,6 +66,16 @@ TEST(CheckTlsTest, FlagsThatComeToNothingAreWarnedOf) {
                                              HasSubstr("--client-cert-auth is not given")));
 }
 
+TEST(CheckTlsTest, WarnsIfTheGatewayBypassesMutualTls) {
+  ServerConfig config;
+  config.listen_client_http_urls = {{"http", "127.0.0.1", 8080, ""}};
+  EXPECT_EQ(WarningOfOpenGateway(config), "");
+  config.client_cert_auth = true;
+  EXPECT_THAT(WarningOfOpenGateway(config), HasSubstr("http://127.0.0.1:8080: the JSON gateway"));
+  config.enable_grpc_gateway = false;
+  EXPECT_EQ(WarningOfOpenGateway(config), "");
+}
+
 TEST(CheckTlsTest, PlainTextBeyondThisMachineIsWarnedOfOnce) {
   ServerConfig config;
   EXPECT_EQ(WarningOfPlainText(config), "");

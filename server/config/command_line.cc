@@ -222,11 +222,6 @@ absl::StatusOr<ParseOutcome> ParseCommandLine(const std::vector<std::string>& ar
     }
   }
   if (!*version) {
-    // Every client URL serves gRPC and plain HTTP, so these are more of the same.
-    ServerConfig& config = outcome.config;
-    config.listen_client_urls.insert(config.listen_client_urls.end(),
-                                     config.listen_client_http_urls.begin(),
-                                     config.listen_client_http_urls.end());
     CheckTls(outcome.config, outcome.warnings, problems);
     CheckAuth(outcome.config, outcome.warnings);
   }

@@ -153,10 +153,16 @@ TEST(CommandLineTest, FlagsWithoutEffectAreWarnedOf) {
                   HasSubstr("--snapshot"), HasSubstr("--socket-reuse-address"), HasSubstr("--v ")));
 }
 
-TEST(CommandLineTest, ClientUrlsForHttpAreClientUrls) {
+TEST(CommandLineTest, HttpUrlsAreSeparateFromClientUrls) {
   const ServerConfig config = Parse({"--listen-client-http-urls=http://127.0.0.1:8080"}).config;
-  EXPECT_THAT(ToStrings(config.listen_client_urls),
-              ElementsAre("http://localhost:2379", "http://127.0.0.1:8080"));
+  EXPECT_THAT(ToStrings(config.listen_client_urls), ElementsAre("http://localhost:2379"));
+  EXPECT_THAT(ToStrings(config.listen_client_http_urls), ElementsAre("http://127.0.0.1:8080"));
+  EXPECT_THAT(Error({"--listen-client-http-urls=http://localhost:2379"}),
+              HasSubstr("cannot bind both --listen-client-urls and --listen-client-http-urls"));
+  EXPECT_THAT(Error({"--listen-client-http-urls=http://example.org:1"}),
+              StartsWith("--listen-client-http-urls: expected an IP address"));
+  EXPECT_THAT(Error({"--listen-client-http-urls=https://127.0.0.1:1"}),
+              StartsWith("--listen-client-http-urls: TLS key/cert"));
 }
 
 TEST(CommandLineTest, OldNamesAreTakenWithAWarning) {

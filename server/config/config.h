@@ -37,7 +37,7 @@ struct ServerConfig {
   int64_t leader_priority = 0;  // leadership goes to healthy members of a higher one
   std::vector<Url> listen_peer_urls = {{"http", "localhost", 2380, ""}};
   std::vector<Url> listen_client_urls = {{"http", "localhost", 2379, ""}};
-  std::vector<Url> listen_client_http_urls;  // join listen_client_urls in ParseCommandLine
+  std::vector<Url> listen_client_http_urls;  // HTTP routes without gRPC
   bool socket_reuse_port = false;
   bool memory_mlock = false;
   int64_t quota_backend_bytes = 0;  // see QuotaBytesOf

@@ -58,6 +58,22 @@ absl::Status CheckListenUrls(std::string_view flag, const std::vector<Url>& urls
   return CheckUrls(flag, urls);
 }
 
+absl::Status CheckHttpUrls(const ServerConfig& config) {
+  for (const Url& http : config.listen_client_http_urls) {
+    for (const Url& url : config.listen_client_urls) {
+      const bool any_port = url.port == 0 && !url.IsUnix();
+      if (any_port || url.host != http.host || url.port != http.port || url.path != http.path) {
+        continue;
+      }
+      return Error(
+          "--listen-client-http-urls: cannot bind both --listen-client-urls and "
+          "--listen-client-http-urls on the same url {}",
+          http.ToString());
+    }
+  }
+  return CheckListenUrls("listen-client-http-urls", config.listen_client_http_urls);
+}
+
 absl::Status CheckAllUrls(const ServerConfig& config) {
   if (absl::Status s = CheckListenUrls("listen-peer-urls", config.listen_peer_urls); !s.ok()) {
     return s;
@@ -65,6 +81,7 @@ absl::Status CheckAllUrls(const ServerConfig& config) {
   if (absl::Status s = CheckListenUrls("listen-client-urls", config.listen_client_urls); !s.ok()) {
     return s;
   }
+  if (absl::Status s = CheckHttpUrls(config); !s.ok()) return s;
   if (absl::Status s = CheckListenUrls("listen-metrics-urls", config.listen_metrics_urls);
       !s.ok()) {
     return s;

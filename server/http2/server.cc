@@ -14,8 +14,9 @@ constexpr size_t kHandshakesMax = 512;
 
 }  // namespace
 
-Http2Server::Http2Server(ServerContext context)
+Http2Server::Http2Server(ServerContext context, Protocols protocols)
     : context_(std::move(context)),
+      protocols_(protocols),
       serve_([this](ClientSocket socket) { Serve(std::move(socket)); }) {
   CHECK(context_.loop != nullptr);
 }

@@ -25,8 +25,11 @@ class ServerConnection;
 
 class Http2Server {
  public:
+  // With kHttp1Only the server closes HTTP/2 connections. Its routes can still call the methods.
+  enum class Protocols { kGrpcAndHttp, kHttp1Only };
+
   // What the context points to must outlive the server.
-  explicit Http2Server(ServerContext context);
+  explicit Http2Server(ServerContext context, Protocols protocols = Protocols::kGrpcAndHttp);
   // Closes everything at once; open calls see OnClosed.
   ~Http2Server();
   Http2Server(const Http2Server&) = delete;
@@ -53,11 +56,15 @@ class Http2Server {
  private:
   friend class ServerConnection;
 
+  bool ServesHttp2() const {
+    return protocols_ == Protocols::kGrpcAndHttp && context_.methods != nullptr;
+  }
   void Remove(ServerConnection* connection);  // it is over; destroyed here
   void CloseAll();
   void FinishShutdown();
 
   const ServerContext context_;
+  const Protocols protocols_;
   std::function<void(ClientSocket)> serve_;
   std::vector<std::unique_ptr<SecureAccepts>> handshakes_;  // one for each listener with TLS
   std::vector<std::unique_ptr<Listener>> listeners_;

@@ -57,7 +57,7 @@ void ServerConnection::OnBytes(std::string_view bytes) {
     case Protocol::kUndecided:
       return;
     case Protocol::kHttp2:
-      if (context_->methods == nullptr) return Close();
+      if (!server_->ServesHttp2()) return Close();
       if (context_->may_serve != nullptr && !*context_->may_serve) return StartLater();
       return Start(std::make_unique<Session>(context_, &connection_));
     case Protocol::kHttp1:

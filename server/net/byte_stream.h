@@ -46,6 +46,8 @@ class ByteStream {
   virtual void EndOutput() = 0;
   // nullptr if the peer has not shown a certificate that was verified.
   virtual const PeerCertificate* peer_certificate() const { return nullptr; }
+  // Returns true if the client offered HTTP/1.1 in the TLS handshake. gRPC libraries do not.
+  virtual bool offered_http1() const { return false; }
 
   static constexpr size_t kRecordBytesMax = 18 << 10;  // of TLS, with all that is around it
 };

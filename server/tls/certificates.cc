@@ -1,30 +1,18 @@
 #include "server/tls/certificates.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "fmt/format.h"
-#include "raft/base/text.h"
+#include "raft/base/pem.h"
+#include "raft/base/wildcard_name.h"
 
 namespace conclave::server {
 
 namespace {
-
-// Without this the library asks the terminal, and start-up would wait for an answer.
-int NoPassphrase(char*, int, int, void*) { return -1; }
-
-std::string HexOf(const ASN1_INTEGER* number) {
-  const std::unique_ptr<BIGNUM, OpensslFree<BN_free>> big(ASN1_INTEGER_to_BN(number, nullptr));
-  if (big == nullptr) return "";
-  char* const hex = BN_bn2hex(big.get());
-  std::string text = hex != nullptr ? hex : "";
-  OPENSSL_free(hex);
-  return text;
-}
 
 std::string TextOf(const ASN1_STRING* string) {
   unsigned char* utf8 = nullptr;
@@ -57,16 +45,21 @@ std::string TimeText(const ASN1_TIME* time) {
 }  // namespace
 
 absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(std::string_view pem) {
-  const BioPtr bio = BioOf(pem);
   std::vector<CertificatePtr> certificates;
-  ERR_clear_error();
-  while (CertificatePtr next{PEM_read_bio_X509(bio.get(), nullptr, NoPassphrase, nullptr)}) {
-    certificates.push_back(std::move(next));
+  for (const PemBlock& block : SplitPem(pem)) {
+    const auto* der = reinterpret_cast<const unsigned char*>(block.der.data());
+    ERR_clear_error();
+    // The _AUX form keeps the restrictions of a TRUSTED CERTIFICATE block.
+    CertificatePtr certificate(d2i_X509_AUX(nullptr, &der, static_cast<long>(block.der.size())));
+    const std::string error = TakeOpensslError();
+    if (certificate != nullptr) {
+      certificates.push_back(std::move(certificate));
+    } else if (block.label.ends_with("CERTIFICATE")) {
+      return absl::InvalidArgumentError(
+          "a certificate is damaged: " +
+          (block.der.empty() ? "its PEM block is truncated or is not base64" : error));
+    }
   }
-  // What ends the loop is the end of the text, or a damaged certificate.
-  const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-  const std::string error = TakeOpensslError();
-  if (!at_end) return absl::InvalidArgumentError(ToAbsl("a certificate is damaged: " + error));
   if (certificates.empty()) {
     return absl::InvalidArgumentError("expected a certificate in PEM (BEGIN CERTIFICATE)");
   }
@@ -74,39 +67,24 @@ absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(std::string_view p
 }
 
 absl::StatusOr<KeyPtr> ParsePrivateKey(std::string_view pem) {
-  const BioPtr bio = BioOf(pem);
-  ERR_clear_error();
-  KeyPtr key(PEM_read_bio_PrivateKey(bio.get(), nullptr, NoPassphrase, nullptr));
-  ERR_clear_error();
-  if (key != nullptr) return key;
-  return absl::InvalidArgumentError(
-      "expected a private key in PEM (BEGIN PRIVATE KEY), without a passphrase");
-}
-
-absl::StatusOr<std::set<std::string>> ParseRevoked(std::string_view list) {
-  const BioPtr bio = BioOf(list);
-  ERR_clear_error();
-  CrlPtr crl(d2i_X509_CRL_bio(bio.get(), nullptr));
-  if (crl == nullptr) {
-    const BioPtr again = BioOf(list);
-    crl.reset(PEM_read_bio_X509_CRL(again.get(), nullptr, NoPassphrase, nullptr));
+  const std::vector<PemBlock> blocks = SplitPem(pem);
+  const PemBlock* const block = FindPemBlock(blocks, "PRIVATE KEY");
+  if (block == nullptr || block->encrypted) {
+    return absl::InvalidArgumentError(
+        "expected a private key in PEM (BEGIN PRIVATE KEY), without a passphrase");
   }
+  const auto* der = reinterpret_cast<const unsigned char*>(block->der.data());
+  KeyPtr key(d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(block->der.size())));
   ERR_clear_error();
-  if (crl == nullptr) return absl::InvalidArgumentError("expected a revocation list, DER or PEM");
-  std::set<std::string> serials;
-  const STACK_OF(X509_REVOKED)* const revoked = X509_CRL_get_REVOKED(crl.get());
-  for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i) {
-    serials.insert(HexOf(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
-  }
-  return serials;
+  if (key == nullptr) return absl::InvalidArgumentError("the private key is damaged");
+  return key;
 }
-
-std::string SerialOf(const X509* certificate) { return HexOf(X509_get0_serialNumber(certificate)); }
 
 PeerCertificate NamesOf(X509* certificate) {
   PeerCertificate names;
   const X509_NAME* const subject = X509_get_subject_name(certificate);
-  if (const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0) {
+  // The last common name is the most specific one, and the one that etcd uses.
+  for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
     names.common_name = TextOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
   }
   const std::unique_ptr<GENERAL_NAMES, OpensslFree<GENERAL_NAMES_free>> alternative(
@@ -139,11 +117,17 @@ std::string DescribeCertificate(const X509* certificate, bool with_dates) {
   return text;
 }
 
-bool HasOneOfNames(X509* certificate, const std::vector<std::string>& names) {
-  return std::any_of(names.begin(), names.end(), [&](const std::string& name) {
-    return X509_check_ip_asc(certificate, name.c_str(), 0) == 1 ||
-           X509_check_host(certificate, name.data(), name.size(),
-                           X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr) == 1;
+bool IsValidForName(X509* certificate, std::string name) {
+  if (name.starts_with('[') && name.ends_with(']')) name = name.substr(1, name.size() - 2);
+  if (name.ends_with('.')) name.pop_back();
+  if (X509_check_ip_asc(certificate, name.c_str(), 0) == 1 ||
+      X509_check_host(certificate, name.data(), name.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT,
+                      nullptr) == 1) {
+    return true;
+  }
+  const std::vector<std::string> patterns = NamesOf(certificate).dns_names;
+  return std::any_of(patterns.begin(), patterns.end(), [&](const std::string& pattern) {
+    return MatchesWildcardName(pattern, name);
   });
 }
 

@@ -1,8 +1,7 @@
-// Certificates, keys and revocation lists as files have them, and what a certificate says about its
-// owner. Pure functions, any thread. Errors say what is wrong with the text, not which file it is.
+// Parses certificates and private keys, and reads the names of a certificate. Pure functions, any
+// thread. Errors describe the content, and the caller adds the name of the file.
 #pragma once
 
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,21 +12,19 @@
 
 namespace conclave::server {
 
-// All certificates of a PEM text, in order; at least one.
+// Returns all certificates of a PEM file in order, whatever their labels. Returns InvalidArgument
+// if there is none, or if one is damaged.
 absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(std::string_view pem);
-// Never asks anybody for a passphrase.
+// Returns the key in the first block whose label ends with PRIVATE KEY. It may be in PKCS #1,
+// PKCS #8 or SEC 1 form. Returns InvalidArgument if it is missing, encrypted or damaged.
 absl::StatusOr<KeyPtr> ParsePrivateKey(std::string_view pem);
 
-// The serial numbers, in hex, of the certificates that a list in DER or PEM revokes. As in etcd
-// they are all that counts: not whose list it is, and not its dates.
-absl::StatusOr<std::set<std::string>> ParseRevoked(std::string_view list);
-std::string SerialOf(const X509* certificate);
-
+// Returns the last common name of the subject, and the subject alternative names.
 PeerCertificate NamesOf(X509* certificate);
 // For people: "CN=m1, O=example", with the dates if `with_dates`.
 std::string DescribeCertificate(const X509* certificate, bool with_dates);
 
-// Whether one of these names or IP addresses is among its alternative names; wildcards count.
-bool HasOneOfNames(X509* certificate, const std::vector<std::string>& names);
+// Returns true if a subject alternative name matches `name`, a host name or an IP address.
+bool IsValidForName(X509* certificate, std::string name);
 
 }  // namespace conclave::server

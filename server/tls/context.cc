@@ -19,6 +19,9 @@ namespace {
 // Refuses RSA keys of less than 2048 bits and signatures by SHA-1, of either end.
 constexpr int kSecurityLevel = 2;
 
+// The TLS 1.2 suites without --cipher-suites. All have forward secrecy.
+constexpr char kDefaultCiphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!AESCCM";
+
 absl::Status Wrong(const TlsFile& file, std::string_view what) {
   return absl::InvalidArgumentError(fmt::format("--{}: {}: {}", file.flag, file.path, what));
 }
@@ -50,6 +53,30 @@ std::string_view WordsFor(int error) {
     default:
       return X509_verify_cert_error_string(error);
   }
+}
+
+const SSL* SessionOf(X509_STORE_CTX* store) {
+  return static_cast<const SSL*>(
+      X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+}
+
+// OpenSSL's verification callback. It overrides the two checks that are stricter than etcd's.
+int AcceptAsEtcd(int ok, X509_STORE_CTX* store) {
+  if (ok == 1) return 1;
+  const int error = X509_STORE_CTX_get_error(store);
+  X509* const certificate = X509_STORE_CTX_get_current_cert(store);
+  bool accepted = false;
+  if (error == X509_V_ERR_INVALID_PURPOSE) {
+    // Only the extended key usage counts. Without that extension all bits are set. OpenSSL checks
+    // separately that each issuer is a CA that may sign certificates.
+    const uint32_t wanted = SSL_is_server(SessionOf(store)) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER;
+    accepted = (X509_get_extended_key_usage(certificate) & (wanted | XKU_ANYEKU)) != 0;
+  } else if (error == X509_V_ERR_HOSTNAME_MISMATCH) {
+    accepted = IsValidForName(certificate,
+                              X509_VERIFY_PARAM_get0_host(X509_STORE_CTX_get0_param(store), 0));
+  }
+  if (accepted) X509_STORE_CTX_set_error(store, X509_V_OK);
+  return accepted ? 1 : 0;
 }
 
 // Go knows this one without its end.
@@ -94,7 +121,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Make(const TlsSett
   if (status.ok()) status = made->SetOwnCertificate(files);
   if (status.ok()) status = made->SetAuthorities(files.authorities);
   if (status.ok() && files.revoked.given()) {
-    absl::StatusOr<std::set<std::string>> revoked = ParseRevoked(files.revoked.content);
+    absl::StatusOr<RevocationLists> revoked = RevocationLists::Parse(files.revoked.content);
     if (!revoked.ok()) return Wrong(files.revoked, MessageOf(revoked.status()));
     made->revoked_ = *std::move(revoked);
   }
@@ -116,7 +143,8 @@ absl::Status TlsContext::SetVersions() {
                     "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, and none that is broken",
                     MessageOf(ciphers.status())));
   }
-  if (!ciphers->empty()) CHECK(SSL_CTX_set_cipher_list(context_.get(), ciphers->c_str()) == 1);
+  const char* const list = ciphers->empty() ? kDefaultCiphers : ciphers->c_str();
+  CHECK(SSL_CTX_set_cipher_list(context_.get(), list) == 1);
   return absl::OkStatus();
 }
 
@@ -170,7 +198,7 @@ void TlsContext::SetRules() {
   const bool verifies =
       end_ == TlsEnd::kAcceptor ? settings_.wants_client_certificate : settings_.verifies_servers;
   if (verifies) {
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, AcceptAsEtcd);
     SSL_CTX_set_cert_verify_callback(context, &TlsContext::Verify, this);
   } else {
     SSL_CTX_set_verify(context, SSL_VERIFY_NONE, nullptr);
@@ -180,10 +208,10 @@ void TlsContext::SetRules() {
   }
 }
 
-SslPtr TlsContext::NewSession(std::string* refusal) const {
+SslPtr TlsContext::NewSession(HandshakeNotes* notes) const {
   SslPtr ssl(SSL_new(context_.get()));
   CHECK(ssl != nullptr);
-  SSL_set_app_data(ssl.get(), refusal);
+  SSL_set_app_data(ssl.get(), notes);
   return ssl;
 }
 
@@ -196,15 +224,13 @@ int TlsContext::Verify(X509_STORE_CTX* store, void* context) {
   const bool good =
       X509_verify_cert(store) == 1 && static_cast<const TlsContext*>(context)->Allows(store);
   if (good) return 1;
-  const auto* const ssl = static_cast<const SSL*>(
-      X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
   const int error = X509_STORE_CTX_get_error(store);
   // Of a chain the certificate that is at fault.
   const X509* certificate = X509_STORE_CTX_get_current_cert(store);
   if (certificate == nullptr) certificate = X509_STORE_CTX_get0_cert(store);
   const bool of_time =
       error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
-  *static_cast<std::string*>(SSL_get_app_data(ssl)) =
+  static_cast<HandshakeNotes*>(SSL_get_app_data(SessionOf(store)))->refusal =
       fmt::format("the certificate {} is refused: {}",
                   certificate != nullptr ? DescribeCertificate(certificate, of_time) : "shown",
                   WordsFor(error));
@@ -218,26 +244,28 @@ bool TlsContext::Allows(X509_STORE_CTX* store) const {
     return false;
   };
   const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(store);
-  for (int i = 0; !revoked_.empty() && i < sk_X509_num(chain); ++i) {
-    X509* const certificate = sk_X509_value(chain, i);
-    if (revoked_.contains(SerialOf(certificate))) {
-      return refuse(certificate, X509_V_ERR_CERT_REVOKED);
-    }
+  if (X509* const revoked = revoked_.FindRevoked(chain)) {
+    return refuse(revoked, X509_V_ERR_CERT_REVOKED);
   }
   X509* const leaf = sk_X509_value(chain, 0);
   const std::vector<std::string>& common_names = settings_.allowed_common_names;
   const bool name_allowed =
       common_names.empty() || std::find(common_names.begin(), common_names.end(),
                                         NamesOf(leaf).common_name) != common_names.end();
+  const std::vector<std::string>& hosts = settings_.allowed_hostnames;
   const bool host_allowed =
-      settings_.allowed_hostnames.empty() || HasOneOfNames(leaf, settings_.allowed_hostnames);
+      hosts.empty() || std::any_of(hosts.begin(), hosts.end(), [leaf](const std::string& host) {
+        return IsValidForName(leaf, host);
+      });
   return (name_allowed && host_allowed) || refuse(leaf, X509_V_ERR_HOSTNAME_MISMATCH);
 }
 
-int TlsContext::ChooseProtocol(SSL*, const unsigned char** chosen, unsigned char* chosen_size,
+int TlsContext::ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
                                const unsigned char* offered, unsigned int offered_size,
                                void* context) {
   const std::string_view list(reinterpret_cast<const char*>(offered), offered_size);
+  static_cast<HandshakeNotes*>(SSL_get_app_data(ssl))->offered_http1 =
+      list.find("\x08http/1.1") != std::string_view::npos;
   for (const std::string& wanted : static_cast<const TlsContext*>(context)->settings_.protocols) {
     for (size_t at = 0; at < list.size(); at += 1 + static_cast<unsigned char>(list[at])) {
       const std::string_view name = list.substr(at + 1, static_cast<unsigned char>(list[at]));

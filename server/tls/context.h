@@ -4,11 +4,11 @@
 #pragma once
 
 #include <memory>
-#include <set>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "server/tls/openssl.h"
+#include "server/tls/revocation.h"
 #include "server/tls/settings.h"
 
 namespace conclave::server {
@@ -31,6 +31,12 @@ struct TlsFiles {
   TlsFile revoked;
 };
 
+// The results of a handshake that OpenSSL does not keep.
+struct HandshakeNotes {
+  std::string refusal;  // why the other end's certificate was rejected
+  bool offered_http1 = false;
+};
+
 class TlsContext {
  public:
   // Errors are one line that names the flag and the file.
@@ -39,9 +45,8 @@ class TlsContext {
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
 
-  // For one handshake, over which the context must be kept. Why the other end's certificate is
-  // refused goes to `refusal`, which must live as long.
-  SslPtr NewSession(std::string* refusal) const;
+  // Returns the state of one connection. The context and `notes` must outlive its handshake.
+  SslPtr NewSession(HandshakeNotes* notes) const;
   // Whether this end's own certificate is past its time: it is shown, but others will refuse it.
   bool expired() const;
 
@@ -63,7 +68,7 @@ class TlsContext {
   const TlsSettings settings_;
   const TlsEnd end_;
   const SslContextPtr context_;
-  std::set<std::string> revoked_;  // serial numbers
+  RevocationLists revoked_;
 };
 
 // OpenSSL's list of cipher suites for their IANA names; InvalidArgument with the first unknown one.

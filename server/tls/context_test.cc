@@ -96,6 +96,86 @@ TEST_F(TlsContextTest, WhoIsDialledMustHaveTheNameThatWasDialled) {
   EXPECT_THAT(SaidOfServer({.usage = "clientAuth"}, "localhost"), HasSubstr("another use"));
 }
 
+TEST_F(TlsContextTest, TheLastCommonNameIsComparedWithAllowedNames) {
+  accepting_.allowed_common_names = {"root"};
+  EXPECT_THAT(SaidOfClient(authority_.Issue({.common_name = "root", .last_common_name = "app"})),
+              HasSubstr("another name"));
+  EXPECT_EQ(SaidOfClient(authority_.Issue({.common_name = "Users", .last_common_name = "root"})),
+            "");
+}
+
+TEST_F(TlsContextTest, OnlyTheExtendedKeyUsageRestrictsACertificate) {
+  EXPECT_EQ(SaidOfClient(authority_.Issue({.usage = "anyExtendedKeyUsage"})), "");
+  EXPECT_EQ(SaidOfClient(authority_.Issue({.key_usage = "keyEncipherment"})), "");
+  EXPECT_EQ(SaidOfServer({.usage = "anyExtendedKeyUsage"}, "localhost"), "");
+  EXPECT_THAT(SaidOfClient(authority_.Issue({.usage = "codeSigning"})), HasSubstr("another use"));
+  // The other checks still run after the usage is accepted.
+  EXPECT_THAT(SaidOfClient(authority_.Issue(
+                  {.usage = "anyExtendedKeyUsage", .from_days = -9, .to_days = -1})),
+              HasSubstr("has expired"));
+  EXPECT_THAT(SaidOfClient(other_.Issue({.usage = "anyExtendedKeyUsage"})),
+              HasSubstr("no trusted authority"));
+}
+
+TEST_F(TlsContextTest, AWildcardAboveOneLabelMatches) {
+  EXPECT_EQ(SaidOfServer({.names = "DNS:*.etcd"}, "etcd-0.etcd"), "");
+  EXPECT_THAT(SaidOfServer({.names = "DNS:*.etcd"}, "a.etcd-0.etcd"), HasSubstr("another name"));
+  EXPECT_THAT(SaidOfServer({.names = "DNS:*.etcd", .from_days = 1}, "etcd-0.etcd"),
+              HasSubstr("not yet valid"));
+  accepting_.allowed_hostnames = {"etcd-0.etcd"};
+  EXPECT_EQ(SaidOfClient(authority_.Issue({.names = "DNS:*.etcd"})), "");
+  EXPECT_THAT(SaidOfClient(authority_.Issue({.names = "DNS:*.other"})), HasSubstr("another name"));
+}
+
+TEST_F(TlsContextTest, EveryRevocationListOfAFileCounts) {
+  const PemPair client = authority_.Issue({.serial = 77});
+  const std::string first = other_.Revoke({5});
+  const std::string second = authority_.Revoke({77});
+  const std::string in_pem =
+      "0 comment\n" + PemBlockOf("X509 CRL", first) + other_.pem() + PemBlockOf("CRL", second);
+  for (const std::string& file : {first + second, in_pem, first + PemBlockOf("X509 CRL", second),
+                                  second + authority_.Revoke({}) + "\n"}) {
+    EXPECT_THAT(SaidOfClient(client, file), HasSubstr("it is revoked"));
+  }
+  for (const std::string& file :
+       {first + second.substr(0, 50), in_pem.substr(0, in_pem.size() - 50)}) {
+    EXPECT_EQ(RevocationLists::Parse(file).status().message(), "revocation list 2 is damaged");
+  }
+}
+
+TEST_F(TlsContextTest, ASerialNumberIsRevokedOnlyForItsIssuer) {
+  // Each CA has the serial number 1.
+  EXPECT_THAT(SaidOfClient(authority_.Issue({.serial = 1}), authority_.Revoke({1})),
+              HasSubstr("CN = m1 is refused: it is revoked"));
+  EXPECT_EQ(SaidOfClient(authority_.Issue({}), authority_.Revoke({1})), "");
+  EXPECT_EQ(SaidOfClient(authority_.Issue({}), authority_.Revoke({}) + other_.Revoke({7})), "");
+  const TestAuthority intermediate("intermediate", &authority_);
+  PemPair client = intermediate.Issue({});
+  client.certificate += intermediate.pem();
+  EXPECT_EQ(SaidOfClient(client, intermediate.Revoke({1})), "");
+  EXPECT_EQ(SaidOfClient(client, authority_.Revoke({7})), "");
+  EXPECT_THAT(SaidOfClient(client, authority_.Revoke({1})),
+              HasSubstr("CN = intermediate is refused: it is revoked"));
+}
+
+TEST_F(TlsContextTest, AForeignListAppliesIfTheIssuerHasNone) {
+  EXPECT_THAT(SaidOfClient(authority_.Issue({}), other_.Revoke({7})), HasSubstr("it is revoked"));
+  EXPECT_EQ(SaidOfClient(authority_.Issue({}), other_.Revoke({1})), "");
+}
+
+TEST_F(TlsContextTest, DefaultCiphersHaveForwardSecrecy) {
+  const auto context =
+      Make(accepting_, TlsEnd::kAcceptor, FilesOf(authority_.Issue({}), authority_.pem()));
+  HandshakeNotes notes;
+  const SslPtr session = context->NewSession(&notes);
+  const STACK_OF(SSL_CIPHER)* const ciphers = SSL_get_ciphers(session.get());
+  ASSERT_GT(sk_SSL_CIPHER_num(ciphers), 3);
+  for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); ++i) {
+    EXPECT_THAT(SSL_CIPHER_get_name(sk_SSL_CIPHER_value(ciphers, i)),
+                ::testing::ContainsRegex("^(TLS_|ECDHE-)"));
+  }
+}
+
 TEST_F(TlsContextTest, ErrorsOfFilesNameFlagAndFile) {
   const auto error = [&](TlsFiles files) {
     return std::string(TlsContext::Make(accepting_, TlsEnd::kAcceptor, files).status().message());

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
+#include <fstream>
+#include <sstream>
+#include <utility>
 
 namespace conclave::server {
 
@@ -39,9 +42,25 @@ bool NamesLeadTo(const std::vector<std::string>& dns_names, const SocketAddress&
         Resolve({.tls = false, .host = name, .port = 0, .unix_path = {}});
     if (found.ok() && std::find(found->begin(), found->end(), wanted) != found->end()) return true;
   }
-  const std::string name = NameOf(remote);
-  return !name.empty() && std::any_of(dns_names.begin(), dns_names.end(),
-                                      [&](const auto& pattern) { return NameFits(pattern, name); });
+  // A reverse lookup returns only the first name of the first matching line of the hosts file.
+  std::ifstream hosts("/etc/hosts");
+  std::vector<std::string> names = NamesInHostsFile(hosts, remote);
+  if (std::string name = NameOf(remote); !name.empty()) names.push_back(std::move(name));
+  return std::find_first_of(dns_names.begin(), dns_names.end(), names.begin(), names.end(),
+                            NameFits) != dns_names.end();
+}
+
+std::vector<std::string> NamesInHostsFile(std::istream& hosts, const SocketAddress& address) {
+  std::vector<std::string> names;
+  for (std::string line; std::getline(hosts, line);) {
+    std::istringstream words(line.substr(0, line.find('#')));
+    std::string word;
+    if (!(words >> word)) continue;
+    const absl::StatusOr<SocketAddress> listed = SocketAddress::FromIp(word, address.port());
+    if (!listed.ok() || *listed != address) continue;
+    while (words >> word) names.push_back(word);
+  }
+  return names;
 }
 
 }  // namespace conclave::server

@@ -3,6 +3,7 @@
 // what says otherwise; any thread.
 #pragma once
 
+#include <istream>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,9 @@ RemoteNames JudgeRemote(const PeerCertificate& certificate, const SocketAddress&
 // Whether one of the names leads to the address, or the address to one of them, which may begin
 // with a wildcard. Asks the name service: BLOCKS.
 bool NamesLeadTo(const std::vector<std::string>& dns_names, const SocketAddress& remote);
+
+// Returns all names and aliases of the address in a text in the format of /etc/hosts.
+std::vector<std::string> NamesInHostsFile(std::istream& hosts, const SocketAddress& address);
 
 // Whether `name` is meant by one in a certificate, "*.example.org" or a plain one.
 bool NameFits(const std::string& pattern, std::string name);

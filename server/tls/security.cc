@@ -39,7 +39,9 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
         acceptor_(settings_, TlsEnd::kAcceptor, files, log_),
         dialer_(settings_, TlsEnd::kDialer, files, log_) {}
 
-  absl::Status CheckFiles() { return acceptor_.Current().status(); }
+  absl::Status CheckFiles(TlsEnd end) {
+    return (end == TlsEnd::kAcceptor ? acceptor_ : dialer_).Current().status();
+  }
 
   void Accept(ScopedFd fd, Executor* home, Done done) {
     const std::optional<SocketAddress> remote = RemoteAddressOf(fd.get());
@@ -151,7 +153,7 @@ TlsSecurity::TlsSecurity(TlsSettings settings, std::string what, HandshakeLane* 
       ends_(std::make_shared<Ends>(std::move(settings), std::move(what), lane, files,
                                    std::move(log))) {}
 
-absl::Status TlsSecurity::CheckFiles() { return ends_->CheckFiles(); }
+absl::Status TlsSecurity::CheckFiles(TlsEnd end) { return ends_->CheckFiles(end); }
 
 void TlsSecurity::Accept(ScopedFd fd, Executor* home, Done done) {
   lane_->Post([ends = ends_, fd = std::move(fd), home, done = std::move(done)]() mutable {

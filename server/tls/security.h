@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "raft/base/file_system.h"
 #include "server/net/transport_security.h"
+#include "server/tls/context.h"
 #include "server/tls/handshake_lane.h"
 #include "server/tls/settings.h"
 
@@ -24,9 +25,9 @@ class TlsSecurity : public TransportSecurity {
   TlsSecurity(TlsSettings settings, std::string what, HandshakeLane* lane, FileSystem& files,
               LogLine log);
 
-  // Reads the files that accepting needs, so that a server does not start with bad ones. Blocks;
+  // Reads the files that `end` needs, so that a server does not start with bad ones. Blocks;
   // before any other call. Errors are one line that names the flag and the file.
-  absl::Status CheckFiles();
+  absl::Status CheckFiles(TlsEnd end);
 
   void Accept(ScopedFd fd, Executor* home, Done done) override;
   void Dial(ScopedFd fd, const std::string& host, Duration limit, Executor* home,

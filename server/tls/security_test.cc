@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <sstream>
 
 #include "raft/base/posix_file_system.h"
 #include "server/net/connector.h"
@@ -207,6 +208,23 @@ TEST_F(TlsSecurityTest, HandshakesAreBoundedButSilentOnesDoNotCountForLong) {
   EXPECT_FALSE(accepts_->HasRoom());
   loop_.Skip(Seconds(3));
   EXPECT_TRUE(accepts_->HasRoom());
+}
+
+TEST_F(TlsSecurityTest, CheckFilesFindsAMissingCertificateForDialling) {
+  settings_.flags_prefix = "peer-";
+  settings_.client_cert_file = directory_ + "/absent.crt";
+  settings_.client_key_file = directory_ + "/absent.key";
+  Start();
+  EXPECT_TRUE(security_->CheckFiles(TlsEnd::kAcceptor).ok());
+  EXPECT_THAT(std::string(security_->CheckFiles(TlsEnd::kDialer).message()),
+              HasSubstr("--peer-client-cert-file"));
+}
+
+TEST(RemoteNamesTest, AllAliasesOnAllLinesOfTheHostsFileCount) {
+  std::istringstream hosts(
+      "10.0.0.1 m1\tm1.db.test # not.this\n\n10.0.0.2 m2\n#10.0.0.1 old\n10.0.0.1 more\r\n");
+  EXPECT_THAT(NamesInHostsFile(hosts, *SocketAddress::FromIp("10.0.0.1", 5)),
+              ::testing::ElementsAre("m1", "m1.db.test", "more"));
 }
 
 TEST(RemoteNamesTest, WildcardsFitNamesBelowThem) {

@@ -32,7 +32,7 @@ struct TlsSettings {
 
   std::string min_version = "TLS1.2";
   std::string max_version;                 // empty: the newest
-  std::vector<std::string> cipher_suites;  // of TLS 1.2, by their IANA names; empty: the library's
+  std::vector<std::string> cipher_suites;  // of TLS 1.2, by their IANA names; empty: ECDHE only
 
   // Protocols that are agreed on if the other end offers them, best first (ALPN).
   std::vector<std::string> protocols;

@@ -33,7 +33,7 @@ TlsStream::TlsStream(std::shared_ptr<const TlsContext> context, TlsEnd end, cons
                      std::unique_ptr<ByteStream> socket)
     : context_(std::move(context)),
       socket_(std::move(socket)),
-      ssl_(context_->NewSession(&refusal_)) {
+      ssl_(context_->NewSession(&notes_)) {
   BIO* const bio = BIO_new(SocketMethod());
   CHECK(bio != nullptr);
   BIO_set_data(bio, this);
@@ -142,9 +142,9 @@ bool TlsStream::HangUp() {
 
 absl::Status TlsStream::FailureOf(int error) {
   if (!socket_failure_.ok()) return socket_failure_;
-  if (!refusal_.empty()) {
+  if (!notes_.refusal.empty()) {
     ERR_clear_error();
-    return absl::UnauthenticatedError(refusal_);
+    return absl::UnauthenticatedError(notes_.refusal);
   }
   const int reason = ERR_GET_REASON(ERR_peek_error());
   const std::string words = TakeOpensslError();

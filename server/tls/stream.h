@@ -46,6 +46,7 @@ class TlsStream final : public ByteStream {
   const PeerCertificate* peer_certificate() const override {
     return peer_certificate_.has_value() ? &*peer_certificate_ : nullptr;
   }
+  bool offered_http1() const override { return notes_.offered_http1; }
 
  private:
   static const BIO_METHOD* SocketMethod();
@@ -59,7 +60,7 @@ class TlsStream final : public ByteStream {
   absl::Status FailureOf(int error);
 
   const std::shared_ptr<const TlsContext> context_;
-  std::string refusal_;  // of the other end's certificate
+  HandshakeNotes notes_;
   const std::unique_ptr<ByteStream> socket_;
   SslPtr ssl_;
   std::optional<PeerCertificate> peer_certificate_;

@@ -41,14 +41,23 @@ std::string PemOf(X509* certificate) {
 
 }  // namespace
 
-TestAuthority::TestAuthority(const std::string& name)
+std::string PemBlockOf(const std::string& label, const std::string& der) {
+  const BioPtr bio(BIO_new(BIO_s_mem()));
+  CHECK(PEM_write_bio(bio.get(), label.c_str(), "",
+                      reinterpret_cast<const unsigned char*>(der.data()),
+                      static_cast<long>(der.size())) > 0);
+  return ContentOf(bio.get());
+}
+
+TestAuthority::TestAuthority(const std::string& name, const TestAuthority* parent)
     : key_(EVP_EC_gen("P-256")), certificate_(Unsigned(key_.get(), name, 1, -100, 1000)) {
   X509* const made = certificate_.get();
-  X509_set_issuer_name(made, X509_get_subject_name(made));
+  const TestAuthority& issuer = parent != nullptr ? *parent : *this;
+  X509_set_issuer_name(made, X509_get_subject_name(issuer.certificate_.get()));
   AddExtension(made, made, NID_basic_constraints, "critical,CA:TRUE");
   AddExtension(made, made, NID_key_usage, "critical,keyCertSign,cRLSign");
   AddExtension(made, made, NID_subject_key_identifier, "hash");
-  CHECK(X509_sign(made, key_.get(), EVP_sha256()) > 0);
+  CHECK(X509_sign(made, issuer.key_.get(), EVP_sha256()) > 0);
   pem_ = PemOf(made);
 }
 
@@ -61,6 +70,14 @@ PemPair TestAuthority::Issue(const TestCertificate& wanted) const {
   X509_set_issuer_name(made, X509_get_subject_name(certificate_.get()));
   AddExtension(made, certificate_.get(), NID_authority_key_identifier, "keyid");
   AddExtension(made, certificate_.get(), NID_ext_key_usage, wanted.usage);
+  if (!wanted.key_usage.empty()) {
+    AddExtension(made, certificate_.get(), NID_key_usage, wanted.key_usage);
+  }
+  if (!wanted.last_common_name.empty()) {
+    const auto* const text =
+        reinterpret_cast<const unsigned char*>(wanted.last_common_name.c_str());
+    X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "CN", MBSTRING_UTF8, text, -1, -1, 0);
+  }
   if (!wanted.names.empty()) {
     AddExtension(made, certificate_.get(), NID_subject_alt_name, wanted.names);
   }

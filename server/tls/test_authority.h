@@ -18,7 +18,12 @@ struct TestCertificate {
   int to_days = 30;
   int rsa_bits = 0;  // 0: an elliptic curve
   uint64_t serial = 7;
+  std::string key_usage = {};         // empty: no such extension
+  std::string last_common_name = {};  // a second one in the subject; empty: none
 };
+
+// Returns `der` as a PEM block.
+std::string PemBlockOf(const std::string& label, const std::string& der);
 
 struct PemPair {
   std::string certificate;
@@ -27,7 +32,8 @@ struct PemPair {
 
 class TestAuthority {
  public:
-  explicit TestAuthority(const std::string& name);
+  // With a `parent` it is an intermediate CA. Its serial number is 1 in both cases.
+  explicit TestAuthority(const std::string& name, const TestAuthority* parent = nullptr);
 
   const std::string& pem() const { return pem_; }
   PemPair Issue(const TestCertificate& wanted) const;
