@@ -40,7 +40,8 @@ class Migrate : public Command {
     const ClientOptions destination = ClientOptionsOf(tool.options());
     Interrupts interrupts;
     return Migration(Client(source), Client(destination),
-                     {.destination = tool.options().endpoints,
+                     {.source = source_.endpoints,
+                      .destination = tool.options().endpoints,
                       .users = !no_users_,
                       .until_switched = until_switched_,
                       .replace = replace_,

@@ -340,6 +340,18 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.leases(source) | self.leases(destination), set())
         self.assertEqual(source.call("KV.Range", key=b"a").header.revision, header.revision)
 
+    def test_an_unfinished_copy_is_not_resumed_from_another_cluster_with_the_same_id(self) -> None:
+        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        empty = self.cluster(OPTIONS.server, prepare=lambda member: take_identity(member, old))
+        self.connection(old).call("KV.Put", key=b"a", value=b"1")
+        process = self.start(old, new)
+        self.wait_for("following: 0 revisions behind", process)
+        process.kill()
+        process.wait()
+        self.assertEqual(self.start(empty, new).wait(HANG_LIMIT_S), 1)
+        self.assertIn("an unfinished copy of another cluster", self.said())
+        self.assertIn(b"a", self.pairs(self.connection(new)))
+
     def test_rate_limits_delay_the_copy(self) -> None:
         old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
         source, destination = self.connection(old), self.connection(new)

@@ -19,10 +19,6 @@ namespace {
 
 constexpr std::size_t kWritesMax = 127;  // and the marker
 
-std::string SourceText(std::uint64_t cluster) {
-  return fmt::format("from cluster {:x}, ", cluster);
-}
-
 void AddMarkerIs(wire::TxnRequest& request, const std::string& value) {
   wire::Compare& compare = *request.add_compare();
   compare.set_key(kMarkerKey);
@@ -54,7 +50,7 @@ GuardedDestination::GuardedDestination(Client client, std::function<void()> chec
       run_(fmt::format("{:08x}", std::random_device()())) {}
 
 std::string GuardedDestination::NextMarker() {
-  return fmt::format("{}by run {}, write {}", SourceText(source_cluster_), run_, ++writes_);
+  return fmt::format("{}, by run {}, write {}", source_, run_, ++writes_);
 }
 
 wire::TxnResponse GuardedDestination::Try(const wire::TxnRequest& request) const {
@@ -66,8 +62,11 @@ wire::TxnResponse GuardedDestination::Try(const wire::TxnRequest& request) const
   }
 }
 
-void GuardedDestination::Begin(std::uint64_t source_cluster, bool replace) {
-  source_cluster_ = source_cluster;
+void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& source_endpoints,
+                               bool replace) {
+  // Different clusters can have one ID. The markers of earlier releases have only the ID.
+  const std::string cluster = fmt::format("from cluster {:x}", source_cluster);
+  source_ = fmt::format("{} at {}", cluster, source_endpoints);
   wire::TxnRequest question;
   AddGet(*question.add_success(), kMarkerKey);
   wire::RangeRequest& any = *question.add_success()->mutable_request_range();
@@ -85,9 +84,11 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, bool replace) {
                   fmt::format("the destination is not empty: it has {}", Quoted(keys[0].key())),
                   "--replace deletes what it has and the source has not.");
   }
-  if (!replace && !marker_.empty() && !marker_.starts_with(SourceText(source_cluster))) {
-    throw Failure(kError, "the destination holds an unfinished copy of another cluster: " + marker_,
-                  "--replace makes it a copy of this source instead.");
+  if (!replace && !marker_.empty() && !marker_.starts_with(source_ + ", ") &&
+      !marker_.starts_with(cluster + ", ")) {
+    throw Failure(
+        kError, "the destination holds an unfinished copy of another cluster: " + marker_,
+        "Resume it with the same --from. --replace makes it a copy of this source instead.");
   }
   const std::string next = NextMarker();
   wire::TxnRequest request;

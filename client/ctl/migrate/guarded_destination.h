@@ -37,7 +37,7 @@ class GuardedDestination : public BatchedWriter {
 
   // Sets the marker. Throws Failure if there are keys that no migration from this source has left
   // unfinished, unless they may be replaced.
-  void Begin(std::uint64_t source_cluster, bool replace);
+  void Begin(std::uint64_t source_cluster, const std::string& source_endpoints, bool replace);
   // Removes the marker and kCopiedNamesKey.
   void End();
 
@@ -67,7 +67,7 @@ class GuardedDestination : public BatchedWriter {
   const Client client_;
   const std::function<void()> check_;
   const std::string run_;  // this process, among all that write such markers
-  std::uint64_t source_cluster_ = 0;
+  std::string source_;     // how the marker names it
   std::int64_t writes_ = 0;
   std::string marker_;  // empty after End
   std::string copied_names_;

@@ -96,7 +96,7 @@ void Migration::Begin() {
       IsSameCluster(source_, destination_.client(), check_)) {
     throw Failure(kBadArguments, "the source and the destination are the same cluster");
   }
-  destination_.Begin(cluster, plan_.replace);
+  destination_.Begin(cluster, plan_.source, plan_.replace);
   if (plan_.users) users_.Copy();
 }
 
@@ -239,7 +239,7 @@ void Migration::Tick() {
   if (now < next_tick_) return;
   if (feed_->rate_limited()) {
     leases_.Update();  // a read would use up the quota that the watch is waiting for
-  } else if (AskNewest()) {
+  } else if (AskNewest(quick_source_)) {
     leases_.RevokeGone(copied_, newest_);
     leases_.Update();
   }
@@ -263,11 +263,11 @@ void Migration::CheckEndedLeases() {
   }
 }
 
-std::optional<std::int64_t> Migration::AskNewest() {
+std::optional<std::int64_t> Migration::AskNewest(const Client& source) {
   wire::RangeRequest request;
   request.set_key(kMarkerKey);
   const auto answer =
-      Patience("the source", check_).Call<wire::RangeResponse>(quick_source_, "KV/Range", request);
+      Patience("the source", check_).Call<wire::RangeResponse>(source, "KV/Range", request);
   if (!answer.ok()) return std::nullopt;
   newest_ = std::max(newest_, answer->header().revision());
   return newest_;
@@ -286,13 +286,13 @@ MigrationState Migration::State() const {
 }
 
 int Migration::Finish() {
-  std::optional<std::int64_t> newest = AskNewest();
+  std::optional<std::int64_t> newest = AskNewest(source_);
   if (newest) CatchUp(*newest);
   Flush();
   keys_ = -1;
   if (newest) {  // else there is nobody to compare with
     leases_.UpdateAll();
-    newest = AskNewest();
+    newest = AskNewest(source_);
     if (newest) leases_.RevokeGone(copied_, *newest);
     destination_.LookForOthers();
     CheckEndedLeases();
@@ -331,7 +331,7 @@ void Migration::CountKeys() {
     keys_ = there;
     if (there == here || there < 0 || here < 0) return;
     std::this_thread::sleep_for(milliseconds(300));
-    if (AskNewest()) CatchUp(newest_);
+    if (AskNewest(source_)) CatchUp(newest_);
     Flush();
   }
   throw CompareAgain{"the destination does not have as many keys as the source"};
@@ -370,15 +370,28 @@ int Migration::EndSwitched(const Switched& switched) {
                   "the source.");
   }
   const bool clean = destination_.empty();
-  const std::optional<std::int64_t> newest = AskNewest();
+  const std::optional<std::int64_t> newest = AskNewest(source_);
   destination_.End();
   Print(fmt::format("Clients use the destination: {}.\n", switched.how));
-  if (newest && plan_.users) users_.Copy();
+  if (newest && plan_.users) CopyUsersAfterSwitch();
   keys_ = -1;
   MigrationState state = State();
   state.revision = copied_;
   PrintResult(state, newest);
   return clean && newest.value_or(copied_) <= copied_ ? kDone : kError;
+}
+
+// The migration has ended, so a failure must not advise running it again: that would need
+// --replace, which deletes what the clients have written.
+void Migration::CopyUsersAfterSwitch() {
+  try {
+    return users_.Copy();
+  } catch (const Failure& failure) {
+    Warn(failure.what());
+  } catch (const Interrupted&) {
+    Warn("interrupted while copying users and roles");
+  }
+  Warn("changes to users and roles since the start may be missing; compare them by hand");
 }
 
 int Migration::EndInterrupted() {

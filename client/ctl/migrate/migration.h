@@ -25,6 +25,7 @@
 namespace conclave::ctl {
 
 struct MigrationPlan {
+  std::string source;              // its endpoints, to recognise an unfinished copy
   std::string destination;         // its endpoints, for advice
   bool users = true;               // copy them and their roles
   bool until_switched = false;     // end by itself once clients use the destination
@@ -56,6 +57,7 @@ class Migration {
   void Follow();
   int Finish();
   int EndSwitched(const Switched& switched);
+  void CopyUsersAfterSwitch();
   int EndInterrupted();
   void CountKeys();
   // Prints what was copied. `newest` is the source's revision, or nullopt if it does not answer.
@@ -74,7 +76,8 @@ class Migration {
   // What has to be done now and then, whatever else goes on.
   void Tick();
   void CheckEndedLeases();
-  std::optional<std::int64_t> AskNewest();
+  // Returns the source's revision, or nullopt if it does not answer within the client's timeout.
+  std::optional<std::int64_t> AskNewest(const Client& source);
   MigrationState State() const;
 
   const Client source_;

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "client/ctl/mirror/patience.h"
 #include "client/ctl/tool.h"
 
@@ -36,8 +37,8 @@ class PageReader {
         limit_ = page->ByteSizeLong() > kPageBytes ? Smaller() : std::min(kPairsMax, larger);
         return page;
       }
-      const bool too_large =
-          page.status().message().find("larger than max") != std::string_view::npos;
+      const bool too_large = absl::StrContains(page.status().message(), "larger than max") ||
+                             absl::StrContains(page.status().message(), "ask for it in pages");
       if (!too_large || limit_ == 1) patience.Wait(page.status());
       if (too_large || absl::IsDeadlineExceeded(page.status())) {
         limit_ = Smaller();
