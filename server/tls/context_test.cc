@@ -153,7 +153,9 @@ TEST_F(TlsContextTest, ASerialNumberIsRevokedOnlyForItsIssuer) {
   PemPair client = intermediate.Issue({});
   client.certificate += intermediate.pem();
   EXPECT_EQ(SaidOfClient(client, intermediate.Revoke({1})), "");
-  EXPECT_EQ(SaidOfClient(client, authority_.Revoke({7})), "");
+  EXPECT_EQ(SaidOfClient(client, authority_.Revoke({7}) + intermediate.Revoke({})), "");
+  // Without a list from its issuer, the root's list applies to the client, as in etcd.
+  EXPECT_THAT(SaidOfClient(client, authority_.Revoke({7})), HasSubstr("CN = m1 is refused"));
   EXPECT_THAT(SaidOfClient(client, authority_.Revoke({1})),
               HasSubstr("CN = intermediate is refused: it is revoked"));
 }

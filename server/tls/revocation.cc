@@ -79,7 +79,7 @@ X509* RevocationLists::FindRevoked(const STACK_OF(X509) * chain) const {
     const bool only_own = is_trusted_ca || std::any_of(lists_.begin(), lists_.end(), is_own);
     const std::string serial = HexOf(X509_get0_serialNumber(certificate));
     for (const List& list : lists_) {
-      const bool applies = only_own ? is_own(list) : list.IsFromOutside(chain);
+      const bool applies = only_own ? is_own(list) : i == 0 || list.IsFromOutside(chain);
       if (applies && list.serials.contains(serial)) return certificate;
     }
   }

@@ -21,8 +21,8 @@ class RevocationLists {
   // Returns the first revoked certificate of a verified chain, or nullptr.
   //
   // Serial numbers are unique only within one CA, so a certificate is checked against the lists of
-  // its issuer. If its issuer has none, the lists of CAs outside the chain apply to it, because
-  // etcd compares serial numbers alone. That never affects the trusted CA at the end of the chain.
+  // its issuer. etcd compares serial numbers alone, so other lists apply if the issuer has none:
+  // all of them to the leaf, and those of CAs outside the chain to an intermediate CA.
   X509* FindRevoked(const STACK_OF(X509) * chain) const;
 
  private:
