@@ -1,5 +1,9 @@
 #include "server/gateway/json_messages.h"
 
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/match.h"
 #include "fmt/format.h"
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/util/json_util.h"
@@ -12,6 +16,8 @@ namespace conclave::server {
 namespace {
 
 namespace util = google::protobuf::util;
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
 
 constexpr std::string_view kTypeUrlPrefix = "type.googleapis.com";
 constexpr std::string_view kWhiteSpace = " \t\r\n";
@@ -74,6 +80,71 @@ size_t EndOfObject(std::string_view text) {
   return text.size();
 }
 
+// Returns the size of the string that `text` begins with, quotes included.
+size_t SizeOfJsonString(std::string_view text) {
+  for (size_t i = 1; i < text.size(); ++i) {
+    if (text[i] == '"') return i + 1;
+    if (text[i] == '\\') ++i;
+  }
+  return text.size();
+}
+
+// Returns nullptr if `type` is nullptr or has no such field.
+const FieldDescriptor* FieldByJsonKey(const Descriptor* type, std::string_view key) {
+  for (int i = 0; type != nullptr && i < type->field_count(); ++i) {
+    const FieldDescriptor* const field = type->field(i);
+    if (key == field->name() || key == field->json_name()) return field;
+  }
+  return nullptr;
+}
+
+void AppendWithoutLineBreaks(std::string_view quoted, std::string& to) {
+  while (!quoted.empty()) {
+    const size_t escape = std::min(quoted.find('\\'), quoted.size());
+    to.append(quoted.substr(0, escape));
+    quoted.remove_prefix(escape);
+    const std::string_view sequence = quoted.substr(0, quoted.starts_with("\\u") ? 6 : 2);
+    quoted.remove_prefix(sequence.size());
+    const bool breaks_line = sequence == "\\n" || sequence == "\\r" ||
+                             absl::EqualsIgnoreCase(ToAbsl(sequence), "\\u000a") ||
+                             absl::EqualsIgnoreCase(ToAbsl(sequence), "\\u000d");
+    if (!breaks_line) to.append(sequence);
+  }
+}
+
+// Returns `json` without the line breaks in its bytes fields. MIME encoders write them and etcd
+// ignores them, but Protobuf's parser rejects them. String fields keep theirs.
+std::string WithoutBreaksInBase64(const Descriptor* root, std::string_view json) {
+  struct Object {
+    const Descriptor* type = nullptr;
+    const FieldDescriptor* field = nullptr;  // of the last key
+  };
+  std::vector<Object> open;
+  std::string result;
+  result.reserve(json.size());
+  while (!json.empty()) {
+    const std::string_view token = json.substr(0, json[0] == '"' ? SizeOfJsonString(json) : 1);
+    json.remove_prefix(token.size());
+    const FieldDescriptor* const field = open.empty() ? nullptr : open.back().field;
+    if (token == "{") {
+      const Descriptor* const nested = field != nullptr ? field->message_type() : nullptr;
+      open.push_back({.type = open.empty() ? root : nested});
+    } else if (token == "}" && !open.empty()) {
+      open.pop_back();
+    } else if (token.size() > 1 && !open.empty()) {
+      const size_t next = json.find_first_not_of(kWhiteSpace);
+      if (next != std::string_view::npos && json[next] == ':') {
+        open.back().field = FieldByJsonKey(open.back().type, token.substr(1, token.size() - 2));
+      } else if (field != nullptr && field->type() == FieldDescriptor::TYPE_BYTES) {
+        AppendWithoutLineBreaks(token, result);
+        continue;
+      }
+    }
+    result.append(token);
+  }
+  return result;
+}
+
 absl::Status Malformed(std::string_view why) {
   return absl::InvalidArgumentError(fmt::format("proto: {}", why.substr(0, why.find('\n'))));
 }
@@ -94,6 +165,12 @@ absl::StatusOr<std::string_view> TakeJsonObject(std::string_view& text) {
 }
 
 absl::StatusOr<std::string> MessageFromJson(const std::string& type, std::string_view json) {
+  std::string unbroken;
+  if (json.find('\\') != std::string_view::npos) {
+    unbroken = WithoutBreaksInBase64(
+        google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(type), json);
+    json = unbroken;
+  }
   util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
   std::string message;

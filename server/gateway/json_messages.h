@@ -15,7 +15,7 @@ namespace conclave::server {
 absl::StatusOr<std::string_view> TakeJsonObject(std::string_view& text);
 
 // InvalidArgument if `json` is no such message. Fields and names of enums that nobody knows are
-// ignored.
+// ignored, and so are line breaks in base64.
 absl::StatusOr<std::string> MessageFromJson(const std::string& type, std::string_view json);
 
 // Internal if `message` cannot be decoded, which is our fault.

@@ -41,6 +41,18 @@ TEST(JsonMessagesTest, WhatNobodyKnowsIsIgnored) {
             R"({"key":"YQ=="})");
 }
 
+TEST(JsonMessagesTest, LineBreaksAreIgnoredInBase64AndKeptInText) {
+  EXPECT_EQ(Read("PutRequest", R"({"key" : "Zm\r\n9v\n","value":"Ym\u000AFy\u000d\/w=\n="})"),
+            R"({"key":"Zm9v","value":"YmFy/w=="})");
+  EXPECT_EQ(
+      Read("TxnRequest", R"({"x":{"key":"\"}"},"success":[{"requestPut":{"key":"YQ==\n"}},)"
+                         R"({"request_range":{"rangeEnd":"Y\ng=="}}]})"),
+      R"({"success":[{"request_put":{"key":"YQ=="}},{"request_range":{"range_end":"Yg=="}}]})");
+  EXPECT_EQ(Read("AuthRoleRevokePermissionRequest", R"({"role":"a\nb","key":"YQ==\n"})"),
+            R"({"role":"a\nb","key":"YQ=="})");
+  EXPECT_THAT(Read("PutRequest", R"({"key":"Zm\\n9v"})"), StartsWith("proto: "));
+}
+
 TEST(JsonMessagesTest, SaysWhichFieldIsWrong) {
   EXPECT_THAT(Read("RangeRequest", R"({"key":"!!"})"),
               AllOf(StartsWith("proto: "), HasSubstr("key")));

@@ -7,6 +7,7 @@
 
 #include "fmt/format.h"
 #include "google/protobuf/io/coded_stream.h"
+#include "google/protobuf/stubs/logging.h"
 #include "google/protobuf/wire_format_lite.h"
 #include "raft/base/check.h"
 #include "server/gateway/json_messages.h"
@@ -23,6 +24,24 @@ using google::protobuf::internal::WireFormatLite;
 constexpr size_t kPieceBytes = 64 << 10;
 
 }  // namespace
+
+absl::StatusOr<std::string> ResponseToJson(const std::string& type, std::string_view message) {
+  const google::protobuf::LogSilencer quiet;  // Protobuf warns on stderr when it stops
+  if (absl::StatusOr<std::string> whole = MessageToJson(type, message); whole.ok()) return whole;
+  // Small steps, because each nested message moves the bytes that are held behind it.
+  constexpr size_t kStepBytes = 4 << 10;
+  JsonPieces pieces(type);
+  pieces.opens_all_ = true;
+  std::string json;
+  for (size_t at = 0; at < message.size(); at += kStepBytes) {
+    const absl::StatusOr<std::string> piece = pieces.Add(message.substr(at, kStepBytes));
+    if (!piece.ok()) return piece.status();
+    json += *piece;
+  }
+  const absl::StatusOr<std::string> rest = pieces.End();
+  if (!rest.ok()) return rest.status();
+  return json + *rest;
+}
 
 JsonPieces::JsonPieces(const std::string& type) : json_("{") {
   const google::protobuf::Descriptor* const descriptor =
@@ -64,7 +83,8 @@ JsonPieces::Next JsonPieces::FindFields() {
       uint32_t bytes = 0;
       if (!input.ReadVarint32(&bytes)) return Next::kMoreBytes;
       const FieldDescriptor* const known = message.type->FindFieldByNumber(field);
-      if (known != nullptr && known->message_type() != nullptr && bytes > kPieceBytes) {
+      if (known != nullptr && known->message_type() != nullptr &&
+          bytes > (opens_all_ ? 0 : kPieceBytes)) {
         long_ = {.field = known,
                  .head_bytes = static_cast<size_t>(input.CurrentPosition()),
                  .bytes = bytes};
@@ -86,8 +106,9 @@ JsonPieces::Next JsonPieces::FindFields() {
 absl::Status JsonPieces::WriteFields() {
   if (whole_ == 0) return absl::OkStatus();
   Message& message = open_.back();
+  const auto to_json = opens_all_ ? MessageToJson : ResponseToJson;
   const absl::StatusOr<std::string> json =
-      MessageToJson(message.type->full_name(), std::string_view(held_).substr(0, whole_));
+      to_json(message.type->full_name(), std::string_view(held_).substr(0, whole_));
   message.bytes_left -= whole_;
   held_.erase(0, std::exchange(whole_, 0));
   if (!json.ok() || *json == "{}") return json.status();

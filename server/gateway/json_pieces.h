@@ -14,6 +14,10 @@
 
 namespace conclave::server {
 
+// Returns the message as JSON, however deeply it is nested. MessageToJson stops at 64 levels, but a
+// transaction that was executed must be answered. Internal if the bytes are no such message.
+absl::StatusOr<std::string> ResponseToJson(const std::string& type, std::string_view message);
+
 class JsonPieces {
  public:
   // `type` is the message's, one that this program has.
@@ -26,6 +30,9 @@ class JsonPieces {
   absl::StatusOr<std::string> End();
 
  private:
+  friend absl::StatusOr<std::string> ResponseToJson(const std::string& type,
+                                                    std::string_view message);
+
   // A message that is being written: the response, and long ones within it, each in the one before.
   struct Message {
     const google::protobuf::Descriptor* type;
@@ -48,6 +55,7 @@ class JsonPieces {
   bool Separate(int field);
   bool IsRepeated(int field) const;
 
+  bool opens_all_ = false;  // every nested message is written field by field
   std::vector<Message> open_;
   std::string held_;     // not written yet
   size_t whole_ = 0;     // of held_, in fields that can be written

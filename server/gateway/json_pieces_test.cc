@@ -42,6 +42,31 @@ Written InPieces(const std::string& message, size_t cut) {
   return written;
 }
 
+TEST(JsonPiecesTest, DeeplyNestedTransactionsAreWritten) {
+  for (const size_t value_bytes : {3, 90'000}) {
+    etcdserverpb::TxnResponse response;
+    etcdserverpb::TxnResponse* inner = &response;
+    std::string before;
+    std::string after;
+    for (int i = 0; i < 60; ++i) {
+      inner->set_succeeded(true);
+      inner->add_responses()->mutable_response_put();
+      inner = inner->add_responses()->mutable_response_txn();
+      before += R"({"succeeded":true,"responses":[{"response_put":{}},{"response_txn":)";
+      after += "}]}";
+    }
+    inner->add_responses()->mutable_response_range()->add_kvs()->set_value(
+        std::string(value_bytes, '\0'));
+    const std::string expected = before + R"({"responses":[{"response_range":{"kvs":[{"value":")" +
+                                 std::string(value_bytes / 3 * 4, 'A') + R"("}]}}]})" + after;
+    const std::string message = response.SerializeAsString();
+    EXPECT_EQ(ResponseToJson(response.GetTypeName(), message).value(), expected);
+    JsonPieces pieces(response.GetTypeName());
+    const std::string first = pieces.Add(message).value();
+    EXPECT_EQ(first + pieces.End().value(), expected);
+  }
+}
+
 TEST(JsonPiecesTest, TogetherTheyAreTheWhole) {
   for (const auto& [pairs, value_bytes] :
        std::vector<std::pair<int, size_t>>{{0, 0}, {1, 10}, {3000, 100}, {3, 200'000}}) {
