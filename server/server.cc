@@ -272,8 +272,12 @@ absl::Status Server::StartLimitsAndAudit() {
 }
 
 absl::Status Server::StartClients() {
-  telemetry_ = std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_.get(),
-                                           peers_.get(), storage_, &member_->range_budget());
+  const size_t body_bytes_max = HttpOptionsOf(config_, FrontEndOptions()).body_bytes_max;
+  request_memory_ =
+      std::make_unique<RequestMemory>(RequestMemory::LimitFor(body_bytes_max), body_bytes_max);
+  telemetry_ =
+      std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_.get(), peers_.get(),
+                                  storage_, &member_->range_budget(), request_memory_.get());
 
   ServerContext shared;
   shared.loop = loop_;
@@ -291,6 +295,7 @@ absl::Status Server::StartClients() {
   shared.http2 = FrontEndOptions();
   shared.read_portion = &read_portion_;
   shared.connections = &connection_limit_;
+  shared.request_memory = request_memory_.get();
   shared.reuse_port = config_.socket_reuse_port;
   shared.may_serve = &may_serve_;
   shared.beside = lanes_.reads.front();

@@ -116,6 +116,7 @@ class Server : private NodeObserver {
   std::unique_ptr<LimitsFile> limits_file_;
   std::unique_ptr<AuditLog> audit_log_;
   std::unique_ptr<Member> member_;
+  std::unique_ptr<RequestMemory> request_memory_;
   std::unique_ptr<Telemetry> telemetry_;
   std::unique_ptr<Http2Server> clients_;  // with I/O lanes, it only listens
   std::unique_ptr<IoLanes> io_lanes_;

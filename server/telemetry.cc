@@ -18,15 +18,27 @@ void WarnOfSlowRequest(std::string_view method, Duration elapsed, uint64_t other
       {{"method", method}, {"ms", elapsed / Milliseconds(1)}, {"others since", others}});
 }
 
+void ReadPeers(PeerNetwork& peers, ServerReading& reading) {
+  for (const PeerStats& peer : peers.stats()) {
+    reading.peers.push_back({.peer = peer.peer,
+                             .connected = peer.connected,
+                             .bytes_sent = peer.bytes_sent,
+                             .bytes_received = peer.bytes_received,
+                             .messages_dropped = peer.messages_dropped,
+                             .disconnects = peer.disconnects});
+  }
+}
+
 }  // namespace
 
 Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
                      Node* node, PeerNetwork* peers, Storage* storage,
-                     const RangeBudget* range_budget)
+                     const RangeBudget* range_budget, const RequestMemory* request_memory)
     : node_(node),
       peers_(peers),
       storage_(storage),
       range_budget_(range_budget),
+      request_memory_(request_memory),
       quota_bytes_(QuotaBytesOf(config)),
       grpc_(registry_, methods.All(), config.metrics == "extensive"),
       server_(registry_,
@@ -118,15 +130,12 @@ ServerReading Telemetry::Read() const {
   reading.range_bytes = ranges.bytes;
   reading.ranges_waiting = ranges.waiting;
   reading.ranges_refused = ranges.refused;
+  const RequestMemoryStats requests = request_memory_->stats();
+  reading.request_bytes = requests.bytes;
+  reading.request_connections_waiting = requests.waiting;
+  reading.request_evictions = requests.evictions;
   reading.log_lines_dropped = DroppedLogLines();
-  for (const PeerStats& peer : peers_->stats()) {
-    reading.peers.push_back({.peer = peer.peer,
-                             .connected = peer.connected,
-                             .bytes_sent = peer.bytes_sent,
-                             .bytes_received = peer.bytes_received,
-                             .messages_dropped = peer.messages_dropped,
-                             .disconnects = peer.disconnects});
-  }
+  ReadPeers(*peers_, reading);
   return reading;
 }
 

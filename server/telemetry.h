@@ -11,6 +11,7 @@
 #include "server/api/service.h"
 #include "server/config/config.h"
 #include "server/http2/http_route.h"
+#include "server/http2/request_memory.h"
 #include "server/metrics/grpc_metrics.h"
 #include "server/metrics/probe_metrics.h"
 #include "server/metrics/registry.h"
@@ -25,7 +26,8 @@ class Telemetry {
  public:
   // Nothing is owned; `methods` must be complete. Becomes the log's sync observer.
   Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
-            Node* node, PeerNetwork* peers, Storage* storage, const RangeBudget* range_budget);
+            Node* node, PeerNetwork* peers, Storage* storage, const RangeBudget* range_budget,
+            const RequestMemory* request_memory);
   ~Telemetry();
   Telemetry(const Telemetry&) = delete;
   Telemetry& operator=(const Telemetry&) = delete;
@@ -49,6 +51,7 @@ class Telemetry {
   PeerNetwork* const peers_;
   Storage* const storage_;
   const RangeBudget* const range_budget_;
+  const RequestMemory* const request_memory_;
   const int64_t quota_bytes_;
   MetricRegistry registry_;
   GrpcMetrics grpc_;

@@ -85,6 +85,20 @@ def pages(member: Member) -> None:
     expect("a page of this very address", put(Origin=f"http://{own}", Host=own), 200)
 
 
+def nested(client: etcd3gw.Etcd3Client) -> None:
+    """A transaction is either executed and answered, or rejected and not executed."""
+    for levels in (40, 45, 200):
+        key = f"nested/{levels}"
+        # With line breaks, as MIME encoders write base64.
+        put = {"key": base64.b64encode(key.encode()).decode(), "value": base64.encodebytes(b"v" * 100).decode()}
+        txn: dict = {"success": [{"request_put": put}]}
+        for _ in range(levels):
+            txn = {"success": [{"request_txn": txn}]}
+        response = client.session.post(client.get_url("/kv/txn"), json=txn, timeout=HANG_LIMIT_S)
+        expect(f"{levels} nested transactions", (response.status_code, response.text.count("response_txn"), client.get(key)),
+               (200, levels, [b"v" * 100]) if levels < 200 else (400, 0, []))
+
+
 def texts(stream) -> Iterator[dict]:
     """What a WebSocket's server says; its frames are not masked."""
     while True:
@@ -126,6 +140,7 @@ def main() -> int:
         client = etcd3gw.client(host="127.0.0.1", port=member.client_port, timeout=HANG_LIMIT_S)
         keys(client)
         leases(client)
+        nested(client)
         watches(client, member)
         pages(member)
         dialogue(member)

@@ -5,10 +5,11 @@ import re
 import struct
 import subprocess
 import tempfile
+import urllib.request
 
 import grpc
 
-from cluster import HANG_LIMIT_S, rpc
+from cluster import HANG_LIMIT_S, rpc, wait_until
 from cluster.rpc import pb
 from hostile import http2
 from hostile.http2 import RawConnection, frame, header_block
@@ -17,6 +18,8 @@ IDLE_CONNECTIONS = 500
 RESET_STREAMS = 2000
 PINGS = 5000
 ENDLESS_FRAMES = 20_000
+STALLED_SENDERS = 150
+REQUEST_MEMORY_BYTES = 128 << 20
 
 
 class Refusal(AssertionError):
@@ -65,7 +68,7 @@ def silence(target: Target) -> None:
         b"GET /health HT", b"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nhalf",
     )
     connections = [RawConnection(target.address) for _ in openings]
-    for connection, opening in zip(connections, openings):
+    for connection, opening in zip(connections, openings, strict=True):
         connection.send(opening)
     must_serve(target)
     for connection in connections:
@@ -150,6 +153,51 @@ def many_streams(target: Target) -> None:
             if not connection.send(frame(http2.HEADERS, http2.END_HEADERS, 2 * i + 1, block)):
                 break
         must_serve(target)
+
+
+def request_memory(target: Target, name: str) -> float:
+    """Returns the metric conclave_request_memory_NAME."""
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"http://{target.address}/metrics", timeout=HANG_LIMIT_S) as response:
+        return float(re.search(rf"^conclave_request_memory_{name} (.*)$", response.read().decode(), re.MULTILINE)[1])
+
+
+def unfinished_requests(target: Target) -> None:
+    """Many connections send most of a large request and stall. Memory stays bounded, and small and large requests are served."""
+    if not target.ours:
+        return  # etcd has no such bound
+    part = b" " * 2_900_000
+    grpc_part = http2.message(part[:999_995], length=2_000_000)
+    beginnings = (
+        b"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 3000000\r\n\r\n" + part,
+        b"GET /v3/watch HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+        b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n\x81\xff" + struct.pack(">QI", 3_000_000, 0) + part,
+        http2.PREFACE + frame(http2.SETTINGS, 0, 0) + frame(http2.HEADERS, http2.END_HEADERS, 1, header_block(http2.GRPC_HEADERS))
+        + b"".join(frame(http2.DATA, 0, 1, grpc_part[at : at + 10_000]) for at in range(0, len(grpc_part), 10_000)),
+    )
+    unsent = {RawConnection(target.address, timeout_s=0): memoryview(beginnings[i % 3]) for i in range(STALLED_SENDERS)}
+
+    def push() -> None:
+        for connection, rest in unsent.items():
+            try:
+                unsent[connection] = rest[connection.socket.send(rest):]
+            except (BlockingIOError, BrokenPipeError, ConnectionResetError):
+                pass  # the connection waits, or was evicted
+        held = request_memory(target, "bytes")
+        must(held <= REQUEST_MEMORY_BYTES, f"{held} bytes are held for unfinished requests")
+
+    try:
+        wait_until(lambda: push() or request_memory(target, "waiting_connections") > 0, HANG_LIMIT_S, "senders to wait")
+        must_serve(target)
+        with rpc.Connection(target.address) as good:
+            put = good.call_later("KV.Put", key=b"hostile/large", value=b"x" * 1_400_000)
+            wait_until(lambda: push() or put.done(), HANG_LIMIT_S, "a large put")
+            put.result()
+        wait_until(lambda: push() or request_memory(target, "evictions_total") > 0, HANG_LIMIT_S, "an eviction")
+    finally:
+        for connection in unsent:
+            connection.socket.close()
+    wait_until(lambda: request_memory(target, "bytes") == 0, HANG_LIMIT_S, "the memory to be released")
 
 
 def slow_reader(target: Target) -> None:
@@ -319,5 +367,5 @@ def must_serve(target: Target) -> None:
 
 ATTACKS = [
     garbage, silence, garbage_after_preface, idle_connections, rapid_resets, pings, endless_headers, many_streams,
-    slow_reader, oversized, wrong_requests, deep_transaction, wrong_bytes, wrong_framing, http1,
+    unfinished_requests, slow_reader, oversized, wrong_requests, deep_transaction, wrong_bytes, wrong_framing, http1,
 ]

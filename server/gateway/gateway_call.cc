@@ -73,17 +73,21 @@ void GatewayCall::Begin(Instant deadline) {
     return Feed();
   }
   if (request_.body.size() < kLongBodyBytes || lane_->beside == nullptr) {
-    return OnRequest(ReadRequest());
+    return OnRequest(ReadRequest(request_.body));
   }
-  lane_->beside->Post([self = shared_from_this(), loop = lane_->loop]() mutable {
-    absl::StatusOr<std::string> message = self->ReadRequest();
-    loop->Post(
-        [self = std::move(self), message = std::move(message)] { self->OnRequest(message); });
-  });
+  response_->SetHeldInput({.decoding = request_.body.capacity()});
+  lane_->beside->Post(
+      [self = shared_from_this(), loop = lane_->loop, body = std::move(request_.body)]() mutable {
+        // The body of a closed call is no longer counted, so it must not wait for others like it.
+        absl::StatusOr<std::string> message = absl::CancelledError();
+        if (!self->closed_) message = self->ReadRequest(body);
+        std::string().swap(body);
+        loop->Post(
+            [self = std::move(self), message = std::move(message)] { self->OnRequest(message); });
+      });
 }
 
-absl::StatusOr<std::string> GatewayCall::ReadRequest() const {
-  std::string_view body = request_.body;
+absl::StatusOr<std::string> GatewayCall::ReadRequest(std::string_view body) const {
   if (body.find_first_not_of(" \t\r\n") == std::string_view::npos) return std::string();
   return TakeMessage(body);  // what follows it is ignored
 }
@@ -97,6 +101,7 @@ absl::StatusOr<std::string> GatewayCall::TakeMessage(std::string_view& text) con
 void GatewayCall::OnRequest(const absl::StatusOr<std::string>& message) {
   if (!open()) return;
   std::string().swap(request_.body);
+  response_->SetHeldInput({});
   if (!message.ok()) return Finish(message.status());
   StartMethod();
   CountReceived(message->size());
@@ -120,10 +125,18 @@ void GatewayCall::CountReceived(size_t bytes) {
 
 void GatewayCall::Feed() {
   feeding_ = false;
-  for (int i = 0; i < kMessagesATurn; ++i) {
-    if (!open() || paused_ || handler_ == nullptr || !FeedOne()) return;
+  int fed = 0;
+  while (fed < kMessagesATurn && open() && !paused_ && handler_ != nullptr && FeedOne()) ++fed;
+  if (fed == kMessagesATurn) FeedLater();
+  ReportUnread();
+}
+
+void GatewayCall::ReportUnread() {
+  if (unread_.empty()) {
+    unread_ = {};
+    std::string().swap(request_.body);
   }
-  FeedLater();
+  response_->SetHeldInput({.other = unread_.empty() ? 0 : request_.body.capacity()});
 }
 
 void GatewayCall::FeedLater() {
@@ -161,6 +174,7 @@ void GatewayCall::OnInput(std::string_view text) {
   body.append(text);
   unread_ = std::string_view(body).substr(read);
   if (!paused_) FeedLater();
+  ReportUnread();
 }
 
 void GatewayCall::ResumeReading() {
@@ -260,7 +274,7 @@ absl::StatusOr<std::string> GatewayCall::NextPiece() {
 }
 
 void GatewayCall::WriteLine(std::string_view message) {
-  const absl::StatusOr<std::string> json = MessageToJson(types_->response_type, message);
+  const absl::StatusOr<std::string> json = ResponseToJson(types_->response_type, message);
   if (!json.ok()) return Finish(json.status());
   Write(fmt::format("{{\"result\":{}}}\n", *json));
 }
@@ -329,7 +343,7 @@ void GatewayCall::EndResponse(const absl::Status& status) {
     Write("");
     return response_->End();
   }
-  absl::StatusOr<std::string> json = MessageToJson(types_->response_type, message_);
+  absl::StatusOr<std::string> json = ResponseToJson(types_->response_type, message_);
   if (!json.ok()) return response_->Respond(GatewayError(json.status()));
   response_->Respond({.content_type = "application/json",
                       .body = *std::move(json),
@@ -347,6 +361,9 @@ void GatewayCall::OnClosed() {
   CancelTimer();
   if (!std::exchange(finished_, true)) ReportHandled(absl::StatusCode::kCancelled);
   lane_ = nullptr;
+  closed_ = true;
+  unread_ = {};
+  std::string().swap(request_.body);
   std::string().swap(unwritten_);
   written_ = 0;
   if (const std::unique_ptr<StreamHandler> handler = std::move(handler_)) handler->OnClosed();

@@ -3,6 +3,7 @@
 // difference. On the lane of the client's connection.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -57,12 +58,13 @@ class GatewayCall final : public Call,
   bool is_stream() const { return method_->kind != MethodKind::kUnary; }
 
   // The request of a method that takes one message.
-  absl::StatusOr<std::string> ReadRequest() const;
+  absl::StatusOr<std::string> ReadRequest(std::string_view body) const;
   void OnRequest(const absl::StatusOr<std::string>& message);
   // Those of one that takes a stream of them, some in each turn.
   void Feed();
   void FeedLater();
   bool FeedOne();  // false if there is no further one
+  void ReportUnread();
   absl::StatusOr<std::string> TakeMessage(std::string_view& text) const;
   void StartMethod();
   void CountReceived(size_t bytes);
@@ -109,6 +111,7 @@ class GatewayCall final : public Call,
   bool owes_writable_ = false;
   bool method_started_ = false;
   bool finished_ = false;
+  std::atomic<bool> closed_ = false;  // for the thread that decodes a long body
 };
 
 }  // namespace conclave::server

@@ -61,6 +61,7 @@ void JsonSocket::Open(HttpRequest request, const std::shared_ptr<HttpResponseWri
   connection->SetListener(std::make_shared<JsonSocket>(std::move(request), connection,
                                                        message_bytes_max, std::move(serve)));
   connection->Upgrade(agreement);
+  connection->SetHeldInput({});
 }
 
 JsonSocket::JsonSocket(HttpRequest request, std::shared_ptr<HttpResponseWriter> connection,
@@ -70,6 +71,7 @@ JsonSocket::JsonSocket(HttpRequest request, std::shared_ptr<HttpResponseWriter> 
       serve_(std::move(serve)),
       reader_(message_bytes_max) {
   request_.method = "POST";
+  std::string().swap(request_.body);
   if (const std::string token(TokenOf(request_)); !token.empty()) {
     // Before one that the client may have sent as well: the first counts.
     request_.headers.emplace(request_.headers.begin(), "authorization", token);
@@ -80,13 +82,20 @@ void JsonSocket::SetListener(std::shared_ptr<HttpResponseListener> listener) {
   call_ = std::move(listener);
 }
 
+void JsonSocket::SetHeldInput(const HeldInput& held) {
+  held_by_call_ = held;
+  HeldInput all = held;
+  all.partial += reader_.held_bytes();
+  connection_->SetHeldInput(all);
+}
+
 void JsonSocket::OnInput(std::string_view bytes) {
   reader_.Add(bytes);
   while (!ended_) {
     std::string content;
     switch (reader_.Next(&content)) {
       case WebSocketReader::Result::kNeedMore:
-        return;
+        return SetHeldInput(held_by_call_);
       case WebSocketReader::Result::kMessage:
         OnRequest(std::move(content));
         break;
@@ -147,6 +156,7 @@ void JsonSocket::OnWritable() {
 void JsonSocket::OnClosed() {
   ended_ = true;
   serve_ = nullptr;
+  reader_.Release();  // a service may keep the call, and with it this socket
   if (const auto call = std::exchange(call_, nullptr)) call->OnClosed();
 }
 

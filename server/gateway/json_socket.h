@@ -38,6 +38,7 @@ class JsonSocket final : public HttpResponseWriter,
   void Upgrade(const HttpResponse&) override {}
   bool HasMoreInput() const override { return true; }
   bool Writable() const override { return connection_->Writable(); }
+  void SetHeldInput(const HeldInput& held) override;
 
   // HttpResponseListener, of the connection.
   void OnWritable() override;
@@ -53,6 +54,7 @@ class JsonSocket final : public HttpResponseWriter,
   Serve serve_;  // nullptr once it was called
   WebSocketReader reader_;
   std::shared_ptr<HttpResponseListener> call_;
+  HeldInput held_by_call_;
   bool in_message_ = false;  // an answer of which more is to come
   bool ended_ = false;
 };

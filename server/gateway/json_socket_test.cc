@@ -118,6 +118,25 @@ TEST_F(JsonSocketTest, AClientThatLeavesEndsItsCall) {
   EXPECT_FALSE(chats_.at(0)->open());
 }
 
+TEST_F(JsonSocketTest, PartialAndUnreadMessagesCountAsRequestMemory) {
+  const auto client = Open("/v3/watch");
+  const std::string request = R"({"progress_request":{}})" + std::string(500'000, ' ');
+  const std::string frame = MaskedFrame(WebSocketOpcode::kText, request);
+  client->Write(frame.substr(0, 400'000));
+  loop_.RunUntilQuiet();
+  EXPECT_GE(memory_->stats().bytes, 399'000u);
+  client->Write(frame.substr(400'000));
+  loop_.RunUntilQuiet();
+  EXPECT_EQ(memory_->stats().bytes, 0u);
+  chats_.at(0)->PauseReading();
+  loop_.RunUntilQuiet();
+  Say(*client, request);
+  EXPECT_GE(memory_->stats().bytes, 500'000u);
+  chats_.at(0)->ResumeReading();
+  loop_.RunUntilQuiet();
+  EXPECT_EQ(memory_->stats().bytes, 0u);
+}
+
 TEST_F(JsonSocketTest, PagesOfOtherSitesGetNone) {
   EXPECT_THAT(Open("/v3/watch", "Origin: http://evil.example\r\n")->received(),
               StartsWith("HTTP/1.1 403 Forbidden\r\n"));

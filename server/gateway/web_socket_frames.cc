@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "google/protobuf/stubs/common.h"
 #include "raft/base/check.h"
 #include "raft/base/text.h"
+#include "server/http2/chunked_input.h"
 
 namespace conclave::server {
 
@@ -31,6 +33,17 @@ uint64_t ReadNumber(std::string_view bytes) {
 }
 
 bool IsControl(WebSocketOpcode opcode) { return opcode >= WebSocketOpcode::kClose; }
+
+// Returns true if a close frame may carry the code (RFC 6455 section 7.4, and IANA's registry).
+bool IsCloseCode(uint64_t code) {
+  return (code >= 1000 && code <= 1003) || (code >= 1007 && code <= 1014) ||
+         (code >= 3000 && code <= 4999);
+}
+
+bool IsUtf8Text(std::string_view text) {
+  return google::protobuf::internal::IsStructurallyValidUTF8(text.data(),
+                                                             static_cast<int>(text.size()));
+}
 
 }  // namespace
 
@@ -69,67 +82,100 @@ void WebSocketReader::Add(std::string_view bytes) {
 }
 
 WebSocketReader::Result WebSocketReader::Next(std::string* content) {
-  while (true) {
-    if (failed_) return Result::kError;
-    Head head{};
-    if (const Result result = ReadHead(&head); result != Result::kMessage) return result;
-    if (input_.size() - used_ < head.head_bytes + head.bytes) return Result::kNeedMore;
-    std::string payload = TakePayload(head);
-    if (head.opcode == WebSocketOpcode::kPong) continue;
-    if (IsControl(head.opcode)) {
-      *content = std::move(payload);
-      return head.opcode == WebSocketOpcode::kPing ? Result::kPing : Result::kClose;
+  while (!failed_) {
+    if (!head_) {
+      if (const Result result = ReadHead(); result != Result::kMessage) return result;
     }
-    message_ += payload;
+    const Head head = *head_;
+    if (IsControl(head.opcode)) {
+      if (!TakePayload(control_, head.bytes)) return NeedMore();
+      *content = std::exchange(control_, {});
+      if (head.opcode == WebSocketOpcode::kPong) continue;
+      return head.opcode == WebSocketOpcode::kPing ? Result::kPing : CheckClose(*content);
+    }
+    const size_t frame_end = message_.size() + head.bytes - head.taken;
+    if (!TakePayload(message_, head.is_last ? frame_end : message_bytes_max_)) return NeedMore();
+    if (!in_message_) is_text_ = head.opcode == WebSocketOpcode::kText;
     in_message_ = !head.is_last;
     if (in_message_) continue;
+    if (is_text_ && !IsUtf8Text(message_)) return Fail(WebSocketClose::kInvalidText);
     *content = std::exchange(message_, {});
     return Result::kMessage;
   }
+  return Result::kError;
 }
 
-WebSocketReader::Result WebSocketReader::ReadHead(Head* head) {
-  const std::string_view rest = std::string_view(input_).substr(used_);
-  if (rest.size() < 2) return Result::kNeedMore;
-  const auto first = static_cast<uint8_t>(rest[0]);
-  const auto second = static_cast<uint8_t>(rest[1]);
-  head->is_last = (first & kLast) != 0;
-  head->opcode = static_cast<WebSocketOpcode>(first & 0x0f);
-  const uint8_t length = second & ~kMasked;
-  const size_t length_bytes = length == kLength64 ? 8 : length == kLength16 ? 2 : 0;
-  const bool is_known = head->opcode <= WebSocketOpcode::kBinary ||
-                        (IsControl(head->opcode) && head->opcode <= WebSocketOpcode::kPong);
-  const bool continues = head->opcode == WebSocketOpcode::kContinuation;
-  if ((first & kReserved) != 0 || (second & kMasked) == 0 || !is_known ||
-      (IsControl(head->opcode) ? !head->is_last || length > kControlBytesMax
-                               : continues != in_message_)) {
+WebSocketReader::Result WebSocketReader::NeedMore() {
+  ReleaseUsed(input_, used_);
+  return Result::kNeedMore;
+}
+
+// The payload is empty, or a code and a reason (RFC 6455 section 5.5.1).
+WebSocketReader::Result WebSocketReader::CheckClose(std::string_view payload) {
+  if (payload.empty()) return Result::kClose;
+  if (payload.size() < 2 || !IsCloseCode(ReadNumber(payload.substr(0, 2)))) {
     return Fail(WebSocketClose::kProtocolError);
   }
-  if (rest.size() < 2 + length_bytes) return Result::kNeedMore;
+  return IsUtf8Text(payload.substr(2)) ? Result::kClose : Fail(WebSocketClose::kInvalidText);
+}
+
+WebSocketReader::Result WebSocketReader::ReadHead() {
+  const std::string_view rest = std::string_view(input_).substr(used_);
+  if (rest.size() < 2) return NeedMore();
+  const auto first = static_cast<uint8_t>(rest[0]);
+  const auto second = static_cast<uint8_t>(rest[1]);
+  Head head{};
+  head.is_last = (first & kLast) != 0;
+  head.opcode = static_cast<WebSocketOpcode>(first & 0x0f);
+  const uint8_t length = second & ~kMasked;
+  const size_t length_bytes = length == kLength64 ? 8 : length == kLength16 ? 2 : 0;
+  const bool is_known = head.opcode <= WebSocketOpcode::kBinary ||
+                        (IsControl(head.opcode) && head.opcode <= WebSocketOpcode::kPong);
+  const bool continues = head.opcode == WebSocketOpcode::kContinuation;
+  if ((first & kReserved) != 0 || (second & kMasked) == 0 || !is_known ||
+      (IsControl(head.opcode) ? !head.is_last || length > kControlBytesMax
+                              : continues != in_message_)) {
+    return Fail(WebSocketClose::kProtocolError);
+  }
+  if (rest.size() < 2 + length_bytes) return NeedMore();
   const uint64_t bytes = length_bytes == 0 ? length : ReadNumber(rest.substr(2, length_bytes));
-  if (bytes > message_bytes_max_ || message_.size() + bytes > message_bytes_max_) {
+  if (bytes >> 63 != 0) return Fail(WebSocketClose::kProtocolError);
+  if (!IsControl(head.opcode) && bytes > message_bytes_max_ - message_.size()) {
     return Fail(WebSocketClose::kTooLarge);
   }
-  head->bytes = static_cast<size_t>(bytes);
-  head->head_bytes = 2 + length_bytes + kMaskBytes;
+  if (rest.size() < 2 + length_bytes + kMaskBytes) return NeedMore();
+  head.bytes = static_cast<size_t>(bytes);
+  rest.copy(head.mask.data(), kMaskBytes, 2 + length_bytes);
+  used_ += 2 + length_bytes + kMaskBytes;
+  head_ = head;
   return Result::kMessage;
 }
 
-std::string WebSocketReader::TakePayload(const Head& head) {
-  const size_t begin = used_ + head.head_bytes;
-  std::string payload = input_.substr(begin, head.bytes);
-  for (size_t i = 0; i < payload.size(); ++i) {
-    payload[i] = static_cast<char>(payload[i] ^ input_[begin - kMaskBytes + i % kMaskBytes]);
+bool WebSocketReader::TakePayload(std::string& to, size_t final_size) {
+  Head& head = *head_;
+  const std::string_view bytes = std::string_view(input_).substr(used_, head.bytes - head.taken);
+  const size_t begin = to.size();
+  AppendBounded(to, bytes, final_size);
+  for (size_t i = 0; i < bytes.size(); ++i) {
+    to[begin + i] = static_cast<char>(bytes[i] ^ head.mask[(head.taken + i) % kMaskBytes]);
   }
-  used_ = begin + head.bytes;
-  return payload;
+  used_ += bytes.size();
+  head.taken += bytes.size();
+  if (head.taken < head.bytes) return false;
+  head_.reset();
+  return true;
+}
+
+void WebSocketReader::Release() {
+  failed_ = true;
+  std::string().swap(input_);
+  std::string().swap(message_);
+  used_ = 0;
 }
 
 WebSocketReader::Result WebSocketReader::Fail(WebSocketClose why) {
-  failed_ = true;
   error_ = why;
-  std::string().swap(input_);
-  used_ = 0;
+  Release();
   return Result::kError;
 }
 

@@ -2,8 +2,10 @@
 // in any pieces. For one connection, on its lane.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -19,7 +21,12 @@ enum class WebSocketOpcode : uint8_t {
 };
 
 // Why a socket is closed (RFC 6455 section 7.4.1).
-enum class WebSocketClose : uint16_t { kNormal = 1000, kProtocolError = 1002, kTooLarge = 1009 };
+enum class WebSocketClose : uint16_t {
+  kNormal = 1000,
+  kProtocolError = 1002,
+  kInvalidText = 1007,
+  kTooLarge = 1009,
+};
 
 // `is_last`: no frame continues it.
 std::string WebSocketFrame(WebSocketOpcode opcode, std::string_view payload, bool is_last = true);
@@ -39,23 +46,34 @@ class WebSocketReader {
   // comes: close with error().
   Result Next(std::string* content);
   WebSocketClose error() const { return error_; }
+  // Returns the memory held for an incomplete message.
+  size_t held_bytes() const { return input_.capacity() + message_.capacity(); }
+  // Frees all input. Next returns kError from now on.
+  void Release();
 
  private:
   struct Head {
     bool is_last;
     WebSocketOpcode opcode;
-    size_t bytes;       // of the payload
-    size_t head_bytes;  // of the frame, before it
+    size_t bytes;  // of the payload
+    std::array<char, 4> mask;
+    size_t taken = 0;  // of the payload
   };
-  // kMessage if the head is there and good.
-  Result ReadHead(Head* head);
+  // Sets `head_` and returns kMessage if the next frame's head is there and valid.
+  Result ReadHead();
+  Result NeedMore();
   Result Fail(WebSocketClose why);
-  std::string TakePayload(const Head& head);
+  // Unmasks the payload that has arrived into `to`. Returns true if the frame is complete.
+  bool TakePayload(std::string& to, size_t final_size);
+  Result CheckClose(std::string_view payload);
 
   const size_t message_bytes_max_;
   std::string input_;
-  size_t used_ = 0;      // of input_
-  std::string message_;  // as far as it has come, if the next frame continues it
+  size_t used_ = 0;           // of input_
+  std::optional<Head> head_;  // of the frame whose payload is being read
+  std::string message_;       // as far as it has come
+  std::string control_;       // the payload of a control frame, likewise
+  bool is_text_ = false;
   bool in_message_ = false;
   bool failed_ = false;
   WebSocketClose error_ = WebSocketClose::kNormal;

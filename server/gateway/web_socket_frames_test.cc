@@ -63,6 +63,43 @@ TEST(WebSocketFramesTest, RefusesWhatBreaksTheProtocol) {
   }
 }
 
+TEST(WebSocketFramesTest, ChecksTheCodeOfACloseFrame) {
+  const auto close = [](int code) {
+    const std::string payload = {static_cast<char>(code >> 8), static_cast<char>(code)};
+    return Read(MaskedFrame(Opcode::kClose, payload), 1).at(0);
+  };
+  for (const int code : {0, 999, 1004, 1005, 1006, 1015, 2999, 5000}) {
+    EXPECT_EQ(close(code), "error 1002") << code;
+  }
+  for (const int code : {1000, 1003, 1007, 1014, 3000, 4999}) {
+    EXPECT_THAT(close(code), ::testing::StartsWith("close ")) << code;
+  }
+  EXPECT_THAT(Read(MaskedFrame(Opcode::kClose, "x"), 1), ElementsAre("error 1002"));
+}
+
+TEST(WebSocketFramesTest, TextMustBeUtf8) {
+  for (const std::string bad : {"\xff", "a\xc3", "\xc0\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80"}) {
+    EXPECT_THAT(Read(MaskedFrame(Opcode::kText, bad), 1), ElementsAre("error 1007"));
+    EXPECT_THAT(
+        Read(MaskedFrame(Opcode::kText, "", false) + MaskedFrame(Opcode::kContinuation, bad), 1),
+        ElementsAre("error 1007"));
+    EXPECT_THAT(Read(MaskedFrame(Opcode::kClose, "\x03\xe8" + bad), 1), ElementsAre("error 1007"));
+    EXPECT_THAT(Read(MaskedFrame(Opcode::kBinary, bad), 1), ElementsAre(bad));
+  }
+  EXPECT_THAT(
+      Read(MaskedFrame(Opcode::kText, "\xc3", false) + MaskedFrame(Opcode::kContinuation, "\xbc"),
+           1),
+      ElementsAre("\xc3\xbc"));
+}
+
+TEST(WebSocketFramesTest, APingDoesNotCountTowardsTheMessage) {
+  const std::string longest(kMessageBytesMax, 'x');
+  EXPECT_THAT(Read(MaskedFrame(Opcode::kText, longest, false) + MaskedFrame(Opcode::kPing, "?") +
+                       MaskedFrame(Opcode::kContinuation, ""),
+                   1000),
+              ElementsAre("ping ?", longest));
+}
+
 TEST(WebSocketFramesTest, HoldsNoMessageOfAnyLength) {
   EXPECT_THAT(Read(std::string("\x81\xff\x7f\xff\xff\xff\xff\xff\xff\xff", 10), 1),
               ElementsAre("error 1009"));

@@ -90,6 +90,8 @@ class FrameReader {
 
   // After Keep: the input ends within a frame.
   bool mid_frame() const { return input_.kept_bytes() > 0; }
+  // Returns the memory held for that frame.
+  size_t held_bytes() const { return input_.held_bytes(); }
 
  private:
   ChunkedInput input_;

@@ -3,6 +3,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <cstdint>
+#include <utility>
 
 #include "raft/base/check.h"
 
@@ -82,7 +83,7 @@ bool HeaderBlockDecoder::Decode(std::string_view block, RequestHeaders* headers)
   if (!Inflate(block, /*last=*/true, headers)) return false;
   if (!LeavesHeaderTable(block)) {
     for (Known& known : known_) known.block.clear();
-  } else if (block.size() <= kKnownBytesMax) {
+  } else if (block.size() <= kKnownBytesMax && headers->list_bytes() <= kReusedListBytesMax) {
     Remember(block, *headers);
   }
   return true;
@@ -128,6 +129,7 @@ bool HeaderBlockDecoder::Inflate(std::string_view bytes, bool last, RequestHeade
     }
   }
   headers->SetVerdict(rules_.Verdict());
+  if (headers->list_bytes() > kReusedListBytesMax) std::exchange(rules_, {});  // frees its buffer
   return nghttp2_hd_inflate_end_headers(inflater_.get()) == 0;
 }
 

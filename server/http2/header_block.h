@@ -32,6 +32,8 @@ class HeaderBlockDecoder {
   // The same for a block that comes in pieces, which may be of any length together: nothing is held
   // but a string that is cut. `headers` is the same for all of them, and complete with the last.
   [[nodiscard]] bool DecodePiece(std::string_view piece, bool last, RequestHeaders* headers);
+  // Frees the decoder's memory. Nothing may be decoded afterwards.
+  void Release() { inflater_.reset(); }
 
  private:
   struct Deleter {
@@ -46,12 +48,14 @@ class HeaderBlockDecoder {
   static constexpr size_t kKnownMax = 4;
   // Longer ones are not worth their memory.
   static constexpr size_t kKnownBytesMax = 512;
+  // Nothing of a header list above this size stays in memory for the next one.
+  static constexpr size_t kReusedListBytesMax = 4 << 10;
 
   bool Inflate(std::string_view bytes, bool last, RequestHeaders* headers);
   void Remember(std::string_view block, const RequestHeaders& headers);
 
   const size_t list_bytes_max_;
-  const std::unique_ptr<nghttp2_hd_inflater, Deleter> inflater_;
+  std::unique_ptr<nghttp2_hd_inflater, Deleter> inflater_;
   std::array<Known, kKnownMax> known_;  // an empty block: none
   size_t oldest_ = 0;                   // of known_
   FieldRules rules_;

@@ -10,6 +10,7 @@
 #include "server/http2/http1_response.h"
 #include "server/http2/http_router.h"
 #include "server/http2/protocol_handler.h"
+#include "server/http2/request_account.h"
 #include "server/http2/server_context.h"
 #include "server/net/connection.h"
 
@@ -35,6 +36,10 @@ class Http1Session : public ProtocolHandler {
   void Refuse(int code, std::string_view text);
   void Close();
 
+  // Reports the memory held for requests, and pauses reading while too many are pipelined.
+  void UpdateAccount();
+  void Evict();
+
   // Each stage of a request has its own patience.
   void UpdateTimer(bool progress);
   // The client has ended its output, and may have left.
@@ -47,7 +52,11 @@ class Http1Session : public ProtocolHandler {
   Http1Parser parser_;
   const std::shared_ptr<const CallPeer> peer_;
   std::shared_ptr<Http1Response> response_;  // to the request being served
-  bool serving_ = false;                     // in ServeRequests: an answer need not call it
+  RequestAccount account_;
+  size_t served_head_bytes_ = 0;  // of the request being served, if they are unusually many
+  size_t request_bytes_ = 0;      // partial and decoding, as last reported
+  size_t received_bytes_ = 0;     // since a request was last finished
+  bool serving_ = false;          // in ServeRequests: an answer need not call it
   bool draining_ = false;
   bool input_ended_ = false;  // whole requests before that are answered all the same
   bool closed_ = false;

@@ -7,6 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "raft/base/text.h"
+#include "server/http2/chunked_input.h"
 
 namespace conclave::server {
 
@@ -98,7 +99,17 @@ int RefusalOfCodings(std::string_view codings) {
 
 }  // namespace
 
+size_t HeadBytesOf(const HttpRequest& request) {
+  size_t bytes = request.method.size() + request.path.size() + request.query.size() +
+                 request.headers.capacity() * sizeof(request.headers[0]);
+  for (const auto& [name, value] : request.headers) bytes += name.size() + value.size();
+  return bytes;
+}
+
+void Http1Parser::Shrink() { ReleaseUsed(input_, used_); }
+
 void Http1Parser::Add(std::string_view bytes) {
+  if (error_code_ != 0) return;
   // What is used goes once for each read, not for each request: a read may hold thousands of them.
   input_.erase(0, used_);
   used_ = 0;
@@ -111,10 +122,12 @@ Http1Parser::Result Http1Parser::Next(HttpRequest* request) {
     const Result head = ParseHead();
     if (head != Result::kRequest) return head;
     in_body_ = true;
+    head_bytes_ = HeadBytesOf(request_);
   }
   const Result body = framing_ == Framing::kChunked ? ParseChunks() : ParseBody();
   if (body != Result::kRequest) return body;
   in_body_ = false;
+  head_bytes_ = 0;
   expect_continue_ = false;
   *request = std::exchange(request_, {});
   return Result::kRequest;
@@ -140,6 +153,8 @@ Http1Parser::Result Http1Parser::Fail(int code, std::string_view text) {
   error_text_ = text;
   std::string().swap(input_);
   used_ = 0;
+  std::exchange(request_, {});  // unlike an assignment, this frees the buffers
+  head_bytes_ = 0;
   return Result::kError;
 }
 
@@ -286,39 +301,49 @@ bool Http1Parser::InterpretHost() {
   return true;
 }
 
+bool Http1Parser::FillBody(size_t final_size) {
+  const std::string_view bytes = rest().substr(0, length_ - request_.body.size());
+  AppendBounded(request_.body, bytes, final_size);
+  used_ += bytes.size();
+  return request_.body.size() == length_;
+}
+
 Http1Parser::Result Http1Parser::ParseBody() {
-  if (rest().size() < length_) return Result::kNeedMore;
-  request_.body = rest().substr(0, length_);
-  used_ += length_;
+  return FillBody(length_) ? Result::kRequest : Result::kNeedMore;
+}
+
+Http1Parser::Result Http1Parser::ParseChunkSize() {
+  size_t searched = 0;
+  const size_t line_end = FindEnd(kLineEnd, &searched);
+  if (searched > kChunkLineBytesMax) return Fail(400, "malformed chunk");
+  if (line_end == std::string_view::npos) return Result::kNeedMore;
+  const std::string_view line = rest().substr(0, line_end);
+  size_t size = 0;
+  // Some take a line feed alone for the end of the line.
+  if (line.find_first_of(std::string_view("\r\n\0", 3)) != std::string_view::npos ||
+      !ParseSize(Trim(line.substr(0, line.find(';'))), 16, &size)) {
+    return Fail(400, "malformed chunk");
+  }
+  if (size > options_.body_bytes_max - length_) return Fail(413, "the request's body is too large");
+  used_ += line_end + kLineEnd.size();
+  length_ += size;
+  chunk_ = size == 0 ? Chunk::kLast : Chunk::kData;
   return Result::kRequest;
 }
 
 Http1Parser::Result Http1Parser::ParseChunks() {
   while (true) {
-    size_t searched = 0;
-    const size_t line_end = FindEnd(kLineEnd, &searched);
-    if (searched > kChunkLineBytesMax) return Fail(400, "malformed chunk");
-    if (line_end == std::string_view::npos) return Result::kNeedMore;
-    const std::string_view line = rest().substr(0, line_end);
-    size_t size = 0;
-    // Some take a line feed alone for the end of the line.
-    if (line.find_first_of(std::string_view("\r\n\0", 3)) != std::string_view::npos ||
-        !ParseSize(Trim(line.substr(0, line.find(';'))), 16, &size)) {
-      return Fail(400, "malformed chunk");
+    if (chunk_ == Chunk::kNone) {
+      if (const Result size = ParseChunkSize(); size != Result::kRequest) return size;
     }
-    if (size > options_.body_bytes_max || request_.body.size() + size > options_.body_bytes_max) {
-      return Fail(413, "the request's body is too large");
+    if (!FillBody(options_.body_bytes_max) || rest().size() < kLineEnd.size()) {
+      return Result::kNeedMore;
     }
-    const size_t content = line_end + kLineEnd.size();
     // The last chunk is empty, and trailers, which nobody sends, are refused with anything else
     // that follows it.
-    if (rest().size() < content + size + kLineEnd.size()) return Result::kNeedMore;
-    if (rest().substr(content + size, kLineEnd.size()) != kLineEnd) {
-      return Fail(400, "malformed chunk");
-    }
-    request_.body.append(rest().substr(content, size));
-    used_ += content + size + kLineEnd.size();
-    if (size == 0) return Result::kRequest;
+    if (!rest().starts_with(kLineEnd)) return Fail(400, "malformed chunk");
+    used_ += kLineEnd.size();
+    if (std::exchange(chunk_, Chunk::kNone) == Chunk::kLast) return Result::kRequest;
   }
 }
 

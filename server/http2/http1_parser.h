@@ -13,6 +13,9 @@
 
 namespace conclave::server {
 
+// Returns the approximate memory that the request's target and headers take.
+size_t HeadBytesOf(const HttpRequest& request);
+
 class Http1Parser {
  public:
   explicit Http1Parser(const HttpOptions& options) : options_(options) {}
@@ -22,6 +25,10 @@ class Http1Parser {
   enum class Result { kNeedMore, kRequest, kError };
   // The next whole request. After kError nothing more comes: answer with error_code() and close.
   Result Next(HttpRequest* request);
+  // Frees all input and ignores further input. Next returns this error from now on.
+  Result Fail(int code, std::string_view text);
+  // Frees the memory of input that has been parsed.
+  void Shrink();
 
   // Of the request returned last.
   bool keep_alive() const { return keep_alive_; }
@@ -39,6 +46,8 @@ class Http1Parser {
 
   // Input held, in bytes.
   size_t buffered_bytes() const { return input_.size() - used_; }
+  // Returns the memory held for requests that Next has not returned.
+  size_t held_bytes() const { return input_.capacity() + head_bytes_ + request_.body.capacity(); }
   // What the next request still lacks.
   enum class Stage { kIdle, kHead, kBody };
   Stage stage() const;
@@ -55,11 +64,13 @@ class Http1Parser {
   // bytes that are known to come before the mark, wherever it is: the same however the input is
   // cut.
   size_t FindEnd(std::string_view mark, size_t* searched) const;
-  Result Fail(int code, std::string_view text);
   // Each returns kRequest when its part is complete.
   Result ParseHead();
   Result ParseBody();
   Result ParseChunks();
+  Result ParseChunkSize();
+  // Moves input to the body, and returns true once the body has `length_` bytes.
+  bool FillBody(size_t final_size);
 
   bool ParseRequestLine(std::string_view line);
   bool ParseTarget(std::string_view target);
@@ -75,7 +86,10 @@ class Http1Parser {
   HttpRequest request_;
   bool in_body_ = false;
   Framing framing_ = Framing::kNone;
-  size_t length_ = 0;
+  size_t length_ = 0;  // of the body, or of its chunks so far
+  enum class Chunk { kNone, kData, kLast };
+  Chunk chunk_ = Chunk::kNone;  // whose size line has been read
+  size_t head_bytes_ = 0;       // HeadBytesOf(request_)
   bool http10_ = false;
   std::optional<std::string> target_host_;  // of a target in absolute form
   bool keep_alive_ = true;

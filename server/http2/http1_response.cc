@@ -80,6 +80,10 @@ bool Http1Response::Writable() const {
   return connection_ != nullptr && state_ != State::kEnded && connection_->Writable();
 }
 
+void Http1Response::SetHeldInput(const HeldInput& held) {
+  if (connection_ != nullptr && std::exchange(held_, held) != held) held_changed_();
+}
+
 void Http1Response::OnWritable() {
   if (listener_ == nullptr || state_ == State::kEnded || !std::exchange(owes_writable_, false)) {
     return;

@@ -27,9 +27,13 @@ class Http1Response final : public HttpResponseWriter,
     std::vector<std::pair<std::string, std::string>> common_headers = {};
   };
   using Done = std::function<void(bool keep_alive)>;
-  // `done` is called when the response is over, unless it is detached.
-  Http1Response(Connection* connection, Asked asked, Done done)
-      : connection_(connection), asked_(std::move(asked)), done_(std::move(done)) {}
+  // `done` is called when the response is over, unless it is detached. Until then, `held_changed`
+  // is called after each SetHeldInput.
+  Http1Response(Connection* connection, Asked asked, Done done, std::function<void()> held_changed)
+      : connection_(connection),
+        asked_(std::move(asked)),
+        done_(std::move(done)),
+        held_changed_(std::move(held_changed)) {}
 
   // HttpResponseWriter.
   void SetListener(std::shared_ptr<HttpResponseListener> listener) override;
@@ -40,10 +44,12 @@ class Http1Response final : public HttpResponseWriter,
   void CutOff() override;
   void Upgrade(const HttpResponse& agreement) override;
   bool Writable() const override;
+  void SetHeldInput(const HeldInput& held) override;
 
   // What follows is the session's.
   // Whether somebody wants to know that the client leaves.
   bool has_listener() const { return listener_ != nullptr; }
+  const HeldInput& held_input() const { return held_; }
   // The connection is to close after this response.
   void CloseAfter() { asked_.keep_alive = false; }
   void OnWritable();
@@ -63,6 +69,8 @@ class Http1Response final : public HttpResponseWriter,
   Connection* connection_;  // nullptr: it is over, or the connection has gone
   Asked asked_;
   Done done_;
+  const std::function<void()> held_changed_;
+  HeldInput held_;
   std::shared_ptr<HttpResponseListener> listener_;
   State state_ = State::kNew;
   bool owes_writable_ = false;

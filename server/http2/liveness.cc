@@ -43,7 +43,13 @@ void Liveness::OnInput(bool handshake_done, bool mid_frame) {
   }
 }
 
+void Liveness::SetSuspended(bool suspended) {
+  suspended_ = suspended;
+  OnInput(/*handshake_done=*/false, mid_frame_);
+}
+
 void Liveness::CheckKeepalive() {
+  if (suspended_) last_input_ = lane_->Now();
   const Instant now = lane_->Now();
   if (ping_sent_ != kNever && now - ping_sent_ >= options_.keepalive_timeout) {
     return GiveUp("keepalive ping was not answered");
@@ -61,7 +67,7 @@ void Liveness::CheckKeepalive() {
 }
 
 void Liveness::CheckPartialFrame() {
-  if (!mid_frame_) return;
+  if (!mid_frame_ || suspended_) return;
   const Instant due = last_input_ + options_.partial_frame_timeout;
   if (due <= lane_->Now()) return GiveUp("silence in the middle of a frame");
   partial_frame_timer_ = lane_->RunAt(due, [this] {

@@ -28,6 +28,8 @@ class Liveness {
   // Bytes came in. `handshake_done`: the client's settings have been seen. `mid_frame`: they end
   // inside a frame.
   void OnInput(bool handshake_done, bool mid_frame);
+  // Suspends the timeouts while the server does not read. They start again when it does.
+  void SetSuspended(bool suspended);
 
  private:
   void CheckKeepalive();
@@ -40,6 +42,7 @@ class Liveness {
   Actions actions_;
   Instant last_input_;
   bool mid_frame_ = false;
+  bool suspended_ = false;
   Instant ping_sent_ = kNever;  // kNever: none is unanswered
   TimerId handshake_timer_ = 0;
   TimerId keepalive_timer_ = 0;

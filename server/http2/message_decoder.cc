@@ -46,7 +46,8 @@ MessageDecoder::Result MessageDecoder::Next(std::string_view* message) {
   }
   const size_t whole = kMessagePrefixBytes + MessageSize(prefix);
   const std::string_view there = input_.Front(whole);
-  if (there.size() < whole) return Result::kNeedMore;
+  awaited_bytes_ = there.size() < whole ? whole : 0;
+  if (awaited_bytes_ > 0) return Result::kNeedMore;
   input_.Take(whole);
   *message = there.substr(kMessagePrefixBytes);
   return Result::kMessage;

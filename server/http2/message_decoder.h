@@ -3,6 +3,7 @@
 // whole in one chunk is not copied. On the call's lane.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <string_view>
 
@@ -31,19 +32,29 @@ class MessageDecoder {
   void Keep() { input_.Keep(); }
 
   // Forgets everything added and not returned.
-  void Drop() { input_.Drop(); }
+  void Drop() {
+    input_.Drop();
+    awaited_bytes_ = 0;
+  }
+  // Makes the buffer grow in small steps.
+  void SetSlowGrowth(bool slow) { input_.SetSlowGrowth(slow); }
 
   // Bytes held in memory of our own.
   size_t kept_bytes() const { return input_.kept_bytes(); }
   // Bytes neither returned nor dropped: not zero at the end of a stream means the last message was
   // cut.
   size_t pending_bytes() const { return input_.size(); }
+  // Returns the allocated bytes, after Keep or Drop.
+  size_t held_bytes() const { return input_.held_bytes(); }
+  // Returns how much the next message lacks, or 0 if Next has not seen its length.
+  size_t missing_bytes() const { return awaited_bytes_ - std::min(awaited_bytes_, input_.size()); }
   // Why Next failed; OK if it did not.
   const absl::Status& status() const { return status_; }
 
  private:
   const size_t message_bytes_max_;
   ChunkedInput input_;
+  size_t awaited_bytes_ = 0;  // of the incomplete message, with its prefix
   absl::Status status_;
 };
 

@@ -43,6 +43,8 @@ class RequestHeaders {
   std::optional<std::string_view> Metadata(std::string_view name) const;
   // Size as RFC 9113 section 6.5.2 counts it: names, values and 32 bytes for each.
   size_t list_bytes() const { return list_bytes_; }
+  // Returns the memory held for the headers that are kept.
+  size_t held_bytes() const { return text_.capacity(); }
 
   // Why the call cannot be served, with the HTTP status that says so to clients that are not gRPC's
   // (200 for those that are).

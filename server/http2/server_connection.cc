@@ -31,6 +31,9 @@ ServerConnection::ServerConnection(Http2Server* server, const ServerContext* con
       context_(context),
       slot_(std::move(socket.slot)),
       connection_(context->loop, std::move(socket.stream), this, OptionsOf(*context)) {
+  if (context_->request_memory != nullptr) {
+    connection_.SetReadLimit(context_->request_memory->read_limit());
+  }
   const Instant limit = context_->loop->Now() + context_->http2.first_byte_timeout;
   first_byte_timer_ = context_->loop->RunAt(limit, [this] {
     first_byte_timer_ = 0;

@@ -8,6 +8,7 @@
 #include "raft/base/executor.h"
 #include "server/http2/http_route.h"
 #include "server/http2/options.h"
+#include "server/http2/request_memory.h"
 #include "server/net/connection.h"
 #include "server/net/connection_limit.h"
 #include "server/net/event_loop.h"
@@ -26,6 +27,7 @@ struct ServerContext {
   RpcObserver* observer = nullptr;            // may be nullptr
   const ReadPortion* read_portion = nullptr;  // ConnectionOptions::read_portion
   ConnectionLimit* connections = nullptr;     // nullptr: as many as come
+  RequestMemory* request_memory = nullptr;    // nullptr: no limit for all connections together
   bool reuse_port = false;                    // AcceptRules::reuse_port
   // For work that would hold up the loop; nullptr: the loop may be held up. Tasks come back to the
   // loop, which must outlive them.

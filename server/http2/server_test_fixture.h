@@ -129,6 +129,7 @@ class ServerTest : public ::testing::Test {
     context.http2 = http2_;
     context.http = http_;
     context.observer = &observer_;
+    context.request_memory = memory_.get();
     lane_ = MakeTestLane(context);
     server_ = lane_->server();
   }
@@ -152,6 +153,8 @@ class ServerTest : public ::testing::Test {
   Http2Options http2_;
   HttpOptions http_;
   CountingObserver observer_;
+  std::unique_ptr<RequestMemory> memory_ =
+      std::make_unique<RequestMemory>(RequestMemory::LimitFor(3 << 20), 3 << 20);
   std::unique_ptr<TestLane> lane_;
   Http2Server* server_ = nullptr;  // lane_'s
 

@@ -37,7 +37,10 @@ Session::Session(const ServerContext* context, Connection* connection)
       ping_policy_(context->http2),
       liveness_(context->loop, context->http2,
                 {.send_ping = [this] { SendControl(FrameType::kPing, 0, 0, std::string(8, '\0')); },
-                 .give_up = [this](std::string_view why) { Terminate(Http2Error::kNone, why); }}) {
+                 .give_up = [this](std::string_view why) { Terminate(Http2Error::kNone, why); }}),
+      account_(context->request_memory, connection,
+               {.set_waiting = [this](bool waits) { liveness_.SetSuspended(waits); },
+                .evict = [this] { Terminate(Http2Error::kEnhanceYourCalm, kEvictionText); }}) {
   const Http2Options& options = context_->http2;
   std::string settings;
   AppendSetting(Http2Setting::kInitialWindowSize, options.stream_window_bytes, &settings);
@@ -85,7 +88,9 @@ StreamCall* Session::OpenCall(int32_t stream_id) {
 }
 
 void Session::StartCall(StreamCall* call, bool input_ended) {
-  if (call->headers().list_bytes() > context_->http2.header_list_bytes_max) {
+  // The second limit is checked here because compressed headers can turn one read into many MiB.
+  if (call->headers().list_bytes() > context_->http2.header_list_bytes_max ||
+      held_.other > context_->http2.connection_input_bytes_max / 2) {
     return ResetCall(call, Http2Error::kEnhanceYourCalm);
   }
   const FieldVerdict& verdict = call->headers().verdict();
@@ -103,7 +108,9 @@ void Session::StartCall(StreamCall* call, bool input_ended) {
 
 void Session::CloseCall(int32_t stream_id) {
   auto node = calls_.extract(stream_id);
-  if (!node.empty()) node.mapped()->Close();
+  if (node.empty()) return;
+  if (throttle_ != nullptr) throttle_->batch_bytes -= node.mapped()->stream.batch_bytes;
+  node.mapped()->Close();
 }
 
 void Session::ResetCall(StreamCall* call, Http2Error error) {
@@ -118,11 +125,6 @@ void Session::ResetLater(StreamCall* call) {
   // It was not the stream's window that held the response back.
   stuck_ |= !connection_->Writable() && call->stream.send_window > 0;
   ArmTurnEnd();
-}
-
-bool Session::CountInput(size_t before, size_t after) {
-  input_bytes_ += after - before;
-  return after <= before || input_bytes_ <= context_->http2.connection_input_bytes_max;
 }
 
 void Session::KeepBuffer(std::string buffer) {
@@ -151,6 +153,8 @@ void Session::Pump() {
     SendReady();
     TellWritable();
   }
+  if (!ended_) UpdateAccount();
+  if (!ended_ && throttle_ != nullptr) SendThrottledGrants();
   // Nothing left to say or to hear.
   if (!ended_ && calls_.empty() && (goaway_sent_ || goaway_seen_)) CloseConnection();
 }
@@ -313,6 +317,9 @@ void Session::CloseConnection() {
   ended_ = true;
   connection_->CloseAfterFlush(context_->http2.close_flush_limit);
   CloseAllCalls();
+  // The socket may stay open for seconds.
+  account_.Close();
+  header_decoder_.Release();
 }
 
 void Session::CloseAllCalls() {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,6 +19,7 @@
 #include "server/http2/liveness.h"
 #include "server/http2/ping_policy.h"
 #include "server/http2/protocol_handler.h"
+#include "server/http2/request_account.h"
 #include "server/http2/response_headers.h"
 #include "server/http2/server_context.h"
 #include "server/http2/stream_call.h"
@@ -47,8 +49,17 @@ class Session : public ProtocolHandler, private TurnEndListener {
   // Ends the stream of a call whose client has not taken its response for long; it sees
   // ResourceExhausted. Ends the connection if it is the socket that is stuck.
   void ResetLater(StreamCall* call);
-  // The client may send so many more bytes on the call's stream.
-  void GrantStream(StreamCall* call, size_t bytes);
+  // Lets the client send again on a stream that was paused.
+  void OnReadingResumed(StreamCall* call) {
+    GrantStream(call);
+    ArmTurnEnd();
+  }
+  // Notes that a call has received a complete message.
+  void OnMessageCompleted() { message_completed_ = true; }
+  // Replaces a call's share of the memory that the connection holds for requests.
+  void CountHeld(const HeldInput& before, const HeldInput& after);
+  // Returns true while the client may send only one batch of large messages at a time.
+  bool throttled() const { return throttle_ != nullptr; }
   // A call holds `after` bytes of unfinished input instead of `before`. False if the connection
   // holds too many now.
   bool CountInput(size_t before, size_t after);
@@ -96,6 +107,17 @@ class Session : public ProtocolHandler, private TurnEndListener {
   void SetClientStreamWindow(uint32_t bytes);
   void GrantConnection();
 
+  // Memory for requests (session_memory.cc).
+  void CountProgress(StreamCall* call, size_t bytes);
+  void UpdateAccount();  // may end the connection
+  // Grants the stream's window again if that is due. While throttled, it only queues the grant.
+  void GrantStream(StreamCall* call);
+  void SendStreamGrant(StreamCall* call, int64_t bytes);
+  void SendInitialWindow(uint32_t bytes);
+  void StartThrottle();
+  void EndThrottle();
+  void SendThrottledGrants();
+
   // Everything that can leave now leaves; then the connection is closed if that was all.
   void Pump();
   void SendReady();
@@ -125,6 +147,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   ResponseHeaders response_headers_;
   PingPolicy ping_policy_;
   Liveness liveness_;
+  RequestAccount account_;
 
   absl::flat_hash_map<int32_t, std::shared_ptr<StreamCall>> calls_;
   int32_t last_stream_id_ = 0;  // of the client's
@@ -156,6 +179,16 @@ class Session : public ProtocolHandler, private TurnEndListener {
   int64_t client_stream_window_ = kInitialWindowBytes;
   size_t to_grant_ = 0;  // DATA bytes that the connection's window lacks since the last grant
   size_t input_bytes_ = 0;
+  HeldInput held_;                  // by the calls
+  bool message_completed_ = false;  // since the account was last told so
+  struct Throttle {
+    Instant since{};
+    std::deque<int32_t> refills;    // streams that may need a small grant
+    std::deque<int32_t> unbatched;  // streams whose large message waits for a batch
+    size_t batch_bytes = 0;         // still to come of the current batch
+    size_t in_flight_bytes = 0;     // that the client may have sent before it was throttled
+  };
+  std::unique_ptr<Throttle> throttle_;  // nullptr: not throttled
   int64_t output_bytes_ = 0;
   uint32_t unread_controls_ = 0;  // sent while the client was not reading
   bool stuck_ = false;            // the client does not read its socket

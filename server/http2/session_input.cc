@@ -52,6 +52,9 @@ void Session::OnBytes(std::string_view bytes) {
   if (ended_) return;
   reader_.Keep();
   liveness_.OnInput(settings_seen_, reader_.mid_frame());
+  // Before the grant, so that a client that is throttled now cannot use it for large messages.
+  UpdateAccount();
+  if (ended_) return;
   GrantConnection();
   ArmTurnEnd();
 }
@@ -103,17 +106,18 @@ void Session::OnData(const Frame& frame) {
                       static_cast<uint32_t>(Http2Error::kStreamClosed));
   }
   if (call->input_ended()) return ResetCall(call, Http2Error::kStreamClosed);
-  call->stream.received += frame.payload.size();
+  call->stream.received += static_cast<int64_t>(frame.payload.size());
   // A client that has not seen our settings yet may send more than they allow.
-  const size_t window =
+  const int64_t window =
       std::max(context_->http2.stream_window_bytes, static_cast<uint32_t>(kInitialWindowBytes));
   if (call->stream.received > window) return ResetCall(call, Http2Error::kFlowControl);
   if (!call->TakesBody(content->size(), frame.Has(kFlagEndStream))) {
     return ResetCall(call, Http2Error::kProtocol);
   }
-  GrantStream(call, frame.payload.size() - content->size());
   if (!content->empty()) call->Receive(*content);
-  if (frame.Has(kFlagEndStream)) call->EndInput();
+  CountProgress(call, content->size());
+  if (frame.Has(kFlagEndStream)) return call->EndInput();
+  GrantStream(call);
 }
 
 void Session::OnHeaders(const Frame& frame) {
@@ -318,16 +322,6 @@ void Session::OnWindowUpdate(const Frame& frame) {
 }
 
 // --- What the client may send --------------------------------------------------------------------
-
-void Session::GrantStream(StreamCall* call, size_t bytes) {
-  StreamCall::StreamState& stream = call->stream;
-  stream.to_grant += bytes;
-  // By halves of the window, so that there is one such frame for many others.
-  if (stream.to_grant == 0 || stream.to_grant < context_->http2.stream_window_bytes / 2) return;
-  const size_t granted = std::exchange(stream.to_grant, 0);
-  stream.received -= granted;
-  SendNumber(FrameType::kWindowUpdate, call->stream_id(), static_cast<uint32_t>(granted));
-}
 
 // The connection's window is always granted again: only the streams' windows hold clients back, so
 // that one handler that pauses does not stop the others. What is held meanwhile is bounded by

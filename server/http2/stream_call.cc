@@ -9,6 +9,13 @@
 
 namespace conclave::server {
 
+namespace {
+
+// After its first message, headers up to this size are part of the fixed cost of a call.
+constexpr size_t kOrdinaryHeaderBytes = 4 << 10;
+
+}  // namespace
+
 StreamCall::StreamCall(Session* session, int32_t stream_id, std::string output_buffer)
     : session_(session),
       peer_(session->peer()),
@@ -31,6 +38,7 @@ void StreamCall::SetHandler(std::unique_ptr<StreamHandler> handler) {
 // --- The request ---------------------------------------------------------------------------------
 
 void StreamCall::Start() {
+  ReportHeld();
   if (const auto refusal = headers_.Check()) {
     return Refuse(refusal->http_status, refusal->status);
   }
@@ -68,8 +76,8 @@ bool StreamCall::TakesBody(size_t bytes, bool ends) {
 }
 
 void StreamCall::Receive(std::string_view chunk) {
-  unconsumed_ += chunk.size();
   if (open()) {
+    decoder_.SetSlowGrowth(session_->throttled() && stream.batch_bytes == 0);
     decoder_.Add(chunk);
     Deliver();
     if (open()) {
@@ -100,9 +108,11 @@ void StreamCall::DeliverMessage(std::string_view message) {
   if (RpcObserver* observer = session_->context().observer) {
     observer->OnMessageReceived(*method_, message.size());
   }
+  session_->OnMessageCompleted();
+  const bool is_first = !std::exchange(request_given_, true);
   if (method_->kind == MethodKind::kBidirectional) {
     if (handler_ != nullptr) handler_->OnMessage(message);
-  } else if (!std::exchange(request_given_, true)) {
+  } else if (is_first) {
     // At once, without waiting for the client's END_STREAM: one request is all there can be.
     method_->on_request(shared_from_this(), message);
   }
@@ -132,9 +142,16 @@ void StreamCall::AfterDelivery() {
     session_->CountInput(kept_reported_, 0);
   }
   kept_reported_ = decoder_.kept_bytes();
-  if (paused_ && open()) return;
-  const size_t consumed = std::exchange(unconsumed_, 0);
-  if (!input_ended_ && consumed > 0) session_->GrantStream(this, consumed);
+  ReportHeld();
+}
+
+void StreamCall::ReportHeld() {
+  HeldInput held;
+  (paused_ ? held.other : held.partial) = decoder_.held_bytes();
+  if (!request_given_ || headers_.held_bytes() > kOrdinaryHeaderBytes) {
+    held.other += sizeof(StreamCall) + headers_.held_bytes();
+  }
+  session_->CountHeld(std::exchange(held_reported_, held), held);
 }
 
 void StreamCall::PauseReading() { paused_ = true; }
@@ -146,8 +163,13 @@ void StreamCall::ResumeReading() {
     if (!call->open() || call->paused_) return;
     call->Deliver();
     call->DeliverEnd();
-    if (!call->open()) call->decoder_.Drop();
+    if (call->open()) {
+      call->decoder_.Keep();
+    } else {
+      call->decoder_.Drop();
+    }
     call->AfterDelivery();
+    if (!call->closed_) call->session_->OnReadingResumed(call.get());
   });
 }
 
@@ -244,6 +266,7 @@ void StreamCall::Close() {
   if (!finished_) ReportHandled(absl::StatusCode::kCancelled);
   session_->CountInput(kept_reported_, 0);
   kept_reported_ = 0;
+  session_->CountHeld(std::exchange(held_reported_, {}), {});
   session_->CountOutput(-static_cast<int64_t>(output_.size()));
   session_->KeepBuffer(output_.Release());
   session_ = nullptr;

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "raft/base/executor.h"
+#include "server/http2/held_input.h"
 #include "server/http2/message_decoder.h"
 #include "server/http2/output_queue.h"
 #include "server/http2/request_headers.h"
@@ -61,6 +62,9 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   // The client has sent everything (END_STREAM).
   void EndInput();
   bool input_ended() const { return input_ended_; }
+  bool paused() const { return paused_; }
+  // Returns how much the incomplete request message lacks, or 0 if its length is not known.
+  size_t missing_bytes() const { return decoder_.missing_bytes(); }
   // The stream is over, or its connection is: nothing may reach the session any more.
   void Close();
 
@@ -82,8 +86,11 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
     bool ready = false;       // in one of the session's lists of calls that have something to send
     bool started = false;     // the response's headers have left
     int64_t send_window = 0;  // that the client takes
-    size_t received = 0;      // of the client's, since it was granted more
-    size_t to_grant = 0;      // of those, what it may send again
+    int64_t received = 0;     // of the client's, less what it was granted since
+    // While the client is throttled (session_memory.cc).
+    bool awaits_refill = false;
+    bool awaits_batch = false;
+    size_t batch_bytes = 0;  // still to come of its message in the current batch
   };
   StreamState stream;
 
@@ -92,6 +99,7 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   void DeliverMessage(std::string_view message);
   void DeliverEnd();
   void AfterDelivery();
+  void ReportHeld();
   void AfterSend(size_t message_bytes);
   void AfterOutput(size_t bytes);
   bool WritableIsDue() const;
@@ -111,10 +119,10 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   TimerId deadline_timer_ = 0;
 
   MessageDecoder decoder_;
-  uint64_t body_bytes_ = 0;     // seen by TakesBody
-  size_t kept_reported_ = 0;    // of decoder_.kept_bytes(), as the session counts them
-  size_t unconsumed_ = 0;       // request bytes whose window is not granted again yet
-  bool request_given_ = false;  // unary and server stream: on_request was called
+  uint64_t body_bytes_ = 0;   // seen by TakesBody
+  size_t kept_reported_ = 0;  // of decoder_.kept_bytes(), as the session counts them
+  HeldInput held_reported_;
+  bool request_given_ = false;  // a message was delivered
   bool input_ended_ = false;
   bool end_told_ = false;
   bool paused_ = false;

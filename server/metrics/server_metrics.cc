@@ -188,6 +188,14 @@ void ServerMetrics::AddStoreSeries() {
 
 void ServerMetrics::AddOperationSeries() {
   using R = ServerReading;
+  AddGaugeOf("conclave_request_memory_bytes",
+             "Memory held for unfinished requests of all client connections.", &R::request_bytes);
+  AddCounterOf("conclave_request_memory_evictions_total",
+               "Connections closed to free the memory of their unfinished requests.",
+               &R::request_evictions);
+  AddGaugeOf("conclave_request_memory_waiting_connections",
+             "Connections that are not read because their large request waits for memory.",
+             &R::request_connections_waiting);
   AddCounterOf("etcd_mvcc_range_total", "Ranges read by this member, in transactions too.",
                &R::ranges);
   AddCounterOf("etcd_mvcc_put_total", "Puts applied by this member, in transactions too.",

@@ -75,6 +75,10 @@ struct ServerReading {
   uint64_t range_bytes = 0;     // reserved for them, now
   uint64_t ranges_waiting = 0;  // now
   uint64_t ranges_refused = 0;
+  // Unfinished requests.
+  uint64_t request_bytes = 0;                // now
+  uint64_t request_connections_waiting = 0;  // now
+  uint64_t request_evictions = 0;
   // Watches and leases.
   int64_t watch_streams = 0;
   int64_t watchers = 0;

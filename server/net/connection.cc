@@ -2,6 +2,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -96,6 +97,17 @@ void Connection::ResumeReading() {
   UpdateWatch();
 }
 
+void Connection::SetWaitingForMemory(bool waits) {
+  waits_for_memory_ = waits;
+  UpdateWatch();
+}
+
+bool Connection::HasUnreadInput() const {
+  int bytes = 0;
+  return stream_ != nullptr && WantsInput() && ioctl(stream_->fd(), FIONREAD, &bytes) == 0 &&
+         bytes > 0;
+}
+
 void Connection::KeepAlive() {
   if (stream_ == nullptr) return;
   const int on = 1;
@@ -148,7 +160,8 @@ void Connection::OnTurnEnd() {
 }
 
 size_t Connection::PortionToRead() const {
-  const size_t most = EventLoop::kReadBufferSize;
+  size_t most = EventLoop::kReadBufferSize;
+  if (read_limit_ != nullptr) most = std::min(most, read_limit_->load(std::memory_order_relaxed));
   return options_.read_portion != nullptr ? std::min((*options_.read_portion)(), most) : most;
 }
 

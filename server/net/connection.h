@@ -5,6 +5,7 @@
 // called any more.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -76,6 +77,13 @@ class Connection : private IoHandler, private TurnEndListener {
   // ResumeReading.
   void PauseReading();
   void ResumeReading();
+  // Stops or resumes reading, independently of PauseReading.
+  void SetWaitingForMemory(bool waits);
+  // Limits each read to the current value of `limit`, which must outlive the connection. nullptr
+  // removes the limit.
+  void SetReadLimit(const std::atomic<size_t>* limit) { read_limit_ = limit; }
+  // Returns true if the connection is reading and the kernel has input for it.
+  bool HasUnreadInput() const;
 
   // Has the kernel ask a silent peer whether it is still there, for a protocol without pings of its
   // own: the connection of one that has vanished fails after a minute or two.
@@ -120,7 +128,9 @@ class Connection : private IoHandler, private TurnEndListener {
   bool AdmitOutput(size_t bytes);
   void OnQueued();
 
-  bool WantsInput() const { return (reading_ || closing_) && !input_ended_; }
+  bool WantsInput() const {
+    return ((reading_ && !waits_for_memory_) || closing_) && !input_ended_;
+  }
   size_t PortionToRead() const;
   void UpdateWatch();
   void CloseSocket();
@@ -129,11 +139,13 @@ class Connection : private IoHandler, private TurnEndListener {
   std::unique_ptr<ByteStream> stream_;  // nullptr once closed
   ConnectionHandler* const handler_;
   const ConnectionOptions options_;
+  const std::atomic<size_t>* read_limit_ = nullptr;
 
   std::string output_;
   size_t sent_ = 0;               // of output_, taken by the kernel
   bool above_high_mark_ = false;  // OnDrained is owed
   bool reading_ = true;
+  bool waits_for_memory_ = false;
   bool blocked_ = false;     // the kernel took less than all: wait until it can take more
   bool overflowed_ = false;  // output_bytes_max was exceeded: fail at the end of the turn
   bool closing_ = false;
