@@ -23,8 +23,8 @@ void TakeBody(const std::string& type, std::string_view body) {
     if (!json.ok()) return;
     const absl::StatusOr<std::string> message = server::MessageFromJson(type, *json);
     if (!message.ok()) continue;
-    const absl::StatusOr<std::string> written = server::MessageToJson(type, *message);
-    if (!written.ok()) continue;  // nested more deeply than is written
+    const absl::StatusOr<std::string> written = server::ResponseToJson(type, *message);
+    CHECK(written.ok());
     CHECK(server::MessageFromJson(type, *written).value().size() <= message->size());
     server::JsonPieces pieces(type);
     CHECK(pieces.Add(*message).ok() && pieces.End().ok());
