@@ -34,7 +34,7 @@ TlsSettings ClientsOf(const ServerConfig& config) {
   settings.wants_client_certificate = config.client_cert_auth || !config.trusted_ca_file.empty();
   settings.allowed_common_names = config.client_cert_allowed_cn;
   settings.allowed_hostnames = config.client_cert_allowed_hostname;
-  settings.protocols = {"http/1.1", "h2"};
+  settings.protocols = {"h2", "http/1.1"};
   return settings;
 }
 

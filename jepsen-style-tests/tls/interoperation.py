@@ -72,6 +72,18 @@ def http_ports_serve_no_grpc(ctl: str, urls: list[str], tls: Tls) -> None:
     assert run("curl", "-sSf", "--cacert", tls.authority, f"{urls[1]}/health")[0] != 0, "served without a certificate"
 
 
+def both_protocols_get_http2(url: str, tls: Tls) -> None:
+    """curl offers h2 and http/1.1, as proxies do."""
+    curl = ["curl", "-sS", "-i", "--http2", *flags_of(tls.authority, tls.client)]
+    call = output_of(*curl, "-H", "content-type: application/grpc", "--data-binary", "@-", f"{url}/etcdserverpb.KV/Range",
+                     stdin=b"\0\0\0\0\3\n\1k")
+    assert "grpc-status: 0" in call, call
+    for request, expected in (([f"{url}/health"], '"health":"true"'), ([f"{url}/metrics"], "etcd_server_has_leader 1"),
+                              (["-d", '{"key":"aw=="}', f"{url}/v3/kv/range"], "revision")):
+        page = output_of(*curl, *request)
+        assert page.startswith("HTTP/2 200") and expected in page, page
+
+
 def last_common_name_is_the_user(ctl: str, url: str, tls: Tls, root_then_app: Pair) -> None:
     def command(pair: Pair, line: str) -> list[str]:
         return [ctl, "--endpoints", url, *flags_of(tls.authority, pair), *ETCDCTL_HANG_LIMITS, *line.split()]
@@ -108,6 +120,7 @@ def check_interoperation(server: str, ctl: str, bench: str, directory: str) -> N
         tools_trust_an_intermediate(ctl, bench, member.client_address, intermediate.cert, tls.client)
         rejections_name_the_cause(ctl, member.client_url, tls, issue(directory, "untrusted", "/CN=untrusted", None))
         http_ports_serve_no_grpc(ctl, http_urls, tls)
+        both_protocols_get_http2(member.client_url, tls)
         last_common_name_is_the_user(ctl, member.client_url, tls, issue(directory, "app", "/CN=root/CN=app", intermediate))
         assert member.terminate() == 0
     for port in ports:

@@ -1,6 +1,6 @@
 conclave_library(conclave_http2
   SOURCES
-    chunked_input.cc connection_peer.cc field_rules.cc frame.cc frame_meter.cc grpc_text.cc header_block.cc header_strings.cc http1.cc http1_parser.cc http1_response.cc http_router.cc
+    chunked_input.cc connection_peer.cc field_rules.cc frame.cc frame_meter.cc grpc_text.cc header_block.cc header_strings.cc http1.cc http1_parser.cc http1_response.cc http_router.cc http_stream.cc
     liveness.cc message_decoder.cc output_queue.cc ping_policy.cc protocol_sniffer.cc request_account.cc request_headers.cc request_memory.cc
     response_headers.cc server.cc server_connection.cc session.cc session_input.cc session_memory.cc stream_call.cc unfinished_streams.cc
   DEPS conclave_net conclave_rpc PkgConfig::nghttp2 absl::flat_hash_map absl::strings fmt::fmt)
@@ -16,5 +16,5 @@ conclave_test(http2_parts_test
 conclave_test(http2_server_test
   SOURCES
     conformance_test.cc connection_limits_test.cc direct_test_lane.cc flow_control_test.cc grpc_call_test.cc
-    http1_cuts_test.cc http1_test.cc shutdown_test.cc test_client.cc unfinished_requests_test.cc
+    http1_cuts_test.cc http1_test.cc http_stream_test.cc shutdown_test.cc test_client.cc unfinished_requests_test.cc
   DEPS conclave_http2 ONE_THREAD)

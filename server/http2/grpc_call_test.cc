@@ -112,7 +112,7 @@ TEST_F(GrpcCallTest, RefusalsHaveGrpcsCodes) {
     EXPECT_EQ(client->closed(id), is_grpc);
     if (!is_grpc) client->SendRaw(id, "{}", true);
     ASSERT_TRUE(RunUntilClosed(*client, id)) << c.path;
-    EXPECT_EQ(client->call(id).body.find("use HTTP/1.1") == std::string::npos, is_grpc);
+    EXPECT_EQ(client->call(id).body.find("is a gRPC method") == std::string::npos, is_grpc);
     EXPECT_EQ(client->call(id).headers.at(":status"), c.http_status);
     EXPECT_EQ(client->call(id).status(), c.status) << c.path;
     EXPECT_EQ(client->call(id).header_blocks, 1u);

@@ -1,5 +1,7 @@
 #include "server/http2/request_headers.h"
 
+#include <utility>
+
 #include "fmt/format.h"
 #include "kvstore/request_identity.h"
 #include "server/http2/grpc_text.h"
@@ -9,6 +11,11 @@ namespace conclave::server {
 void RequestHeaders::Add(std::string_view name, std::string_view value) {
   constexpr size_t kOverhead = 32;
   list_bytes_ += name.size() + value.size() + kOverhead;
+  if (is_plain_http()) {
+    KeepHttpField(name, value);
+  } else {
+    http_fields_.clear();  // the headers of a gRPC call are copied for each call
+  }
   if (name == ":path") {
     method_ = methods_->Find(value);
     if (method_ == nullptr) Keep(kPath, value);
@@ -73,6 +80,22 @@ std::optional<RequestHeaders::Refusal> RequestHeaders::Check() const {
             "grpc: Decompressor is not installed for grpc-encoding \"{}\"", *Get(kEncoding)))};
   }
   return std::nullopt;
+}
+
+void RequestHeaders::KeepHttpField(std::string_view name, std::string_view value) {
+  if (name == ":authority" || name == "host") {
+    // FieldRules checks that the two agree.
+    if (std::exchange(has_host_, true)) return;
+    name = "host";
+  } else if (name.starts_with(':') || name == "content-length") {
+    return;
+  }
+  http_fields_.append(name).append(": ").append(value).append("\r\n");
+}
+
+std::string RequestHeaders::AsHttp1Head() const {
+  return fmt::format("{} {} HTTP/1.1\r\n{}\r\n", Get(kVerb).value_or("POST"),
+                     Get(kPath).value_or(""), http_fields_);
 }
 
 void RequestHeaders::Keep(Kept which, std::string_view value) {

@@ -44,7 +44,13 @@ class RequestHeaders {
   // Size as RFC 9113 section 6.5.2 counts it: names, values and 32 bytes for each.
   size_t list_bytes() const { return list_bytes_; }
   // Returns the memory held for the headers that are kept.
-  size_t held_bytes() const { return text_.capacity(); }
+  size_t held_bytes() const { return text_.capacity() + http_fields_.size(); }
+
+  // Returns true if the request is for an HTTP route: it has neither gRPC's content type nor the
+  // path of a method.
+  bool is_plain_http() const { return !is_grpc_ && method_ == nullptr; }
+  // Returns such a request as an HTTP/1.1 request without a body.
+  std::string AsHttp1Head() const;
 
   // Why the call cannot be served, with the HTTP status that says so to clients that are not gRPC's
   // (200 for those that are).
@@ -77,6 +83,7 @@ class RequestHeaders {
     kKeptCount,
   };
 
+  void KeepHttpField(std::string_view name, std::string_view value);
   void Keep(Kept which, std::string_view value);
   std::optional<std::string_view> Get(Kept which) const;
 
@@ -89,6 +96,8 @@ class RequestHeaders {
   FieldVerdict verdict_;
   std::array<Slot, kKeptCount> slots_;
   std::string text_;
+  std::string http_fields_;  // HTTP/1.1 header lines, kept while is_plain_http
+  bool has_host_ = false;
 };
 
 }  // namespace conclave::server

@@ -3,6 +3,7 @@
 #include <array>
 #include <string_view>
 
+#include "absl/strings/ascii.h"
 #include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "server/http2/grpc_text.h"
@@ -76,12 +77,9 @@ void AppendHttpStatus(int code, std::string* block) {
       return AppendInteger(kIndexed, kStatus200, block);
     case 400:
       return AppendInteger(kIndexed, kStatus400, block);
-    case 405:
-    case 415:
-      AppendInteger(kOnce, kNameStatus, block);
-      return AppendString(code == 405 ? "405" : "415", block);
     default:
-      CheckFailed(__FILE__, __LINE__, "a status that calls are refused with");
+      AppendInteger(kOnce, kNameStatus, block);
+      return AppendString(std::to_string(code), block);
   }
 }
 
@@ -110,6 +108,15 @@ void ResponseHeaders::AppendOnly(int http_status, const absl::Status& status, st
   AppendHttpStatus(http_status, block);
   AppendEntry(Entry::kContentType, block);
   AppendStatus(status, block);
+}
+
+void ResponseHeaders::AppendHttpHead(const HttpResponse& head, std::string* block) {
+  AppendSizeUpdate(block);
+  AppendHttpStatus(head.code, block);
+  if (!head.content_type.empty()) AppendField(kOnce, "content-type", head.content_type, block);
+  for (const auto& [name, value] : head.headers) {
+    AppendField(kOnce, absl::AsciiStrToLower(name), value, block);
+  }
 }
 
 void ResponseHeaders::AppendSizeUpdate(std::string* block) {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "server/http2/http_route.h"
 
 namespace conclave::server {
 
@@ -22,6 +23,8 @@ class ResponseHeaders {
   void AppendTrailers(const absl::Status& status, std::string* block);
   // and all of one without messages. `http_status` is one that calls are refused with.
   void AppendOnly(int http_status, const absl::Status& status, std::string* block);
+  // Appends the status and the headers of the response of an HTTP route.
+  void AppendHttpHead(const HttpResponse& head, std::string* block);
 
  private:
   // The fields that are worth an entry of the table.

@@ -30,6 +30,7 @@ ServerConnection::ServerConnection(Http2Server* server, const ServerContext* con
     : server_(server),
       context_(context),
       slot_(std::move(socket.slot)),
+      offered_http1_(socket.stream->offered_http1()),
       connection_(context->loop, std::move(socket.stream), this, OptionsOf(*context)) {
   if (context_->request_memory != nullptr) {
     connection_.SetReadLimit(context_->request_memory->read_limit());
@@ -61,7 +62,10 @@ void ServerConnection::OnBytes(std::string_view bytes) {
       return;
     case Protocol::kHttp2:
       if (!server_->ServesHttp2()) return Close();
-      if (context_->may_serve != nullptr && !*context_->may_serve) return StartLater();
+      // A client that also offered HTTP/1.1 may be a health probe, which must not wait.
+      if (context_->may_serve != nullptr && !*context_->may_serve && !offered_http1_) {
+        return StartLater();
+      }
       return Start(std::make_unique<Session>(context_, &connection_));
     case Protocol::kHttp1:
       return Start(std::make_unique<Http1Session>(context_, &connection_));

@@ -36,6 +36,7 @@ class ServerConnection : private ConnectionHandler {
   Http2Server* const server_;
   const ServerContext* const context_;
   const ConnectionLimit::Slot slot_;
+  const bool offered_http1_;
   Connection connection_;
   std::string first_bytes_;
   TimerId first_byte_timer_ = 0;               // or for the next look at whether it may be served

@@ -179,9 +179,11 @@ void Session::Send(StreamCall* call) {
   const size_t queued = call->output().size();
   if (!stream.started) {
     if (call->AwaitsRequest()) return;
-    if (queued == 0 && call->finished()) return EndStream(call);
+    if (queued == 0 && call->finished() && call->http_head() == nullptr) return EndStream(call);
     stream.started = true;
-    if (call->http_status() == kHttpStatusOk) {
+    if (call->http_head() != nullptr) {
+      response_headers_.AppendHttpHead(*call->http_head(), &block_);
+    } else if (call->http_status() == kHttpStatusOk) {
       response_headers_.AppendStart(&block_);
     } else {
       response_headers_.AppendOnly(call->http_status(), call->status(), &block_);
@@ -234,9 +236,11 @@ void Session::SendHeaderBlock(int32_t stream_id, uint8_t flags) {
 }
 
 void Session::EndStream(StreamCall* call) {
-  if (call->stream.started && call->http_status() != kHttpStatusOk) {
+  if (call->stream.started &&
+      (call->http_status() != kHttpStatusOk || call->http_head() != nullptr)) {
     // Its status has gone ahead of the words.
     SendControl(FrameType::kData, kFlagEndStream, call->stream_id(), "");
+    if (!call->input_ended()) return ResetCall(call, Http2Error::kNone);
     return CloseCall(call->stream_id());
   }
   if (call->stream.started) {

@@ -41,6 +41,7 @@ bool Session::CountInput(size_t before, size_t after) {
 
 void Session::CountHeld(const HeldInput& before, const HeldInput& after) {
   held_.partial += after.partial - before.partial;
+  held_.decoding += after.decoding - before.decoding;
   held_.other += after.other - before.other;
 }
 

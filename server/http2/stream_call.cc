@@ -39,8 +39,16 @@ void StreamCall::SetHandler(std::unique_ptr<StreamHandler> handler) {
 
 void StreamCall::Start() {
   ReportHeld();
+  if (headers_.is_plain_http()) {
+    auto http = std::make_unique<HttpStream>(&session_->context(), this, peer_);
+    http_ = http.get();
+    return SetHandler(std::move(http));
+  }
   if (const auto refusal = headers_.Check()) {
     return Refuse(refusal->http_status, refusal->status);
+  }
+  if (const auto* may_serve = session_->context().may_serve; may_serve != nullptr && !*may_serve) {
+    return Refuse(kHttpStatusOk, absl::UnavailableError("this member does not serve clients yet"));
   }
   method_ = headers_.method();
   EventLoop* const loop = session_->context().loop;
@@ -60,9 +68,8 @@ void StreamCall::Refuse(int http_status, const absl::Status& status) {
   http_status_ = http_status;
   if (http_status == kHttpStatusUnsupported) {
     // In a body, where people look.
-    output_.AppendPart(
-        fmt::format("{}\nOver HTTP/2 only gRPC is served here; for all else use HTTP/1.1.\n",
-                    MessageOf(status)));
+    output_.AppendPart(fmt::format(
+        "{}\nThis path is a gRPC method; the JSON gateway is under /v3/.\n", MessageOf(status)));
     session_->CountOutput(static_cast<int64_t>(output_.size()));
   }
   Finish(status);
@@ -76,7 +83,9 @@ bool StreamCall::TakesBody(size_t bytes, bool ends) {
 }
 
 void StreamCall::Receive(std::string_view chunk) {
-  if (open()) {
+  if (open() && http_ != nullptr) {
+    http_->OnMessage(chunk);
+  } else if (open()) {
     decoder_.SetSlowGrowth(session_->throttled() && stream.batch_bytes == 0);
     decoder_.Add(chunk);
     Deliver();
@@ -126,6 +135,12 @@ void StreamCall::EndInput() {
 
 void StreamCall::DeliverEnd() {
   if (!input_ended_ || !open() || paused_ || std::exchange(end_told_, true)) return;
+  if (http_ != nullptr) {
+    request_given_ = true;
+    session_->OnMessageCompleted();
+    http_->OnHalfClose();
+    return ReportHeld();
+  }
   if (decoder_.pending_bytes() > 0) return Finish(absl::InternalError("unexpected EOF"));
   if (method_->kind == MethodKind::kBidirectional) {
     if (handler_ != nullptr) handler_->OnHalfClose();
@@ -146,8 +161,8 @@ void StreamCall::AfterDelivery() {
 }
 
 void StreamCall::ReportHeld() {
-  HeldInput held;
-  (paused_ ? held.other : held.partial) = decoder_.held_bytes();
+  HeldInput held = http_ != nullptr ? http_->held_input() : HeldInput();
+  (paused_ ? held.other : held.partial) += decoder_.held_bytes();
   if (!request_given_ || headers_.held_bytes() > kOrdinaryHeaderBytes) {
     held.other += sizeof(StreamCall) + headers_.held_bytes();
   }
@@ -214,6 +229,21 @@ void StreamCall::SendPart(std::string part) {
   AfterOutput(size);
 }
 
+void StreamCall::SendHttpHead(HttpResponse head) {
+  http_head_ = std::make_unique<HttpResponse>(std::move(head));
+  session_->Enqueue(this);
+}
+
+void StreamCall::SendHttpBody(std::string_view bytes) {
+  output_.AppendPart(std::string(bytes));
+  AfterOutput(bytes.size());
+}
+
+void StreamCall::OnHttpInputChanged() {
+  ReportHeld();
+  session_->Enqueue(this);  // the session updates its account at the end of the turn
+}
+
 bool StreamCall::Writable() const {
   return open() && output_.size() < session_->context().http2.call_output_high_mark;
 }
@@ -239,6 +269,10 @@ void StreamCall::TellWritable() {
 
 void StreamCall::Finish(const absl::Status& status) {
   if (!open()) return;
+  // Only the limits of the connection end an HTTP request before its route has answered.
+  if (http_head_ == nullptr && headers_.is_plain_http()) {
+    SendHttpHead({.code = 429, .content_type = ""});
+  }
   finished_ = true;
   status_ = status;
   CancelTimer();
@@ -276,6 +310,7 @@ void StreamCall::Close() {
 
 void StreamCall::CloseHandler() {
   if (handler_ == nullptr) return;
+  http_ = nullptr;
   const std::unique_ptr<StreamHandler> handler = std::move(handler_);
   handler->OnClosed();
 }

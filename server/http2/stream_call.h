@@ -12,6 +12,7 @@
 
 #include "raft/base/executor.h"
 #include "server/http2/held_input.h"
+#include "server/http2/http_stream.h"
 #include "server/http2/message_decoder.h"
 #include "server/http2/output_queue.h"
 #include "server/http2/request_headers.h"
@@ -64,7 +65,9 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   bool input_ended() const { return input_ended_; }
   bool paused() const { return paused_; }
   // Returns how much the incomplete request message lacks, or 0 if its length is not known.
-  size_t missing_bytes() const { return decoder_.missing_bytes(); }
+  size_t missing_bytes() const {
+    return http_ != nullptr ? http_->missing_bytes() : decoder_.missing_bytes();
+  }
   // The stream is over, or its connection is: nothing may reach the session any more.
   void Close();
 
@@ -79,7 +82,19 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   const absl::Status& status() const { return status_; }
   int http_status() const { return http_status_; }
   // Who does not speak gRPC may not expect an answer to half a request.
-  bool AwaitsRequest() const { return http_status_ == kHttpStatusUnsupported && !input_ended_; }
+  // An HTTP route's response also waits for its head.
+  bool AwaitsRequest() const {
+    if (headers_.is_plain_http()) return http_head_ == nullptr;
+    return http_status_ == kHttpStatusUnsupported && !input_ended_;
+  }
+  // Returns the head of an HTTP route's response, or nullptr if there is none.
+  const HttpResponse* http_head() const { return http_head_.get(); }
+
+  // For HttpStream. The response is a head, then parts of the body, then Finish.
+  void SendHttpHead(HttpResponse head);
+  void SendHttpBody(std::string_view bytes);
+  // Reports the changed HttpStream::held_input to the session.
+  void OnHttpInputChanged();
 
   // Where the stream stands; the session's own notes. Windows are in bytes.
   struct StreamState {
@@ -114,6 +129,8 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   RequestHeaders headers_;
   const Method* method_ = nullptr;  // set when started
   std::unique_ptr<StreamHandler> handler_;
+  HttpStream* http_ = nullptr;  // handler_, if the request is for an HTTP route
+  std::unique_ptr<HttpResponse> http_head_;
   Instant started_at_{};
   Instant deadline_ = kNever;
   TimerId deadline_timer_ = 0;

@@ -58,9 +58,16 @@ class UnfinishedRequestsTest : public ServerTest {
         grpc += WireFrame(FrameType::kData, 0, id, message.substr(at, kFramePayloadBytesMax));
       }
     }
+    std::string route =
+        Http2Start() + WireHeaders(0, 1,
+                                   WireField(":method", "POST") + WireField(":scheme", "http") +
+                                       WireField(":path", "/size"));
+    for (size_t at = 0; at + kFramePayloadBytesMax < part.size(); at += kFramePayloadBytesMax) {
+      route += WireFrame(FrameType::kData, 0, 1, part.substr(at, kFramePayloadBytesMax));
+    }
     return {Post(kRequestBytes).substr(0, part.size()),
             "POST /size HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n80000\r\n" + part,
-            grpc, Http2Start() + WireFrame(FrameType::kHeaders, 0, 1, Fields())};
+            grpc, route, Http2Start() + WireFrame(FrameType::kHeaders, 0, 1, Fields())};
   }
 
   RawClient& Send(std::string_view bytes) {
@@ -176,6 +183,29 @@ TEST_F(UnfinishedRequestsTest, InterleavedCallsAboveTheLimitAllSucceed) {
     }
   }
   EXPECT_TRUE(waited_);
+  EXPECT_LE(peak_, kLimit);
+}
+
+TEST_F(UnfinishedRequestsTest, InterleavedHttp2PostsAboveTheLimitAllSucceed) {
+  constexpr size_t kPosts = 50;
+  std::vector<std::unique_ptr<TestClient>> clients;
+  for (int i = 0; i < 4; ++i) {
+    TestClient& client = *clients.emplace_back(NewClient());
+    for (size_t j = 0; j < kPosts; ++j) {
+      const int32_t id =
+          client.Open("/size", {{"content-type", "text/plain"}, {"content-length", "200000"}});
+      client.SendRaw(id, std::string(200'000, 'x'), true);
+    }
+  }
+  ASSERT_TRUE(RunMeasured([&] {
+    return memory_->stats().evictions > 0 ||
+           std::ranges::all_of(clients, [](const auto& c) { return c->closed_count() == kPosts; });
+  }));
+  for (const auto& client : clients) {
+    for (int32_t id = 1; id < static_cast<int32_t>(2 * kPosts); id += 2) {
+      ASSERT_EQ(client->call(id).body, "size 200000.") << id;
+    }
+  }
   EXPECT_LE(peak_, kLimit);
 }
 
