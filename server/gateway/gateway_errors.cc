@@ -1,11 +1,14 @@
 #include "server/gateway/gateway_errors.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "fmt/format.h"
 #include "raft/base/text.h"
 #include "server/gateway/json_messages.h"
 #include "server/http2/http_router.h"
+#include "server/rpc/retry_after.h"
 
 namespace conclave::server {
 
@@ -52,6 +55,11 @@ HttpResponse ErrorOf(const absl::Status& status, std::string body) {
     std::replace_if(
         words.begin(), words.end(), [](unsigned char c) { return c < ' '; }, ' ');
     response.headers.emplace_back("WWW-Authenticate", std::move(words));
+  }
+  if (std::optional<std::string> seconds = RetryAfterOf(status)) {
+    response.headers.emplace_back("Retry-After", *std::move(seconds));
+  } else if (status.message() == "etcdserver: too many requests") {
+    response.headers.emplace_back("Retry-After", "1");  // a full queue, which drains soon
   }
   return response;
 }

@@ -151,20 +151,22 @@ absl::Status ReadSetting(const std::string& key, const YAML::Node& value, LimitR
 class LimitsReader {
  public:
   void Read(const YAML::Node& root) {
-    if (!root.IsMap() || root.size() != 1 || !root.begin()->first.IsScalar() ||
-        root.begin()->first.Scalar() != "limits") {
+    if (!root.IsMap() || !root["limits"].IsDefined()) {
       return Note(root, "expected \"limits:\" and below it a list of rules, or [] for none");
     }
-    const YAML::Node list = root.begin()->second;  // the iterator gives a temporary
-    if (!list.IsSequence()) {
-      return Note(root.begin()->first,
-                  "limits: expected a list, each rule with a hyphen before it, or [] for none");
+    std::set<std::string> seen;
+    for (const auto& entry : root) {
+      const std::string key = entry.first.IsScalar() ? entry.first.Scalar() : "";
+      if (key != "limits" && key != "exempt") {
+        Note(entry.first, "there is no such section: expected limits or exempt");
+      } else if (!seen.insert(key).second) {
+        Note(entry.first, key + ": expected to be set once");
+      } else if (key == "limits") {
+        ReadRules(entry.first, entry.second);
+      } else {
+        ReadExemptions(entry.first, entry.second);
+      }
     }
-    if (list.size() > LimitRules::kRulesMax) {
-      return Note(list, fmt::format("there are {} rules: expected {} at most", list.size(),
-                                    LimitRules::kRulesMax));
-    }
-    for (const YAML::Node& rule : list) ReadRule(rule);
   }
 
   absl::StatusOr<LimitRules> Result() && {
@@ -176,6 +178,33 @@ class LimitsReader {
   }
 
  private:
+  void ReadRules(const YAML::Node& key, const YAML::Node& list) {
+    if (!list.IsSequence()) {
+      return Note(key,
+                  "limits: expected a list, each rule with a hyphen before it, or [] for none");
+    }
+    if (list.size() > LimitRules::kRulesMax) {
+      return Note(list, fmt::format("there are {} rules: expected {} at most", list.size(),
+                                    LimitRules::kRulesMax));
+    }
+    for (const YAML::Node& rule : list) ReadRule(rule);
+  }
+
+  void ReadExemptions(const YAML::Node& key, const YAML::Node& settings) {
+    constexpr std::string_view kExpected = "exempt: expected users or roles, as in roles: [root]";
+    if (!settings.IsMap()) return Note(key, kExpected);
+    for (const auto& entry : settings) {
+      const std::string kind = entry.first.IsScalar() ? entry.first.Scalar() : "";
+      if (kind != "users" && kind != "roles") return Note(entry.first, kExpected);
+      const absl::StatusOr<std::vector<std::string>> names = ItemsOf(entry.second);
+      if (!names.ok()) {
+        return Note(entry.first, fmt::format("{}: {}", kind, MessageOf(names.status())));
+      }
+      std::vector<std::string>& all = kind == "users" ? rules_.exempt.users : rules_.exempt.roles;
+      all.insert(all.end(), names->begin(), names->end());
+    }
+  }
+
   void ReadRule(const YAML::Node& node) {
     if (!node.IsMap()) {
       return Note(node, "expected a rule as in \"- per: user\" and below it \"requests: 100/s\"");

@@ -43,12 +43,19 @@ struct LimitRule {
   friend bool operator==(const LimitRule&, const LimitRule&) = default;
 };
 
+// Authenticated users whose requests are neither limited nor counted.
+struct LimitExemptions {
+  std::vector<std::string> users = {};
+  std::vector<std::string> roles = {};  // exempts every user that has one of them
+};
+
 struct LimitRules {
   static constexpr size_t kFileBytesMax = 256 << 10;
   static constexpr size_t kRulesMax = 256;
   static constexpr size_t kQuotasMax = 8;  // of requests, and of bytes, in a rule
 
   std::vector<LimitRule> rules = {};
+  LimitExemptions exempt = {};
 };
 
 // YAML or JSON in UTF-8 or UTF-16, with any line ends. InvalidArgument names the line and the cause

@@ -103,6 +103,14 @@ TEST(LimitRulesTest, QuotasAreWrittenInManyWays) {
                           Quota{3'000'000, Seconds(60)}, Quota{1 << 30, Seconds(600)}));
 }
 
+TEST(LimitRulesTest, ReadsExemptUsersAndRoles) {
+  const absl::StatusOr<LimitRules> rules =
+      ParseLimits("exempt:\n  users: [backup, deploy]\n  roles: root\nlimits: []\n");
+  ASSERT_TRUE(rules.ok()) << rules.status();
+  EXPECT_THAT(rules->exempt.users, ElementsAre("backup", "deploy"));
+  EXPECT_THAT(rules->exempt.roles, ElementsAre("root"));
+}
+
 TEST(LimitRulesTest, NoRulesMustBeMeant) {
   const absl::StatusOr<LimitRules> rules = ParseLimits("limits: []");
   ASSERT_TRUE(rules.ok()) << rules.status();
@@ -157,6 +165,11 @@ TEST(LimitRulesTest, ErrorsNameTheLineAndTheCause) {
            {rule("address: 10.0.0.0/33"), "expected a number from 0 to 32"},
            {"limits:\n  - requests: 1/s\n", "line 2: the rule does not say whose calls count"},
            {"limits:\n  - per: users\n", "line 2: per: expected user, certificate, address or all"},
+           {"limits: []\nexempt: root\n", "line 2: exempt: expected users or roles"},
+           {"limits: []\nexempt:\n  user: root\n", "line 3: exempt: expected users or roles"},
+           {"limits: []\nexempt:\n  users: []\n", "line 3: users: the list is empty"},
+           {"limits: []\nexcept: root\n", "line 2: there is no such section"},
+           {"limits: []\nlimits: []\n", "line 2: limits: expected to be set once"},
            {"limits:\n  - 100/s\n", "line 2: expected a rule as in"},
            {"limits:\n\t- per: user\n", "line 2 is indented with a tab: expected spaces"},
            {"limits:\n  - per: user\n    requests: [1/s\n", "expected YAML or JSON, but line "},

@@ -8,6 +8,7 @@
 #include "fmt/format.h"
 #include "raft/base/text.h"
 #include "server/limits/rule_counts.h"
+#include "server/rpc/retry_after.h"
 
 namespace conclave::server {
 namespace {
@@ -49,6 +50,7 @@ void RateLimits::SetRules(LimitRules rules) {
   std::vector<std::unique_ptr<RuleCounts>> before = std::exchange(rules_, {});
   by_method_.clear();
   by_address_ = false;
+  exempt_ = std::move(rules.exempt);
   for (LimitRule& rule : rules.rules) {
     const auto same = std::find_if(before.begin(), before.end(), [&](const auto& counts) {
       return counts != nullptr && counts->rule() == rule;
@@ -64,6 +66,15 @@ void RateLimits::SetRules(LimitRules rules) {
 }
 
 absl::Status RateLimits::Take(const CallSource& source, size_t bytes, Instant now, Duration* wait) {
+  return Count(source, /*requests=*/1, bytes, now, wait);
+}
+
+absl::Status RateLimits::TakeBytes(const CallSource& source, size_t bytes, Instant now) {
+  return Count(source, /*requests=*/0, bytes, now, nullptr);
+}
+
+absl::Status RateLimits::Count(const CallSource& source, size_t requests, size_t bytes, Instant now,
+                               Duration* wait) {
   if (wait != nullptr) *wait = Duration::zero();
   const auto rules = by_method_.find(ToAbsl(source.method));
   if (rules == by_method_.end()) return absl::OkStatus();
@@ -77,7 +88,7 @@ absl::Status RateLimits::Take(const CallSource& source, size_t bytes, Instant no
     if (!rule->Covers(source, ip)) continue;
     const Fitting one{rule, rule->Find(source, ip, now)};
     fitting.push_back(one);
-    const RuleCounts::Verdict verdict = rule->Judge(one.counts, bytes, now);
+    const RuleCounts::Verdict verdict = rule->Judge(one.counts, requests, bytes, now);
     if (verdict.wait > longest.wait) {
       strictest = one;
       longest = verdict;
@@ -85,9 +96,9 @@ absl::Status RateLimits::Take(const CallSource& source, size_t bytes, Instant no
   }
   if (longest.wait > Duration::zero()) {
     if (wait != nullptr) *wait = longest.wait;
-    return Refusal(strictest, longest, source);
+    return WithRetryAfter(Refusal(strictest, longest, source), longest.wait);
   }
-  for (const Fitting& one : fitting) one.rule->Add(one.counts, source, ip, bytes, now);
+  for (const Fitting& one : fitting) one.rule->Add(one.counts, source, ip, requests, bytes, now);
   return absl::OkStatus();
 }
 

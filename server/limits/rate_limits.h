@@ -33,13 +33,23 @@ class RateLimits {
 
   // Counts one request of `bytes`. ResourceExhausted if it is over a limit of any rule that fits:
   // the text says of what, and when to try again, and so does `wait` if it is given. Such a request
-  // is not counted. If nobody else asks meanwhile, it passes after that time.
+  // is not counted. If nobody else asks meanwhile, it passes after that time. The error carries the
+  // time for RetryAfterOf.
   absl::Status Take(const CallSource& source, size_t bytes, Instant now, Duration* wait = nullptr);
+  // Counts and limits only the bytes, for a message of a request that has already been counted.
+  absl::Status TakeBytes(const CallSource& source, size_t bytes, Instant now);
+
+  // Returns the users and roles for which the caller must not call Take.
+  const LimitExemptions& exempt() const { return exempt_; }
 
   // For how many sources there are counts, all rules taken together.
   size_t sources() const;
 
  private:
+  absl::Status Count(const CallSource& source, size_t requests, size_t bytes, Instant now,
+                     Duration* wait);
+
+  LimitExemptions exempt_;
   std::vector<std::unique_ptr<RuleCounts>> rules_;
   absl::flat_hash_map<std::string, std::vector<RuleCounts*>> by_method_;
   bool by_address_ = false;  // whether any rule looks at addresses

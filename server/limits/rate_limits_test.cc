@@ -11,6 +11,7 @@
 #include "fmt/format.h"
 #include "raft/base/random.h"
 #include "raft/base/test_scale.h"
+#include "server/rpc/retry_after.h"
 
 namespace conclave::server {
 namespace {
@@ -37,15 +38,25 @@ int CountPassed(RateLimits& limits, const CallSource& source, int calls, Instant
   return passed;
 }
 
+TEST(RateLimitsTest, TakeBytesIgnoresTheLimitOnRequests) {
+  RateLimits limits;
+  SetRulesOf(limits, "limits: [{per: all, requests: 2/min, bytes: 10kB/min}]");
+  EXPECT_TRUE(limits.TakeBytes(User("a"), 4000, kStart).ok());
+  EXPECT_EQ(CountPassed(limits, User("a"), 3, kStart), 2);
+  EXPECT_TRUE(limits.TakeBytes(User("a"), 4000, kStart).ok());
+  EXPECT_EQ(RetryAfterOf(limits.TakeBytes(User("a"), 4000, kStart)), "60");
+}
+
 TEST(RateLimitsTest, ARefusalNamesTheRuleAndTheTime) {
   RateLimits limits;
   SetRulesOf(limits, "limits: [{user: batch, requests: 20/s}]");
   EXPECT_EQ(CountPassed(limits, User("batch"), 30, kStart), 20);
   Duration wait{};
   const absl::Status status = limits.Take(User("batch"), 0, kStart + Milliseconds(650), &wait);
-  EXPECT_EQ(status,
-            absl::ResourceExhaustedError("conclave: rate limit of user batch: 20 requests a "
-                                         "second: try again in 0.35 s"));
+  EXPECT_EQ(status.code(), absl::StatusCode::kResourceExhausted);
+  EXPECT_EQ(status.message(),
+            "conclave: rate limit of user batch: 20 requests a second: try again in 0.35 s");
+  EXPECT_EQ(RetryAfterOf(status), "1");
   EXPECT_EQ(wait, Milliseconds(350));
   EXPECT_TRUE(limits.Take(User("other"), 0, kStart, &wait).ok());
   EXPECT_EQ(wait, Duration::zero());

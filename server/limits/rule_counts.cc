@@ -60,7 +60,8 @@ RuleCounts::Counts* RuleCounts::Find(const CallSource& source, const std::option
   return sources_.size() < sources_max_ ? nullptr : &shared_;
 }
 
-RuleCounts::Verdict RuleCounts::Judge(Counts* counts, size_t bytes, Instant now) const {
+RuleCounts::Verdict RuleCounts::Judge(Counts* counts, size_t requests, size_t bytes,
+                                      Instant now) const {
   Verdict verdict;
   if (counts == nullptr) return verdict;
   SlidingWindow* window = counts->windows.data();
@@ -70,13 +71,14 @@ RuleCounts::Verdict RuleCounts::Judge(Counts* counts, size_t bytes, Instant now)
       if (wait > verdict.wait) verdict = {wait, of, &quota};
     }
   };
-  judge(QuotaOf::kRequests, rule_.requests, 1);
+  if (requests > 0) judge(QuotaOf::kRequests, rule_.requests, requests);
+  window = counts->windows.data() + rule_.requests.size();
   judge(QuotaOf::kBytes, rule_.bytes, bytes);
   return verdict;
 }
 
 void RuleCounts::Add(Counts* counts, const CallSource& source, const std::optional<IpAddress>& ip,
-                     size_t bytes, Instant now) {
+                     size_t requests, size_t bytes, Instant now) {
   if (counts == nullptr) {
     by_use_.push_back({.key = std::string(KeyOf(source, ip)), .windows = {}});
     counts = &by_use_.back();
@@ -88,7 +90,7 @@ void RuleCounts::Add(Counts* counts, const CallSource& source, const std::option
   }
   counts->last_used = now;
   SlidingWindow* window = counts->windows.data();
-  for (const Quota& quota : rule_.requests) (window++)->Add(quota, 1, now);
+  for (const Quota& quota : rule_.requests) (window++)->Add(quota, requests, now);
   for (const Quota& quota : rule_.bytes) (window++)->Add(quota, bytes, now);
 }
 

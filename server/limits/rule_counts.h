@@ -48,9 +48,9 @@ class RuleCounts {
   // The source's counts; nullptr if it has none yet, and may have.
   Counts* Find(const CallSource& source, const std::optional<IpAddress>& ip, Instant now);
   // nullptr as Find returns it.
-  Verdict Judge(Counts* counts, size_t bytes, Instant now) const;
+  Verdict Judge(Counts* counts, size_t requests, size_t bytes, Instant now) const;
   void Add(Counts* counts, const CallSource& source, const std::optional<IpAddress>& ip,
-           size_t bytes, Instant now);
+           size_t requests, size_t bytes, Instant now);
 
   // "user batch", for the message of a refusal.
   std::string Subject(const CallSource& source, const Counts* counts) const;
