@@ -70,6 +70,12 @@ absl::Status CheckFormat(std::string_view format) {
       format, kFormat, kFormatWithUsers));
 }
 
+// Returns a number that changes whenever a user may have lost a permission. Enabling authentication
+// does not raise the revision.
+uint64_t PermissionsVersionOf(const AuthStore& auth) {
+  return auth.enabled() ? auth.revision() : 0;
+}
+
 // Counts a transaction that only reads, once it has an answer.
 template <typename Count>
 void CountRead(const TxnRequest& request, const TxnResponse& answer, Count& ranges, Count& txns) {
@@ -272,6 +278,7 @@ void MvccStore::Commit() {
   WriteOut();
   const std::vector<SharedRevisionEvents> events = keys_->drain.TakeEvents();
   if (!events.empty() && options_.recorder) options_.recorder(events);
+  watches_->SetPermissionsVersion(PermissionsVersionOf(auth_));
   if (!watches_->any_streams()) {
     watches_->PassOver(keys_->revision);
   } else if (!events.empty()) {
@@ -296,6 +303,7 @@ absl::Status MvccStore::Adopt(Engine* engine) {
   lessor_.Reload(engine);
   CHECK_MSG(position_.index >= before.index, "a snapshot older than the state it replaces");
   watches_->Reload(this);
+  watches_->SetPermissionsVersion(PermissionsVersionOf(auth_));
   return absl::OkStatus();
 }
 

@@ -30,6 +30,9 @@ absl::Status StatusOfReason(const wire::WatchResponse& response) {
     return absl::PermissionDeniedError(reason);
   }
   if (reason.find("no leader") != std::string::npos) return absl::UnavailableError(reason);
+  if (reason.find("conclave: rate limit") != std::string::npos) {
+    return absl::ResourceExhaustedError(reason);
+  }
   return absl::InvalidArgumentError(reason.empty() ? "the store has ended the watch" : reason);
 }
 

@@ -109,6 +109,7 @@ class PermissionRules {
     for (const SignInCall& sign_in : history_.sign_ins) CheckSignIn(sign_in);
     CheckEffects();
     for (const UserOperation& operation : history_.operations) CheckOperation(operation);
+    for (const UserOperation& operation : history_.operations) CheckWatch(operation);
     if (allowed_ < options_.allowed_min || refused_ < options_.refused_min ||
         history_.changes.size() < options_.changes_min) {
       report_.Invalidate(fmt::format("only {} operations allowed, {} refused, {} changes", allowed_,
@@ -356,6 +357,30 @@ class PermissionRules {
     }
     if (Says(operation.error, kOld) && !HasChanged(operation)) {
       report_.Fail("permission-old", ToText(operation, window));
+    }
+  }
+
+  // Returns the moments from the creation of the delivery's revision to its receipt.
+  std::optional<Window> WindowOf(const WatchDelivery& delivery) const {
+    if (delivery.revision < 1 || delivery.revision > log_.last_revision()) return std::nullopt;
+    const size_t first = first_of_revision_[static_cast<size_t>(delivery.revision) - 1];
+    return Window{first, std::max(first, MomentAt(delivery.received_ns))};
+  }
+
+  void CheckWatch(const UserOperation& watch) {
+    const auto always = [&](const Window& window, Certainty allowed) {
+      return All(window, [&](size_t at) { return Allowed(watch, at) == allowed; });
+    };
+    for (const WatchDelivery& event : watch.events) {
+      const std::optional<Window> window = WindowOf(event);
+      if (!window || !always(*window, Certainty::kNo)) continue;
+      report_.Fail("permission-watch-leak", fmt::format("{}\nit received revision {}",
+                                                        ToText(watch, *window), event.revision));
+      return;
+    }
+    const std::optional<Window> window = watch.denial ? WindowOf(*watch.denial) : std::nullopt;
+    if (window && always(*window, Certainty::kYes)) {
+      report_.Fail("permission-watch-canceled", ToText(watch, *window));
     }
   }
 

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -82,6 +83,12 @@ struct SignInCall {
   Identity identity;  // that it got
 };
 
+// A response that a watch received.
+struct WatchDelivery {
+  int64_t revision = 0;
+  int64_t received_ns = 0;
+};
+
 struct UserOperation {
   uint64_t process = 0;  // the client, for explanations
   std::string text;      // likewise
@@ -102,6 +109,11 @@ struct UserOperation {
   bool may_lag = false;
   std::vector<std::string> put = {};   // values that nobody else puts
   std::vector<std::string> seen = {};  // values that it was told of
+
+  // Only for watches.
+  std::vector<WatchDelivery> events = {};
+  // The cancellation for "permission denied", with the revision at which the watch was created.
+  std::optional<WatchDelivery> denial = {};
 };
 
 // All but the identity.
@@ -130,6 +142,9 @@ struct PermissionRulesOptions {
 //   permission-exceeded         an operation was carried out that was not allowed
 //   permission-refused          "permission denied" although it was allowed all the time
 //   permission-old              "revision of auth store is old" to a user that had not changed
+//   permission-watch-leak       a watch got an event that its user could not read at any moment
+//                               between the event and its delivery
+//   permission-watch-canceled   a watch was canceled although it was allowed all the time
 Report CheckPermissions(const PermissionHistory& history, const EventLog& log,
                         const PermissionRulesOptions& options = {});
 

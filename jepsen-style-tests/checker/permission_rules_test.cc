@@ -151,6 +151,33 @@ TEST(PermissionRulesTest, BothOutcomesAreRightDuringAChange) {
   }
 }
 
+TEST(PermissionRulesTest, AWatchGetsNoEventFromAfterTheRevocation) {
+  for (const bool in_time : {true, false}) {
+    Story story;
+    story.Change(Grant(Story::RoleOf("ann"), {.key = "a", .reads = true}));
+    story.Read("ann", "a");
+    if (!in_time) story.Change(Revoke(Story::RoleOf("ann"), "a"));
+    story.Store("a", "value");
+    story.now += 10;
+    if (in_time) story.Change(Revoke(Story::RoleOf("ann"), "a"));
+    story.history.operations.back().events.push_back({story.log.last_revision(), story.now + 100});
+    EXPECT_EQ(story.Anomaly(), in_time ? "" : "permission-watch-leak");
+  }
+}
+
+TEST(PermissionRulesTest, AWatchIsCanceledOnlyAfterARevocation) {
+  for (const bool revoked : {true, false}) {
+    Story story;
+    story.Change(Grant(Story::RoleOf("ann"), {.key = "a", .reads = true}));
+    story.Store("a", "value");
+    story.now += 10;
+    story.Read("ann", "a");
+    if (revoked) story.Change(Revoke(Story::RoleOf("ann"), "a"));
+    story.history.operations.back().denial = WatchDelivery{story.log.last_revision(), story.now};
+    EXPECT_EQ(story.Anomaly(), revoked ? "" : "permission-watch-canceled");
+  }
+}
+
 // However long the call took.
 TEST(PermissionRulesTest, AWriteIsJudgedAtItsPlace) {
   for (const bool in_time : {true, false}) {

@@ -538,14 +538,20 @@ void Permissions::WatchKeys(Person& person, const KeyAccess& keys) {
   session.GoToAny();
   person.stream = std::make_unique<WatchStream>(&world(), session.client(), session.member(),
                                                 /*has_leader=*/false, session.caller());
-  person.stream->Create(create, [&watch](const checker::ReceivedWatchResponse& received) {
+  person.stream->Create(create, [&watch, created = int64_t{0}](const auto& received) mutable {
     const etcdserverpb::WatchResponse& response = received.response;
     if (response.created()) {
       watch.outcome = response.canceled() ? Outcome::kFail : Outcome::kOk;
       watch.returned_ns = received.received_ns;
       watch.error = response.cancel_reason();
+      created = response.header().revision();
+    } else if (response.cancel_reason().ends_with("permission denied")) {
+      watch.denial = checker::WatchDelivery{created, received.received_ns};
     }
-    for (const auto& event : response.events()) watch.seen.push_back(event.kv().value());
+    for (const auto& event : response.events()) {
+      watch.seen.push_back(event.kv().value());
+      watch.events.push_back({event.kv().mod_revision(), received.received_ns});
+    }
   });
 }
 

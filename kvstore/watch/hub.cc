@@ -43,6 +43,12 @@ void Hub::Forget(uint64_t stream) {
   streams_.erase(stream);
 }
 
+void Hub::SetPermissionsVersion(uint64_t version) {
+  if (std::exchange(permissions_version_, version) == version) return;
+  if (SEEDED_BUG(kWatchOutlivesPermission)) return;
+  for (const auto& [number, stream] : streams_) stream->OnPermissionsChanged();
+}
+
 // ---- Which set a watcher is in. ----
 
 void Hub::Start(Watcher* watcher) {

@@ -28,6 +28,7 @@ class Hub final : public WatchHub {
   ~Hub() override;
 
   std::unique_ptr<WatchStream> NewStream(WatchSink* sink) override;
+  void SetPermissionsVersion(uint64_t version) override;
   void Publish(const std::vector<SharedRevisionEvents>& revisions) override;
   void PassOver(int64_t revision) override;
   bool any_streams() const override { return !streams_.empty(); }
@@ -97,6 +98,7 @@ class Hub final : public WatchHub {
 
   std::map<uint64_t, HubStream*> streams_;
   uint64_t next_stream_ = 0;
+  uint64_t permissions_version_ = 0;
   WatcherIndex synced_;
   UnsyncedWatchers unsynced_;
   ProgressSchedule progress_;

@@ -43,6 +43,7 @@ void HubStream::Create(const WatchCreate& create) {
   if (range.empty()) return Refuse(kEmptyRangeReason);
   if (create.watch_id != 0 && Taken(create.watch_id)) return Refuse(kDuplicateIdReason);
 
+  ExtendBounds(range);
   auto owned = std::make_unique<Watcher>();
   Watcher* const watcher = owned.get();
   watcher->stream = this;
@@ -70,6 +71,13 @@ void HubStream::Refuse(std::string_view reason) {
                .cancel_reason = std::string(reason)});
 }
 
+void HubStream::ExtendBounds(const KeyRange& range) {
+  std::string end = range.single_key ? range.begin + '\0' : range.end;
+  if (watchers_.empty() || range.begin < bounds_.begin) bounds_.begin = range.begin;
+  const bool ends_later = !bounds_.end.empty() && (end.empty() || end > bounds_.end);
+  if (watchers_.empty() || ends_later) bounds_.end = std::move(end);
+}
+
 bool HubStream::Taken(int64_t watch_id) const {
   return watchers_.contains(watch_id) || compacted_ids_.contains(watch_id);
 }
@@ -88,6 +96,26 @@ void HubStream::Cancel(int64_t watch_id) {
     return;
   }
   sink_->Send({.watch_id = watch_id, .header_revision = StoreRevision(), .canceled = true});
+}
+
+void HubStream::CancelUnless(absl::FunctionRef<bool(const KeyRange&)> allowed,
+                             std::string_view reason) {
+  // Most users may read everything between their watches, so most streams need only this check.
+  if (allowed(bounds_)) return;
+  for (auto it = watchers_.begin(); it != watchers_.end();) {
+    if (allowed(it->second->range)) {
+      ++it;
+      continue;
+    }
+    SIM_REACHED("watch.permission_lost");
+    const int64_t id = it->first;
+    hub_->Stop(it->second.get());
+    it = watchers_.erase(it);
+    sink_->Send({.watch_id = id,
+                 .header_revision = StoreRevision(),
+                 .canceled = true,
+                 .cancel_reason = std::string(reason)});
+  }
 }
 
 void HubStream::CancelCompacted(Watcher* watcher, int64_t compact_revision) {

@@ -28,6 +28,8 @@ class HubStream final : public WatchStream {
   void Create(const WatchCreate& create) override;
   void Refuse(std::string_view reason) override;
   void Cancel(int64_t watch_id) override;
+  void CancelUnless(absl::FunctionRef<bool(const KeyRange&)> allowed,
+                    std::string_view reason) override;
   void RequestProgress() override;
   void Resume() override;
   size_t watcher_count() const override { return watchers_.size(); }
@@ -35,6 +37,9 @@ class HubStream final : public WatchStream {
   // ---- For the hub. ----
 
   bool Writable() const { return sink_->Writable(); }
+  void OnPermissionsChanged() {
+    if (!watchers_.empty()) sink_->OnPermissionsChanged();
+  }
   // One response, or several fragments if the watcher asked for them and it is large.
   void SendEvents(Watcher* watcher, int64_t header_revision, std::string_view encoded_events,
                   size_t event_count);
@@ -46,6 +51,7 @@ class HubStream final : public WatchStream {
   const std::map<int64_t, std::unique_ptr<Watcher>>& watchers() const { return watchers_; }
 
  private:
+  void ExtendBounds(const KeyRange& range);
   bool Taken(int64_t watch_id) const;
   int64_t ChooseId();
   // True if everything up to the store's revision was sent and the watcher's start is not after it.
@@ -56,6 +62,7 @@ class HubStream final : public WatchStream {
   WatchSink* const sink_;
   const uint64_t number_;
   std::map<int64_t, std::unique_ptr<Watcher>> watchers_;
+  KeyRange bounds_;  // contains the ranges of all watchers
   // Of watchers that a compaction has cancelled, until the client cancels them too: etcd answers
   // that request, for which clients wait, and does not give the id to another watcher before.
   std::set<int64_t> compacted_ids_;

@@ -194,5 +194,38 @@ TEST_F(WatchCreateTest, Section67EndOfTheStreamIsSilentInEveryState) {
   EXPECT_TRUE(sink_.Take().empty());
 }
 
+class WatchPermissionTest : public HubFixture {};
+
+TEST_F(WatchPermissionTest, OneCheckCoversAllWatchersOfAnAllowedRange) {
+  for (int i = 100; i < 200; ++i) Watch({.key = "k" + std::to_string(i)});
+  std::vector<KeyRange> asked;
+  const auto allow = [&](const KeyRange& range) {
+    asked.push_back(range);
+    return true;
+  };
+  stream_->CancelUnless(allow, "denied");
+  ASSERT_EQ(asked.size(), 1u);
+  EXPECT_TRUE(asked[0].Contains("k100") && asked[0].Contains("k199"));
+  EXPECT_FALSE(asked[0].Contains("k0") || asked[0].Contains("k2"));
+  EXPECT_EQ(stream_->watcher_count(), 100u);
+}
+
+TEST_F(WatchPermissionTest, CancelsOnlyTheWatchersOfADeniedKey) {
+  for (const char* denied : {"a", "d", "z"}) {
+    Restart({});
+    Watch({.key = "c", .range_end = "e"});
+    Watch({.key = "x", .range_end = std::string(1, '\0')});
+    Watch({.key = "a"});
+    stream_->CancelUnless([&](const KeyRange& range) { return !range.Contains(denied); }, "denied");
+    const std::vector<ReceivedMessage> sent = sink_.Take();
+    ASSERT_EQ(sent.size(), 1u) << denied;
+    EXPECT_TRUE(sent[0].message.canceled);
+    EXPECT_EQ(sent[0].message.cancel_reason, "denied");
+    Put(denied, "1");
+    EXPECT_TRUE(sink_.Take().empty()) << denied;
+    EXPECT_EQ(stream_->watcher_count(), 2u);
+  }
+}
+
 }  // namespace
 }  // namespace conclave::kv

@@ -11,9 +11,11 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kvstore/mvcc/event.h"
 #include "kvstore/mvcc/history.h"
+#include "kvstore/watch/key_range.h"
 #include "raft/base/random.h"
 #include "raft/base/time.h"
 
@@ -45,6 +47,9 @@ class WatchSink {
   // False once the stream has as much queued as it may; WatchStream::Resume must be called when
   // that changes.
   virtual bool Writable() const = 0;
+  // Reports a change of users or permissions, before any later event is sent. Only streams with
+  // watchers get it. The sink may call WatchStream::CancelUnless, but must not destroy a stream.
+  virtual void OnPermissionsChanged() {}
 };
 
 struct WatchOptions {
@@ -80,6 +85,10 @@ class WatchStream {
   virtual void Refuse(std::string_view reason) = 0;
   // Sends the canceled response; an unknown id is ignored.
   virtual void Cancel(int64_t watch_id) = 0;
+  // Cancels, with `reason`, each watcher whose range is not `allowed`. A range that is allowed must
+  // imply that all its parts are, because one call may then cover all watchers.
+  virtual void CancelUnless(absl::FunctionRef<bool(const KeyRange&)> allowed,
+                            std::string_view reason) = 0;
   // Manual progress: one response with watch_id -1 if every watcher is synced, else nothing.
   virtual void RequestProgress() = 0;
   // The sink became writable again.
@@ -107,6 +116,9 @@ class WatchHub {
 
   virtual std::unique_ptr<WatchStream> NewStream(WatchSink* sink) = 0;
 
+  // Calls OnPermissionsChanged of the sinks if `version` differs from the previous one. The store
+  // calls it before it publishes events.
+  virtual void SetPermissionsVersion(uint64_t version) = 0;
   // From Store, after the revisions became visible in history: hands them to synced watchers and
   // the ring.
   virtual void Publish(const std::vector<SharedRevisionEvents>& revisions) = 0;

@@ -357,6 +357,9 @@ constexpr Story kStories[] = {
      "liveness"},
     {kRevokedLeaseRenewed, "a leader renews a lease whose revoke is committed but not applied",
      "unit test: server/stages/flow_control_test.cc"},
+    // ---- Permissions of watches. ----
+    {kWatchOutlivesPermission, "a watch continues after its user has lost the permission",
+     "permission-rules"},
     // ---- Snapshots for clients. ----
     {kSnapshotOfManyRevisions, "every piece of a saved snapshot is of the state at its own time",
      "backup-rules: lost-record"},

@@ -213,6 +213,8 @@
   /* Flow control. */                 \
   BUG(kUncommittedDefers, 186)        \
   BUG(kRevokedLeaseRenewed, 187)      \
+  /* Permissions of watches. */       \
+  BUG(kWatchOutlivesPermission, 189)  \
   /* Snapshots for clients. */        \
   BUG(kSnapshotOfManyRevisions, 190)  \
   /* Who waits through a member. */   \

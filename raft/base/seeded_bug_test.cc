@@ -102,6 +102,10 @@ TEST(SeededBugTest, IsFoundByNameAndByNumber) {
   EXPECT_EQ(FindSeededBug("vote-before-sync"), SeededBug::kVoteBeforeSync);
   EXPECT_EQ(FindSeededBug("1"), SeededBug::kVoteBeforeSync);
   EXPECT_EQ(FindSeededBug("ack-before-sync"), SeededBug::kAckBeforeSync);
+  for (const SeededBugEntry& entry : SeededBugs()) {
+    EXPECT_EQ(FindSeededBug(entry.name), entry.bug) << entry.name;
+    EXPECT_EQ(FindSeededBug(std::to_string(static_cast<int>(entry.bug))), entry.bug) << entry.name;
+  }
   for (const char* unknown : {"", "0", "01", "none", "kVoteBeforeSync", "10000"}) {
     EXPECT_EQ(FindSeededBug(unknown), std::nullopt) << unknown;
   }
@@ -111,6 +115,7 @@ TEST(SeededBugTest, IsFoundByNameAndByNumber) {
 TEST(SeededBugTest, ReleasedNumbersKeepTheirNames) {
   EXPECT_EQ(FindSeededBug("84"), FindSeededBug("full-disk-untold"));
   EXPECT_EQ(FindSeededBug("102"), FindSeededBug("quota-alarm-kept"));
+  EXPECT_EQ(FindSeededBug("189"), SeededBug::kWatchOutlivesPermission);
 }
 
 #if CONCLAVE_SIMULATION

@@ -18,6 +18,7 @@ conclave_test(conclave_api_test
     lease_service_test.cc maintenance_service_test.cc member_statuses_test.cc probes_test.cc range_budget_test.cc
     reconfiguration_check_test.cc watch_service_test.cc audited_call_test.cc auth_service_test.cc
   APART downgrade_test.cc election_service_test.cc lock_service_test.cc member_keeper_test.cc range_reply_test.cc request_identity_test.cc snapshot_service_test.cc txn_reply_test.cc
+    stream_admission_test.cc
   DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(api_seeded_bugs_test

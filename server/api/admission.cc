@@ -1,5 +1,7 @@
 #include "server/api/admission.h"
 
+#include <algorithm>
+
 #include "kvstore/errors.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
@@ -26,13 +28,35 @@ bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& p
 
 bool CheckRate(const ApiContext& context, const CallRef& call, std::string_view method,
                size_t bytes) {
-  if (context.rate_limits == nullptr) return true;
-  // Whoever shows a bad token is refused for that later.
-  if (AsksForUsers(context)) static_cast<void>(context.authentication->Identify(*call));
-  const absl::Status status =
-      context.rate_limits->Take(SourceOf(*call, method), bytes, context.node->lane()->Now());
+  const absl::Status status = CountMessage(context, *call, method, bytes);
   if (!status.ok()) call->Finish(status);
   return status.ok();
+}
+
+namespace {
+
+bool IsExempt(const ApiContext& context, const kv::Principal& principal) {
+  const LimitExemptions& exempt = context.rate_limits->exempt();
+  const kv::AuthStore& auth = context.node->store().auth();
+  if (std::ranges::find(exempt.users, principal.user) != exempt.users.end()) {
+    return auth.CheckUser(principal).ok();
+  }
+  return std::ranges::any_of(
+      exempt.roles, [&](const std::string& role) { return auth.HasRole(principal, role); });
+}
+
+}  // namespace
+
+absl::Status CountMessage(const ApiContext& context, Call& call, std::string_view method,
+                          size_t bytes, bool bytes_only) {
+  if (context.rate_limits == nullptr) return absl::OkStatus();
+  // A caller with an invalid token is counted here and rejected later.
+  const bool identified = AsksForUsers(context) && context.authentication->Identify(call).ok();
+  if (identified && IsExempt(context, call.principal())) return absl::OkStatus();
+  const CallSource source = SourceOf(call, method);
+  const Instant now = context.node->lane()->Now();
+  return bytes_only ? context.rate_limits->TakeBytes(source, bytes, now)
+                    : context.rate_limits->Take(source, bytes, now);
 }
 
 bool AsksForUsers(const ApiContext& context) { return context.node->store().auth().enabled(); }
@@ -88,6 +112,19 @@ absl::Status JudgeLease(const ApiContext& context, Call& call, int64_t lease) {
   if (keys.empty()) return absl::OkStatus();
   if (absl::Status status = JudgeForKeys(context, call); !status.ok()) return status;
   return store.auth().CheckWrites(call.principal(), keys);
+}
+
+absl::Status ReauthorizeUser(const ApiContext& context, Call& call) {
+  if (context.node->store().auth().CheckUser(call.principal()).ok()) return absl::OkStatus();
+  // The stream may have begun while authentication was disabled, or its certificate may name a user
+  // whose password has changed.
+  return Judge(context, call, Access::kUser);
+}
+
+absl::Status ReauthorizeRead(const ApiContext& context, Call& call, const kv::KeySpan& keys) {
+  if (absl::Status status = ReauthorizeUser(context, call); !status.ok()) return status;
+  return context.node->store().auth().CheckKeys(
+      call.principal(), {.uses = {{.span = keys, .use = kv::KeyUse::kGet}}, .parents = {0}});
 }
 
 void JudgeAgain(const ApiContext& context, const CallRef& call, const absl::Status& refusal,

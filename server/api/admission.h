@@ -166,6 +166,10 @@ bool CheckNotFenced(const ApiContext& context, const CallRef& call);
 // asked for too much lately (docs/limits.md).
 bool CheckRate(const ApiContext& context, const CallRef& call, std::string_view method,
                size_t bytes);
+// Counts a message of an open stream against the rate limits. Returns ResourceExhausted if it is
+// over a limit. With `bytes_only`, the message belongs to a request that CheckRate has counted.
+absl::Status CountMessage(const ApiContext& context, Call& call, std::string_view method,
+                          size_t bytes, bool bytes_only = false);
 
 // Whether users are asked for at all.
 bool AsksForUsers(const ApiContext& context);
@@ -179,6 +183,14 @@ absl::Status JudgeReads(const ApiContext& context, Call& call,
                         const std::vector<std::string>& keys);
 // Whether the caller may write the keys that hang on the lease, which renewing it keeps.
 absl::Status JudgeLease(const ApiContext& context, Call& call, int64_t lease);
+
+// ---- Authorizing an open stream again. A token that has expired since does not matter. ----
+
+// Returns an error if the stream has no user, or if the user's password has changed or the user has
+// been replaced since it authenticated.
+absl::Status ReauthorizeUser(const ApiContext& context, Call& call);
+// Also returns ErrPermissionDenied if the user may not read all of `keys`.
+absl::Status ReauthorizeRead(const ApiContext& context, Call& call, const kv::KeySpan& keys);
 
 template <typename Request>
 concept HasKeys = requires(const Request& request) {

@@ -474,10 +474,11 @@ TEST_F(AdmissionTest, AWatchIsJudgedWhenItIsCreated) {
   put.set_key("b");
   ASSERT_TRUE(api_.StatusOf("/etcdserverpb.KV/Put", put, 0, admin_).ok());
   api_.Run(Seconds(1));
-  EXPECT_EQ(watch->TakeSent<etcdserverpb::WatchResponse>().size(), 2) << "both go on";
+  const auto last = watch->TakeSent<etcdserverpb::WatchResponse>();
+  ASSERT_EQ(last.size(), 2);
+  EXPECT_TRUE(last[0].canceled() && last[1].canceled());
 }
 
-// It would go on once the member has heard that it should not have been.
 TEST_F(AdmissionTest, ALateMemberCreatesNoWatchForWhoHasLostThePermission) {
   SetUpUsers();
   Enable();

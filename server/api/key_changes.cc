@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/api/authentication.h"
+#include "server/api/queue_layout.h"
 
 namespace conclave::server {
 
@@ -13,11 +14,12 @@ constexpr Duration kUseTokenEvery = Seconds(20);
 
 }  // namespace
 
-KeyChanges::KeyChanges(const ApiContext& context, CallRef client,
+KeyChanges::KeyChanges(const ApiContext& context, CallRef client, std::string queue_name,
                        std::vector<kv::WatchCreate> watches, int64_t revision,
                        absl::AnyInvocable<void()> changed)
     : context_(context),
       client_(std::move(client)),
+      queue_name_(std::move(queue_name)),
       changed_(std::move(changed)),
       stream_(context.node->store().watches().NewStream(this)) {
   for (kv::WatchCreate& watch : watches) {
@@ -27,6 +29,7 @@ KeyChanges::KeyChanges(const ApiContext& context, CallRef client,
   context.node->WhenFenced(alive_, [this] { Tell(); });
   context.node->apply().WakeWatches();
   UseToken();
+  OnPermissionsChanged();  // they may have changed since the caller read the keys
 }
 
 KeyChanges::~KeyChanges() { context_.node->lane()->CancelTimer(timer_); }
@@ -39,6 +42,13 @@ void KeyChanges::UseToken() {
 
 void KeyChanges::Send(kv::WatchMessage message) {
   if (message.event_count > 0 || message.canceled) Tell();
+}
+
+void KeyChanges::OnPermissionsChanged() {
+  if (!AsksForUsers(context_)) return;
+  const etcdserverpb::RangeRequest queue = FirstInQueue(queue_name_);
+  const kv::KeySpan keys = kv::KeySpan::Of(queue.key(), queue.range_end());
+  if (!ReauthorizeRead(context_, *client_, keys).ok()) Tell();
 }
 
 // Later: the hub is not to be called from within its own call.

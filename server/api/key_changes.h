@@ -21,8 +21,10 @@ class KeyChanges : private kv::WatchSink {
   // Runs `changed` once, in a later turn, after the first event past `revision` that one of
   // `watches` is for; also when that cannot be known any more (the history was compacted, or this
   // member's state is wrong): a look at the keys will say more. `changed` may destroy this object.
-  KeyChanges(const ApiContext& context, CallRef client, std::vector<kv::WatchCreate> watches,
-             int64_t revision, absl::AnyInvocable<void()> changed);
+  // It also runs when the client loses the permission to read the lock or election `queue_name`.
+  KeyChanges(const ApiContext& context, CallRef client, std::string queue_name,
+             std::vector<kv::WatchCreate> watches, int64_t revision,
+             absl::AnyInvocable<void()> changed);
   ~KeyChanges() override;
   KeyChanges(const KeyChanges&) = delete;
   KeyChanges& operator=(const KeyChanges&) = delete;
@@ -30,11 +32,13 @@ class KeyChanges : private kv::WatchSink {
  private:
   void Send(kv::WatchMessage message) override;
   bool Writable() const override { return true; }
+  void OnPermissionsChanged() override;
   void Tell();
   void UseToken();
 
   const ApiContext context_;
   const CallRef client_;
+  const std::string queue_name_;
   absl::AnyInvocable<void()> changed_;
   bool told_ = false;
   TimerId timer_ = 0;

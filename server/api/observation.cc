@@ -70,7 +70,7 @@ void Observation::OnLooked(absl::StatusOr<etcdserverpb::RangeResponse> response)
       call_->Send(news);
     }
   }
-  changes_.emplace(context_, call_, std::vector{std::move(next)}, revision, [this] {
+  changes_.emplace(context_, call_, name_, std::vector{std::move(next)}, revision, [this] {
     changes_.reset();
     Look();
   });

@@ -141,7 +141,8 @@ void PlaceInQueue::OnLooked(const TxnResponse& response) {
   owns_ = ahead.kvs_size() == 0 || SEEDED_BUG(kTurnBeforeOthersLeave);
   if (owns_) return TakeTurn(response.header());
   ahead_ = ahead.kvs(0);
-  changes_.emplace(context_, call_, std::vector{WatchDeletion(key_), WatchDeletion(ahead_.key())},
+  changes_.emplace(context_, call_, request_.name,
+                   std::vector{WatchDeletion(key_), WatchDeletion(ahead_.key())},
                    response.header().revision(), [this] {
                      changes_.reset();
                      Look();

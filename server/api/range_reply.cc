@@ -355,6 +355,10 @@ class StreamedRange : public RangeInTurn {
 
   // No chunk is larger than its bound and a result, so that there is nothing to halve as etcd does.
   void OnPiece(kv::RangePiece& piece) override {
+    if (const absl::Status status = Reauthorize(); !status.ok()) {
+      Unpin();
+      return call().Finish(status);
+    }
     if (piece.bytes < chunk_bytes() / 2) keys_ = std::min(2 * keys_, kNoBound / 4);
     SendChunk(std::move(piece.kvs),
               piece.last ? EncodedHeader() + EncodedEnd(piece.count, piece.progress.more) : "");
@@ -367,6 +371,14 @@ class StreamedRange : public RangeInTurn {
       progress_.revision = 0;
     }
     GoOn();
+  }
+
+  absl::Status Reauthorize() {
+    const kv::KeySpan keys = kv::KeySpan::Of(request_.key(), request_.range_end());
+    absl::Status status = ReauthorizeRead(context(), call(), keys);
+    if (status.ok() || !request_.serializable()) return status;
+    // This member may lag behind a later grant. A retry gets the current answer.
+    return absl::UnavailableError("conclave: permissions changed during the read: read again");
   }
 
   // RangeStreamResponse, whose one field is the RangeResponse.

@@ -10,19 +10,28 @@
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 #include "server/api/leader_guard.h"
+#include "server/limits/request_elements.h"
 
 namespace conclave::server {
 
-bool ParseRequest(const CallRef& call, std::string_view bytes,
-                  google::protobuf::MessageLite& request) {
-  if (request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return true;
+absl::Status ParseWithinLimits(std::string_view bytes, google::protobuf::Message& request,
+                               size_t max_txn_ops) {
+  absl::Status status = CheckElementCount(*request.GetDescriptor(), bytes, max_txn_ops);
+  if (!status.ok()) return status;
+  if (request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return absl::OkStatus();
   // The faster way in has a bound of its own.
-  if (kv::ParseNested(bytes, kv::kNestedInRequestMax, request)) return true;
-  call->Finish(absl::InternalError(
+  if (kv::ParseNested(bytes, kv::kNestedInRequestMax, request)) return absl::OkStatus();
+  return absl::InternalError(
       fmt::format("grpc: error unmarshalling request: malformed {}, or one with more than {} "
                   "messages inside each other",
-                  request.GetTypeName(), kv::kNestedInRequestMax)));
-  return false;
+                  request.GetTypeName(), kv::kNestedInRequestMax));
+}
+
+bool ParseRequest(const CallRef& call, std::string_view bytes, google::protobuf::Message& request,
+                  size_t max_txn_ops) {
+  const absl::Status status = ParseWithinLimits(bytes, request, max_txn_ops);
+  if (!status.ok()) call->Finish(status);
+  return status.ok();
 }
 
 namespace {

@@ -74,9 +74,13 @@ struct ApiContext {
 };
 
 // Parses `bytes` into `request`; on failure ends the call with Internal, as grpc does, and returns
-// false.
-bool ParseRequest(const CallRef& call, std::string_view bytes,
-                  google::protobuf::MessageLite& request);
+// false. A request with too many elements fails as in CheckElementCount. Only transactions need
+// `max_txn_ops`.
+bool ParseRequest(const CallRef& call, std::string_view bytes, google::protobuf::Message& request,
+                  size_t max_txn_ops = 0);
+// Parses `bytes` into `request`, and returns the error with which ParseRequest would end the call.
+absl::Status ParseWithinLimits(std::string_view bytes, google::protobuf::Message& request,
+                               size_t max_txn_ops);
 
 // Of a unary call: false, with the call ended by ErrNoLeader, if the client asked for a leader
 // (metadata "hasleader") and none is known.
@@ -178,9 +182,9 @@ CallRef Audited(const ApiContext& context, const CallRef& call, const std::strin
   if (context.audit_log == nullptr) return call;
   if constexpr (std::is_same_v<Request, grpc::health::v1::HealthCheckRequest>) return call;
   if constexpr (std::is_same_v<Request, grpc::health::v1::HealthListRequest>) return call;
-  const auto parse = [bytes = std::string(bytes)]() -> std::unique_ptr<google::protobuf::Message> {
+  const auto parse = [bytes = std::string(bytes), ops = context.options->max_txn_ops]() {
     auto request = std::make_unique<Request>();
-    return kv::ParseNested(bytes, kv::kNestedInRequestMax, *request) ? std::move(request) : nullptr;
+    return ParseWithinLimits(bytes, *request, ops).ok() ? std::move(request) : nullptr;
   };
   return std::make_shared<AuditedCall>(context.audit_log, context.node->lane(), call, path, parse);
 }
@@ -196,7 +200,7 @@ void AddUnary(DispatchTable& table, std::string path, const ApiContext& context,
                    const CallRef call = Audited<Request>(context, from, path, bytes);
                    if (!CheckRate(context, call, path, bytes.size())) return;
                    Request request;
-                   if (!ParseRequest(call, bytes, request)) return;
+                   if (!ParseRequest(call, bytes, request, context.options->max_txn_ops)) return;
                    const Policy policy = PolicyOf(request);
                    if (!CheckServed(context, call, policy)) return;
                    if (!policy.leaderless && !CheckLeader(context, call)) return;

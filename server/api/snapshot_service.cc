@@ -121,6 +121,9 @@ class SnapshotReply : public PacedAnswer {
   void OnRead(absl::StatusOr<SnapshotStream::Piece>& piece) {
     if (!call().open()) return;
     if (!piece.ok()) return End(piece.status());
+    absl::Status allowed = ReauthorizeUser(context(), call());
+    if (allowed.ok()) allowed = context().node->store().auth().CheckRoot(call().principal());
+    if (!allowed.ok()) return End(allowed);
     for (std::string& message : piece->messages) SendMessage(std::move(message));
     if (piece->last) return End(absl::OkStatus());
     Rest();

@@ -60,8 +60,9 @@ TestApiMember::TestApiMember(TestApi* api, Node* node, const ApiOptions* options
 
 TestApiMember::~TestApiMember() { node_->SetObserver(nullptr); }
 
-TestApi::TestApi(size_t members, const ApiOptions& options, const MemberKeeperOptions& membership)
-    : options_(options), membership_(membership), cluster_(members, /*seed=*/1) {
+TestApi::TestApi(size_t members, const ApiOptions& options, const MemberKeeperOptions& membership,
+                 const NodeOptions& nodes)
+    : options_(options), membership_(membership), cluster_(members, /*seed=*/1, nodes) {
   for (size_t i = 0; i < members; ++i) {
     members_.push_back(
         std::make_unique<TestApiMember>(this, &cluster_.node(i), &options_, membership_));

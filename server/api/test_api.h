@@ -88,7 +88,7 @@ class TestApi {
 
   // Has a leader that every member knows.
   explicit TestApi(size_t members = 1, const ApiOptions& options = {},
-                   const MemberKeeperOptions& membership = {});
+                   const MemberKeeperOptions& membership = {}, const NodeOptions& nodes = {});
   ~TestApi();
 
   // Starts a further member, which must have been added; returns its index.

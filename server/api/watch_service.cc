@@ -39,16 +39,20 @@ kv::WatchCreate FromRequest(WatchCreateRequest& request) {
   return create;
 }
 
+kv::KeySpan WatchedSpan(const kv::KeyRange& range) {
+  return {.begin = range.begin,
+          .end = range.end,
+          .single = range.single_key,
+          .unbounded = !range.single_key && range.end.empty()};
+}
+
 // The range that is judged is the one that is watched: an empty key means the smallest.
 absl::Status JudgeWatch(const ApiContext& context, Call& call, const kv::WatchCreate& create) {
   if (!AsksForUsers(context)) return absl::OkStatus();
   const kv::KeyRange range = kv::WatchedRange(create.key, create.range_end);
-  const kv::KeySpan span{.begin = range.begin,
-                         .end = range.end,
-                         .single = range.single_key,
-                         .unbounded = !range.single_key && range.end.empty()};
-  return JudgeKeys(context, call,
-                   {.uses = {{.span = span, .use = kv::KeyUse::kGet}}, .parents = {0}});
+  return JudgeKeys(
+      context, call,
+      {.uses = {{.span = WatchedSpan(range), .use = kv::KeyUse::kGet}}, .parents = {0}});
 }
 
 // Of the caller, and not because the question could not be answered.
@@ -62,6 +66,7 @@ std::string GoErrorText(const absl::Status& status) {
   std::string_view code = "InvalidArgument";
   if (absl::IsPermissionDenied(status)) code = "PermissionDenied";
   if (absl::IsUnauthenticated(status)) code = "Unauthenticated";
+  if (absl::IsResourceExhausted(status)) code = "ResourceExhausted";
   return fmt::format("rpc error: code = {} desc = {}", code, MessageOf(status));
 }
 
@@ -76,8 +81,8 @@ constexpr char kCompactRevisionTag = kv::WireTag(5, kv::kVarintWire);
 constexpr char kCancelReasonTag = kv::WireTag(6, kv::kLengthDelimitedWire);
 constexpr char kFragmentTag = kv::WireTag(7, kv::kVarintWire);
 
-// A watch is judged when it is created, and goes on whatever its user may do later. While one is
-// judged again the client's later messages wait, for they are to be answered in order.
+// A watch is authorized when it is created, and again after every change of users or permissions.
+// While a creation is being authorized, later messages wait, because they are answered in order.
 class WatchCall : public StreamHandler, private kv::WatchSink {
  public:
   WatchCall(const ApiContext& context, CallRef call)
@@ -88,8 +93,8 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   void OnMessage(std::string_view bytes) override {
     WatchRequest request;
     if (!ParseRequest(call_, bytes, request)) return;
-    if (judging_) return waiting_.push_back(std::move(request));
-    Handle(request);
+    if (judging_) return waiting_.push_back({std::move(request), bytes.size()});
+    Handle(request, bytes.size());
   }
 
   void OnWritable() override {
@@ -105,16 +110,17 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   }
 
  private:
-  void Handle(WatchRequest& request) {
+  void Handle(WatchRequest& request, size_t bytes) {
     switch (request.request_union_case()) {
       case WatchRequest::kCreateRequest:
-        CreateIfAllowed(FromRequest(*request.mutable_create_request()));
+        CreateWithinLimits(FromRequest(*request.mutable_create_request()), bytes);
         break;
       case WatchRequest::kCancelRequest:
         stream_->Cancel(request.cancel_request().watch_id());
         break;
       case WatchRequest::kProgressRequest:
-        stream_->RequestProgress();
+        // The protocol cannot reject this request, but allows it to go unanswered.
+        if (CountMessage(context_, *call_, kPath, bytes).ok()) stream_->RequestProgress();
         break;
       case WatchRequest::REQUEST_UNION_NOT_SET:
         break;  // ignored silently
@@ -127,8 +133,15 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     context_.node->apply().WakeWatches();
   }
 
-  // After a linearizable read: a member that lags behind would let in somebody who has lost the
-  // permission, and the watch would go on.
+  // Opening the stream has counted as a request, which covers the stream's first watch.
+  void CreateWithinLimits(const kv::WatchCreate& create, size_t bytes) {
+    const bool first = !std::exchange(any_create_, true);
+    const absl::Status status = CountMessage(context_, *call_, kPath, bytes, /*bytes_only=*/first);
+    status.ok() ? CreateIfAllowed(create) : Reject(create, status);
+  }
+
+  // Authorizes after a linearizable read, because a lagging member would otherwise send events to a
+  // user who has already lost the permission.
   void CreateIfAllowed(const kv::WatchCreate& create) {
     if (!AsksForUsers(context_)) return OnAllowed(create);
     judging_ = true;
@@ -146,6 +159,28 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     stream_->Create(create);
   }
 
+  void Reject(const kv::WatchCreate& create, const absl::Status& status) {
+    WriteDown(create, status);
+    stream_->Refuse(GoErrorText(status));
+  }
+
+  void OnPermissionsChanged() override {
+    if (!call_->open()) return;
+    if (!ReauthorizeUser(context_, *call_).ok()) {
+      // A stream's token is fixed. On Unavailable, clients open a new stream with a new token and
+      // resume their watches. A client without valid credentials gets its error there.
+      SIM_REACHED("api.watch.identity_lost");
+      return call_->Finish(absl::UnavailableError(
+          "conclave: the watch stream has no valid credentials: authenticate and watch again"));
+    }
+    static const std::string reason = GoErrorText(kv::ErrPermissionDenied());
+    stream_->CancelUnless(
+        [this](const kv::KeyRange& range) {
+          return ReauthorizeRead(context_, *call_, WatchedSpan(range)).ok();
+        },
+        reason);
+  }
+
   void WriteDown(const kv::WatchCreate& create, const absl::Status& verdict) {
     if (context_.audit_log == nullptr) return;
     WatchRequest request;
@@ -158,23 +193,22 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     if (verdict.ok()) {
       OnAllowed(create);
     } else if (IsRefusal(verdict)) {
-      WriteDown(create, verdict);
-      stream_->Refuse(GoErrorText(verdict));
+      Reject(create, verdict);
     } else {  // nobody could say: the client asks again elsewhere
       return call_->Finish(verdict);
     }
     judging_ = false;
     while (!judging_ && !waiting_.empty()) {
-      WatchRequest next = std::move(waiting_.front());
+      auto [next, bytes] = std::move(waiting_.front());
       waiting_.pop_front();
-      Handle(next);
+      Handle(next, bytes);
     }
     if (!judging_ && call_->Writable()) call_->ResumeReading();
     context_.node->apply().WakeWatches();
   }
 
   void Send(kv::WatchMessage message) override {
-    if (call_ == nullptr) return;
+    if (call_ == nullptr || !call_->open()) return;
     // Field by field into one buffer, for there may be a thousand of these for each put. The events
     // are encoded once for all watchers, and are the last field.
     bytes_.clear();
@@ -208,7 +242,9 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   CallRef call_;
   std::unique_ptr<kv::WatchStream> stream_;
   bool judging_ = false;
-  std::deque<WatchRequest> waiting_;  // while judging_; what had been sent before reading paused
+  bool any_create_ = false;
+  // Requests that arrived while judging_, before reading paused, with their sizes in bytes.
+  std::deque<std::pair<WatchRequest, size_t>> waiting_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::string bytes_;  // scratch
   std::string header_;
