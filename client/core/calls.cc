@@ -147,6 +147,9 @@ Co<absl::StatusOr<std::string>> Calls::Authenticate() {
   request.set_password(password_);
   CallSpec spec{.method = "/etcdserverpb.Auth/Authenticate",
                 .message = request.SerializeAsString(),
+                // A member without a leader can still check the password, for calls that need none.
+                // That is the last resort, because only that member knows the token.
+                .needs_leader = endpoints_.count() > 1,
                 .anonymous = true};
   Co<absl::StatusOr<Reply>> call = Call(std::move(spec));
   const absl::StatusOr<Reply> reply = co_await call;
