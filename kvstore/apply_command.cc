@@ -79,6 +79,9 @@ ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) 
       return ApplyMemberUpdate(command.request);
     case CommandKind::kAuth:
       return ApplyAuth(command.request);
+    case CommandKind::kAuthUpgrade:
+      auth_.Upgrade(keys_->drain.batch());
+      return {};
   }
   EndForEntry("command that this version knows");
 }

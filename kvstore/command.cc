@@ -50,6 +50,7 @@ bool IsKnown(CommandKind kind) {
     case CommandKind::kQuotaAlarm:
     case CommandKind::kDivergenceAlarm:
     case CommandKind::kAuth:
+    case CommandKind::kAuthUpgrade:
       return true;
   }
   return false;

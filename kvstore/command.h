@@ -43,6 +43,8 @@ enum class CommandKind : uint8_t {
       15,  // etcdserverpb.AlarmRequest of CORRUPT, from the leader (docs/integrity.md)
   // Only once every member understands it: one that does not ends when it applies it.
   kAuth = 16,  // conclavepb.AuthChange
+  // Likewise. Has no request; see AuthStore::Upgrade.
+  kAuthUpgrade = 17,
 };
 
 struct CommandHeader {

@@ -119,6 +119,8 @@ bool ParsesAsIts(CommandKind kind, std::string_view request) {
       return ParsesAs<etcdserverpb::MemberUpdateRequest>(request);
     case CommandKind::kAuth:
       return ParsesAs<conclavepb::AuthChange>(request);
+    case CommandKind::kAuthUpgrade:
+      return request.empty();
   }
   return false;
 }

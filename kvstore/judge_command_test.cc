@@ -58,7 +58,22 @@ class JudgeCommandTest : public testing::TestWithParam<EngineKind> {
     return store_.RunFor(principal, CommandKind::kPut, request).status;
   }
 
-  TestStore store_{GetParam()};
+  void Upgrade() {
+    // A message without fields, for a command without a request.
+    const etcdserverpb::StatusRequest empty;
+    ASSERT_TRUE(store_.RunFor(Principal::Member(), CommandKind::kAuthUpgrade, empty).status.ok());
+  }
+  // Returns the revision of the write, or 0 if its id belongs to another request.
+  int64_t PutOnce(std::string_view user, std::string_view id, uint64_t fingerprint) {
+    PutRequest request;
+    request.set_key("a");
+    const ApplyResult result =
+        store_.RunFor(Of(user), CommandKind::kPut, request, {.id = id, .fingerprint = fingerprint});
+    if (result.status == ErrRequestIdReused()) return 0;
+    return std::get<etcdserverpb::PutResponse>(result.response).header().revision();
+  }
+
+  TestStore store_{GetParam(), {.watch = {}, .results = {.results_max = 3}}};
 };
 
 INSTANTIATE_TEST_SUITE_P(Engines, JudgeCommandTest,
@@ -84,6 +99,27 @@ TEST_P(JudgeCommandTest, NobodyIsGivenTheResultOfAnothersRequest) {
   EXPECT_EQ(store_.RunFor(Of("alice"), CommandKind::kTxn, txn, identity).status,
             ErrPermissionDenied());
   EXPECT_TRUE(store_.RunFor(Of("root"), CommandKind::kTxn, txn, identity).status.ok());
+}
+
+TEST_P(JudgeCommandTest, UsersShareRequestIdsInEntriesBeforeTheUpgrade) {
+  EXPECT_EQ(PutOnce("root", "sixteen-bytes-id", 1), 2);
+  EXPECT_EQ(PutOnce("alice", "sixteen-bytes-id", 2), 0);
+  Upgrade();
+  EXPECT_EQ(PutOnce("root", "sixteen-bytes-id", 1), 2);
+}
+
+TEST_P(JudgeCommandTest, AUsersResultOutlivesARestartAndTheOtherUsersResult) {
+  Upgrade();
+  EXPECT_EQ(PutOnce("root", "sixteen-bytes-id", 1), 2);
+  EXPECT_EQ(PutOnce("alice", "sixteen-bytes-id", 2), 3);
+  store_.Restart();
+  EXPECT_EQ(store_.engine().Get(kFormatKey), kFormatWithUserScopes);
+  EXPECT_EQ(PutOnce("root", "sixteen-bytes-id", 1), 2);
+  EXPECT_EQ(PutOnce("root", "the-second-request", 1), 4);
+  EXPECT_EQ(PutOnce("root", "evicts-the-first-one", 1), 5);
+  EXPECT_EQ(PutOnce("alice", "sixteen-bytes-id", 2), 3);
+  EXPECT_EQ(PutOnce("root", "evicts-that-of-alice", 1), 6);
+  EXPECT_EQ(PutOnce("alice", "sixteen-bytes-id", 2), 7);
 }
 
 TEST_P(JudgeCommandTest, ALeaseBelongsToWhoeverMayWriteItsKeys) {

@@ -62,12 +62,14 @@ absl::StatusOr<Installed> ReadInstalled(const Engine& engine) {
 absl::Status NoStore() { return CorruptEntry("state", kFormatKey, "it to be there"); }
 
 absl::Status CheckFormat(std::string_view format) {
-  if (format == kFormat || format == kFormatWithUsers) return absl::OkStatus();
+  if (format == kFormat || format == kFormatWithUsers || format == kFormatWithUserScopes) {
+    return absl::OkStatus();
+  }
   return absl::DataLossError(fmt::format(
-      "the store has format {}, this version reads only formats {} and {}: start the version of "
-      "conclave that wrote it, or remove this member and add it anew with an empty data "
+      "the store has format {}, this version reads only formats {}, {} and {}: start the version "
+      "of conclave that wrote it, or remove this member and add it anew with an empty data "
       "directory",
-      format, kFormat, kFormatWithUsers));
+      format, kFormat, kFormatWithUsers, kFormatWithUserScopes));
 }
 
 // Returns a number that changes whenever a user may have lost a permission. Enabling authentication
@@ -243,17 +245,19 @@ ApplyResult MvccStore::ApplyEncoded(uint64_t index, std::string_view command, bo
 
 ApplyResult MvccStore::ApplyOnce(uint64_t index, const Command& command, bool want_response) {
   if (results_.unwritten_bytes() > kUnwrittenResultBytesMax) WriteOut();
-  if (!SEEDED_BUG(kResultNotConsulted)) {
-    if (std::optional<ApplyResult> known = results_.Find(command, want_response)) {
-      return *std::move(known);
-    }
+  const bool scoped = auth_.upgraded() && command.principal.present() &&
+                      !command.principal.is_member() && !SEEDED_BUG(kUsersShareRequestIds);
+  const ResultTable::Slot slot = results_.Locate(
+      command.identity.id, scoped ? std::optional(command.principal.user) : std::nullopt);
+  if (slot.row && !SEEDED_BUG(kResultNotConsulted)) {
+    return ResultTable::Repeat(slot, command, want_response);
   }
   // With its response on every member, for it is part of the state, unless that is too large to be
   // kept: where nobody waits for it, it is made no further than that.
   if (!want_response) answer_ = ReadAllowance::OfAnswer(options_.results.response_bytes_max);
   ApplyResult result = ApplyCommand(command, /*want_response=*/true);
   if (cold_) return result;
-  results_.Keep(index, command, result, keys_->drain.batch());
+  results_.Keep(slot, index, command, result, keys_->drain.batch());
   return result;
 }
 

@@ -20,12 +20,14 @@ namespace {
 // What a row and its place take up in the engine beside the id and the body.
 constexpr uint64_t kRowOverhead = 64;
 constexpr size_t kPlacesReadAhead = 256;
+constexpr uint8_t kOwnerFlag = 0x80;  // in the byte of the kind
 
 struct Row {
   uint64_t index = 0;
   uint64_t fingerprint = 0;
   CommandKind kind = CommandKind::kPut;
   absl::StatusCode code = absl::StatusCode::kOk;
+  std::optional<std::string_view> owner;
   std::string_view body;
 };
 
@@ -41,8 +43,12 @@ void SetRow(const Row& row, std::string& out) {
   out.clear();
   PutFixed64(out, row.index);
   PutFixed64(out, row.fingerprint);
-  PutByte(out, static_cast<uint8_t>(row.kind));
+  PutByte(out, static_cast<uint8_t>(static_cast<uint8_t>(row.kind) | (row.owner ? kOwnerFlag : 0)));
   PutByte(out, static_cast<uint8_t>(row.code));
+  if (row.owner) {
+    PutVarint(out, row.owner->size());
+    out.append(*row.owner);
+  }
   out.append(row.body);
 }
 
@@ -55,8 +61,10 @@ Row ReadRow(std::string_view bytes, std::string_view id) {
   Row row;
   row.index = in.Fixed64();
   row.fingerprint = in.Fixed64();
-  row.kind = static_cast<CommandKind>(in.Byte());
+  const uint8_t kind = in.Byte();
+  row.kind = static_cast<CommandKind>(kind & ~kOwnerFlag);
   row.code = static_cast<absl::StatusCode>(in.Byte());
+  if ((kind & kOwnerFlag) != 0) row.owner = in.Take(in.Varint());
   row.body = in.Take(in.remaining());
   if (!in.finished()) EndForCorruptResult(id, "an index, a kind of command and its answer");
   return row;
@@ -130,10 +138,23 @@ std::optional<std::string> ResultTable::RowOf(std::string_view id) const {
   return row;
 }
 
-std::optional<ApplyResult> ResultTable::Find(const Command& command, bool want_response) const {
-  const std::optional<std::string> bytes = RowOf(command.identity.id);
-  if (!bytes) return std::nullopt;
-  const Row row = ReadRow(*bytes, command.identity.id);
+ResultTable::Slot ResultTable::Locate(std::string_view id,
+                                      std::optional<std::string_view> user) const {
+  Slot first{.name = std::string(id), .user = user, .row = RowOf(id)};
+  if (!user) return first;
+  const std::optional<std::string_view> owner =
+      first.row ? ReadRow(*first.row, id).owner : std::nullopt;
+  if (owner == user) return first;
+  // Also read if the first row is missing, because the other user's row is evicted earlier.
+  Slot own{.name = fmt::format("{} {}", id, *user), .user = user, .row = std::nullopt};
+  own.row = RowOf(own.name);
+  if (!own.row && !owner) return first;
+  SIM_REACHED("kv.result.id_of_two_users");
+  return own;
+}
+
+ApplyResult ResultTable::Repeat(const Slot& slot, const Command& command, bool want_response) {
+  const Row row = ReadRow(*slot.row, command.identity.id);
   ApplyResult result;
   const bool same =
       row.fingerprint == command.identity.fingerprint && row.kind == command.header.kind;
@@ -151,14 +172,15 @@ std::optional<ApplyResult> ResultTable::Find(const Command& command, bool want_r
   return result;
 }
 
-std::string_view ResultTable::Keep(uint64_t index, const Command& command,
+std::string_view ResultTable::Keep(const Slot& slot, uint64_t index, const Command& command,
                                    const ApplyResult& result, WriteBatch& batch) {
-  const std::string_view id = command.identity.id;
+  const std::string_view id = slot.name;
   const absl::StatusOr<std::string> body = BodyOf(result, options_.response_bytes_max);
   SetRow({.index = index,
           .fingerprint = command.identity.fingerprint,
           .kind = command.header.kind,
           .code = body.status().code(),
+          .owner = slot.user,
           .body = body.ok() ? std::string_view(*body) : MessageOf(body.status())},
          row_);
   Place place{

@@ -7,11 +7,15 @@
 //
 // In the engine (numbers little-endian where nothing else is said):
 //
-//   q <id>                  a result: index of its entry (8), fingerprint (8), kind (1), code (1),
-//   and
-//                           the response if the code is OK, else the error's text
-//   o <index, big-endian>   the order of results: what the result counts (4), its id
+//   q <name>                a result: index of its entry (8), fingerprint (8), kind (1; plus 128 if
+//                           it has an owner), code (1), the size of the owner's name (varint) and
+//                           that name if it has one, and the response if the code is OK, else the
+//                           error's text
+//   o <index, big-endian>   the order of results: what the result counts (4), its name
 //   m/results               how many (8), what they count (8), the oldest index that is kept (8)
+//
+// The name of a result is its request id. If another user owns that row, it is "<id> <user>": no id
+// has a space. A retry therefore finds its result even if authentication was switched in between.
 #pragma once
 
 #include <cstddef>
@@ -37,16 +41,26 @@ class ResultTable {
   // Stands on this engine from now on, which must outlive it. DataLoss if what it holds is damaged.
   absl::Status Load(const Engine* engine);
 
-  // What becomes of a command with an identity if its id has a result: that result, without the
-  // response unless `want_response`, or ErrRequestIdReused if it is another request's. nullopt: the
-  // id has none, the command is to be carried out. Fatal if the engine's row is damaged.
-  std::optional<ApplyResult> Find(const Command& command, bool want_response) const;
+  // Where the result of a request is stored, or will be.
+  struct Slot {
+    std::string name;
+    std::optional<std::string_view> user;
+    std::optional<std::string> row;  // nullopt: the request is new
+  };
+  // Returns the slot of `id` for `user`, who sees no row of another user. A row without an owner is
+  // visible to all, and a request without a user sees the row of any owner. Fatal if a row is
+  // damaged.
+  Slot Locate(std::string_view id, std::optional<std::string_view> user) const;
 
-  // The command at `index`, whose id has no result, came to `result`, with its response. Takes the
+  // Returns the result in a slot that has a row, without the response unless `want_response`, or
+  // ErrRequestIdReused if it is the result of another request.
+  static ApplyResult Repeat(const Slot& slot, const Command& command, bool want_response);
+
+  // The command at `index`, whose slot is empty, came to `result`, with its response. Takes the
   // oldest results out while there are more than the bounds allow. Returns the new row: together
   // with `index` it decides all that changes here. Good until the next call.
-  std::string_view Keep(uint64_t index, const Command& command, const ApplyResult& result,
-                        WriteBatch& batch);
+  std::string_view Keep(const Slot& slot, uint64_t index, const Command& command,
+                        const ApplyResult& result, WriteBatch& batch);
 
   // Of the rows that the engine does not hold yet.
   size_t unwritten_bytes() const { return unwritten_bytes_; }

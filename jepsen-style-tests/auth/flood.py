@@ -1,5 +1,6 @@
 """Somebody who tries one password after the other, many at a time."""
 
+import itertools
 import threading
 
 import grpc
@@ -19,6 +20,7 @@ class Flood:
         self._caller = Caller(member)
         self._lock = threading.Lock()
         self._over = False
+        self._guesses = itertools.count()  # identical ones would share a comparison
 
     def __enter__(self) -> "Flood":
         for _ in range(AT_ONCE):
@@ -35,7 +37,7 @@ class Flood:
                    f"{compared} wrong passwords compared and {refused} refused")
 
     def _try(self) -> None:
-        self._caller.later("Auth.Authenticate", name="ada", password="wrong").add_done_callback(self._count)
+        self._caller.later("Auth.Authenticate", name="ada", password=f"wrong{next(self._guesses)}").add_done_callback(self._count)
 
     def _count(self, answer: grpc.Future) -> None:
         if self._over:

@@ -37,6 +37,7 @@ INCREMENTS = 10  # by each thread of the driver, between two kills
 SEED = 1
 OTHER_ADDRESS = "127.0.0.2"
 SIGN_INS = 5
+IDENTICAL_LOGINS = 100
 
 
 def keys(prefix: str, kind: str = "READWRITE") -> dict:
@@ -170,6 +171,14 @@ def client_library(program: str, cluster: Cluster) -> None:
     assert cluster.binary.kind != "conclave" or done["sum"] == done["increments"], "the sum is wrong"
 
 
+def identical_logins(member: Member) -> None:
+    """More simultaneous logins than an address may queue all succeed if they are identical."""
+    with Caller(member) as nobody:
+        for login in [nobody.later("Auth.Authenticate", name="ada", password=password_of("ada")) for _ in range(IDENTICAL_LOGINS)]:
+            assert rpc.response_type("Auth.Authenticate").FromString(login.result()).token
+    print(f"{IDENTICAL_LOGINS} identical logins at once all got a token", flush=True)
+
+
 def sign_in_from_elsewhere(member: Member) -> float:
     """Signs in from another address, by curl, which gRPC cannot; returns how many seconds it took."""
     message = message_of("Auth.Authenticate", name="ada", password=password_of("ada")).SerializeToString()
@@ -294,6 +303,7 @@ def main() -> int:
         kills(cluster)
         by_snapshot(cluster)
         client_library(options.driver, cluster)
+        identical_logins(leader_of(cluster))
         wrong_passwords(cluster, options.timing)
         no_password_is_written(options.wal, cluster)
     signed_tokens(binary)

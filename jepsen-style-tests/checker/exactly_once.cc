@@ -31,6 +31,9 @@ class ExactlyOnce {
 
   void Check(const OnceWrite& write) {
     CheckEffect(write);
+    if (write.rejected_for_other_user) {
+      Fail("other-users-id", write, "it was rejected because another user had used its id");
+    }
     for (const RepeatedRequest& repeated : write.repeated) CheckRepeated(write, repeated);
   }
 

@@ -34,6 +34,8 @@ struct OnceWrite {
   std::vector<RepeatedRequest> repeated = {};
   int64_t called_ns = 0;  // the first attempt
   int64_t returned_ns = kNeverReturned;
+  // It was rejected as the reuse of an id that only another user had used.
+  bool rejected_for_other_user = false;
 };
 
 // Names of anomalies, in the order in which they are looked for in each write:
@@ -41,6 +43,7 @@ struct OnceWrite {
 //   lost                acknowledged, and no revision put it
 //   wrong-revision      ... another revision than was acknowledged
 //   refused-yet-applied its outcome is kFail, and a revision put it
+//   other-users-id      it was rejected because another user had used its id
 //   other-answer        the same request got another answer later, or was refused as another one
 //   reused-id-answered  another request under its id was not refused as such
 // Invalid with fewer than `ok_writes_min` acknowledged writes.

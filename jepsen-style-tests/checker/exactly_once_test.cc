@@ -65,6 +65,7 @@ TEST(ExactlyOnceTest, EveryDamageIsFound) {
       {"lost", [](GoodHistory& h) { h.revisions[0] = {PutOf("a", "7")}; }},
       {"wrong-revision", [](GoodHistory& h) { h.writes[1].revision = 2; }},
       {"refused-yet-applied", [](GoodHistory& h) { h.revisions.push_back({PutOf("b", "4")}); }},
+      {"other-users-id", [](GoodHistory& h) { h.writes[3].rejected_for_other_user = true; }},
       {"other-answer", [](GoodHistory& h) { h.writes[0].repeated[0].response = "r4"; }},
       {"other-answer",
        [](GoodHistory& h) {

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Long-running commands of conclavectl authenticate again when their token is rejected, or fail with a message.
+Commands that need no quorum can authenticate without one.
 
     token_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
 
@@ -9,10 +10,11 @@
 import os
 import shutil
 import sys
+import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
 from ctl.harness import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
 
 RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall
@@ -68,6 +70,21 @@ class TokenTest(ToolTest):
         self.member.kill()
         self.assertEqual(keeper.wait(HANG_LIMIT_S), 2)
         self.assertIn("cannot renew lease", keeper.output())
+
+
+class NoQuorumTest(ToolTest):
+    def test_status_and_snapshot_need_no_quorum(self) -> None:
+        cluster = self.enterContext(Cluster(Binary.of(OPTIONS.server), 2, flags=("--bcrypt-cost=4",)))
+        self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": cluster.endpoints[0]}
+        for command in ("user add root:p", "user grant-role root root", "auth enable"):
+            self.ctl(*command.split()).check_returncode()
+        cluster.members[1].kill()
+        wait_until(lambda: cluster.members[0].metric("etcd_server_has_leader") == 0, HANG_LIMIT_S, "the loss of the leader")
+        path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "last.db")
+        self.assertIn("authentication failed", self.ctl("snapshot", "save", path, "--user=root:wrong").stderr)
+        self.ctl("endpoint", "status", "--user=root:p").check_returncode()
+        self.ctl("snapshot", "save", path, "--user=root:p").check_returncode()
+        self.assertGreater(os.path.getsize(path), 0)
 
 
 if __name__ == "__main__":

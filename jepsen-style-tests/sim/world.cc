@@ -337,6 +337,9 @@ void World::OnApplied(raft::NodeId /*member*/, const AppliedEntry& entry,
   const absl::StatusOr<kv::Command> decoded = kv::DecodeCommand(entry.command);
   CHECK(decoded.ok());
   if (!result.status.ok()) return;
+  if (decoded->header.kind == kv::CommandKind::kAuthUpgrade && !permission_changes_.empty()) {
+    auth_upgraded_ = true;
+  }
   if (decoded->header.kind == kv::CommandKind::kAuth) {
     auto change = PermissionChangeOf(decoded->request);
     if (!change) {

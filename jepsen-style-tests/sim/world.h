@@ -181,7 +181,9 @@ class World : public StoreObserver, public Site {
   const std::vector<checker::LeaseEnd>& lease_ends() const override { return lease_ends_; }
   // Of users and permissions.
   const std::vector<checker::MadeChange>& permission_changes() const { return permission_changes_; }
-  // When a token came about that somebody was given; 0 if it never did.
+  // Returns true once any member has applied the upgrade that scopes request ids to users.
+  bool auth_upgraded() const { return auth_upgraded_; }
+  // When a token came about that somebody was given; 0 if it did not come from the log.
   int64_t TokenBornNs(const std::string& token) const {
     const auto born = tokens_.find(token);
     return born == tokens_.end() ? 0 : born->second;
@@ -265,6 +267,7 @@ class World : public StoreObserver, public Site {
   checker::EventLog events_;
   std::vector<checker::LeaseEnd> lease_ends_;
   std::vector<checker::MadeChange> permission_changes_;
+  bool auth_upgraded_ = false;
   std::map<std::string, int64_t> tokens_;  // when each was born
   std::set<std::string> revokes_;          // the request ids of those that have ended a lease
   int64_t last_revision_ = 1;              // after the newest of the entries below

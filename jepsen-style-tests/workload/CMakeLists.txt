@@ -7,7 +7,7 @@ conclave_library(conclave_portable_workloads
 # The clients of a simulated cluster.
 conclave_library(conclave_workload SIMULATION
   SOURCES all_workloads.cc call_recorder.cc client_process.cc cluster_checks.cc health.cc observers.cc permission_requests.cc
-  APART backup.cc compaction.cc leadership.cc lease_under_leaders.cc lock_service.cc membership.cc permissions.cc reader.cc soup.cc
+  APART backup.cc compaction.cc leadership.cc lease_under_leaders.cc lock_service.cc membership.cc permissions.cc reader.cc shared_request_ids.cc soup.cc
   DEPS conclave_base conclave_checker conclave_kv_backup conclave_kvstore conclave_portable_workloads conclave_sim_world fmt::fmt)
 conclave_test(workload_test
   SOURCES membership_test.cc session_test.cc workload_test.cc

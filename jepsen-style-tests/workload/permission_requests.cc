@@ -107,4 +107,17 @@ AuthRequest AuthRequestOf(const PermissionChange& change) {
   CHECK(false);
 }
 
+checker::Identity TokenIdentity(const std::vector<checker::MadeChange>& changes,
+                                const std::string& user, const std::string& password,
+                                int64_t born_ns) {
+  checker::Identity identity{.user = user, .from_ns = born_ns, .to_ns = born_ns};
+  if (born_ns != 0) return identity;
+  for (const checker::MadeChange& made : changes) {
+    if (made.change.user == user && made.change.password == password) {
+      identity.to_ns = made.applied_ns;
+    }
+  }
+  return identity;
+}
+
 }  // namespace conclave::sim

@@ -3,7 +3,9 @@
 // Pure functions; any lane.
 #pragma once
 
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "jepsen-style-tests/checker/permission_rules.h"
 
@@ -22,5 +24,11 @@ struct AuthRequest {
 
 AuthRequest AuthRequestOf(const checker::PermissionChange& change);
 AuthRequest SignInRequest(const std::string& user, const std::string& password);
+
+// Returns the identity of a token that came from the log at `born_ns`. If that is 0, a member
+// without a leader has issued it, and any earlier state with this password can explain it.
+checker::Identity TokenIdentity(const std::vector<checker::MadeChange>& changes,
+                                const std::string& user, const std::string& password,
+                                int64_t born_ns);
 
 }  // namespace conclave::sim

@@ -17,7 +17,9 @@
 #include "jepsen-style-tests/checker/permission_rules.h"
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "jepsen-style-tests/workload/permission_requests.h"
+#include "jepsen-style-tests/workload/person.h"
 #include "jepsen-style-tests/workload/requests.h"
+#include "jepsen-style-tests/workload/shared_request_ids.h"
 #include "jepsen-style-tests/workload/watch_stream.h"
 #include "kvstore/errors.h"
 #include "raft/base/text.h"
@@ -88,7 +90,9 @@ KeyAccess DrawGrant(Random& random) {
 std::vector<PermissionChange> FirstChanges(Random& random) {
   std::vector<PermissionChange> changes = {
       {.kind = Kind::kAddUser, .user = kRoot, .password = kRoot},
-      UserChange(Kind::kGrantRole, kRoot, kRoot)};
+      UserChange(Kind::kGrantRole, kRoot, kRoot),
+      {.kind = Kind::kAddUser, .user = kSecondRoot, .password = kSecondRoot},
+      UserChange(Kind::kGrantRole, kSecondRoot, kRoot)};
   for (const char* role : kRoles) {
     changes.push_back(RoleChange(Kind::kAddRole, role));
     changes.push_back(RoleChange(Kind::kGrant, role, DrawGrant(random)));
@@ -119,27 +123,6 @@ etcdserverpb::TxnRequest DrawTxn(Session& session) {
   if (random.OneIn(3)) *txn.add_failure() = OpRange(RangeOfPrefix(kPrefix));
   return txn;
 }
-
-// Somebody at a keyboard, as one user after the other.
-struct Person {
-  Session* session = nullptr;
-  Identity identity = {};
-  bool has_to_sign_in = true;
-  std::unique_ptr<WatchStream> stream = {};
-
-  void ActAsNobody() {
-    session->ActAs({.token = {}, .certificate = {}});
-    identity = {};
-  }
-  void ActByCertificate(const std::string& user) {
-    session->ActAs({.token = {}, .certificate = user});
-    identity = {.user = user};
-  }
-  void ActByToken(const std::string& user, const std::string& token, int64_t born_ns) {
-    session->ActAs({.token = token, .certificate = {}});
-    identity = {.user = user, .from_ns = born_ns, .to_ns = born_ns};
-  }
-};
 
 class Permissions : public SimulatedWorkload {
  public:
@@ -205,6 +188,7 @@ class Permissions : public SimulatedWorkload {
   checker::PermissionHistory history_;
   std::vector<std::pair<uint64_t, Identity>> done_;  // by whom, of KvOperations
   std::deque<UserOperation> watches_;
+  SharedRequestIds shared_ids_{&world()};
   bool has_no_hope_ = false;
   bool asked_for_ = false;  // as far as the administrator knows
   uint64_t allowed_ = 0;
@@ -214,6 +198,7 @@ class Permissions : public SimulatedWorkload {
 void Permissions::Start() {
   latecomer_.session = &NewSession(PatientSession());
   Spawn(Administer(NewSession(PatientSession())));
+  Spawn(shared_ids_.Run(NewSession(), [this] { return loading(); }));
   for (size_t i = 0; i < clients(); ++i) {
     // Not everybody is too impatient to sign in where that takes long.
     people_.push_back({.session = i == 0 ? &NewSession(PatientSession()) : &NewSession()});
@@ -368,7 +353,10 @@ Co<AuthAnswer> Permissions::SignInBy(Person& person, std::string user, std::stri
   Co<AuthAnswer> call = person.session->Auth(std::move(request.method), std::move(request.message));
   AuthAnswer answer = co_await call;
   if (answer.ok()) {
-    person.ActByToken(user, answer.response.token(), world().TokenBornNs(answer.response.token()));
+    const std::string& token = answer.response.token();
+    person.session->ActAs({.token = token, .certificate = {}});
+    person.identity =
+        TokenIdentity(world().permission_changes(), user, password, world().TokenBornNs(token));
     checker::SignInCall& recorded = history_.sign_ins.emplace_back();
     recorded.password = std::move(password);
     recorded.identity = person.identity;
@@ -587,8 +575,9 @@ std::vector<checker::Report> Permissions::Check() {
   }
   history_.operations.insert(history_.operations.end(), watches_.begin(), watches_.end());
   return {checker::CheckPermissions(
-      history_, world().events(),
-      {.allowed_min = kAllowedMin, .refused_min = kRefusedMin, .changes_min = kChangesMin})};
+              history_, world().events(),
+              {.allowed_min = kAllowedMin, .refused_min = kRefusedMin, .changes_min = kChangesMin}),
+          shared_ids_.Check()};
 }
 
 }  // namespace

@@ -42,6 +42,18 @@ bool IsOf(const Permission& permission, std::string_view key, std::string_view r
   return permission.key() == key && permission.range_end() == range_end;
 }
 
+// Drops the permissions with an empty key or an unknown type. etcd can store them, and they grant
+// nothing there, but would here. Returns true if there were any.
+bool DropVoidPermissions(Role& role) {
+  auto& permissions = *role.mutable_keypermission();
+  const auto end = std::remove_if(permissions.begin(), permissions.end(), [](const Permission& p) {
+    return p.key().empty() || !Permission::Type_IsValid(p.permtype());
+  });
+  if (end == permissions.end()) return false;
+  permissions.erase(end, permissions.end());
+  return true;
+}
+
 const std::string& NameOf(const StoredUser& user) { return user.user().name(); }
 const std::string& NameOf(const Role& role) { return role.name(); }
 
@@ -67,6 +79,7 @@ absl::Status LoadNamed(const Engine& engine, std::string_view prefix, std::strin
 
 absl::Status AuthStore::Load(const Engine& engine) {
   enabled_ = false;
+  upgraded_ = engine.Get(kFormatKey) == kFormatWithUserScopes;
   revision_ = 1;
   users_.clear();
   roles_.clear();
@@ -131,8 +144,23 @@ void AuthStore::Restore(const AuthBackup& backup, WriteBatch& batch) {
     *stored.mutable_user() = user;
     Keep(stored, batch);
   }
-  for (const Role& role : backup.roles) Keep(role, batch);
+  for (Role role : backup.roles) {
+    DropVoidPermissions(role);
+    Keep(role, batch);
+  }
   KeepState(batch);
+}
+
+void AuthStore::Upgrade(WriteBatch& batch) {
+  if (upgraded_ || revision_ == 1) return;
+  upgraded_ = true;
+  batch.Put(kFormatKey, kFormatWithUserScopes);
+  for (const auto& [name, stored] : roles_) {
+    Role role = stored;
+    if (!DropVoidPermissions(role)) continue;
+    Keep(role, batch);
+    NextRevision(batch);
+  }
 }
 
 absl::Status AuthStore::Change(const AuthChange& change, WriteBatch& batch) {
@@ -353,6 +381,14 @@ std::vector<std::string> AuthStore::RoleNames() const {
   std::vector<std::string> names;
   for (const auto& [name, role] : roles_) names.push_back(name);
   return names;
+}
+
+size_t AuthStore::CountPermissions(std::string_view role, std::string_view key,
+                                   std::string_view range_end) const {
+  const Role* found = FindRole(role);
+  if (found == nullptr) return 0;
+  return static_cast<size_t>(std::ranges::count_if(
+      found->keypermission(), [&](const Permission& each) { return IsOf(each, key, range_end); }));
 }
 
 // ---- What somebody may do. ----

@@ -55,13 +55,20 @@ class AuthStore {
   // everything as it was. `token`, unless null, gets that of a sign-in.
   absl::Status Apply(const conclavepb::AuthChange& change, uint64_t index, WriteBatch& batch,
                      std::string* token);
-  // Takes over what another store had. Requires that there is nothing here.
+  // Takes over what another store had, except for permissions that grant nothing in etcd. Requires
+  // that there is nothing here.
   void Restore(const AuthBackup& backup, WriteBatch& batch);
+  // Raises the store to format 9, which earlier releases cannot apply entries to: request ids are
+  // scoped to users from now on. Also drops the permissions that Restore drops, because earlier
+  // releases kept them. Does nothing if the store has never had users, or is upgraded already.
+  void Upgrade(WriteBatch& batch);
 
   // ---- Reads. ----
 
   // Whether callers are asked who they are. Off until somebody switches it on.
   bool enabled() const { return enabled_; }
+  // Returns true once Upgrade has taken effect.
+  bool upgraded() const { return upgraded_; }
   // From 1 on; rises with whatever may change what somebody may do.
   uint64_t revision() const { return revision_; }
   // Null if there is none of that name; good until the next change.
@@ -69,6 +76,10 @@ class AuthStore {
   const authpb::Role* FindRole(std::string_view name) const;
   std::vector<std::string> UserNames() const;  // in order
   std::vector<std::string> RoleNames() const;
+  // Returns how many permissions the role has for exactly this range. Only a role that was restored
+  // from etcd can have several. A grant or revocation changes the first one only.
+  size_t CountPermissions(std::string_view role, std::string_view key,
+                          std::string_view range_end) const;
 
   // ---- What somebody may do; everything while not enabled. Errors are of the errors table. ----
 
@@ -123,6 +134,7 @@ class AuthStore {
   const Rights& RightsOf(std::string_view user) const;
 
   bool enabled_ = false;
+  bool upgraded_ = false;
   uint64_t revision_ = 1;
   std::map<std::string, conclavepb::StoredUser, std::less<>> users_;
   std::map<std::string, authpb::Role, std::less<>> roles_;

@@ -288,5 +288,54 @@ TEST_F(AuthStoreTest, IsReadBackFromTheEngine) {
   EXPECT_TRUE(absl::IsDataLoss(read.Load(engine_)));
 }
 
+// Returns a role with permissions that etcd can store. Only the one for "k" grants anything there.
+authpb::Role RoleWithVoidPermissions() {
+  authpb::Role role;
+  role.set_name("writer");
+  const auto add = [&role](int type, const std::string& key, const std::string& range_end) {
+    Permission& permission = *role.add_keypermission();
+    permission.set_permtype(static_cast<Permission::Type>(type));
+    permission.set_key(key);
+    permission.set_range_end(range_end);
+  };
+  add(Permission::READWRITE, "", std::string(1, '\0'));
+  add(7, "a", "");
+  add(Permission::READWRITE, "k", "");
+  add(Permission::READWRITE, "m", "m");
+  add(Permission::READWRITE, "z", "a");
+  return role;
+}
+
+void ExpectOnlyKIsWritable(const AuthStore& auth) {
+  for (const std::string key : {"a", "k", "m", "z"}) {
+    EXPECT_EQ(auth.CheckWrites({"alice", auth.revision()}, {key}).ok(), key == "k") << key;
+  }
+}
+
+TEST_F(AuthStoreTest, RestoredPermissionsGrantNoMoreThanInEtcd) {
+  AuthStore restored;
+  WriteBatch batch;
+  restored.Restore({.enabled = true,
+                    .users = {auth_.FindUser("alice")->user()},
+                    .roles = {RoleWithVoidPermissions()}},
+                   batch);
+  ExpectOnlyKIsWritable(restored);
+}
+
+TEST_F(AuthStoreTest, TheUpgradeDropsVoidPermissionsThatAnEarlierReleaseHasRestored) {
+  WriteBatch earlier;
+  earlier.Put("m/role/writer", RoleWithVoidPermissions().SerializeAsString());
+  engine_.Write(earlier);
+  ASSERT_TRUE(auth_.Load(engine_).ok());
+  ASSERT_TRUE(auth_.CheckWrites({"alice", auth_.revision()}, {"a"}).ok()) << "as it was applied";
+  WriteBatch upgrade;
+  auth_.Upgrade(upgrade);
+  ExpectOnlyKIsWritable(auth_);
+  engine_.Write(upgrade);
+  ASSERT_TRUE(auth_.Load(engine_).ok());
+  EXPECT_TRUE(auth_.upgraded());
+  ExpectOnlyKIsWritable(auth_);
+}
+
 }  // namespace
 }  // namespace conclave::kv

@@ -35,6 +35,8 @@ inline constexpr std::string_view kFormatKey = "m/format";  // number of this la
 inline constexpr std::string_view kFormat = "6";
 // Of a store that has ever had users: a program that knows none would let everybody in.
 inline constexpr std::string_view kFormatWithUsers = "7";
+// Of a store whose request ids are scoped to users (AuthStore::Upgrade). 8 is the value files'.
+inline constexpr std::string_view kFormatWithUserScopes = "9";
 inline constexpr std::string_view kStateKey = "m/state";  // applied index and its term, revision
 inline constexpr std::string_view kConfigurationKey = "m/configuration";  // of LogPosition, if any
 inline constexpr std::string_view kCompactKey = "m/compact";  // compacted revision, replicated

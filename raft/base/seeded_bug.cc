@@ -375,6 +375,9 @@ constexpr Story kStories[] = {
      "durability"},
     {kLiveValueNotCopied, "the collector drops a live value and leaves a dangling pointer",
      "fatal: ended itself"},
+    // ---- Request ids of users. ----
+    {kUsersShareRequestIds, "a write is rejected because another user has used its request id",
+     "exactly-once: other-users-id"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

@@ -223,7 +223,9 @@
   /* Value files. */                  \
   BUG(kValueFileNotSynced, 200)       \
   BUG(kValueFileRemovedEarly, 201)    \
-  BUG(kLiveValueNotCopied, 202)
+  BUG(kLiveValueNotCopied, 202)       \
+  /* Request ids of users. */         \
+  BUG(kUsersShareRequestIds, 203)
 
 namespace conclave {
 

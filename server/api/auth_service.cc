@@ -1,4 +1,5 @@
 // The Auth service: users, roles, and signing in (etcd-v3-security.md section 6).
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "kvstore/backup/bolt_format.h"
 #include "kvstore/errors.h"
 #include "server/api/authentication.h"
+#include "server/api/leader_guard.h"
 #include "server/api/peer_features.h"
 #include "server/api/service.h"
 #include "server/config/url.h"
@@ -107,6 +109,64 @@ void AddChange(DispatchTable& table, std::string_view name, const ApiContext& co
       });
 }
 
+// Upgrades first, so that request ids are scoped from the first write of a user.
+void EnableAuth(const ApiContext& context, const CallRef& call, AuthEnableRequest&,
+                std::string_view) {
+  context.peer_features->TryAuthUpgrade([context, call] {
+    AuthChange change;
+    change.mutable_enable();
+    Change<AuthEnableResponse>(context, call, change);
+  });
+}
+
+// Revokes permissions for the range until the role has one at most, then replicates `change`. A log
+// entry affects only the first permission of a range, and must do so in every release.
+template <typename Response>
+void ChangePermission(const ApiContext& context, const CallRef& call,
+                      const AuthRoleRevokePermissionRequest& range, AuthChange change) {
+  const auto has_several = [context, range] {
+    const kv::AuthStore& auth = context.node->store().auth();
+    return auth.CountPermissions(range.role(), range.key(), range.range_end()) > 1;
+  };
+  // A member that lags can only count too many, because no change adds a duplicate.
+  if (!has_several()) return Change<Response>(context, call, change);
+  context.node->Read([=](const absl::Status& status) mutable {
+    if (!status.ok()) return call->Finish(status);
+    if (!has_several()) return Change<Response>(context, call, change);
+    AuthChange revocation;
+    *revocation.mutable_role_revoke_permission() = range;
+    context.node->Propose(
+        kv::CommandKind::kAuth, revocation.SerializeAsString(),
+        [=](const kv::ApplyResult& result) {
+          if (!result.status.ok()) return call->Finish(result.status);
+          ChangePermission<Response>(context, call, range, change);
+        },
+        {}, call->principal());
+  });
+}
+
+void GrantPermission(const ApiContext& context, const CallRef& call,
+                     AuthRoleGrantPermissionRequest& request, std::string_view) {
+  AuthChange change;
+  *change.mutable_role_grant_permission() = request;
+  if (!authpb::Permission::Type_IsValid(request.perm().permtype())) {  // it will be rejected
+    return Change<AuthRoleGrantPermissionResponse>(context, call, change);
+  }
+  AuthRoleRevokePermissionRequest range;
+  range.set_role(request.name());
+  range.set_key(request.perm().key());
+  range.set_range_end(request.perm().range_end());
+  ChangePermission<AuthRoleGrantPermissionResponse>(context, call, range, std::move(change));
+}
+
+void RevokePermission(const ApiContext& context, const CallRef& call,
+                      AuthRoleRevokePermissionRequest& request, std::string_view) {
+  request.DiscardUnknownFields();
+  AuthChange change;
+  *change.mutable_role_revoke_permission() = request;
+  ChangePermission<AuthRoleRevokePermissionResponse>(context, call, request, std::move(change));
+}
+
 // The client may send a hash, which counts only where a password is changed: that is how users are
 // brought from elsewhere. No password goes into the log.
 void AddUser(const ApiContext& context, const CallRef& call, AuthUserAddRequest& request,
@@ -126,8 +186,8 @@ void AddUser(const ApiContext& context, const CallRef& call, AuthUserAddRequest&
       });
 }
 
-void ChangePassword(const ApiContext& context, const CallRef& call,
-                    AuthUserChangePasswordRequest& request, std::string_view) {
+void ReplicatePassword(const ApiContext& context, const CallRef& call,
+                       const AuthUserChangePasswordRequest& request) {
   AuthChange change;
   conclavepb::PasswordChange& changed = *change.mutable_user_change_password();
   changed.set_name(request.name());
@@ -153,17 +213,36 @@ void ChangePassword(const ApiContext& context, const CallRef& call,
       });
 }
 
+void ChangePassword(const ApiContext& context, const CallRef& call,
+                    AuthUserChangePasswordRequest& request, std::string_view) {
+  // The user may have been added a moment ago, by way of another member.
+  context.node->Read([context, call, request = std::move(request)](const absl::Status& status) {
+    if (!status.ok()) return call->Finish(status);
+    const conclavepb::StoredUser* user = context.node->store().auth().FindUser(request.name());
+    const bool sets_one = !request.password().empty() || !request.hashedpassword().empty();
+    if (sets_one && user != nullptr && user->user().options().no_password()) {
+      return call->Finish(absl::FailedPreconditionError(
+          "conclave: cannot change the password of a user that was added with --no-password; "
+          "delete the user and add it again with a password"));
+    }
+    ReplicatePassword(context, call, request);
+  });
+}
+
 // ---- Signing in. ----
 
+using TokenReach = Authentication::TokenReach;
+
 void SignIn(const ApiContext& context, const CallRef& call, const std::string& name,
-            const std::string& password, int attempts_left) {
+            const std::string& password, TokenReach reach, int attempts_left = 3) {
   context.authentication->SignIn(
-      call, name, password,
-      [context, call, name, password, attempts_left](const absl::StatusOr<std::string>& token) {
+      call, name, password, reach,
+      [context, call, name, password, reach,
+       attempts_left](const absl::StatusOr<std::string>& token) {
         if (!call->open()) return;
         // The password was changed while it was compared.
         if (token.status() == kv::ErrAuthOldRevision() && attempts_left > 0) {
-          return SignIn(context, call, name, password, attempts_left - 1);
+          return SignIn(context, call, name, password, reach, attempts_left - 1);
         }
         if (!token.ok()) return call->Finish(token.status());
         auto response = WithHeader<AuthenticateResponse>(context);
@@ -172,16 +251,43 @@ void SignIn(const ApiContext& context, const CallRef& call, const std::string& n
       });
 }
 
+// A login that waits for a linearizable read.
+struct PendingLogin {
+  CallRef call;
+  AuthenticateRequest request;
+  bool local = false;  // it has stopped waiting
+};
+
+// Checks the login against the local state once there has been no leader for an election timeout,
+// so that status and snapshots stay available. Its token allows no more than one that was issued
+// before the quorum was lost: writes and linearizable reads are authorized again with a quorum.
+void SignInIfLeaderless(const ApiContext& context, const std::weak_ptr<PendingLogin>& pending) {
+  const std::shared_ptr<PendingLogin> login = pending.lock();
+  if (login == nullptr || !login->call->open()) return;
+  const Duration left = context.node->election_timeout() - context.leader_guard->leaderless_for();
+  if (left > Duration()) {
+    Executor* const lane = context.node->lane();
+    lane->RunAt(lane->Now() + left, [context, pending] { SignInIfLeaderless(context, pending); });
+    return;
+  }
+  login->local = true;
+  if (!CheckNotFenced(context, login->call)) return;
+  SignIn(context, login->call, login->request.name(), login->request.password(),
+         TokenReach::kThisMember);
+}
+
 void Authenticate(const ApiContext& context, const CallRef& call, AuthenticateRequest& request,
                   std::string_view) {
-  constexpr int kAttempts = 3;
   if (!context.authentication->HasRoomFor(*call)) return call->Finish(kv::ErrTooManyRequests());
+  const auto login = std::make_shared<PendingLogin>(PendingLogin{call, std::move(request)});
   // The user may have been added a moment ago, by way of another member.
-  context.node->Read([context, call, request = std::move(request)](const absl::Status& status) {
-    if (!call->open()) return;
-    if (!status.ok()) return call->Finish(status);
-    SignIn(context, call, request.name(), request.password(), kAttempts);
+  context.node->Read([context, login](const absl::Status& status) {
+    if (login->local || !login->call->open()) return;
+    if (!status.ok()) return login->call->Finish(status);
+    SignIn(context, login->call, login->request.name(), login->request.password(),
+           TokenReach::kCluster);
   });
+  if (call->Metadata("hasleader") != "true") SignInIfLeaderless(context, login);
 }
 
 // ---- Questions. ----
@@ -259,9 +365,12 @@ void AddAuthService(DispatchTable& table, const ApiContext& context) {
   AddUnary<AuthUserListRequest>(table, service + "UserList", context, ListUsers);
   AddUnary<AuthRoleGetRequest>(table, service + "RoleGet", context, GetRole);
   AddUnary<AuthRoleListRequest>(table, service + "RoleList", context, ListRoles);
+  AddUnary<AuthEnableRequest>(table, service + "AuthEnable", context, EnableAuth);
+  AddUnary<AuthRoleGrantPermissionRequest>(table, service + "RoleGrantPermission", context,
+                                           GrantPermission);
+  AddUnary<AuthRoleRevokePermissionRequest>(table, service + "RoleRevokePermission", context,
+                                            RevokePermission);
 
-  AddChange<AuthEnableRequest, AuthEnableResponse>(table, "AuthEnable", context,
-                                                   &AuthChange::mutable_enable);
   AddChange<AuthDisableRequest, AuthDisableResponse>(table, "AuthDisable", context,
                                                      &AuthChange::mutable_disable);
   AddChange<AuthUserDeleteRequest, AuthUserDeleteResponse>(table, "UserDelete", context,
@@ -274,10 +383,6 @@ void AddAuthService(DispatchTable& table, const ApiContext& context) {
                                                      &AuthChange::mutable_role_add);
   AddChange<AuthRoleDeleteRequest, AuthRoleDeleteResponse>(table, "RoleDelete", context,
                                                            &AuthChange::mutable_role_delete);
-  AddChange<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>(
-      table, "RoleGrantPermission", context, &AuthChange::mutable_role_grant_permission);
-  AddChange<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>(
-      table, "RoleRevokePermission", context, &AuthChange::mutable_role_revoke_permission);
 }
 
 }  // namespace conclave::server

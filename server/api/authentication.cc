@@ -13,6 +13,10 @@ namespace conclave::server {
 
 namespace {
 
+// These bound the memory of the logins that wait for one comparison. Others get their own.
+constexpr size_t kSharedLoginsMax = 1024;
+constexpr size_t kSharedLoginBytesMax = 1024;  // of the name and the password
+
 // As the client sent it, in either of the two headers.
 std::optional<std::string_view> TokenOf(const Call& call) {
   constexpr std::string_view kBearer = "Bearer ";
@@ -50,34 +54,68 @@ absl::Status Authentication::Identify(Call& call) const {
 // ---- Passwords. ----
 
 void Authentication::SignIn(const CallRef& call, std::string_view user, std::string_view password,
-                            TokenDone done) {
+                            TokenReach reach, TokenDone done) {
   const kv::AuthStore& auth = node_->store().auth();
   if (!auth.enabled()) return done(kv::ErrAuthNotEnabled());
   const conclavepb::StoredUser* known = auth.FindUser(user);
   if (known != nullptr && known->user().options().no_password()) {
     return done(kv::ErrNoPasswordUser());
   }
-  // For an unknown user as for a known one, so that the time does not tell which it is.
+  // Rejects identical logins too. Otherwise a client with a full queue could test guesses against
+  // a pending login without paying for a comparison.
+  if (!HasRoomFor(*call)) return done(kv::ErrTooManyRequests());
+  // An unknown user is compared like a known one, so that the time does not tell which it is.
+  const LoginKey key(call->peer().address, user, password,
+                     known != nullptr ? known->user().password() : std::string(), reach);
+  Logins& shared = shared_logins_[key];
+  if (shared != nullptr && shared->size() < kSharedLoginsMax &&
+      user.size() + password.size() <= kSharedLoginBytesMax) {
+    shared->push_back(std::move(done));
+    return;
+  }
+  shared = std::make_shared<std::vector<TokenDone>>();
+  shared->push_back(std::move(done));
+  Compare(key, shared);
+}
+
+void Authentication::Compare(const LoginKey& key, Logins logins) {
   auto matches = std::make_shared<bool>(false);
   passwords_.Run(
-      call->peer().address,
-      [hash = parts_.password_hash.get(), matches, password = std::string(password),
-       stored = known != nullptr ? known->user().password() : std::string()] {
-        *matches = hash->Matches(password, stored);
-      },
-      [this, matches, user = std::string(user), revision = auth.revision(),
-       done = std::move(done)](const absl::Status& status) mutable {
-        if (!status.ok()) return done(status);
-        if (!*matches) return done(kv::ErrAuthFailed());
-        OnPasswordRight(std::move(user), revision, std::move(done));
+      std::get<0>(key),
+      [hash = parts_.password_hash.get(), matches, password = std::get<2>(key),
+       stored = std::get<3>(key)] { *matches = hash->Matches(password, stored); },
+      [this, matches, key, logins = std::move(logins),
+       revision = node_->store().auth().revision()](const absl::Status& status) {
+        const auto shared = shared_logins_.find(key);
+        if (shared != shared_logins_.end() && shared->second == logins) {
+          shared_logins_.erase(shared);
+        }
+        const auto answer = [logins](const absl::StatusOr<std::string>& token) {
+          for (TokenDone& done : *logins) done(token);
+        };
+        if (!status.ok()) return answer(status);
+        if (!*matches) return answer(kv::ErrAuthFailed());
+        OnPasswordRight(std::get<1>(key), revision, std::get<TokenReach>(key), answer);
       });
 }
 
-void Authentication::OnPasswordRight(std::string user, uint64_t revision, TokenDone done) {
+void Authentication::OnPasswordRight(std::string user, uint64_t revision, TokenReach reach,
+                                     TokenDone done) {
   if (parts_.tokens == nullptr) return done(absl::UnknownError("auth: no tokens are given here"));
-  if (!parts_.tokens->born_in_log()) {
-    // Signing takes a while, too, but only of those whose password was right.
-    return done(parts_.tokens->Make({.user = std::move(user), .revision = revision}));
+  if (!parts_.tokens->born_in_log() || reach == TokenReach::kThisMember) {
+    // No log entry repeats these checks.
+    const kv::AuthStore& auth = node_->store().auth();
+    if (!auth.enabled()) return done(kv::ErrAuthNotEnabled());
+    const conclavepb::StoredUser* known = auth.FindUser(user);
+    if (known == nullptr || known->since() > revision) return done(kv::ErrAuthOldRevision());
+    if (!parts_.tokens->born_in_log()) {
+      // Signing takes a while, too, but only of those whose password was right.
+      return done(parts_.tokens->Make({.user = std::move(user), .revision = auth.revision()}));
+    }
+    SIM_REACHED("api.auth.local_token");
+    std::string token = parts_.draw_token_prefix().append(".0");  // no entry has that index
+    parts_.tokens->Add(token, user);
+    return done(std::move(token));
   }
   conclavepb::AuthChange change;
   conclavepb::SignIn& sign_in = *change.mutable_sign_in();

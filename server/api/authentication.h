@@ -3,10 +3,14 @@
 // kvstore/auth's. On the raft lane.
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -46,10 +50,16 @@ class Authentication : private kv::SignInObserver {
   // before they cost anything else.
   bool HasRoomFor(const Call& call) const { return passwords_.HasRoomFor(call.peer().address); }
 
-  // Compares the password, and gives a token. The errors are those of Authenticate.
+  // Which members learn of a simple token.
+  enum class TokenReach : uint8_t {
+    kCluster,     // all, through the log
+    kThisMember,  // needs no quorum
+  };
+  // Compares the password with the local state, and gives a token. Identical logins from one
+  // address share the comparison and the token. The errors are those of Authenticate.
   using TokenDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
   void SignIn(const CallRef& call, std::string_view user, std::string_view password,
-              TokenDone done);
+              TokenReach reach, TokenDone done);
 
   // What the store keeps instead of a password. ErrPasswordTooLong; ErrTooManyRequests.
   using HashDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
@@ -60,11 +70,17 @@ class Authentication : private kv::SignInObserver {
   void OnSignedOut(std::string_view user) override;
   void OnAllSignedOut() override;
 
-  void OnPasswordRight(std::string user, uint64_t revision, TokenDone done);
+  // Address, user, password, stored hash and reach.
+  using LoginKey = std::tuple<std::string, std::string, std::string, std::string, TokenReach>;
+  using Logins = std::shared_ptr<std::vector<TokenDone>>;
+
+  void Compare(const LoginKey& key, Logins logins);
+  void OnPasswordRight(std::string user, uint64_t revision, TokenReach reach, TokenDone done);
 
   const AuthenticationParts parts_;
   Node* const node_;
   WorkQueue passwords_;
+  std::map<LoginKey, Logins> shared_logins_;  // the comparisons that further logins may join
 };
 
 }  // namespace conclave::server

@@ -27,6 +27,9 @@ class LeaderGuard {
 
   void OnRoleChange(const raft::RoleChange& change);
 
+  // Returns for how long this member has known no leader; zero if it knows one.
+  Duration leaderless_for() const { return leader_known_ ? Duration() : lane_->Now() - lost_at_; }
+
  private:
   struct Guarded {
     std::weak_ptr<Call> call;

@@ -14,9 +14,13 @@ namespace conclave::server {
 namespace {
 
 constexpr Duration kPatience = Seconds(2);
+constexpr Duration kAuthUpgradeInterval = Seconds(1);
+
+using PeerFeature = bool (peerpb::FeaturesResponse::*)() const;
 
 // What one member's answer means for all.
-absl::Status Judge(const etcdserverpb::Member& member, const absl::StatusOr<std::string>& answer) {
+absl::Status Judge(const etcdserverpb::Member& member, PeerFeature feature,
+                   const absl::StatusOr<std::string>& answer) {
   if (absl::IsUnimplemented(answer.status())) return kv::ErrNotCapable();
   if (!answer.ok()) {
     return absl::UnavailableError(
@@ -26,7 +30,7 @@ absl::Status Judge(const etcdserverpb::Member& member, const absl::StatusOr<std:
                     member.id(), member.name().empty() ? "not started yet" : member.name()));
   }
   peerpb::FeaturesResponse features;
-  const bool knows = features.ParseFromString(*answer) && features.users();
+  const bool knows = features.ParseFromString(*answer) && (features.*feature)();
   return knows ? absl::OkStatus() : kv::ErrNotCapable();
 }
 
@@ -42,32 +46,71 @@ struct Survey {
   }
 };
 
+void WhenAllSupport(const Node& node, PeerCalls& peers, PeerFeature feature,
+                    PeerFeatures::Done done) {
+  auto survey = std::make_shared<Survey>();
+  survey->done = std::move(done);
+  survey->open = 1;  // this member, which is the last to answer
+  for (const etcdserverpb::Member& member : node.KnownMembers()) {
+    if (member.id() == node.id().value()) continue;
+    ++survey->open;
+    peers.CallPeer(raft::NodeId(member.id()), PeerMethod::kFeatures, {}, kPatience,
+                   [survey, member, feature](const absl::StatusOr<std::string>& answer) {
+                     survey->Add(Judge(member, feature, answer));
+                   });
+  }
+  survey->Add(absl::OkStatus());
+}
+
 }  // namespace
 
 PeerFeatures::PeerFeatures(Node* node, PeerCalls* peers) : node_(node), peers_(peers) {
   peers_->SetHandler(PeerMethod::kFeatures, [](std::string_view, PeerCalls::Answer answer) {
     peerpb::FeaturesResponse features;
     features.set_users(true);
+    features.set_auth_upgrade(true);
     answer(features.SerializeAsString());
   });
+  ScheduleAuthUpgrade();
 }
 
-PeerFeatures::~PeerFeatures() { peers_->SetHandler(PeerMethod::kFeatures, nullptr); }
+PeerFeatures::~PeerFeatures() {
+  *alive_ = false;
+  peers_->SetHandler(PeerMethod::kFeatures, nullptr);
+}
 
 void PeerFeatures::WhenAllKnowUsers(Done done) {
   if (node_->store().auth().revision() > 1) return done(absl::OkStatus());
-  auto survey = std::make_shared<Survey>();
-  survey->done = std::move(done);
-  survey->open = 1;  // this member, which is the last to answer
-  for (const etcdserverpb::Member& member : node_->KnownMembers()) {
-    if (member.id() == node_->id().value()) continue;
-    ++survey->open;
-    peers_->CallPeer(raft::NodeId(member.id()), PeerMethod::kFeatures, {}, kPatience,
-                     [survey, member](const absl::StatusOr<std::string>& answer) {
-                       survey->Add(Judge(member, answer));
-                     });
-  }
-  survey->Add(absl::OkStatus());
+  WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::users, std::move(done));
+}
+
+void PeerFeatures::TryAuthUpgrade(absl::AnyInvocable<void()> done) {
+  if (node_->store().auth().upgraded()) return done();
+  WhenAllSupport(
+      *node_, *peers_, &peerpb::FeaturesResponse::auth_upgrade,
+      [this, alive = alive_, done = std::move(done)](const absl::Status& status) mutable {
+        if (!*alive) return;
+        if (!status.ok()) {
+          SIM_REACHED("api.auth.upgrade_postponed");
+          return done();
+        }
+        node_->Propose(
+            kv::CommandKind::kAuthUpgrade, "",
+            [alive, done = std::move(done)](const kv::ApplyResult&) mutable {
+              if (*alive) done();
+            },
+            {}, kv::Principal::Member());
+      });
+}
+
+void PeerFeatures::ScheduleAuthUpgrade() {
+  node_->lane()->RunAt(node_->lane()->Now() + kAuthUpgradeInterval, [this, alive = alive_] {
+    if (!*alive) return;
+    const kv::AuthStore& auth = node_->store().auth();
+    if (auth.upgraded()) return;
+    if (!auth.enabled() || !node_->leading()) return ScheduleAuthUpgrade();
+    TryAuthUpgrade([this] { ScheduleAuthUpgrade(); });
+  });
 }
 
 }  // namespace conclave::server

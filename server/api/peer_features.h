@@ -26,9 +26,16 @@ class PeerFeatures {
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
   void WhenAllKnowUsers(Done done);
 
+  // Replicates kv::AuthStore::Upgrade if every member supports it, then calls `done` whatever the
+  // outcome. The leader also tries this once a second while authentication is enabled.
+  void TryAuthUpgrade(absl::AnyInvocable<void()> done);
+
  private:
+  void ScheduleAuthUpgrade();
+
   Node* const node_;
   PeerCalls* const peers_;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace conclave::server
