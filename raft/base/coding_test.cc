@@ -153,6 +153,20 @@ TEST(CodingTest, AReadThatDoesNotFitFailsForGood) {
   EXPECT_FALSE(reader.finished());
 }
 
+// Records rely on this for an empty name or an empty body.
+TEST(CodingTest, EmptyFieldsAreReadInTheMiddleAndAtTheEnd) {
+  std::string bytes;
+  PutVarint(bytes, 0);
+  PutByte(bytes, 7);
+  PutVarint(bytes, 0);
+  ByteReader reader(bytes);
+  EXPECT_EQ(reader.Take(reader.Varint()), "");
+  EXPECT_EQ(reader.Byte(), 7u);
+  EXPECT_EQ(reader.Take(reader.Varint()), "");
+  EXPECT_EQ(reader.Take(reader.remaining()), "");
+  EXPECT_TRUE(reader.finished());
+}
+
 TEST(CodingTest, BytesLeftOverAreNotFinished) {
   ByteReader reader("abc");
   EXPECT_EQ(reader.Take(2), "ab");
