@@ -7,7 +7,7 @@ import subprocess
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Pair, Tls
 from cluster.ports import reserve_ports
-from cluster.waiting import ETCDCTL_HANG_LIMITS
+from cluster.waiting import ETCDCTL_HANG_LIMITS, wait_until
 
 
 def run(*command: str, stdin: bytes = b"") -> tuple[int, str]:
@@ -45,8 +45,9 @@ def flags_of(ca_file: str, pair: Pair) -> list[str]:
 
 def tools_trust_an_intermediate(ctl: str, bench: str, address: str, intermediate: str, client: Pair) -> None:
     files = flags_of(saved_on_windows(intermediate), Pair(saved_on_windows(client.cert), saved_on_windows(client.key)))
-    top = output_of(ctl, "--endpoints", f"https://{address}", *files, *ETCDCTL_HANG_LIMITS, "top")
-    assert re.search(r"^m0 +\S+ +\d", top, re.MULTILINE), top
+    # top waits one second for each member, whatever the timeouts are.
+    top = (ctl, "--endpoints", f"https://{address}", *files, *ETCDCTL_HANG_LIMITS, "top")
+    wait_until(lambda: re.search(r"^m0 +\S+ +\d", run(*top)[1], re.MULTILINE), HANG_LIMIT_S, "top to show the member's figures")
     output_of(bench, "--endpoints", address, *files, "--ops", "10")
 
 
