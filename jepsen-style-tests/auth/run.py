@@ -285,6 +285,9 @@ def signed_tokens(binary: Binary) -> None:
                 assert ada.refusal("KV.Put", key=b"app/a") == "", "a new token does not help"
             with Caller(cluster.members[0], token=token[:-6] + "AAAAAA") as forger:
                 assert forger.refusal("KV.Range", key=b"app/a") == "etcdserver: invalid auth token"
+            with Caller(cluster.members[0], "root") as root, Caller(cluster.members[0], token=token) as ada:
+                root.call("Auth.UserDelete", name="ada")
+                assert ada.refusal("Lease.LeaseGrant", TTL=100) == STALE, "a token outlives its user"
     print("signed tokens outlive their members, and a change makes them stale", flush=True)
 
 

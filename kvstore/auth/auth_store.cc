@@ -42,6 +42,14 @@ bool IsOf(const Permission& permission, std::string_view key, std::string_view r
   return permission.key() == key && permission.range_end() == range_end;
 }
 
+// Erases the role's permissions for exactly this range, from `first` on.
+void EraseRange(Role& role, google::protobuf::RepeatedPtrField<Permission>::iterator first,
+                std::string_view key, std::string_view range_end) {
+  auto& permissions = *role.mutable_keypermission();
+  const auto matches = [&](const Permission& each) { return IsOf(each, key, range_end); };
+  permissions.erase(std::remove_if(first, permissions.end(), matches), permissions.end());
+}
+
 // Drops the permissions with an empty key or an unknown type. etcd can store them, and they grant
 // nothing there, but would here. Returns true if there were any.
 bool DropVoidPermissions(Role& role) {
@@ -322,6 +330,7 @@ absl::Status AuthStore::GrantPermission(const etcdserverpb::AuthRoleGrantPermiss
   });
   if (same != permissions.end()) {
     *same = granted;
+    if (upgraded_) EraseRange(changed, same + 1, granted.key(), granted.range_end());
   } else {
     *permissions.Add() = granted;
     std::ranges::sort(permissions, [](const Permission& a, const Permission& b) {
@@ -343,7 +352,8 @@ absl::Status AuthStore::RevokePermission(
     return IsOf(each, request.key(), request.range_end());
   });
   if (same == permissions.end()) return ErrPermissionNotGranted();
-  permissions.erase(same);
+  const auto next = permissions.erase(same);
+  if (upgraded_) EraseRange(changed, next, request.key(), request.range_end());
   Keep(changed, batch);
   NextRevision(batch);
   return absl::OkStatus();

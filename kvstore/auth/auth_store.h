@@ -77,7 +77,7 @@ class AuthStore {
   std::vector<std::string> UserNames() const;  // in order
   std::vector<std::string> RoleNames() const;
   // Returns how many permissions the role has for exactly this range. Only a role that was restored
-  // from etcd can have several. A grant or revocation changes the first one only.
+  // from etcd can have several. Until Upgrade, a grant or revocation changes only the first.
   size_t CountPermissions(std::string_view role, std::string_view key,
                           std::string_view range_end) const;
 

@@ -39,7 +39,7 @@ bool IsExempt(const ApiContext& context, const kv::Principal& principal) {
   const LimitExemptions& exempt = context.rate_limits->exempt();
   const kv::AuthStore& auth = context.node->store().auth();
   if (std::ranges::find(exempt.users, principal.user) != exempt.users.end()) {
-    return auth.CheckUser(principal).ok();
+    return auth.FindUser(principal.user) != nullptr && auth.CheckUser(principal).ok();
   }
   return std::ranges::any_of(
       exempt.roles, [&](const std::string& role) { return auth.HasRole(principal, role); });
@@ -70,8 +70,13 @@ absl::Status Judge(const ApiContext& context, Call& call, Access access) {
     case Access::kAnybodyKnown:
       return absl::OkStatus();
     case Access::kUser:
-    case Access::kKeys:
-      return auth.CheckUser(call.principal());
+    case Access::kKeys: {
+      // A JWT outlives its user, and a member without a quorum may even sign a new one.
+      const kv::Principal principal = call.principal();
+      const bool deleted = principal.present() && principal.revision < auth.revision() &&
+                           auth.FindUser(principal.user) == nullptr;
+      return deleted ? kv::ErrAuthOldRevision() : auth.CheckUser(principal);
+    }
     case Access::kRoot:
       return auth.CheckRoot(call.principal());
   }

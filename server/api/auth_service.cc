@@ -112,21 +112,30 @@ void AddChange(DispatchTable& table, std::string_view name, const ApiContext& co
 // Upgrades first, so that request ids are scoped from the first write of a user.
 void EnableAuth(const ApiContext& context, const CallRef& call, AuthEnableRequest&,
                 std::string_view) {
-  context.peer_features->TryAuthUpgrade([context, call] {
+  const auto enable = [context, call] {
     AuthChange change;
     change.mutable_enable();
     Change<AuthEnableResponse>(context, call, change);
+  };
+  // An upgrade cannot be undone, so a call that is going to fail must not cause one.
+  context.node->Read([context, call, enable](const absl::Status& status) {
+    if (!status.ok()) return call->Finish(status);
+    const kv::AuthStore& auth = context.node->store().auth();
+    if (!auth.HasRole({.user = kv::kRootUser, .revision = auth.revision()}, kv::kRootRole))
+      return enable();
+    context.peer_features->TryAuthUpgrade(enable);
   });
 }
 
-// Revokes permissions for the range until the role has one at most, then replicates `change`. A log
-// entry affects only the first permission of a range, and must do so in every release.
+// Revokes permissions for the range until the role has one at most, then replicates `change`. Below
+// store format 9, a log entry affects only the first permission of a range.
 template <typename Response>
 void ChangePermission(const ApiContext& context, const CallRef& call,
                       const AuthRoleRevokePermissionRequest& range, AuthChange change) {
   const auto has_several = [context, range] {
     const kv::AuthStore& auth = context.node->store().auth();
-    return auth.CountPermissions(range.role(), range.key(), range.range_end()) > 1;
+    return !auth.upgraded() &&
+           auth.CountPermissions(range.role(), range.key(), range.range_end()) > 1;
   };
   // A member that lags can only count too many, because no change adds a duplicate.
   if (!has_several()) return Change<Response>(context, call, change);

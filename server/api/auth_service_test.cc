@@ -80,7 +80,21 @@ TEST(AuthServiceTest, AUserWithoutAPasswordCannotBeGivenOne) {
   EXPECT_TRUE(absl::IsFailedPrecondition(send()));
 }
 
-TEST(AuthServiceTest, GrantAndRevocationAffectAllRestoredPermissionsOfARange) {
+TEST(AuthServiceTest, AFailedEnableDoesNotUpgradeTheStore) {
+  TestApi api;
+  etcdserverpb::AuthRoleAddRequest add;
+  add.set_name("r");
+  ASSERT_TRUE(api.StatusOf("/etcdserverpb.Auth/RoleAdd", add).ok());
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.Auth/AuthEnable", etcdserverpb::AuthEnableRequest()),
+            kv::ErrRootUserMissing());
+  EXPECT_FALSE(api.cluster().store(0).auth().upgraded());
+}
+
+// The parameter says whether the store has format 9.
+class RestoredPermissionsTest : public testing::TestWithParam<bool> {};
+INSTANTIATE_TEST_SUITE_P(Formats, RestoredPermissionsTest, testing::Bool());
+
+TEST_P(RestoredPermissionsTest, GrantAndRevocationAffectAllOfARange) {
   TestApi api;
   kv::AuthBackup backup;
   authpb::Role& role = backup.roles.emplace_back();
@@ -92,7 +106,9 @@ TEST(AuthServiceTest, GrantAndRevocationAffectAllRestoredPermissionsOfARange) {
   }
   kv::AuthStore& auth = api.cluster().store(0).auth();
   kv::WriteBatch unused;
+  backup.revision = 5;
   auth.Restore(backup, unused);
+  if (GetParam()) auth.Upgrade(unused);
 
   etcdserverpb::AuthRoleRevokePermissionRequest revoke;
   revoke.set_role("r");
@@ -104,7 +120,9 @@ TEST(AuthServiceTest, GrantAndRevocationAffectAllRestoredPermissionsOfARange) {
   grant.set_name("r");
   grant.mutable_perm()->set_key("b");
   grant.mutable_perm()->set_permtype(authpb::Permission::READ);
+  const uint64_t before = auth.revision();
   EXPECT_TRUE(api.StatusOf("/etcdserverpb.Auth/RoleGrantPermission", grant).ok());
+  EXPECT_EQ(auth.revision() - before, GetParam() ? 1 : 3) << "format 9 takes one atomic step";
   EXPECT_EQ(auth.CountPermissions("r", "b", ""), 1);
   EXPECT_EQ(auth.FindRole("r")->keypermission(0).permtype(), authpb::Permission::READ);
 

@@ -366,6 +366,30 @@ TEST_F(StreamRateLimitTest, TheBytesOfAStreamsFirstWatchCount) {
   EXPECT_THAT(Received(second), ElementsAre(HasSubstr("rate limit")));
 }
 
+TEST_F(StreamRateLimitTest, UnknownMessagesAndPaddedCancellationsCount) {
+  limits_.SetRules(ParseLimits("limits: [{per: all, bytes: 10kB/min}]").value());
+  WatchRequest cancel;
+  cancel.mutable_cancel_request();
+  for (WatchRequest request : {WatchRequest(), cancel}) {
+    api_.Run(Seconds(121));
+    request.GetReflection()->MutableUnknownFields(&request)->AddLengthDelimited(
+        99, std::string(6000, 'x'));
+    const Stream stream = Open();
+    stream->ReceiveMessage(request);
+    EXPECT_TRUE(stream->open());
+    stream->ReceiveMessage(request);
+    EXPECT_TRUE(absl::IsResourceExhausted(stream->status().value_or(absl::OkStatus())));
+  }
+}
+
+TEST_F(StreamRateLimitTest, ANameWithoutAUserIsNotExempt) {
+  Enable();
+  limits_.SetRules(
+      ParseLimits("exempt: {users: [gone]}\nlimits: [{per: all, requests: 1/min}]").value());
+  EXPECT_TRUE(Open(ByCertificate("gone"))->open());
+  EXPECT_FALSE(Open(ByCertificate("gone"))->open());
+}
+
 TEST_F(StreamRateLimitTest, ExemptUsersAreNeitherLimitedNorCounted) {
   const std::string rule = "\nlimits: [{per: all, requests: 1/min}]";
   Enable();

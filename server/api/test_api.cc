@@ -113,7 +113,7 @@ int64_t TestApi::Put(const std::string& key, const std::string& value, int64_t l
 }
 
 void TestApi::PutMany(int count, size_t bytes) {
-  const int batch = std::min(100, static_cast<int>(8'000 / (bytes + 40)));
+  const int batch = std::clamp(static_cast<int>(8'000 / (bytes + 40)), 1, 100);
   for (int first = 0; first < count; first += batch) {
     etcdserverpb::TxnRequest request;
     for (int i = first; i < std::min(count, first + batch); ++i) {

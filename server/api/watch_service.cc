@@ -110,6 +110,8 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   }
 
  private:
+  static constexpr size_t kFreeCancelBytes = 64;
+
   void Handle(WatchRequest& request, size_t bytes) {
     switch (request.request_union_case()) {
       case WatchRequest::kCreateRequest:
@@ -117,13 +119,16 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
         break;
       case WatchRequest::kCancelRequest:
         stream_->Cancel(request.cancel_request().watch_id());
+        // A real cancellation is a few bytes long and is always allowed.
+        if (bytes > kFreeCancelBytes) CheckRate(context_, call_, kPath, bytes);
         break;
       case WatchRequest::kProgressRequest:
         // The protocol cannot reject this request, but allows it to go unanswered.
         if (CountMessage(context_, *call_, kPath, bytes).ok()) stream_->RequestProgress();
         break;
       case WatchRequest::REQUEST_UNION_NOT_SET:
-        break;  // ignored silently
+        CheckRate(context_, call_, kPath, bytes);  // ignored otherwise
+        break;
     }
     // Answers to requests are always queued, so a client that does not read them may not send more.
     if (call_ != nullptr && !call_->Writable()) {
