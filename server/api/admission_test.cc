@@ -379,6 +379,20 @@ TEST_F(AdmissionTest, WhoWaitsForALockForLongIsKnownStill) {
   EXPECT_EQ(calls[1]->status(), absl::OkStatus());
 }
 
+TEST_F(AdmissionTest, LocksAcceptATokenThatTheMemberHasNotAppliedYet) {
+  SetUpUsers();
+  Enable();
+  const size_t late = 3 - api_.leader() - api_.follower();
+  api_.cluster().Isolate(late);
+  v3lockpb::UnlockRequest unlock;
+  unlock.set_key("a/1");
+  const auto call =
+      api_.Start(late, "/v3lockpb.Lock/Unlock", unlock.SerializeAsString(), SignedIn("second"));
+  api_.cluster().Heal();
+  api_.Run(Seconds(3));
+  EXPECT_EQ(call->status(), absl::OkStatus());
+}
+
 TEST_F(AdmissionTest, UsersMaySeeThemselvesAndTheirRoles) {
   SetUpUsers();
   Enable();

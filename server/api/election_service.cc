@@ -30,7 +30,6 @@ constexpr const char* kNotLeader = "election: not leader";
 
 void Campaign(const ApiContext& context, const CallRef& call, CampaignRequest& request,
               std::string_view) {
-  if (!CheckKnown(context, call)) return;
   context.queues->Stand(context, call,
                         {.name = request.name(),
                          .lease = request.lease(),
@@ -58,7 +57,7 @@ bool CheckLeaderKey(const CallRef& call, const Request& request) {
 
 void Proclaim(const ApiContext& context, const CallRef& call, ProclaimRequest& request,
               std::string_view) {
-  if (!CheckKnown(context, call) || !CheckLeaderKey(call, request)) return;
+  if (!CheckLeaderKey(call, request)) return;
   const LeaderKey& leader = request.leader();
   TxnRequest txn;
   *txn.add_compare() = IfCreatedAt(leader.key(), leader.rev());
@@ -82,7 +81,7 @@ void Proclaim(const ApiContext& context, const CallRef& call, ProclaimRequest& r
 // Also of somebody who leads no more.
 void Resign(const ApiContext& context, const CallRef& call, ResignRequest& request,
             std::string_view) {
-  if (!CheckKnown(context, call) || !CheckLeaderKey(call, request)) return;
+  if (!CheckLeaderKey(call, request)) return;
   TxnRequest txn;
   *txn.add_compare() = IfCreatedAt(request.leader().key(), request.leader().rev());
   txn.add_success()->mutable_request_delete_range()->set_key(request.leader().key());
@@ -96,7 +95,6 @@ void Resign(const ApiContext& context, const CallRef& call, ResignRequest& reque
 
 void Leader(const ApiContext& context, const CallRef& call, LeaderRequest& request,
             std::string_view) {
-  if (!CheckKnown(context, call)) return;
   AnswerByAsking<etcdserverpb::RangeResponse>(
       context, call, "/etcdserverpb.KV/Range", FirstInQueue(request.name()),
       [](const CallRef& leader, const etcdserverpb::RangeResponse& first) {
@@ -112,7 +110,6 @@ void Leader(const ApiContext& context, const CallRef& call, LeaderRequest& reque
 
 void Observe(const ApiContext& context, const CallRef& call, LeaderRequest& request,
              std::string_view) {
-  if (!CheckKnown(context, call)) return;
   auto handler = std::make_unique<Observation>(context, call, std::move(*request.mutable_name()));
   Observation* const observation = handler.get();
   call->SetHandler(std::move(handler));
@@ -122,11 +119,14 @@ void Observe(const ApiContext& context, const CallRef& call, LeaderRequest& requ
 }  // namespace
 
 void AddElectionService(DispatchTable& table, const ApiContext& context) {
-  AddUnary<CampaignRequest>(table, "/v3electionpb.Election/Campaign", context, Campaign);
-  AddUnary<ProclaimRequest>(table, "/v3electionpb.Election/Proclaim", context, Proclaim);
-  AddUnary<LeaderRequest>(table, "/v3electionpb.Election/Leader", context, Leader);
-  AddServerStream<LeaderRequest>(table, "/v3electionpb.Election/Observe", context, Observe);
-  AddUnary<ResignRequest>(table, "/v3electionpb.Election/Resign", context, Resign);
+  AddUnary<CampaignRequest>(table, "/v3electionpb.Election/Campaign", context,
+                            WithValidToken(Campaign));
+  AddUnary<ProclaimRequest>(table, "/v3electionpb.Election/Proclaim", context,
+                            WithValidToken(Proclaim));
+  AddUnary<LeaderRequest>(table, "/v3electionpb.Election/Leader", context, WithValidToken(Leader));
+  AddServerStream<LeaderRequest>(table, "/v3electionpb.Election/Observe", context,
+                                 WithValidToken(Observe));
+  AddUnary<ResignRequest>(table, "/v3electionpb.Election/Resign", context, WithValidToken(Resign));
 }
 
 }  // namespace conclave::server

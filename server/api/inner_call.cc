@@ -4,7 +4,6 @@
 
 #include "kvstore/errors.h"
 #include "kvstore/request_identity.h"
-#include "server/api/authentication.h"
 
 namespace conclave::server {
 
@@ -107,13 +106,6 @@ absl::Status WithoutCode(const absl::Status& status) {
 bool Passes(const absl::Status& status) {
   return absl::IsUnavailable(status) || absl::IsResourceExhausted(status) ||
          status == kv::ErrTooManyRequests();
-}
-
-bool CheckKnown(const ApiContext& context, const CallRef& call) {
-  if (!AsksForUsers(context)) return true;
-  const absl::Status status = context.authentication->Identify(*call);
-  if (!status.ok()) call->Finish(WithoutCode(status));
-  return status.ok();
 }
 
 void HoldQuestion(const CallRef& call, Question question) {

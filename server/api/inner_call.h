@@ -59,9 +59,23 @@ absl::Status WithoutCode(const absl::Status& status);
 // Whether asking again may help: nothing is wrong with what was asked.
 bool Passes(const absl::Status& status);
 
-// Finds out who calls, for the audit log. False, with the call ended, if the client shows a token
-// that is none; all else is for the other service to judge.
-bool CheckKnown(const ApiContext& context, const CallRef& call);
+// Returns a handler that identifies the caller and then runs `handle`. It ends the call if the token
+// is still unknown after a linearizable read. The other service checks the permissions.
+template <typename Request>
+auto WithValidToken(void (*handle)(const ApiContext&, const CallRef&, Request&, std::string_view)) {
+  return [handle](const ApiContext& context, const CallRef& call, Request& request,
+                  std::string_view bytes) {
+    const auto identify = [context, call] { return Judge(context, *call, Access::kAnybodyKnown); };
+    const absl::Status status = identify();
+    if (status.ok()) return handle(context, call, request, bytes);
+    JudgeAgain(context, call, status, identify,
+               [context, call, handle, request = std::move(request),
+                bytes = std::string(bytes)](const absl::Status& verdict) mutable {
+                 if (!verdict.ok()) return call->Finish(WithoutCode(verdict));
+                 handle(context, call, request, bytes);
+               });
+  };
+}
 
 // Keeps the question until the call is over.
 void HoldQuestion(const CallRef& call, Question question);

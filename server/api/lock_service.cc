@@ -16,7 +16,6 @@ using v3lockpb::UnlockRequest;
 using v3lockpb::UnlockResponse;
 
 void Lock(const ApiContext& context, const CallRef& call, LockRequest& request, std::string_view) {
-  if (!CheckKnown(context, call)) return;
   context.queues->Stand(context, call,
                         {.name = std::move(*request.mutable_name()),
                          .lease = request.lease(),
@@ -31,7 +30,6 @@ void Lock(const ApiContext& context, const CallRef& call, LockRequest& request, 
 
 void Unlock(const ApiContext& context, const CallRef& call, UnlockRequest& request,
             std::string_view) {
-  if (!CheckKnown(context, call)) return;
   etcdserverpb::DeleteRangeRequest remove;
   remove.set_key(std::move(*request.mutable_key()));
   AnswerByAsking<etcdserverpb::DeleteRangeResponse>(
@@ -46,8 +44,8 @@ void Unlock(const ApiContext& context, const CallRef& call, UnlockRequest& reque
 }  // namespace
 
 void AddLockService(DispatchTable& table, const ApiContext& context) {
-  AddUnary<LockRequest>(table, "/v3lockpb.Lock/Lock", context, Lock);
-  AddUnary<UnlockRequest>(table, "/v3lockpb.Lock/Unlock", context, Unlock);
+  AddUnary<LockRequest>(table, "/v3lockpb.Lock/Lock", context, WithValidToken(Lock));
+  AddUnary<UnlockRequest>(table, "/v3lockpb.Lock/Unlock", context, WithValidToken(Unlock));
 }
 
 }  // namespace conclave::server
