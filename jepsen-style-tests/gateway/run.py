@@ -130,6 +130,22 @@ def dialogue(member: Member) -> None:
         expect("another one", next(answers)["result"]["watch_id"], "1")
 
 
+def long_watch_requests(member: Member) -> None:
+    """Long messages of a stream are converted on another thread. They keep their order among the short ones."""
+    sizes = {1: 100_000, 2: 3, 3: 3000, 4: 100_000, 5: 3}
+    body = "".join(json.dumps({"create_request": {"key": base64.b64encode(b"k" * size).decode(), "watch_id": watch_id}})
+                   for watch_id, size in sizes.items())
+    connection = http.client.HTTPConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S)
+    connection.request("POST", "/v3/watch", body)
+    response = connection.getresponse()
+    expect("the order of long and short watch requests",
+           [int(json.loads(response.readline())["result"]["watch_id"]) for _ in sizes], list(sizes))
+    connection.close()
+    connection.request("POST", "/v3/watch", '{"create_request":' + " " * 100_000 + "}")
+    expect("a long watch request that is malformed", connection.getresponse().status, 400)
+    connection.close()
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description="Uses the JSON gateway of a real member as its clients do.")
     parser.add_argument("--server", required=True, help="server program under test")
@@ -144,6 +160,7 @@ def main() -> int:
         watches(client, member)
         pages(member)
         dialogue(member)
+        long_watch_requests(member)
     print("gateway: clients of JSON are served")
     return 0
 

@@ -15,6 +15,8 @@ namespace {
 
 // A longer body is read beside the lane: 2 MiB take some 30 ms.
 constexpr size_t kLongBodyBytes = 64 << 10;
+// So is a message of a stream that has at least this size, while a long body waits.
+constexpr size_t kLongMessageBytes = 256;
 // A longer response in parts is written as they come.
 constexpr size_t kWholeResponseBytesMax = 256 << 10;
 // Of it, what is written in one turn: each MiB takes some ms, and a part may be all of it.
@@ -76,14 +78,20 @@ void GatewayCall::Begin(Instant deadline) {
     return OnRequest(ReadRequest(request_.body));
   }
   response_->SetHeldInput({.decoding = request_.body.capacity()});
+  ReadBeside(std::move(request_.body), &GatewayCall::OnRequest);
+}
+
+void GatewayCall::ReadBeside(std::string json,
+                             void (GatewayCall::*done)(const absl::StatusOr<std::string>&)) {
   lane_->beside->Post(
-      [self = shared_from_this(), loop = lane_->loop, body = std::move(request_.body)]() mutable {
+      [self = shared_from_this(), loop = lane_->loop, body = std::move(json), done]() mutable {
         // The body of a closed call is no longer counted, so it must not wait for others like it.
         absl::StatusOr<std::string> message = absl::CancelledError();
         if (!self->closed_) message = self->ReadRequest(body);
         std::string().swap(body);
-        loop->Post(
-            [self = std::move(self), message = std::move(message)] { self->OnRequest(message); });
+        loop->Post([self = std::move(self), message = std::move(message), done] {
+          (*self.*done)(message);
+        });
       });
 }
 
@@ -99,9 +107,10 @@ absl::StatusOr<std::string> GatewayCall::TakeMessage(std::string_view& text) con
 }
 
 void GatewayCall::OnRequest(const absl::StatusOr<std::string>& message) {
-  if (!open()) return;
+  if (closed_) return;
   std::string().swap(request_.body);
   response_->SetHeldInput({});
+  if (!open()) return;
   if (!message.ok()) return Finish(message.status());
   StartMethod();
   CountReceived(message->size());
@@ -136,7 +145,10 @@ void GatewayCall::ReportUnread() {
     unread_ = {};
     std::string().swap(request_.body);
   }
-  response_->SetHeldInput({.other = unread_.empty() ? 0 : request_.body.capacity()});
+  HeldInput held{.decoding = decoding_bytes_};
+  if (!unread_.empty()) held.other += request_.body.capacity();
+  if (decoded_ && decoded_->ok()) held.other += (*decoded_)->capacity();
+  response_->SetHeldInput(held);
 }
 
 void GatewayCall::FeedLater() {
@@ -145,13 +157,33 @@ void GatewayCall::FeedLater() {
 }
 
 bool GatewayCall::FeedOne() {
+  if (decoding_bytes_ > 0) return false;
+  if (decoded_) return FeedMessage(*std::exchange(decoded_, std::nullopt));
   unread_.remove_prefix(std::min(unread_.find_first_not_of(" \t\r\n"), unread_.size()));
   if (unread_.empty() && response_->HasMoreInput()) return false;
   if (unread_.empty() && fed_) {
     if (!std::exchange(end_told_, true)) handler_->OnHalfClose();
     return false;
   }
-  const absl::StatusOr<std::string> message = TakeMessage(unread_);
+  if (unread_.size() >= kLongBodyBytes && lane_->beside != nullptr) {
+    if (const size_t size = SizeOfJsonObject(unread_); size >= kLongMessageBytes) {
+      decoding_bytes_ = size;
+      ReadBeside(std::string(unread_.substr(0, size)), &GatewayCall::OnLongMessage);
+      unread_.remove_prefix(size);
+      return false;
+    }
+  }
+  return FeedMessage(TakeMessage(unread_));
+}
+
+void GatewayCall::OnLongMessage(const absl::StatusOr<std::string>& message) {
+  if (closed_) return;
+  decoding_bytes_ = 0;
+  if (open()) decoded_ = message;
+  Feed();
+}
+
+bool GatewayCall::FeedMessage(const absl::StatusOr<std::string>& message) {
   if (!message.ok()) {
     Finish(message.status());
     return false;

@@ -60,10 +60,14 @@ class GatewayCall final : public Call,
   // The request of a method that takes one message.
   absl::StatusOr<std::string> ReadRequest(std::string_view body) const;
   void OnRequest(const absl::StatusOr<std::string>& message);
+  // Converts `json` on another thread, then calls `done` on this one.
+  void ReadBeside(std::string json, void (GatewayCall::*done)(const absl::StatusOr<std::string>&));
   // Those of one that takes a stream of them, some in each turn.
   void Feed();
   void FeedLater();
   bool FeedOne();  // false if there is no further one
+  bool FeedMessage(const absl::StatusOr<std::string>& message);
+  void OnLongMessage(const absl::StatusOr<std::string>& message);
   void ReportUnread();
   absl::StatusOr<std::string> TakeMessage(std::string_view& text) const;
   void StartMethod();
@@ -94,7 +98,9 @@ class GatewayCall final : public Call,
   Instant deadline_ = kNever;
   TimerId deadline_timer_ = 0;
 
-  std::string_view unread_;  // of the request's body
+  std::string_view unread_;    // of the request's body
+  size_t decoding_bytes_ = 0;  // of a stream's message that another thread converts
+  std::optional<absl::StatusOr<std::string>> decoded_;  // that message, until the handler gets it
   bool paused_ = false;
   bool feeding_ = false;   // Feed is under way or will be
   bool fed_ = false;       // the handler has got a message

@@ -60,26 +60,6 @@ class SyntaxCheck : public nlohmann::json_sax<nlohmann::json> {
   std::string what_;
 };
 
-// Where the object that `text` begins with ends; all of it if it does not.
-size_t EndOfObject(std::string_view text) {
-  size_t depth = 0;
-  bool quoted = false;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (quoted) {
-      if (c == '\\') ++i;
-      if (c == '"') quoted = false;
-    } else if (c == '"') {
-      quoted = true;
-    } else if (c == '{' || c == '[') {
-      ++depth;
-    } else if ((c == '}' || c == ']') && --depth == 0) {
-      return i + 1;
-    }
-  }
-  return text.size();
-}
-
 // Returns the size of the string that `text` begins with, quotes included.
 size_t SizeOfJsonString(std::string_view text) {
   for (size_t i = 1; i < text.size(); ++i) {
@@ -151,11 +131,30 @@ absl::Status Malformed(std::string_view why) {
 
 }  // namespace
 
+size_t SizeOfJsonObject(std::string_view text) {
+  size_t depth = 0;
+  bool quoted = false;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (quoted) {
+      if (c == '\\') ++i;
+      if (c == '"') quoted = false;
+    } else if (c == '"') {
+      quoted = true;
+    } else if (c == '{' || c == '[') {
+      ++depth;
+    } else if ((c == '}' || c == ']') && --depth == 0) {
+      return i + 1;
+    }
+  }
+  return text.size();
+}
+
 absl::StatusOr<std::string_view> TakeJsonObject(std::string_view& text) {
   text.remove_prefix(std::min(text.find_first_not_of(kWhiteSpace), text.size()));
   if (text.empty()) return Malformed("syntax error: a JSON object is missing");
   if (!text.starts_with('{')) return Malformed("syntax error: expected a JSON object");
-  const std::string_view object = text.substr(0, EndOfObject(text));
+  const std::string_view object = text.substr(0, SizeOfJsonObject(text));
   SyntaxCheck check;
   if (!nlohmann::json::sax_parse(object.begin(), object.end(), &check)) {
     return Malformed(check.what());

@@ -3,12 +3,17 @@
 // their type's name, and are bytes at the other end. Pure functions, any lane.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
 
 namespace conclave::server {
+
+// Returns the size of the object that `text` begins with, or of all the text if the object has no
+// end. Does not check the syntax.
+size_t SizeOfJsonObject(std::string_view text);
 
 // Takes the first JSON object off `text`, with the white space before it. InvalidArgument, in words
 // for who has sent it, if it is none.
