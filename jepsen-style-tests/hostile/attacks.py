@@ -186,13 +186,20 @@ def unfinished_requests(target: Target) -> None:
         held = request_memory(target, "bytes")
         must(held <= REQUEST_MEMORY_BYTES, f"{held} bytes are held for unfinished requests")
 
+    def put_large(good: rpc.Connection) -> bool:
+        """Returns False if the put was evicted, which is right if this process pauses in the middle of the upload."""
+        put = good.call_later("KV.Put", key=b"hostile/large", value=b"x" * 1_400_000)
+        wait_until(lambda: push() or put.done(), HANG_LIMIT_S, "a large put")
+        if put.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED):
+            return False
+        put.result()
+        return True
+
     try:
         wait_until(lambda: push() or request_memory(target, "waiting_connections") > 0, HANG_LIMIT_S, "senders to wait")
         must_serve(target)
         with rpc.Connection(target.address) as good:
-            put = good.call_later("KV.Put", key=b"hostile/large", value=b"x" * 1_400_000)
-            wait_until(lambda: push() or put.done(), HANG_LIMIT_S, "a large put")
-            put.result()
+            wait_until(lambda: put_large(good), HANG_LIMIT_S, "a large put to succeed")
         wait_until(lambda: push() or request_memory(target, "evictions_total") > 0, HANG_LIMIT_S, "an eviction")
     finally:
         for connection in unsent:
