@@ -45,8 +45,8 @@ class HttpResponseWriter {
   virtual void Upgrade(const HttpResponse& agreement) = 0;
   // Whether the request is not over: the listener may get more of it.
   virtual bool HasMoreInput() const { return false; }
-  // Reports how much of the client's input the handler holds. Until the first call, the request's
-  // body counts as held. The response may be cut off if memory has run out.
+  // Reports how much of the client's input the handler holds. A handler that keeps the request's
+  // body must call it before it returns. The response may be cut off if memory has run out.
   virtual void SetHeldInput(const HeldInput& /*held*/) {}
 
   // False while the client does not take what was sent: wait for OnWritable.

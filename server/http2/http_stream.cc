@@ -13,6 +13,13 @@
 
 namespace conclave::server {
 
+namespace {
+
+// A reply that a handler has yet to make counts as this much.
+constexpr size_t kPendingReplyBytes = 16 << 10;
+
+}  // namespace
+
 // A route may keep it longer than the stream exists.
 class HttpStream::Response final : public HttpResponseWriter {
  public:
@@ -34,6 +41,7 @@ class HttpStream::Response final : public HttpResponseWriter {
       common_headers_.emplace_back("content-length", std::to_string(response.body.size()));
     }
     Start(response);
+    if (listener_ == nullptr || response.code >= 400) SetReplyBytes(call_->queued_bytes());
     End();
   }
 
@@ -68,7 +76,13 @@ class HttpStream::Response final : public HttpResponseWriter {
     if (call_ != nullptr && std::exchange(held_, held) != held) call_->OnHttpInputChanged();
   }
 
+  void SetReplyBytes(size_t bytes) {
+    reply_bytes_ = bytes;
+    call_->OnHttpInputChanged();
+  }
+
   const HeldInput& held_input() const { return held_; }
+  size_t reply_bytes() const { return reply_bytes_; }
 
   void OnWritable() {
     if (const auto listener = listener_) listener->OnWritable();
@@ -87,6 +101,7 @@ class HttpStream::Response final : public HttpResponseWriter {
   bool started_ = false;
   Headers common_headers_;
   HeldInput held_;
+  size_t reply_bytes_ = 0;
   std::shared_ptr<HttpResponseListener> listener_;
 };
 
@@ -125,9 +140,9 @@ void HttpStream::OnHalfClose() {
   const HttpRouter::Found found = router.Find(request);
   if (found.route == nullptr) return response_->Respond(found.refusal);
   if (found.route->serve != nullptr) {
-    response_->SetHeldInput({.decoding = request.body.empty() ? 0 : request.body.capacity()});
     return found.route->serve(*context_, std::move(request), response_);
   }
+  response_->SetReplyBytes(kPendingReplyBytes);
   found.route->handler(
       request, [response = response_](const HttpResponse& answer) { response->Respond(answer); });
 }
@@ -143,6 +158,10 @@ void HttpStream::OnClosed() {
 HeldInput HttpStream::held_input() const {
   if (response_ != nullptr) return response_->held_input();
   return {.partial = body_.empty() ? 0 : body_.capacity()};
+}
+
+size_t HttpStream::reply_bytes() const {
+  return response_ != nullptr ? response_->reply_bytes() : 0;
 }
 
 size_t HttpStream::missing_bytes() const {

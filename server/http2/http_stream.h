@@ -30,6 +30,9 @@ class HttpStream final : public StreamHandler {
 
   // Returns the memory held for the request's body.
   HeldInput held_input() const;
+  // Returns the size of a reply that a client can get without authentication: a page, such as the
+  // metrics, or an error. Returns 0 for the results of gateway calls.
+  size_t reply_bytes() const;
   // Returns how much the body lacks, or 0 if its length is not known.
   size_t missing_bytes() const;
 

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "server/http2/frame.h"
 #include "server/http2/http_response_writer.h"
 #include "server/http2/server_test_fixture.h"
 
@@ -126,6 +127,52 @@ TEST_F(HttpStreamTest, EitherEndCanCancelAResponse) {
   ASSERT_TRUE(RunUntilClosed(*client, id));
   EXPECT_NE(client->call(id).error_code, 0U);
   EXPECT_EQ(events_->closed, 2);
+}
+
+TEST_F(HttpStreamTest, TheBodyOfAnAnsweredRequestIsNotCounted) {
+  auto client = NewClient({.stream_window = 0});
+  const int32_t id = Request(*client, "POST", "/stream", std::string(1'000'000, 'b'));
+  ASSERT_TRUE(loop_.RunUntil([&] { return stream_ != nullptr; }));
+  stream_->Respond({.code = 404, .body = "not found"});
+  loop_.RunUntilQuiet();
+  ASSERT_FALSE(client->closed(id));
+  EXPECT_LT(memory_->stats().bytes, RequestMemory::kSmallBytes);
+}
+
+TEST_F(HttpStreamTest, UnreadPagesAreCountedAndLimited) {
+  routes_.push_back({"GET", "/page", [](const HttpRequest&, const HttpRespond& respond) {
+                       respond({.body = std::string(100'000, 'p')});
+                     }});
+  auto client = NewClient({.stream_window = 0});
+  std::vector<int32_t> ids;
+  for (int i = 0; i < 200; ++i) {
+    ids.push_back(client->Open("/page", {{":method", "GET"}, {"content-type", ":none"}}));
+  }
+  for (const int32_t id : ids) {
+    client->SendRaw(id, "", true);
+    loop_.RunUntilQuiet();
+  }
+  EXPECT_EQ(client->call(ids.back()).error_code, static_cast<uint32_t>(Http2Error::kRefusedStream));
+  EXPECT_GT(memory_->stats().bytes, 8u << 20);
+  EXPECT_LT(memory_->stats().bytes, 9u << 20);
+  for (const int32_t id : ids) {
+    if (!client->closed(id)) client->Reset(id);
+  }
+  EXPECT_EQ(Fetch(*client, "HEAD", "/echo/").headers.at(":status"), "409");
+  EXPECT_EQ(memory_->stats().bytes, 0u);
+}
+
+TEST_F(HttpStreamTest, UnreadStreamsAreCountedButBlockNoRequest) {
+  auto client = NewClient({.stream_window = 0});
+  for (int i = 0; i < 100; ++i) {
+    stream_ = nullptr;
+    Request(*client, "GET", "/stream", "", std::string(1000, 'h'));
+    ASSERT_TRUE(loop_.RunUntil([&] { return stream_ != nullptr; }));
+    stream_->Start({.body = std::string(100'000, 'e')});
+  }
+  EXPECT_EQ(Fetch(*client, "HEAD", "/echo/").headers.at(":status"), "409");
+  EXPECT_GT(memory_->stats().bytes, 100u * 2000) << "each head is held as text and parsed";
+  EXPECT_LT(memory_->stats().bytes, 1u << 20);
 }
 
 // A TLS connection whose client offered both h2 and http/1.1.

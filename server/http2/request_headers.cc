@@ -13,8 +13,8 @@ void RequestHeaders::Add(std::string_view name, std::string_view value) {
   list_bytes_ += name.size() + value.size() + kOverhead;
   if (is_plain_http()) {
     KeepHttpField(name, value);
-  } else {
-    http_fields_.clear();  // the headers of a gRPC call are copied for each call
+  } else if (!http_fields_.empty()) {
+    std::string().swap(http_fields_);  // a gRPC call does not need them
   }
   if (name == ":path") {
     method_ = methods_->Find(value);

@@ -44,7 +44,7 @@ class RequestHeaders {
   // Size as RFC 9113 section 6.5.2 counts it: names, values and 32 bytes for each.
   size_t list_bytes() const { return list_bytes_; }
   // Returns the memory held for the headers that are kept.
-  size_t held_bytes() const { return text_.capacity() + http_fields_.size(); }
+  size_t held_bytes() const { return text_.capacity() + http_fields_.capacity(); }
 
   // Returns true if the request is for an HTTP route: it has neither gRPC's content type nor the
   // path of a method.

@@ -36,6 +36,15 @@ class RequestHeadersTest : public ::testing::Test {
   DispatchTable methods_;
 };
 
+TEST_F(RequestHeadersTest, HttpFieldsAreCountedByCapacityAndFreedForAGrpcCall) {
+  RequestHeaders headers(&methods_);
+  headers.Add("x-large", std::string(30'000, 'x'));
+  EXPECT_GT(headers.held_bytes(), 30'100u) << "the line end has made the buffer grow";
+  headers.Add("content-type", "application/grpc");
+  headers.Add("te", "trailers");
+  EXPECT_LT(headers.held_bytes(), 100u);
+}
+
 TEST_F(RequestHeadersTest, AnOrdinaryCallHasItsMethodAndNothingAgainstIt) {
   const RequestHeaders headers = Parse({{"te", "trailers"}, {"user-agent", "grpc-go"}});
   EXPECT_FALSE(headers.Check().has_value());

@@ -17,6 +17,9 @@ constexpr size_t kSpareBufferBytesMax = 16 << 10;
 // Answers to pings, settings and the like that may wait for a client that does not read.
 constexpr uint32_t kUnreadControlsMax = 1000;
 
+// HTTP requests are refused while the client has not read this much of earlier pages and errors.
+constexpr size_t kUnreadHttpReplyBytesMax = 8 << 20;
+
 // How long to wait for the answer to the ping that follows the notice of a GOAWAY.
 constexpr Duration kDrainPingTimeout = Seconds(1);
 
@@ -103,7 +106,15 @@ void Session::StartCall(StreamCall* call, bool input_ended) {
   } else {
     call->Start();
   }
-  if (input_ended) call->EndInput();
+  if (input_ended) EndInput(call);
+}
+
+// An HTTP request is served only when it is complete, so the client can safely send it again.
+void Session::EndInput(StreamCall* call) {
+  if (http_reply_bytes_ > kUnreadHttpReplyBytesMax && call->headers().is_plain_http()) {
+    return ResetCall(call, Http2Error::kRefusedStream);
+  }
+  call->EndInput();
 }
 
 void Session::CloseCall(int32_t stream_id) {
@@ -149,6 +160,8 @@ void Session::Pump() {
     if (StreamCall* const call = Find(stream_id)) ResetCall(call, Http2Error::kEnhanceYourCalm);
   }
   looking_at_.clear();
+  // Also before the responses, because a download may fill the connection in every turn.
+  if (!ended_ && throttle_ != nullptr) SendThrottledGrants();
   while (!ended_ && connection_->Writable() && !ready_.empty()) {
     SendReady();
     TellWritable();

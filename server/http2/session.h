@@ -54,8 +54,13 @@ class Session : public ProtocolHandler, private TurnEndListener {
     GrantStream(call);
     ArmTurnEnd();
   }
-  // Notes that a call has received a complete message.
-  void OnMessageCompleted() { message_completed_ = true; }
+  // Notes that a call has received a complete message of so many bytes.
+  void OnMessageCompleted(size_t bytes) {
+    message_completed_ = true;
+    completed_bytes_ += bytes;
+  }
+  // Replaces a call's share of the unread HTTP replies (HttpStream::reply_bytes).
+  void CountHttpReply(size_t before, size_t after) { http_reply_bytes_ += after - before; }
   // Replaces a call's share of the memory that the connection holds for requests.
   void CountHeld(const HeldInput& before, const HeldInput& after);
   // Returns true while the client may send only one batch of large messages at a time.
@@ -102,6 +107,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   // The call of a stream whose headers have come; nullptr if they open none.
   StreamCall* OpenCall(int32_t stream_id);
   void StartCall(StreamCall* call, bool input_ended);
+  void EndInput(StreamCall* call);  // may close the call
   void CloseCall(int32_t stream_id);
   void ResetCall(StreamCall* call, Http2Error error);
   void SetClientStreamWindow(uint32_t bytes);
@@ -181,6 +187,10 @@ class Session : public ProtocolHandler, private TurnEndListener {
   size_t input_bytes_ = 0;
   HeldInput held_;                  // by the calls
   bool message_completed_ = false;  // since the account was last told so
+  // Since the reservation began: the bytes that counted as progress, and those of whole messages.
+  size_t progress_bytes_ = 0;
+  size_t completed_bytes_ = 0;
+  size_t http_reply_bytes_ = 0;
   struct Throttle {
     Instant since{};
     std::deque<int32_t> refills;    // streams that may need a small grant

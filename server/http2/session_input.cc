@@ -116,7 +116,7 @@ void Session::OnData(const Frame& frame) {
   }
   if (!content->empty()) call->Receive(*content);
   CountProgress(call, content->size());
-  if (frame.Has(kFlagEndStream)) return call->EndInput();
+  if (frame.Has(kFlagEndStream)) return EndInput(call);
   GrantStream(call);
 }
 
@@ -206,7 +206,7 @@ void Session::OnFields(StreamCall* opened, int32_t stream_id, bool ends_stream,
   if (!ends_stream || !headers.verdict().are_trailers || !call->TakesBody(0, /*ends=*/true)) {
     return ResetCall(call, Http2Error::kProtocol);
   }
-  call->EndInput();
+  EndInput(call);
 }
 
 void Session::OnReset(const Frame& frame) {

@@ -19,6 +19,8 @@ constexpr int64_t kThrottledWindowBytes = 1 << 10;
 constexpr int64_t kUnbatchedBytesMax = 8 << 10;
 // The missing bytes of one batch, unless it is a single message.
 constexpr size_t kUploadBatchBytes = 2 << 20;
+// A connection gives up its reservation after this much of whole messages, whatever it still holds.
+constexpr size_t kCompletedBytesMax = 32 << 20;
 // Keeps the client's acknowledgements of SETTINGS below the flood limit.
 constexpr Duration kThrottleDurationMin = Seconds(1);
 // The HPACK decoder allocates for the announced size of a name and a value, up to 128 KiB each.
@@ -45,16 +47,23 @@ void Session::CountHeld(const HeldInput& before, const HeldInput& after) {
   held_.other += after.other - before.other;
 }
 
-// While the client is throttled only the current batch counts, so traffic on other streams cannot
-// hide a stalled one. The bytes that were already in flight count too.
+// While a batch is open only its bytes count, so traffic on other streams cannot hide a stalled
+// one. The bytes that were in flight when the throttle began count too.
 void Session::CountProgress(StreamCall* call, size_t bytes) {
-  if (throttle_ == nullptr) return account_.CountProgress(bytes);
-  const size_t of_batch = std::min(bytes, call->stream.batch_bytes);
-  const size_t in_flight = std::min(bytes, throttle_->in_flight_bytes);
-  call->stream.batch_bytes -= of_batch;
-  throttle_->batch_bytes -= of_batch;
-  throttle_->in_flight_bytes -= in_flight;
-  account_.CountProgress(std::max(of_batch, in_flight));
+  if (throttle_ != nullptr) {
+    const size_t of_batch = std::min(bytes, call->stream.batch_bytes);
+    const size_t in_flight = std::min(bytes, throttle_->in_flight_bytes);
+    if (throttle_->batch_bytes > 0) bytes = std::max(of_batch, in_flight);
+    call->stream.batch_bytes -= of_batch;
+    throttle_->batch_bytes -= of_batch;
+    throttle_->in_flight_bytes -= in_flight;
+  }
+  // Bytes that are neither held nor part of a whole message were discarded. The limit keeps endless
+  // streams that the client resets from hiding a stalled one.
+  const size_t useful = held_.partial + completed_bytes_;
+  if (progress_bytes_ > useful + 2 * context_->http.body_bytes_max) return;
+  progress_bytes_ += bytes;
+  account_.CountProgress(bytes);
 }
 
 void Session::UpdateAccount() {
@@ -69,12 +78,16 @@ void Session::UpdateAccount() {
   }
   // A throttled session keeps its reservation until its streams hold little more than their small
   // windows.
-  const bool drained =
-      throttle_ == nullptr ||
-      (throttle_->batch_bytes == 0 &&
-       held_.partial <= RequestMemory::kSmallBytes +
-                            throttle_->unbatched.size() * 2 * size_t{kThrottledWindowBytes});
-  account_.Update(held, drained && std::exchange(message_completed_, false));
+  const bool drained = throttle_ == nullptr ||
+                       (throttle_->batch_bytes == 0 &&
+                        held_.partial <= RequestMemory::kSmallBytes +
+                                             calls_.size() * 2 * size_t{kThrottledWindowBytes});
+  const bool finished = (drained || completed_bytes_ > kCompletedBytesMax) &&
+                        std::exchange(message_completed_, false);
+  if (finished || held.partial <= RequestMemory::kSmallBytes) {
+    progress_bytes_ = completed_bytes_ = 0;
+  }
+  account_.Update(held, finished);
 }
 
 // --- Stream windows ------------------------------------------------------------------------------

@@ -117,7 +117,7 @@ void StreamCall::DeliverMessage(std::string_view message) {
   if (RpcObserver* observer = session_->context().observer) {
     observer->OnMessageReceived(*method_, message.size());
   }
-  session_->OnMessageCompleted();
+  session_->OnMessageCompleted(kMessagePrefixBytes + message.size());
   const bool is_first = !std::exchange(request_given_, true);
   if (method_->kind == MethodKind::kBidirectional) {
     if (handler_ != nullptr) handler_->OnMessage(message);
@@ -137,7 +137,7 @@ void StreamCall::DeliverEnd() {
   if (!input_ended_ || !open() || paused_ || std::exchange(end_told_, true)) return;
   if (http_ != nullptr) {
     request_given_ = true;
-    session_->OnMessageCompleted();
+    session_->OnMessageCompleted(body_bytes_);
     http_->OnHalfClose();
     return ReportHeld();
   }
@@ -163,7 +163,13 @@ void StreamCall::AfterDelivery() {
 void StreamCall::ReportHeld() {
   HeldInput held = http_ != nullptr ? http_->held_input() : HeldInput();
   (paused_ ? held.other : held.partial) += decoder_.held_bytes();
-  if (!request_given_ || headers_.held_bytes() > kOrdinaryHeaderBytes) {
+  if (http_ != nullptr) {
+    const size_t reply = http_->reply_bytes();
+    session_->CountHttpReply(std::exchange(reply_reported_, reply), reply);
+    // A route may keep the parsed head, which takes about twice the size of the header list.
+    held.other += reply + (request_given_ ? 2 * headers_.list_bytes() : 0);
+  }
+  if (http_ != nullptr || !request_given_ || headers_.held_bytes() > kOrdinaryHeaderBytes) {
     held.other += sizeof(StreamCall) + headers_.held_bytes();
   }
   session_->CountHeld(std::exchange(held_reported_, held), held);
@@ -301,6 +307,7 @@ void StreamCall::Close() {
   session_->CountInput(kept_reported_, 0);
   kept_reported_ = 0;
   session_->CountHeld(std::exchange(held_reported_, {}), {});
+  session_->CountHttpReply(std::exchange(reply_reported_, 0), 0);
   session_->CountOutput(-static_cast<int64_t>(output_.size()));
   session_->KeepBuffer(output_.Release());
   session_ = nullptr;

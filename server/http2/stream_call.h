@@ -93,7 +93,7 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   // For HttpStream. The response is a head, then parts of the body, then Finish.
   void SendHttpHead(HttpResponse head);
   void SendHttpBody(std::string_view bytes);
-  // Reports the changed HttpStream::held_input to the session.
+  // Reports the changed HttpStream::held_input and reply_bytes to the session.
   void OnHttpInputChanged();
 
   // Where the stream stands; the session's own notes. Windows are in bytes.
@@ -139,6 +139,7 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   uint64_t body_bytes_ = 0;   // seen by TakesBody
   size_t kept_reported_ = 0;  // of decoder_.kept_bytes(), as the session counts them
   HeldInput held_reported_;
+  size_t reply_reported_ = 0;   // of HttpStream::reply_bytes
   bool request_given_ = false;  // a message was delivered
   bool input_ended_ = false;
   bool end_told_ = false;

@@ -36,6 +36,8 @@ class UnfinishedRequestsTest : public ServerTest {
                 [this](const HttpRequest&, HttpRespond respond) { later_ = std::move(respond); }}};
   }
 
+  ~UnfinishedRequestsTest() override { RemoveOthers(); }
+
   static std::string Post(size_t bytes) {
     return fmt::format("POST /size HTTP/1.1\r\nHost: a\r\nContent-Length: {}\r\n\r\n{}", bytes,
                        std::string(bytes, 'x'));
@@ -91,6 +93,33 @@ class UnfinishedRequestsTest : public ServerTest {
     return client.received().find(text) != std::string::npos;
   }
 
+  // Adds the share of another connection, which never stalls and never finishes.
+  void AddOther(const HeldInput& held) {
+    others_.push_back(std::make_unique<RequestMemory::Holder>([] {}));
+    memory_->Update(*others_.back(), held, false);
+  }
+  void RemoveOthers() {
+    for (const auto& other : others_) memory_->Remove(*other);
+    others_.clear();
+  }
+  // Leaves memory for only the minimum number of reservations.
+  void MakeScarce() { AddOther({.other = kLimit / 8 * 5}); }
+  void MakeAnotherWait() {
+    loop_.RunUntilQuiet();
+    while (memory_->stats().waiting == 0) AddOther({.partial = 20'000});
+  }
+  // Sends most of a message, so that the client needs a reservation but no batch.
+  void LeaveUnfinished(TestClient& client) {
+    client.SendRaw(client.Open(kSize), GrpcFrame(std::string(24'000, 'x')).substr(0, 20'000),
+                   false);
+    loop_.RunUntilQuiet();
+  }
+  void PassOneCheck() {
+    loop_.RunUntilQuiet();
+    loop_.Skip(Milliseconds(250));
+  }
+
+  std::vector<std::unique_ptr<RequestMemory::Holder>> others_;
   std::vector<std::unique_ptr<RawClient>> raw_;
   HttpRespond later_;
   size_t peak_ = 0;
@@ -228,6 +257,85 @@ TEST_F(UnfinishedRequestsTest, SmallMessagesPassTheLargeOnesOfAThrottledClient) 
   for (const int32_t id : large) EXPECT_EQ(client->call(id).status(), 0);
   for (int i = 0; i < 5; ++i) client->Send(chat, std::string(kRequestBytes, 'k'));
   ASSERT_TRUE(RunMeasured([&] { return messages_ == 105; }));
+}
+
+TEST_F(UnfinishedRequestsTest, AThrottledClientCanSendDuringADownload) {
+  MakeScarce();
+  auto client = NewClient({.stream_window = 1 << 30});
+  LeaveUnfinished(*client);
+  client->Call(kProduce, "");
+  ASSERT_TRUE(RunMeasured([&] { return produced_ > 0; }));
+  const int32_t chat = client->Open(kChat);
+  for (int i = 0; i < 10; ++i) client->Send(chat, std::string(3000, 'k'));
+  ASSERT_TRUE(RunMeasured([&] { return messages_ == 10 || produced_ > 1000; }));
+  EXPECT_EQ(messages_, 10);
+}
+
+TEST_F(UnfinishedRequestsTest, AClientThatCompletesSmallRequestsHasNotStalled) {
+  MakeScarce();
+  auto client = NewClient();
+  const std::string message = GrpcFrame(std::string(4096, 'x'));
+  std::vector<int32_t> ids;
+  for (int i = 0; i < 40; ++i) {
+    client->SendRaw(ids.emplace_back(client->Open(kSize)), message.substr(0, 1000), false);
+  }
+  MakeAnotherWait();
+  for (const int32_t id : ids) {
+    client->SendRaw(id, message.substr(1000), true);
+    PassOneCheck();
+  }
+  ASSERT_EQ(memory_->stats().evictions, 0u);
+  RemoveOthers();
+  ASSERT_TRUE(RunMeasured([&] { return client->closed_count() == ids.size(); }));
+  for (const int32_t id : ids) EXPECT_EQ(client->call(id).status(), 0);
+}
+
+TEST_F(UnfinishedRequestsTest, BodiesWithoutALengthCountAsProgress) {
+  MakeScarce();
+  auto client = NewClient();
+  std::vector<int32_t> ids;
+  for (int i = 0; i < 8; ++i)
+    ids.push_back(client->Open("/size", {{"content-type", "text/plain"}}));
+  for (int step = 1; step <= 20; ++step) {
+    for (const int32_t id : ids) client->SendRaw(id, std::string(20'000, 'x'), step == 20);
+    if (step == 1) MakeAnotherWait();
+    PassOneCheck();
+  }
+  ASSERT_EQ(memory_->stats().evictions, 0u);
+  RemoveOthers();
+  ASSERT_TRUE(RunMeasured([&] { return client->closed_count() == ids.size(); }));
+  for (const int32_t id : ids) EXPECT_EQ(client->call(id).body, "size 400000.");
+}
+
+TEST_F(UnfinishedRequestsTest, StreamsThatAreResetDoNotHideAStall) {
+  MakeScarce();
+  auto client = NewClient();
+  LeaveUnfinished(*client);
+  MakeAnotherWait();
+  const std::string part = GrpcFrame(std::string(400'000, 'x')).substr(0, 100'000);
+  for (int i = 0; i < 30 && !client->goaway(); ++i) {
+    const int32_t id = client->Open(kSize);
+    client->SendRaw(id, part, false);
+    loop_.RunUntilQuiet();
+    client->Reset(id);
+    PassOneCheck();
+  }
+  EXPECT_EQ(client->goaway_text(), kEvictionText);
+}
+
+TEST_F(UnfinishedRequestsTest, AReservationEndsAfterManyCompletedRequests) {
+  MakeScarce();
+  auto client = NewClient();
+  LeaveUnfinished(*client);
+  MakeAnotherWait();
+  // Reservations go to the newest and the oldest in turn, so the other may need two rounds.
+  for (int i = 0; i < 150; ++i) {
+    const int32_t id = client->Call(kSize, std::string(kRequestBytes, 'x'));
+    loop_.RunUntilQuiet();
+    if (!client->closed(id)) break;
+  }
+  EXPECT_EQ(memory_->StateOf(*others_.back()), RequestMemory::State::kReserved);
+  EXPECT_EQ(memory_->stats().evictions, 0u);
 }
 
 TEST_F(UnfinishedRequestsTest, HeadersOfCallsWithoutAMessageAreBounded) {
