@@ -2,6 +2,8 @@
 // member alike, by what is allowed at that place of the log (etcd-v3-security.md section 3). The
 // part of mvcc_store.h that every command passes while users are asked for.
 
+#include <set>
+
 #include "kvstore/mvcc_store.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
@@ -46,8 +48,11 @@ absl::Status MvccStore::Judge(const Command& command) {
 absl::Status MvccStore::JudgeKeys(const Principal& principal, const RequestKeys& keys) {
   absl::Status status = auth_.CheckKeys(principal, keys);
   // Who may end a lease's keys by not renewing it must be allowed to write them.
+  std::set<int64_t> checked;  // a check reads all keys of the lease, so it must not repeat per put
   for (const UsedKeys& used : keys.uses) {
-    if (status.ok() && used.lease != 0) status = JudgeLease(principal, used.lease);
+    if (status.ok() && used.lease != 0 && checked.insert(used.lease).second) {
+      status = JudgeLease(principal, used.lease);
+    }
   }
   if (!status.ok()) SIM_REACHED("kv.auth.refused_when_applied");
   return status;

@@ -131,6 +131,16 @@ TEST_P(JudgeCommandTest, ALeaseBelongsToWhoeverMayWriteItsKeys) {
   ASSERT_TRUE(Put(Of("alice"), "a", 5).ok());
   ASSERT_TRUE(Put(Of("root"), "c", 5).ok());
   EXPECT_EQ(Put(Of("alice"), "a", 5), ErrPermissionDenied());
+  grant.set_id(6);
+  ASSERT_TRUE(store_.RunFor(Of("alice"), CommandKind::kLeaseGrant, grant).status.ok());
+  etcdserverpb::TxnRequest txn;  // each of its leases is checked
+  for (const auto& [branch, lease] :
+       {std::pair(txn.mutable_success(), 6), {txn.mutable_failure(), 5}}) {
+    etcdserverpb::PutRequest& put = *branch->Add()->mutable_request_put();
+    put.set_key("a");
+    put.set_lease(lease);
+  }
+  EXPECT_EQ(store_.RunFor(Of("alice"), CommandKind::kTxn, txn).status, ErrPermissionDenied());
   etcdserverpb::LeaseRevokeRequest revoke;
   revoke.set_id(5);
   EXPECT_EQ(store_.RunFor(Of("alice"), CommandKind::kLeaseRevoke, revoke).status,
