@@ -55,6 +55,22 @@ std::string_view WordsFor(int error) {
   }
 }
 
+// Finds the issuer in the CA file, unless it has expired and the other end presents another
+// certificate for it. OpenSSL prefers the file, so a stale copy would hide a renewed intermediate.
+int FindTrustedIssuer(X509** issuer, X509_STORE_CTX* store, X509* certificate) {
+  const int found = X509_STORE_CTX_get1_issuer(issuer, store, certificate);
+  if (found != 1 || X509_cmp_current_time(X509_get0_notAfter(*issuer)) > 0) return found;
+  const STACK_OF(X509)* const presented = X509_STORE_CTX_get0_untrusted(store);
+  for (int i = 0; i < sk_X509_num(presented); ++i) {
+    X509* const other = sk_X509_value(presented, i);
+    if (X509_check_issued(other, certificate) == X509_V_OK && X509_cmp(other, *issuer) != 0) {
+      X509_free(std::exchange(*issuer, nullptr));
+      return 0;
+    }
+  }
+  return found;
+}
+
 const SSL* SessionOf(X509_STORE_CTX* store) {
   return static_cast<const SSL*>(
       X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
@@ -182,6 +198,7 @@ absl::Status TlsContext::SetAuthorities(const TlsFile& file) {
   const absl::StatusOr<std::vector<CertificatePtr>> trusted = ParseCertificates(file.content);
   if (!trusted.ok()) return Wrong(file, MessageOf(trusted.status()));
   X509_STORE* const store = SSL_CTX_get_cert_store(context_.get());
+  X509_STORE_set_get_issuer(store, FindTrustedIssuer);
   for (const CertificatePtr& authority : *trusted) {
     X509_STORE_add_cert(store, authority.get());  // fails only for what cannot be a certificate
     // Clients with several certificates choose by these names.

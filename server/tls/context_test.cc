@@ -133,8 +133,9 @@ TEST_F(TlsContextTest, EveryRevocationListOfAFileCounts) {
   const std::string second = authority_.Revoke({77});
   const std::string in_pem =
       "0 comment\n" + PemBlockOf("X509 CRL", first) + other_.pem() + PemBlockOf("CRL", second);
-  for (const std::string& file : {first + second, in_pem, first + PemBlockOf("X509 CRL", second),
-                                  second + authority_.Revoke({}) + "\n"}) {
+  for (const std::string& file :
+       {first + second, in_pem, first + PemBlockOf("X509 CRL", second),
+        PemBlockOf("X509 CRL", first) + second, second + authority_.Revoke({}) + "\n"}) {
     EXPECT_THAT(SaidOfClient(client, file), HasSubstr("it is revoked"));
   }
   for (const std::string& file :
@@ -158,6 +159,22 @@ TEST_F(TlsContextTest, ASerialNumberIsRevokedOnlyForItsIssuer) {
   EXPECT_THAT(SaidOfClient(client, authority_.Revoke({7})), HasSubstr("CN = m1 is refused"));
   EXPECT_THAT(SaidOfClient(client, authority_.Revoke({1})),
               HasSubstr("CN = intermediate is refused: it is revoked"));
+}
+
+TEST_F(TlsContextTest, AnExpiredIntermediateInTheCaFileDoesNotHideItsRenewal) {
+  const TestAuthority intermediate("intermediate", &authority_);
+  const std::string expired = intermediate.ExpiredPem(authority_);
+  const auto said_of = [&](const std::string& presented) {
+    PemPair client = intermediate.Issue({});
+    client.certificate += presented;
+    const TestEnds ends(Make(accepting_, TlsEnd::kAcceptor,
+                             FilesOf(authority_.Issue({}), expired + authority_.pem())),
+                        Make(TlsSettings{}, TlsEnd::kDialer, FilesOf(client, authority_.pem())));
+    return std::string(ends.acceptor_failure.message());
+  };
+  EXPECT_EQ(said_of(intermediate.pem()), "");
+  EXPECT_THAT(said_of(expired), HasSubstr("has expired"));
+  EXPECT_THAT(said_of(""), HasSubstr("has expired"));
 }
 
 TEST_F(TlsContextTest, AForeignListAppliesIfTheIssuerHasNone) {

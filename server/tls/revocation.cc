@@ -22,6 +22,17 @@ std::string HexOf(const ASN1_INTEGER* number) {
   return text;
 }
 
+// Removes and returns the text through the first PEM block. A list in DER may follow it.
+std::string_view TakeThroughPemBlock(std::string_view& file) {
+  constexpr std::string_view kEnd = "-----END ";
+  size_t end = file.find(kEnd);
+  if (end != std::string_view::npos) end = file.find("-----", end + kEnd.size());
+  if (end != std::string_view::npos) end = file.find_first_not_of(" \t\r\n", end + 5);
+  const std::string_view taken = file.substr(0, end);
+  file.remove_prefix(taken.size());
+  return taken;
+}
+
 }  // namespace
 
 absl::StatusOr<RevocationLists> RevocationLists::Parse(std::string_view file) {
@@ -30,14 +41,16 @@ absl::StatusOr<RevocationLists> RevocationLists::Parse(std::string_view file) {
     return absl::InvalidArgumentError("revocation list " +
                                       std::to_string(parsed.lists_.size() + 1) + " is damaged");
   };
-  while (file.starts_with(kDerSequence)) {
-    if (parsed.TakeList(file)) continue;
-    if (!parsed.lists_.empty()) return damaged();
-    break;  // text before a PEM block can start with the same byte
-  }
-  for (const PemBlock& block : SplitPem(file)) {
-    std::string_view der = block.der;
-    if (!parsed.TakeList(der) && block.label.ends_with("CRL")) return damaged();
+  while (!file.empty()) {
+    if (file.starts_with(kDerSequence)) {
+      if (parsed.TakeList(file)) continue;
+      // Text can start with the same byte, but not with the long form of a DER length.
+      if (file.size() > 1 && (file[1] & 0x80) != 0) return damaged();
+    }
+    for (const PemBlock& block : SplitPem(TakeThroughPemBlock(file))) {
+      std::string_view der = block.der;
+      if (!parsed.TakeList(der) && block.label.ends_with("CRL")) return damaged();
+    }
   }
   if (parsed.lists_.empty()) {
     return absl::InvalidArgumentError("expected a revocation list, DER or PEM");

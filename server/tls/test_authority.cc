@@ -61,6 +61,13 @@ TestAuthority::TestAuthority(const std::string& name, const TestAuthority* paren
   pem_ = PemOf(made);
 }
 
+std::string TestAuthority::ExpiredPem(const TestAuthority& issuer) const {
+  const CertificatePtr expired(X509_dup(certificate_.get()));
+  X509_time_adj_ex(X509_getm_notAfter(expired.get()), -1, 0, nullptr);
+  CHECK(X509_sign(expired.get(), issuer.key_.get(), EVP_sha256()) > 0);
+  return PemOf(expired.get());
+}
+
 PemPair TestAuthority::Issue(const TestCertificate& wanted) const {
   const KeyPtr key(wanted.rsa_bits > 0 ? EVP_RSA_gen(static_cast<unsigned int>(wanted.rsa_bits))
                                        : EVP_EC_gen("P-256"));

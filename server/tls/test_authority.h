@@ -36,6 +36,8 @@ class TestAuthority {
   explicit TestAuthority(const std::string& name, const TestAuthority* parent = nullptr);
 
   const std::string& pem() const { return pem_; }
+  // Returns an earlier certificate for the same name and key.
+  std::string ExpiredPem(const TestAuthority& issuer) const;
   PemPair Issue(const TestCertificate& wanted) const;
   // A revocation list in DER.
   std::string Revoke(const std::vector<uint64_t>& serials) const;
