@@ -70,33 +70,42 @@ void Authentication::SignIn(const CallRef& call, std::string_view user, std::str
   Logins& shared = shared_logins_[key];
   if (shared != nullptr && shared->size() < kSharedLoginsMax &&
       user.size() + password.size() <= kSharedLoginBytesMax) {
-    shared->push_back(std::move(done));
+    shared->push_back({call, std::move(done)});
     return;
   }
-  shared = std::make_shared<std::vector<TokenDone>>();
-  shared->push_back(std::move(done));
-  Compare(key, shared);
+  shared = std::make_shared<std::vector<Login>>();
+  shared->push_back({call, std::move(done)});
+  Compare(key, Logins(shared));  // a copy, because the map's entry can be erased at once
 }
 
-void Authentication::Compare(const LoginKey& key, Logins logins) {
+void Authentication::Compare(const LoginKey& key, const Logins& logins) {
   auto matches = std::make_shared<bool>(false);
   passwords_.Run(
       std::get<0>(key),
       [hash = parts_.password_hash.get(), matches, password = std::get<2>(key),
        stored = std::get<3>(key)] { *matches = hash->Matches(password, stored); },
-      [this, matches, key, logins = std::move(logins),
+      [this, matches, key, logins,
        revision = node_->store().auth().revision()](const absl::Status& status) {
-        const auto shared = shared_logins_.find(key);
-        if (shared != shared_logins_.end() && shared->second == logins) {
-          shared_logins_.erase(shared);
-        }
+        StopSharing(key, logins);
         const auto answer = [logins](const absl::StatusOr<std::string>& token) {
-          for (TokenDone& done : *logins) done(token);
+          for (Login& login : *logins) login.done(token);
         };
         if (!status.ok()) return answer(status);
         if (!*matches) return answer(kv::ErrAuthFailed());
         OnPasswordRight(std::get<1>(key), revision, std::get<TokenReach>(key), answer);
+      },
+      // Clients that time out and retry would otherwise keep the queue full of useless checks.
+      [this, key, logins] {
+        if (std::ranges::any_of(*logins, [](const Login& login) { return login.call->open(); }))
+          return true;
+        StopSharing(key, logins);
+        return false;
       });
+}
+
+void Authentication::StopSharing(const LoginKey& key, const Logins& logins) {
+  const auto shared = shared_logins_.find(key);
+  if (shared != shared_logins_.end() && shared->second == logins) shared_logins_.erase(shared);
 }
 
 void Authentication::OnPasswordRight(std::string user, uint64_t revision, TokenReach reach,

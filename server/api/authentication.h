@@ -72,9 +72,15 @@ class Authentication : private kv::SignInObserver {
 
   // Address, user, password, stored hash and reach.
   using LoginKey = std::tuple<std::string, std::string, std::string, std::string, TokenReach>;
-  using Logins = std::shared_ptr<std::vector<TokenDone>>;
+  struct Login {
+    CallRef call;
+    TokenDone done;
+  };
+  using Logins = std::shared_ptr<std::vector<Login>>;
 
-  void Compare(const LoginKey& key, Logins logins);
+  void Compare(const LoginKey& key, const Logins& logins);
+  // Keeps further logins from joining this comparison.
+  void StopSharing(const LoginKey& key, const Logins& logins);
   void OnPasswordRight(std::string user, uint64_t revision, TokenReach reach, TokenDone done);
 
   const AuthenticationParts parts_;

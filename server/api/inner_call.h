@@ -59,8 +59,8 @@ absl::Status WithoutCode(const absl::Status& status);
 // Whether asking again may help: nothing is wrong with what was asked.
 bool Passes(const absl::Status& status);
 
-// Returns a handler that identifies the caller and then runs `handle`. It ends the call if the token
-// is still unknown after a linearizable read. The other service checks the permissions.
+// Returns a handler that identifies the caller and then runs `handle`. It ends the call if the
+// token is still unknown after a linearizable read. The other service checks the permissions.
 template <typename Request>
 auto WithValidToken(void (*handle)(const ApiContext&, const CallRef&, Request&, std::string_view)) {
   return [handle](const ApiContext& context, const CallRef& call, Request& request,

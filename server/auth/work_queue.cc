@@ -22,7 +22,7 @@ bool WorkQueue::HasRoomFor(std::string_view address) const {
   return of_address < options_.waiting_of_address_max && waiting_count_ < options_.waiting_max;
 }
 
-void WorkQueue::Run(std::string_view address, Work work, Done done) {
+void WorkQueue::Run(std::string_view address, Work work, Done done, Wanted wanted) {
   if (!HasRoomFor(address)) {
     lane_->Post([life = life_, done = std::move(done)]() mutable {
       if (!life->ended) done(kv::ErrTooManyRequests());
@@ -34,7 +34,7 @@ void WorkQueue::Run(std::string_view address, Work work, Done done) {
     it = waiting_.emplace(address, std::deque<Waiting>()).first;
     turns_.emplace_back(address);
   }
-  it->second.push_back({std::move(work), std::move(done)});
+  it->second.push_back({std::move(work), std::move(done), std::move(wanted)});
   ++waiting_count_;
   BeginNext();
 }
@@ -53,20 +53,23 @@ void WorkQueue::BeginNext() {
     turns_.push_back(std::move(address));
   }
   done_ = std::move(next.done);
-  background_->Post([this, life = life_, lane = lane_, work = std::move(next.work)]() mutable {
-    if (life->ended) return;
-    work();
-    work = nullptr;  // what it holds is gone before `done` runs
-    lane->Post([this, life = std::move(life)] {
-      if (!life->ended) Finish();
-    });
-  });
+  const bool skipped = next.wanted && !next.wanted();
+  background_->Post(
+      [this, skipped, life = life_, lane = lane_, work = std::move(next.work)]() mutable {
+        if (life->ended) return;
+        if (!skipped) work();
+        work = nullptr;  // what it holds is gone before `done` runs
+        lane->Post([this, skipped, life = std::move(life)] {
+          if (!life->ended) Finish(skipped);
+        });
+      });
 }
 
-void WorkQueue::Finish() {
+void WorkQueue::Finish(bool skipped) {
   Done done = std::exchange(done_, nullptr);
   BeginNext();
-  done(absl::OkStatus());  // which may destroy this
+  done(skipped ? absl::CancelledError("the client has left")
+               : absl::OkStatus());  // may destroy this
 }
 
 }  // namespace conclave::server

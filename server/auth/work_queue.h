@@ -27,6 +27,7 @@ class WorkQueue {
  public:
   using Work = absl::AnyInvocable<void()>;
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
+  using Wanted = absl::AnyInvocable<bool()>;
 
   WorkQueue(const WorkQueueOptions& options, Executor* lane, Executor* background);
   // Nothing begins after this, no `done` either. Work under way cannot be stopped, so it must own
@@ -37,8 +38,9 @@ class WorkQueue {
 
   // Runs `work` there when it is the turn of `address`, then `done` with OK here.
   // ErrTooManyRequests at once if too much of that address, or of all, waits already; `done` never
-  // runs within this call.
-  void Run(std::string_view address, Work work, Done done);
+  // runs within this call. If `wanted` returns false when the turn has come, the work is skipped
+  // and `done` gets Cancelled.
+  void Run(std::string_view address, Work work, Done done, Wanted wanted = nullptr);
   // Whether Run would take more work of the address. For who has something to do before.
   bool HasRoomFor(std::string_view address) const;
 
@@ -46,12 +48,13 @@ class WorkQueue {
   struct Waiting {
     Work work;
     Done done;
+    Wanted wanted;
   };
   struct Life;  // shared with tasks that may run when this is gone
 
   // Hands on the work whose turn it is, if none is under way.
   void BeginNext();
-  void Finish();
+  void Finish(bool skipped);
 
   const WorkQueueOptions options_;
   Executor* const lane_;

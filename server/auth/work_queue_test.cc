@@ -59,6 +59,19 @@ TEST_F(WorkQueueTest, AddressesTakeTurns) {
                                     "c1 done", "a3", "a3 done", "b2", "b2 done"));
 }
 
+TEST_F(WorkQueueTest, WorkThatIsNoLongerWantedIsSkipped) {
+  Run("a", "a1");
+  bool wanted = true;
+  absl::Status outcome;
+  queue_->Run(
+      "a", [this] { log_.emplace_back("a2"); },
+      [&](const absl::Status& status) { outcome = status; }, [&] { return wanted; });
+  Run("a", "a3");
+  wanted = false;
+  EXPECT_THAT(RunAll(), ElementsAre("a1", "a1 done", "a3", "a3 done"));
+  EXPECT_TRUE(absl::IsCancelled(outcome));
+}
+
 TEST_F(WorkQueueTest, WhoFloodsDelaysOthersByOneTurn) {
   for (int i = 0; i < 50; ++i) Run("flood", "f");
   RunAll();
