@@ -282,6 +282,7 @@ class MigrateTest(unittest.TestCase):
         self.delete_user(source, "during")
         self.delete_user(source, "root")
         self.assertIn("Only the destination has these users: own, root\n", self.end(process))
+        self.assertIn("user passwd NAME` for: stays\n", self.said())  # created by the first run
         self.expect_users(destination, ["own", "root", "stays"])
         self.assertEqual(self.pairs(destination), {})
 
@@ -351,6 +352,33 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.start(empty, new).wait(HANG_LIMIT_S), 1)
         self.assertIn("an unfinished copy of another cluster", self.said())
         self.assertIn(b"a", self.pairs(self.connection(new)))
+
+    def test_a_resumed_copy_does_not_overwrite_clients(self) -> None:
+        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        self.connection(old).call("KV.Put", key=b"a", value=b"old")
+        process = self.start(old, new)
+        self.wait_for("following: 0 revisions behind", process)
+        process.kill()
+        process.wait()
+        destination = self.connection(new)
+        destination.call("KV.Put", key=b"a", value=b"new")
+        self.assertEqual(self.start(old, new).wait(HANG_LIMIT_S), 1)
+        self.assertIn('the destination is in use: "a" was written', self.said())
+        self.assertEqual(self.pairs(destination)[b"a"], (b"new", 0))
+
+    def test_the_destination_may_restart_while_users_are_copied(self) -> None:
+        old, new = self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)), self.cluster(OPTIONS.server)
+        source, names = self.connection(old), [f"user{i:02}" for i in range(20)]
+        for name in names:
+            self.add_user(source, name)
+        process = self.start(old, new)
+        self.wait_for("copying 20 users", process)
+        new.kill()
+        self.wait_for("does not answer", process)
+        new.start()
+        self.wait_for("following: 0 revisions behind", process)
+        self.assertIn(", ".join(names), self.end(process))
+        self.expect_users(self.connection(new), names)
 
     def test_rate_limits_delay_the_copy(self) -> None:
         old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))

@@ -10,6 +10,7 @@
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
 #include "client/ctl/mirror/patience.h"
+#include "client/ctl/terminal_text.h"
 #include "client/ctl/tool.h"
 
 namespace conclave::ctl {
@@ -26,7 +27,12 @@ struct AuthState {
   std::vector<std::string> warnings;  // one for each permission that was left out
 };
 
-// The Auth service of one cluster. All methods throw Failure.
+// Thrown if a call may succeed later. The change may have been made, so the copy starts again.
+struct AuthUnavailable {
+  absl::Status status;
+};
+
+// The Auth service of one cluster. All methods throw Failure or AuthUnavailable.
 class AuthApi {
  public:
   AuthApi(Client client, std::string store, std::function<void()> check)
@@ -56,6 +62,9 @@ class AuthApi {
   template <typename Response>
   static Response ValueOf(absl::StatusOr<Response> answer) {
     if (answer.ok()) return *std::move(answer);
+    // etcd 3.4 reports some permanent errors as Unknown.
+    if (Patience::Passes(answer.status()) && !absl::IsUnknown(answer.status()))
+      throw AuthUnavailable{answer.status()};
     throw Failure(kError,
                   fmt::format("cannot copy users and roles: {}", Tool::TextOf(answer.status())),
                   "Only root may read and write them: sign in as root, or leave them out with "
@@ -178,17 +187,19 @@ void CopyRolesOfUser(const AuthApi& destination, const std::string& user, const 
 std::string UserLine(const std::string& name) { return "user " + Quoted(name); }
 std::string RoleLine(const std::string& name) { return "role " + Quoted(name); }
 
-std::string NamesText(const AuthState& state) {
+std::string CreatedLine(const std::string& name) { return "created " + Quoted(name); }
+
+std::string NamesText(const AuthState& state, const Names& created) {
   std::string text;
+  for (const std::string& user : created) text += CreatedLine(user) + "\n";
   for (const auto& [user, roles] : state.users) text += UserLine(user) + "\n";
   for (const auto& [role, permissions] : state.roles) text += RoleLine(role) + "\n";
   return text;
 }
 
 // Deletes the users and roles that were copied and that the source no longer has.
-void DeleteStaleCopies(const AuthApi& destination, const std::string& copied_names,
-                       const std::string& own_user, const AuthState& wanted, AuthState& there) {
-  const Names copied = absl::StrSplit(copied_names, '\n');
+void DeleteStaleCopies(const AuthApi& destination, const Names& copied, const std::string& own_user,
+                       const AuthState& wanted, AuthState& there) {
   const AuthState before = there;
   for (const auto& [user, roles] : before.users) {
     if (wanted.users.contains(user) || !copied.contains(UserLine(user))) continue;
@@ -210,6 +221,17 @@ void DeleteStaleCopies(const AuthApi& destination, const std::string& copied_nam
 }  // namespace
 
 void UserCopier::Copy() {
+  Patience patience("a cluster", check_);
+  while (true) {
+    try {
+      return CopyOnce();
+    } catch (const AuthUnavailable& unavailable) {
+      patience.Wait(unavailable.status);
+    }
+  }
+}
+
+void UserCopier::CopyOnce() {
   const AuthApi source(source_, "the source", check_);
   const AuthApi destination(destination_->client(), "the destination", check_);
   const AuthState wanted = ReadAuthState(source);
@@ -218,20 +240,25 @@ void UserCopier::Copy() {
     if (warnings_.insert(warning).second) Warn(warning);
   }
   // In this order the list names every copy, wherever the process is interrupted.
-  DeleteStaleCopies(destination, destination_->copied_names(), own_user_, wanted, there);
-  destination_->SetCopiedNames(NamesText(wanted));
+  const Names listed = absl::StrSplit(destination_->copied_names(), '\n');
+  DeleteStaleCopies(destination, listed, own_user_, wanted, there);
+  Names& created = copied_.without_password;
+  std::erase_if(created, [&](const std::string& user) { return !wanted.users.contains(user); });
+  std::size_t missing = 0;
+  for (const auto& [user, roles] : wanted.users) {
+    missing += there.users.contains(user) ? 0 : 1;
+    if (!there.users.contains(user) || listed.contains(CreatedLine(user))) created.insert(user);
+  }
+  destination_->SetCopiedNames(NamesText(wanted, created));
+  // The destination hashes a password for each, so many take a while.
+  if (missing >= 20) PrintError("copying {} users\n", missing);
   for (const auto& [role, permissions] : wanted.roles) {
     CopyRole(destination, role, permissions, there);
   }
   for (const auto& [user, roles] : wanted.users) {
-    if (!there.users.contains(user)) {
-      AddUserAt(destination, user);
-      copied_.without_password.insert(user);
-    }
+    if (!there.users.contains(user)) AddUserAt(destination, user);
     CopyRolesOfUser(destination, user, roles, there.users[user]);
   }
-  std::erase_if(copied_.without_password,
-                [&there](const std::string& user) { return !there.users.contains(user); });
   copied_.only_there.clear();
   for (const auto& [user, roles] : there.users) {
     if (!wanted.users.contains(user)) copied_.only_there.push_back(user);

@@ -17,7 +17,7 @@ namespace conclave::ctl {
 struct CopiedUsers {
   std::size_t users = 0;
   std::size_t roles = 0;
-  std::set<std::string> without_password;  // created by this process, with a random password
+  std::set<std::string> without_password;  // created by this migration, with a random password
   std::vector<std::string> only_there;     // users that only the destination has
   bool sign_in = false;                    // authentication is enabled at the source
 };
@@ -35,13 +35,15 @@ class UserCopier {
         own_user_(std::move(own_user)),
         check_(std::move(check)) {}
 
-  // Gives the destination the source's current users, roles and permissions. Throws Failure, and
-  // Switched unless the destination has ended.
+  // Gives the destination the source's current users, roles and permissions. Waits while a cluster
+  // is unavailable. Throws Failure, and Switched unless the destination has ended.
   void Copy();
 
   const CopiedUsers& copied() const { return copied_; }
 
  private:
+  void CopyOnce();
+
   const Client source_;
   GuardedDestination* const destination_;
   const std::string own_user_;

@@ -19,6 +19,9 @@ namespace {
 
 constexpr std::size_t kWritesMax = 127;  // and the marker
 
+// Returns the end of a marker that names the last key that was too large to be written with it.
+std::string AloneText(const std::string& key) { return ", alone " + Quoted(key.substr(0, 100)); }
+
 void AddMarkerIs(wire::TxnRequest& request, const std::string& value) {
   wire::Compare& compare = *request.add_compare();
   compare.set_key(kMarkerKey);
@@ -50,7 +53,8 @@ GuardedDestination::GuardedDestination(Client client, std::function<void()> chec
       run_(fmt::format("{:08x}", std::random_device()())) {}
 
 std::string GuardedDestination::NextMarker() {
-  return fmt::format("{}, by run {}, write {}", source_, run_, ++writes_);
+  return fmt::format("{}, by run {}, write {}{}", source_, run_, ++writes_,
+                     written_alone_.empty() ? "" : AloneText(written_alone_));
 }
 
 wire::TxnResponse GuardedDestination::Try(const wire::TxnRequest& request) const {
@@ -90,6 +94,7 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& 
         kError, "the destination holds an unfinished copy of another cluster: " + marker_,
         "Resume it with the same --from. --replace makes it a copy of this source instead.");
   }
+  if (!replace && !marker_.empty()) CheckUnused(found.responses(0).response_range().kvs(0));
   const std::string next = NextMarker();
   wire::TxnRequest request;
   AddMarkerIs(request, marker_);
@@ -102,6 +107,24 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& 
   }
   marker_ = next;
   revision_ = begun.header().revision();
+}
+
+// Throws Failure if clients have written keys since the migration last wrote its marker.
+void GuardedDestination::CheckUnused(const wire::KeyValue& marker) const {
+  wire::TxnRequest question;
+  wire::RangeRequest& newer = *question.add_success()->mutable_request_range();
+  newer.set_key(kNoLimit);
+  newer.set_range_end(kNoLimit);
+  newer.set_keys_only(true);
+  newer.set_min_mod_revision(marker.mod_revision() + 1);
+  newer.set_limit(2);
+  const wire::TxnResponse found = Try(question);
+  for (const wire::KeyValue& pair : found.responses(0).response_range().kvs()) {
+    if (marker.value().ends_with(AloneText(pair.key()))) continue;
+    throw Failure(kError, fmt::format("the destination is in use: {} was written after the copy "
+                                      "was interrupted; --replace discards such writes",
+                                      Quoted(pair.key())));
+  }
 }
 
 void GuardedDestination::End() {
@@ -202,6 +225,7 @@ std::vector<BatchedWriter::Write> GuardedDestination::WithoutEndedLeases(
 // One value as large as can be: there is room for it, but not for the marker.
 void GuardedDestination::CommitAlone(const Write& write) {
   written_alone_ = write.key;
+  Commit({});  // names the key in the marker, in case the command is killed
   wire::TxnRequest request;
   *request.add_success() = write.operation;
   Patience patience("the destination", check_);
@@ -209,10 +233,11 @@ void GuardedDestination::CommitAlone(const Write& write) {
     const auto answer = patience.Call<wire::TxnResponse>(client_, "KV/Txn", request);
     if (answer.ok()) return Advance(answer->header().revision());
     if (IsTooLarge(answer.status())) {
-      throw Failure(kError,
-                    fmt::format("{} with a value of {} bytes is larger than the destination takes",
-                                Quoted(write.key), write.operation.request_put().value().size()),
-                    "Start its members with the source's --max-request-bytes.");
+      throw Failure(
+          kError,
+          fmt::format("{} with a value of {} bytes exceeds the destination's --max-request-bytes",
+                      Quoted(write.key), write.operation.request_put().value().size()),
+          "Start its members with the source's --max-request-bytes.");
     }
     patience.Wait(answer.status());
   }

@@ -55,6 +55,7 @@ class GuardedDestination : public BatchedWriter {
 
  private:
   void Commit(const std::vector<Write>& writes) override;
+  void CheckUnused(const wire::KeyValue& marker) const;
   void CommitAlone(const Write& write);
   std::vector<Write> WithoutEndedLeases(std::vector<Write> writes);
   wire::TxnRequest Guarded(const std::vector<Write>& writes, const std::string& marker) const;

@@ -359,15 +359,15 @@ int Migration::EndSwitched(const Switched& switched) {
   if (!all_written_) {
     throw Failure(
         kError, fmt::format("the destination is in use before all was copied: {}", switched.how),
-        "Stop who uses it. The same command goes on, and makes it the same as the source.");
+        "Stop its clients. With --replace, the same command discards their writes and goes on.");
   }
   if (!plan_.until_switched) {
     throw Failure(kError,
                   fmt::format("the destination is in use: {}. It holds what the source held at "
                               "revision {}",
                               switched.how, copied_),
-                  "If that was not the switch, the same command goes on, and makes it the same as "
-                  "the source.");
+                  "If that was not the switch, the same command with --replace discards those "
+                  "writes and goes on.");
   }
   const bool clean = destination_.empty();
   const std::optional<std::int64_t> newest = AskNewest(source_);
