@@ -167,8 +167,18 @@ class SnapshotSave : public Command {
   static std::string Copy(Tool& tool, SnapshotFile& file) {
     MessageStream stream = tool.client().Stream("/etcdserverpb.Maintenance/Snapshot", "");
     std::string version;
+    // The default for short commands is too short for a member with a busy disk.
+    const bool is_default = tool.options().command_timeout == GlobalOptions().command_timeout;
+    const std::chrono::milliseconds silence_max =
+        is_default ? std::chrono::minutes(1) : tool.client().timeout();
     while (true) {
-      const auto message = stream.Next().Wait();
+      auto next = stream.Next();
+      if (!next.WaitFor(silence_max)) {
+        throw Failure(kInterrupted,
+                      fmt::format("cannot save the snapshot: the member has sent nothing for {}",
+                                  DurationText(silence_max)));
+      }
+      const auto message = next.Wait();
       if (!message.ok()) tool.Fail(message.status(), kInterrupted);
       if (!message->has_value()) return version;
       wire::SnapshotResponse part;

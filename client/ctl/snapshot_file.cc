@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <openssl/evp.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -41,6 +42,28 @@ bool IsSpecialFile(const std::string& path) {
          (stat(path.c_str(), &status) == 0 && !S_ISREG(status.st_mode));
 }
 
+// Opens and empties the file under a lock, because two saves that share it would corrupt each
+// other. Returns -1 and sets errno on failure. Throws Failure if another process has the lock.
+int OpenExclusively(const std::string& path) {
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (fd < 0) return fd;
+  // Other errors mean that the file system has no locks.
+  const bool held = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  // The other save may have renamed the file between the open and the lock.
+  struct stat opened {};
+  struct stat named {};
+  if (held || fstat(fd, &opened) != 0 || stat(path.c_str(), &named) != 0 ||
+      opened.st_ino != named.st_ino) {
+    close(fd);
+    throw Failure(kInterrupted, fmt::format("could not open {}: another save is writing it", path));
+  }
+  if (ftruncate(fd, 0) == 0) return fd;
+  const int error = errno;
+  close(fd);
+  errno = error;
+  return -1;
+}
+
 // Pipes, and directories on some file systems, cannot be synced.
 bool SyncIfPossible(int fd) { return fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP; }
 
@@ -72,7 +95,7 @@ void SnapshotFile::Open() {
     fd_ = open(path_.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC);
   } else {
     part_ = path_ + ".part";
-    fd_ = open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    fd_ = OpenExclusively(part_);
   }
   if (fd_ >= 0) return;
   std::string error = std::strerror(errno);
@@ -82,8 +105,8 @@ void SnapshotFile::Open() {
 }
 
 SnapshotFile::~SnapshotFile() {
+  if (!part_.empty()) unlink(part_.c_str());  // while the lock is still held
   close(fd_);
-  if (!part_.empty()) unlink(part_.c_str());
 }
 
 void SnapshotFile::Fail(std::string_view what) const {

@@ -6,6 +6,7 @@
 
 import argparse
 import bz2
+import fcntl
 import gzip
 import hashlib
 import io
@@ -15,6 +16,7 @@ import os
 import pty
 import random
 import shutil
+import signal
 import subprocess
 import sys
 import tarfile
@@ -81,6 +83,20 @@ def every_output_gets_the_same_snapshot(tool: Tool, plain: bytes) -> None:
         tool.must("save", "fifo")
         assert reader.communicate()[0].startswith(hashlib.sha256(plain).hexdigest())
     assert fifo.is_fifo() and tool.names() == {"saved.db", "saved.db.gz", "fifo"}, tool.names()
+
+
+def two_saves_do_not_share_a_file(tool: Tool, plain: bytes) -> None:
+    part = tool.directory / "same.db.part"
+    with part.open("wb") as other:
+        fcntl.flock(other, fcntl.LOCK_EX)
+        other.write(plain * 2)
+        other.flush()
+        done = tool.run("save", "same.db")
+        assert done.returncode == 5 and b"another save is writing it" in done.stderr, done
+        assert part.read_bytes() == plain * 2
+    tool.must("save", "same.db")  # replaces what a killed save has left
+    assert (tool.directory / "same.db").read_bytes() == plain
+    (tool.directory / "same.db").unlink()
 
 
 def a_terminal_gets_no_snapshot(tool: Tool, _plain: bytes) -> None:
@@ -161,6 +177,26 @@ def memory_does_not_grow_with_the_input(tool: Tool, plain: bytes) -> None:
     assert growth < 48 * MIB, f"memory grew by {growth // MIB} MiB"
 
 
+def a_frozen_member_ends_a_save(arguments: argparse.Namespace) -> None:
+    with Cluster(Binary.of(arguments.server), flags=("--snapshot-send-bytes-per-second=1048576",)) as cluster:
+        member = cluster.members[0]
+        with rpc.Connection(member.client_address) as connection:
+            for key in range(24):
+                connection.call("KV.Put", key=b"%d" % key, value=bytes(MIB))
+        tool = Tool(arguments.ctl, member, Path(cluster.directory))
+        command = [word for word in tool.command if not word.startswith("--command-timeout")]
+        with subprocess.Popen([*command, "save", "-", "--command-timeout=1s"], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as save:
+            assert save.stdout is not None
+            save.stdout.read(1)  # the pipe holds the save back until the member is frozen
+            os.kill(member.pid, signal.SIGSTOP)
+            try:
+                errors = save.communicate(timeout=HANG_LIMIT_S)[1]
+            finally:
+                os.kill(member.pid, signal.SIGCONT)
+        assert save.returncode == 5, errors
+    print("ok: a_frozen_member_ends_a_save", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
@@ -177,9 +213,10 @@ def main() -> None:
         plain = (tool.directory / "saved.db").read_bytes()
         for test in (every_output_gets_the_same_snapshot, a_terminal_gets_no_snapshot, every_input_gives_the_same_cluster,
                      corrupt_snapshots_are_rejected, other_files_are_named, a_database_without_a_checksum_is_named,
-                     memory_does_not_grow_with_the_input):
+                     two_saves_do_not_share_a_file, memory_does_not_grow_with_the_input):
             test(tool, plain)
             print(f"ok: {test.__name__}", flush=True)
+    a_frozen_member_ends_a_save(arguments)
 
 
 if __name__ == "__main__":
