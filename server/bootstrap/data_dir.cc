@@ -111,6 +111,12 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(FileSystem& fs, const Ser
   }
   // Before anything is made, so that a mistyped setting leaves nothing behind.
   const bool has_data = fs.Exists(opened->identity_path_);
+  if (!has_data && config.force_new_cluster && config.initial_cluster.size() > 1) {
+    return Refuse(
+        "--force-new-cluster: {} holds no member's data, so the new cluster would be empty; set "
+        "--data-dir to the directory of the surviving member",
+        opened->root_);
+  }
   if (const std::optional<std::string> near = FindMemberNear(fs, opened->root_)) {
     if (!has_data && config.initial_cluster_state == "new") {
       return Refuse(

@@ -174,6 +174,11 @@ TEST_F(RestoreMemberTest, AnInterruptedRestoreIsDoneAgain) {
   EXPECT_TRUE(Restore("m1").ok());
 }
 
+TEST_F(RestoreMemberTest, AForcedNewClusterNeedsData) {
+  const absl::Status status = Open(Config("m2", {"--force-new-cluster"})).status();
+  EXPECT_NE(status.message().find("holds no member's data"), std::string::npos) << status;
+}
+
 TEST_F(RestoreMemberTest, OneMemberGoesOnWithoutTheOthers) {
   ASSERT_TRUE(Restore("m2").ok());
   const ServerConfig config = Config("m2", {"--force-new-cluster"});
