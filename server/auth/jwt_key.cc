@@ -315,6 +315,9 @@ bool JwtKey::Verify(std::string_view text, std::string_view signature) const {
     if (signature.size() != 2 * method_->coordinate_bytes) return false;
     der = ToDer(signature);
     signature = der;
+  } else if (signature.size() != static_cast<size_t>(EVP_PKEY_get_size(key_.get()))) {
+    // RFC 8017 fixes the length, but OpenSSL accepts a PSS signature without its leading zeros.
+    return false;
   }
   const Freed<EVP_MD_CTX> context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   EVP_PKEY_CTX* how = nullptr;

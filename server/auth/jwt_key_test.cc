@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_replace.h"
 #include "fmt/format.h"
@@ -90,6 +92,17 @@ TEST(JwtKeyTest, EveryMethodVerifiesWhatItSigned) {
       EXPECT_FALSE(key->Verify(text, "")) << sample.method;
     }
   }
+}
+
+TEST(JwtKeyTest, RejectsASignatureWithoutItsLeadingZero) {
+  const auto sample = std::ranges::find(kJwtSamples, "PS256", &JwtSample::method);
+  const absl::StatusOr<JwtKey> key = KeyOf(sample->method, sample->private_key);
+  ASSERT_TRUE(key.ok()) << key.status();
+  // PSS signatures are salted, and at least one in 256 begins with a zero.
+  std::string signature;
+  while (!signature.starts_with('\0')) signature = key->Sign("text").value();
+  EXPECT_TRUE(key->Verify("text", signature));
+  EXPECT_FALSE(key->Verify("text", signature.substr(1)));
 }
 
 TEST(JwtKeyTest, APublicKeyAloneVerifies) {
