@@ -78,7 +78,7 @@ elections and locks on a cluster of Conclave or of etcd v3.")
   set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libconclave-dev)
   set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
   set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libconclave${CONCLAVE_SOVERSION} (= ${PROJECT_VERSION}), libabsl-dev, libgrpc++-dev, libprotobuf-dev, libfmt-dev, libssl-dev, libre2-dev, libyaml-cpp-dev, libleveldb-dev, nlohmann-json3-dev")
+    "libconclave${CONCLAVE_SOVERSION} (= ${PROJECT_VERSION}), libabsl-dev, libgrpc++-dev, libprotobuf-dev, libfmt-dev, libssl-dev, libpcre2-dev, libre2-dev, libyaml-dev, libyaml-cpp-dev, libleveldb-dev, nlohmann-json3-dev")
   set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION
 "C++ client of Conclave and etcd, development files
 The library gives C++ programs keys, transactions, watches, sessions,

@@ -1,6 +1,7 @@
 add_subdirectory(text)
 add_subdirectory(schema)
 add_subdirectory(check)
+add_subdirectory(store)
 
 # What is kept of configurations, as text: without clients, for fuzzers.
 conclave_library(conclave_config_records
@@ -11,9 +12,9 @@ conclave_library(conclave_config_records
 # Reading, writing and rolling out configurations.
 conclave_library(conclave_client_config
   SOURCES
-    config.cc config_store.cc reading.cc reporter.cc tally.cc
-  APART conductor.cc publisher.cc reader.cc  # their coroutines hold classes of their own
-  DEPS conclave_client_recipes conclave_config_check conclave_config_records conclave_config_text nlohmann_json::nlohmann_json
+    config.cc core_backend.cc reporter.cc tally.cc
+  APART conductor.cc config_store.cc reader.cc  # their coroutines hold classes of their own
+  DEPS conclave_client_recipes conclave_config_check conclave_config_records conclave_config_store conclave_config_text nlohmann_json::nlohmann_json
   OWN fmt::fmt)
 
 conclave_test(client_config_test SOURCES config_test.cc DEPS conclave_client_config conclave_client_threads)

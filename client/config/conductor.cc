@@ -5,10 +5,12 @@
 #include <optional>
 #include <utility>
 
+#include "client/config/core_backend.h"
 #include "client/config/keys.h"
-#include "client/config/publisher.h"
-#include "client/config/reading.h"
 #include "client/config/records.h"
+#include "client/config/store/draft.h"
+#include "client/config/store/reading.h"
+#include "client/config/store/version_txn.h"
 #include "client/config/tally.h"
 #include "client/core/key_calls.h"
 #include "client/core/patience.h"
@@ -50,8 +52,8 @@ class Conductor {
   static Co<void> FollowReports(Conductor& self, std::int64_t since);
 
   // What to do now with the roll-out; none: wait.
-  std::optional<Txn> Decide(const Reading& reading, ConfigStage stage);
-  Txn Abandon(const Reading& reading, ConfigStage stage, std::string reason) const;
+  std::optional<Txn> Decide(const Reading& reading, Stage stage);
+  Txn Abandon(const Reading& reading, Stage stage, std::string reason) const;
   void Tell(const ConfigStage& stage);
   // How it has ended, by the log.
   Co<absl::StatusOr<std::string>> Outcome() const;
@@ -99,15 +101,14 @@ Co<void> Conductor::FollowReports(Conductor& self, std::int64_t since) {
   }
 }
 
-Txn Conductor::Abandon(const Reading& reading, ConfigStage stage, std::string reason) const {
-  stage.version.abandoned = std::move(reason);
+Txn Conductor::Abandon(const Reading& reading, Stage stage, std::string reason) const {
   Txn txn;
   AddConditions(reading, version_, txn);
-  AddAbandonment(reading, stage.version, txn);
+  AddAbandonment(reading, Abandoned(reading, stage, std::move(reason)), txn);
   return txn;
 }
 
-std::optional<Txn> Conductor::Decide(const Reading& reading, ConfigStage stage) {
+std::optional<Txn> Conductor::Decide(const Reading& reading, Stage stage) {
   if (!StageUnderWay(reading).has_value()) {
     return Abandon(reading, std::move(stage), "the document was changed meanwhile");
   }
@@ -123,8 +124,10 @@ std::optional<Txn> Conductor::Decide(const Reading& reading, ConfigStage stage) 
   AddConditions(reading, version_, txn);
   const auto next = std::upper_bound(stage.steps.begin(), stage.steps.end(), stage.percent);
   if (next == stage.steps.end()) {
-    AddVersion(reading, stage.version, txn);
-    return txn;
+    AddVersion(reading, StagedEntry(reading, stage), txn);
+    absl::StatusOr<Txn> fitted = FitTxn(std::move(txn));
+    if (fitted.ok()) return *std::move(fitted);
+    return Abandon(reading, std::move(stage), std::string(fitted.status().message()));
   }
   stage.below = NextBelow(name_, stage, *next, tally_.Present());
   stage.percent = *next;
@@ -144,7 +147,7 @@ Co<absl::StatusOr<std::string>> Conductor::Outcome() const {
   const absl::StatusOr<std::optional<KeyValue>> entry = co_await get;
   if (!entry.ok()) co_return entry.status();
   if (!entry->has_value()) co_return "its stage was deleted by hand";
-  absl::StatusOr<ConfigVersion> version = ParseVersion((*entry)->value);
+  absl::StatusOr<ConfigLogEntry> version = ParseVersion((*entry)->value);
   if (!version.ok()) co_return version.status();
   co_return version->abandoned;
 }
@@ -152,8 +155,9 @@ Co<absl::StatusOr<std::string>> Conductor::Outcome() const {
 Co<absl::StatusOr<std::optional<std::string>>> Conductor::Run() {
   std::unique_ptr<core::KeyWatch> watch;
   core::Backoff pause;
+  CoreBackend backend(core_, core::kRepeatedCall);
   while (true) {
-    Co<absl::StatusOr<Reading>> read = ReadWhole(*core_, name_, core::kRepeatedCall);
+    Co<absl::StatusOr<Reading>> read = ReadAllLayers(backend, name_);
     const absl::StatusOr<Reading> reading = co_await read;
     if (!reading.ok()) {
       if (!holding_->Holds()) co_return std::nullopt;
@@ -161,7 +165,7 @@ Co<absl::StatusOr<std::optional<std::string>>> Conductor::Run() {
       continue;
     }
     pause.Reset();
-    absl::StatusOr<ConfigStage> stage = absl::NotFoundError("it has ended");
+    absl::StatusOr<Stage> stage = absl::NotFoundError("it has ended");
     if (reading->stage.has_value()) stage = ParseStage(reading->stage->value);
     if (!stage.ok() || stage->version.number != version_) {
       Co<absl::StatusOr<std::string>> end = Outcome();
@@ -204,7 +208,7 @@ Co<absl::StatusOr<std::string>> Conduct(Core& core, std::string name,
   if (!now->has_value()) {
     co_return absl::FailedPreconditionError("no version of " + name + " is being rolled out");
   }
-  const absl::StatusOr<ConfigStage> stage = ParseStage((*now)->value);
+  const absl::StatusOr<Stage> stage = ParseStage((*now)->value);
   if (!stage.ok()) co_return stage.status();
   const std::int64_t version = stage->version.number;
   while (true) {

@@ -24,6 +24,7 @@ absl::Status CheckName(std::string_view name) {
 std::string DocumentKey(std::string_view name) { return fmt::format("config/{}", name); }
 std::string LayersPrefix(std::string_view name) { return fmt::format("config/{}@", name); }
 std::string SchemaKey(std::string_view name) { return fmt::format("config.schema/{}", name); }
+std::string FormatKey(std::string_view name) { return fmt::format("config.format/{}", name); }
 std::string StageKey(std::string_view name) { return fmt::format("config.stage/{}", name); }
 std::string LogKey(std::string_view name) { return fmt::format("config.log/{}", name); }
 std::string LogPrefix(std::string_view name) { return fmt::format("config.log/{}@", name); }

@@ -19,6 +19,7 @@ std::string DocumentKey(std::string_view name);
 // What the keys of its layers begin with.
 std::string LayersPrefix(std::string_view name);
 std::string SchemaKey(std::string_view name);
+std::string FormatKey(std::string_view name);
 std::string StageKey(std::string_view name);
 std::string LogKey(std::string_view name);
 std::string LogPrefix(std::string_view name);

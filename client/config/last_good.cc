@@ -35,6 +35,7 @@ json JsonOf(const std::optional<SavedTexts>& saved) {
               {"staged", texts.staged},
               {"confirmed_ms", saved->confirmed_ms}};
   if (texts.schema.has_value()) object["schema"] = *texts.schema;
+  if (!texts.format.empty()) object["document_format"] = texts.format;
   return object;
 }
 
@@ -45,7 +46,8 @@ std::optional<SavedTexts> SavedOf(const json& object) {
                              .layers = object.at("layers").get<decltype(Texts::layers)>(),
                              .version = object.at("version"),
                              .revision = object.at("revision"),
-                             .staged = object.at("staged")},
+                             .staged = object.at("staged"),
+                             .format = object.value("document_format", "")},
                    .confirmed_ms = object.at("confirmed_ms")};
   if (object.contains("schema")) saved.texts.schema = object.at("schema").get<std::string>();
   return saved;

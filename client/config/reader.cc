@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/config/core_backend.h"
 #include "client/config/keys.h"
 #include "client/core/patience.h"
 #include "client/recipes/key_watch.h"
@@ -325,10 +326,10 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
   State& self = *state;
   std::unique_ptr<core::KeyWatch> watch;
   core::Backoff pause;
+  CoreBackend backend(&self.core, core::kRepeatedCall);
   Reading reading;
   while (true) {
-    Co<absl::StatusOr<Reading>> read =
-        Read(self.core, self.request.name, self.request.layers, core::kRepeatedCall);
+    Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
     absl::StatusOr<Reading> next = co_await read;
     if (!next.ok()) {
       self.SetTouch(false, std::string(next.status().message()));

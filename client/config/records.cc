@@ -56,9 +56,14 @@ absl::StatusOr<T> Parse(std::string_view what, std::string_view text, Read read)
 
 }  // namespace
 
-std::string ToJson(const ConfigVersion& version) { return JsonText(JsonOf(version)); }
+std::string ToJson(const ConfigLogEntry& entry) {
+  json object = JsonOf(entry);
+  if (!entry.format.empty()) object["format"] = entry.format;
+  if (!entry.user.empty()) object["user"] = entry.user;
+  return JsonText(object);
+}
 
-std::string ToJson(const ConfigStage& stage) {
+std::string ToJson(const Stage& stage) {
   json object = JsonOf(stage.version);
   object.update({{"version", stage.version.number},
                  {"base", stage.base},
@@ -68,6 +73,8 @@ std::string ToJson(const ConfigStage& stage) {
                  {"bake_s", stage.bake_s},
                  {"fail_percent", stage.fail_percent},
                  {"only", stage.only}});
+  if (!stage.user.empty()) object["user"] = stage.user;
+  if (stage.force) object["force"] = true;
   return JsonText(object);
 }
 
@@ -78,12 +85,14 @@ std::string ToJson(const ConfigInstance& instance) {
   return JsonText(object);
 }
 
-absl::StatusOr<ConfigVersion> ParseVersion(std::string_view text) {
-  return Parse<ConfigVersion>("log entry", text, VersionOf);
+absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view text) {
+  return Parse<ConfigLogEntry>("log entry", text, [](const json& object) {
+    return ConfigLogEntry{VersionOf(object), object.value("format", ""), object.value("user", "")};
+  });
 }
 
-absl::StatusOr<ConfigStage> ParseStage(std::string_view text) {
-  return Parse<ConfigStage>("stage", text, [](const json& object) {
+absl::StatusOr<Stage> ParseStage(std::string_view text) {
+  return Parse<Stage>("stage", text, [](const json& object) {
     ConfigStage stage{.version = VersionOf(object),
                       .base = RecordNumber<std::int64_t>(object.at("base")),
                       .percent = RecordNumber<int>(object.at("percent")),
@@ -96,7 +105,7 @@ absl::StatusOr<ConfigStage> ParseStage(std::string_view text) {
     for (const json& step : object.at("steps").get_ref<const json::array_t&>()) {
       stage.steps.push_back(RecordNumber<int>(step));
     }
-    return stage;
+    return Stage{std::move(stage), object.value("user", ""), object.value("force", false)};
   });
 }
 

@@ -10,15 +10,23 @@
 
 namespace conclave::config {
 
+// The stage record: what ConfigStage shows of it, and the rest.
+struct Stage : ConfigStage {
+  std::string user = {};  // that published the version
+  bool force = false;     // stages advance without evidence from readers
+
+  friend bool operator==(const Stage&, const Stage&) = default;
+};
+
 // The number of a version is in the key of its entry, the name of an instance in that of its
 // report. Texts that are not UTF-8 lose the bytes that JSON cannot hold.
-std::string ToJson(const ConfigVersion& version);
-std::string ToJson(const ConfigStage& stage);
+std::string ToJson(const ConfigLogEntry& entry);
+std::string ToJson(const Stage& stage);
 std::string ToJson(const ConfigInstance& instance);
 
 // InvalidArgument: not what the functions above write.
-absl::StatusOr<ConfigVersion> ParseVersion(std::string_view json);
-absl::StatusOr<ConfigStage> ParseStage(std::string_view json);
+absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view json);
+absl::StatusOr<Stage> ParseStage(std::string_view json);
 absl::StatusOr<ConfigInstance> ParseInstance(std::string_view json);
 
 }  // namespace conclave::config

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "client/config/keys.h"
-#include "client/config/reading.h"
 #include "client/config/records.h"
+#include "client/config/store/reading.h"
 
 namespace conclave::config {
 namespace {

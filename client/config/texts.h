@@ -18,6 +18,7 @@ struct Texts {
   std::int64_t version = 0;   // 0: put by hand
   std::int64_t revision = 0;  // of its last change; of the stage's beginning, if staged
   bool staged = false;
+  std::string format = {};  // as recorded at publish (text/format.h); empty: there is no record
 
   friend bool operator==(const Texts&, const Texts&) = default;
 };

@@ -52,10 +52,19 @@ conclave_library(conclave_ctl_migrate
 
 conclave_library(conclave_ctl
   SOURCES
-    auth_commands.cc check_commands.cc cluster_commands.cc completion_command.cc config/edit.cc config/publish.cc config/status.cc
-    config/texts.cc config/watch.cc config_commands.cc context_commands.cc hold_commands.cc key_commands.cc
+    auth_commands.cc check_commands.cc cluster_commands.cc completion_command.cc context_commands.cc hold_commands.cc key_commands.cc
     lease_commands.cc maintenance_commands.cc manual.cc member_commands.cc migrate_command.cc mirror_command.cc run_tool.cc snapshot_commands.cc tool.cc top_command.cc txn_command.cc
     wait_for_hold.cc watch_command.cc
+  APART  # their classes are named like those of the key commands
+    config/changing_command.cc
+    config/edit.cc
+    config/publish.cc
+    config/schema.cc
+    config/set.cc
+    config/status.cc
+    config/texts.cc
+    config/watch.cc
+    config_commands.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
     CLI11::CLI11 absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)

@@ -17,7 +17,6 @@ namespace conclave::ctl {
 namespace {
 
 using nlohmann::json;
-using nlohmann::ordered_json;
 
 constexpr int kDifferent = 1;
 
@@ -46,12 +45,6 @@ ConfigVersion FindVersion(const ConfigStore& store, const std::string& name, std
                 fmt::format("`conclavectl config history {}` lists them.", name));
 }
 
-ConfigContents Read(const ConfigStore& store, const std::string& name) {
-  auto contents = store.Read(name).Wait();
-  if (!contents.ok()) FailConfig(contents.status());
-  return *std::move(contents);
-}
-
 template <typename Json>
 const Json& At(const Json& value, const std::string& pointer) {
   try {
@@ -78,7 +71,7 @@ class Get : public Command {
     if (version_ > 0) {
       contents.documents = FindVersion(store, words[0], version_).documents;
     } else {
-      contents = Read(store, words[0]);
+      contents = ReadConfig(store, words[0]);
     }
     const std::string& document = contents.documents.at(words[0]);
     if (words.size() == 1 && layers_.empty() && !wants_json) {
@@ -101,74 +94,21 @@ class Get : public Command {
   std::int64_t version_ = 0;
 };
 
-class Set : public ChangingCommand {
- public:
-  int Run(Tool& tool, const Words& all) override {
-    const std::vector<std::string> words = all.All();
-    if (words.size() != 3) {
-      throw Failure(kBadArguments, "config set takes a name, a /POINTER and a value");
-    }
-    WantsJson(tool);
-    const ConfigStore store(tool.client());
-    const std::string& document = words[0];
-    const std::string name = document.substr(0, document.find('@'));
-    if (config::IsYaml(document)) {
-      throw Failure(kBadFeature, document + " is YAML, which would lose its comments",
-                    fmt::format("Use `conclavectl config edit {}`.", name));
-    }
-    const ConfigContents contents = Read(store, name);
-    const auto found = contents.documents.find(document);
-    const std::string before = found == contents.documents.end() ? "{}" : found->second;
-    ConfigChange change = Change();
-    change.based_on = contents.revision;
-    const auto published =
-        store.Publish({{document, Changed(document, before, words[1], words[2])}}, change).Wait();
-    if (!published.ok()) FailConfig(published.status());
-    return Tell(tool, name, published->at(name));
-  }
-
- private:
-  // The text with the value at the pointer, in the order and with the indent that it had.
-  static std::string Changed(const std::string& document, const std::string& before,
-                             const std::string& pointer, const std::string& word) {
-    const auto parsed = config::ParseDocument(document, before);
-    if (!parsed.ok()) {
-      throw Failure(kInvalidInput,
-                    fmt::format("{}: {}", document, std::string(parsed.status().message())));
-    }
-    ordered_json value = ordered_json::parse(before);
-    ordered_json part = ordered_json::parse(word, nullptr, /*allow_exceptions=*/false);
-    if (part.is_discarded()) part = word;
-    try {
-      value[ordered_json::json_pointer(pointer)] = std::move(part);
-    } catch (const ordered_json::exception&) {  // tidy: allow(exceptions) it reports so
-      throw Failure(kBadArguments, fmt::format("{} cannot have a value at {}", document, pointer),
-                    "A pointer looks like /limits/max; lists count from 0.");
-    }
-    const std::size_t line = before.find('\n');
-    const std::size_t text = before.find_first_not_of(" \n", line);
-    const bool indented = line != std::string::npos && text != std::string::npos;
-    const std::size_t indent = indented ? text - before.rfind('\n', text) - 1 : 0;
-    return value.dump(indented && indent > 0 ? static_cast<int>(indent)
-                      : indented             ? 2
-                                             : -1) +
-           (before.ends_with('\n') ? "\n" : "");
-  }
-};
-
 class Rollback : public ChangingCommand {
  public:
+  void AddFlags(Flags& flags) override { AddLogFlags(flags); }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 2) {
       throw Failure(kBadArguments, "config rollback takes a name and perhaps a version");
     }
-    const auto version =
+    WantsJson(tool);
+    const auto result =
         ConfigStore(tool.client())
-            .Rollback(words[0], words.size() == 2 ? VersionOf(words[1]) : 0, Change())
+            .Restore(words[0], words.size() == 2 ? VersionOf(words[1]) : 0, Update().change)
             .Wait();
-    if (!version.ok()) FailConfig(version.status());
-    return Tell(tool, words[0], *version);
+    if (!result.ok()) FailConfig(result.status());
+    return Report(tool, *result);
   }
 };
 
@@ -219,7 +159,7 @@ class Diff : public Command {
     }
     const ConfigStore store(tool.client());
     const std::string& name = words[0];
-    const ConfigContents now = Read(store, name);
+    const ConfigContents now = ReadConfig(store, name);
     if (words.size() == 2 && !NumberOf(words[1]).has_value()) {
       return Compare({{name, now.documents.at(name)}}, "in the store",
                      {{name, ReadTextFile(words[1])}}, words[1]);
@@ -302,38 +242,12 @@ class History : public Command {
   std::int64_t limit_ = 20;
 };
 
-class SchemaCommand : public Command {
- public:
-  void AddFlags(Flags& flags) override { flags.Switch("--delete", delete_, "have none any more"); }
-  int Run(Tool& tool, const Words& all) override {
-    const std::vector<std::string> words = all.All();
-    if (words.empty() || words.size() > 2 || (delete_ && words.size() > 1)) {
-      throw Failure(kBadArguments, "config schema takes a name, and a file to set it");
-    }
-    const ConfigStore store(tool.client());
-    if (words.size() == 1 && !delete_) {
-      const ConfigContents contents = Read(store, words[0]);
-      if (!contents.schema.has_value()) throw Failure(kError, words[0] + " has no schema");
-      PrintText(*contents.schema);
-      return kDone;
-    }
-    std::optional<std::string> schema;
-    if (!delete_) schema = ReadTextFile(words[1]);
-    const absl::Status set = store.SetSchema(words[0], std::move(schema)).Wait();
-    if (!set.ok()) FailConfig(set);
-    return kDone;
-  }
-
- private:
-  bool delete_ = false;
-};
-
 }  // namespace
 
 std::vector<CommandEntry> ConfigCommands() {
   return {
       {"config get", "<name> [/pointer]", "Prints a configuration or a part of it", Make<Get>},
-      {"config set", "<name> </pointer> <value>", "Changes one value of a document", Make<Set>},
+      {"config set", "<name> </pointer> <value>", "Changes one value of a document", MakeConfigSet},
       {"config edit", "<name>", "Changes a document in an editor", MakeConfigEdit},
       {"config validate", "<file> ...", "Checks documents before they are published",
        Make<Validate>},
@@ -346,7 +260,7 @@ std::vector<CommandEntry> ConfigCommands() {
       {"config watch", "<name> [-- command ...]", "Prints each new value, or runs a command",
        MakeConfigWatch},
       {"config schema", "<name> [file]", "Prints or sets what documents must be like",
-       Make<SchemaCommand>},
+       MakeConfigSchema},
       {"config conduct", "[prefix]", "Moves roll-outs from step to step", MakeConfigConduct}};
 }
 

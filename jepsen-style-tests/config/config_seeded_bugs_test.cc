@@ -1,6 +1,6 @@
 // The seeded bugs of configurations that no checker of a workload sees, each with it and without
 // it.
-#include "client/config/reading.h"
+#include "client/config/store/reading.h"
 #include "jepsen-style-tests/config/config_fixture.h"
 #include "raft/base/with_seeded_bug.h"
 

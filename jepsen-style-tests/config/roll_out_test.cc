@@ -1,5 +1,5 @@
 // Versions that reach their readers step by step, and what stops them.
-#include "client/config/reading.h"
+#include "client/config/store/reading.h"
 #include "gmock/gmock.h"
 #include "jepsen-style-tests/config/config_fixture.h"
 

@@ -23,48 +23,10 @@ from typing import Any, Callable
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from ctl.harness import pause, tool_environment  # noqa: E402
+from config.tool import Tool, read_until  # noqa: E402
+from ctl.harness import pause  # noqa: E402
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-
-
-class Tool:
-    """conclavectl, for one cluster."""
-
-    def __init__(self, program: str, cluster: Cluster, folder: pathlib.Path):
-        self.program = program
-        self.endpoints = ",".join(cluster.endpoints)
-        self.folder = folder
-        self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": self.endpoints}
-
-    def run(self, *words: str, status: int = 0, **variables: str) -> str:
-        """What the command prints, the standard error too."""
-        done = subprocess.run([self.program, *words], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env=self.environment | variables, check=False, timeout=HANG_LIMIT_S)
-        assert done.returncode == status, f"{words}: status {done.returncode}, wanted {status}\n{done.stdout}"
-        return done.stdout
-
-    def start(self, *words: str) -> subprocess.Popen:
-        return subprocess.Popen([self.program, *words], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                env=self.environment)
-
-    def file(self, name: str, content: Any) -> str:
-        path = self.folder / name
-        if isinstance(content, bytes):
-            path.write_bytes(content)
-        else:
-            path.write_text(content if isinstance(content, str) else json.dumps(content))
-        return str(path)
-
-
-def read_until(process: subprocess.Popen, pattern: str) -> str:
-    """Returns the next line of the process that matches. Fails if the process exits or hangs first."""
-    assert process.stdout is not None
-    signal.alarm(HANG_LIMIT_S)
-    while not re.search(pattern, line := process.stdout.readline()):
-        assert line, f"the output ended without {pattern!r}"
-    signal.alarm(0)
-    return line
 
 
 def commands(tool: Tool) -> None:

@@ -45,8 +45,8 @@ std::vector<std::string> Seeds() {
   const ConfigVersion version{.documents = {{"a", "{}"}}, .author = "ada", .restores = 3};
   return {std::string(1, '\0') + "jobs/leader/3f2a@1842",
           '\x01' + trials.ToJson(),
-          '\x02' + config::ToJson(version),
-          '\x03' + config::ToJson(ConfigStage{.version = version, .steps = {10, 50}}),
+          '\x02' + config::ToJson(ConfigLogEntry{version, "toml", "ada"}),
+          '\x03' + config::ToJson(config::Stage{{.version = version, .steps = {10, 50}}}),
           '\x04' + config::ToJson(ConfigInstance{.version = 1, .state = "trying"}),
           '\x04' + std::string(R"({"version":3e72,"state":""})")};
 }

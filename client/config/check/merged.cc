@@ -109,7 +109,7 @@ Merged Merge(const Texts& texts, Checks checks) {
   Merged merged;
   std::vector<Source> sources;
   const auto parse = [&](const std::string& name, const std::string& text) {
-    absl::StatusOr<Document> document = ParseDocument(name, text);
+    absl::StatusOr<Document> document = ParseDocument(name, text, texts.format);
     if (!document.ok()) {
       merged.faults.push_back(
           {.document = name, .message = std::string(document.status().message())});

@@ -5,6 +5,7 @@
 #include "absl/status/status.h"
 #include "client/config/text/encoding.h"
 #include "client/config/text/fault.h"
+#include "client/config/text/format.h"
 #include "client/config/text/json_reader.h"
 #include "client/config/text/yaml_reader.h"
 #include "fmt/format.h"
@@ -81,7 +82,8 @@ bool IsYaml(std::string_view name) {
   return document.ends_with(".yaml") || document.ends_with(".yml");
 }
 
-absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view text) {
+absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view text,
+                                       std::string_view format) {
   if (text.size() > kTextMax) {
     return absl::InvalidArgumentError(
         fmt::format("the document has {} bytes; at most {} are read", text.size(), kTextMax));
@@ -94,7 +96,7 @@ absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view t
   text.remove_prefix(encoding.mark_size);
   if (const absl::Status status = CheckUtf8(text); !status.ok()) return status;
   const std::string lines = WithLineFeeds(text);
-  if (IsYaml(name)) return ReadYaml(lines);
+  if (format.empty() ? IsYaml(name) : format == kYamlFormat) return ReadYaml(lines);
   absl::StatusOr<Document> document = ReadJson(lines);
   const std::size_t first = lines.find_first_not_of(" \t\n");
   if (document.ok() || first == std::string::npos || lines[first] == '{' || lines[first] == '[') {

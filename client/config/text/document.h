@@ -59,6 +59,8 @@ class Lines {
 struct Document {
   nlohmann::json value = {};
   Lines lines = {};
+  // JSON pointers to the values that are null because the YAML has nothing there. "" is the root.
+  std::vector<std::string> empty_values = {};
 
   std::size_t LineOf(std::string_view pointer) const { return lines.LineOf(pointer); }
 };
@@ -67,8 +69,10 @@ struct Document {
 bool IsYaml(std::string_view name);
 
 // What the store holds under `name`: UTF-8, with any line ends. InvalidArgument names the cause and
-// where it is: "line 3, column 7: ...".
-absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view text);
+// where it is: "line 3, column 7: ...". `format` is the recorded one (format.h). Without it the
+// text is YAML if IsYaml(name), and JSON otherwise.
+absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view text,
+                                       std::string_view format = "");
 
 // A file as people save them (any Unicode encoding, with or without a byte-order mark, any line
 // ends) as the store should hold it: UTF-8 without a mark, lines ended by LF. InvalidArgument for

@@ -1,40 +1,41 @@
-// A command that publishes something, and so says who and why: the base of those of `config`. One
-// thread.
+// The base of the `config` commands that create versions: their common flags, and how they report
+// what happened. One thread.
 #pragma once
 
-#include <fmt/format.h>
-
-#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "client/ctl/command.h"
 #include "client/ctl/config/texts.h"
-#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 
 class ChangingCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Text("-m,--message", reason_, "why, for the log");
-    flags.Text("--author", author_, "who, for the log");
+    AddLogFlags(flags);
+    flags.Switch("--emergency", emergency_, "abandon a rollout in progress instead of failing");
   }
 
  protected:
-  ConfigChange Change() const { return {.author = author_, .reason = reason_}; }
-  // Prints the new version.
-  static int Tell(const Tool& tool, const std::string& name, std::int64_t version) {
-    if (WantsJson(tool)) {
-      PrintJson({{"name", name}, {"version", version}});
-    } else {
-      Print(fmt::format("{} has version {} now\n", Visible(name), version));
-    }
-    return kDone;
+  void AddLogFlags(Flags& flags) {
+    flags.Text("-m,--message", reason_, "why, for the log");
+    flags.Text("--author", author_, "who, for the log");
   }
+  // Returns an update that has the values of the flags, and no texts yet.
+  ConfigUpdate Update() const {
+    return {.change = {.author = author_, .reason = reason_}, .emergency = emergency_};
+  }
+  // Commits the update and prints its warnings. Throws Failure.
+  static std::vector<ConfigResult> Apply(Tool& tool, ConfigUpdate update);
+  // Print what happened to one configuration, or to several. JSON output is an object or a list.
+  static int Report(const Tool& tool, const ConfigResult& result);
+  static int Report(const Tool& tool, const std::vector<ConfigResult>& results);
 
  private:
   std::string reason_;
   std::string author_ = AuthorHere();
+  bool emergency_ = false;
 };
 
 }  // namespace conclave::ctl

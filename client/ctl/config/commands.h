@@ -11,6 +11,8 @@ namespace conclave::ctl {
 std::unique_ptr<Command> MakeConfigEdit();     // edit.cc
 std::unique_ptr<Command> MakeConfigPublish();  // publish.cc
 std::unique_ptr<Command> MakeConfigConduct();
+std::unique_ptr<Command> MakeConfigSchema();  // schema.cc
+std::unique_ptr<Command> MakeConfigSet();     // set.cc
 std::unique_ptr<Command> MakeConfigStatus();  // status.cc
 std::unique_ptr<Command> MakeConfigWatch();   // watch.cc
 

@@ -119,7 +119,7 @@ class Edit : public ChangingCommand {
         throw Failure(kInvalidInput, "nothing was published", "Your text is in " + draft.path());
       }
     }
-    return Publish(tool, store, name, document, before, documents[document],
+    return Publish(tool, store, document, before, documents[document],
                    contents.ok() ? contents->revision : 0, draft);
   }
 
@@ -130,15 +130,15 @@ class Edit : public ChangingCommand {
     return {document.substr(at + 1)};
   }
 
-  int Publish(const Tool& tool, const ConfigStore& store, const std::string& name,
-              const std::string& document, const std::string& before, const std::string& now,
-              std::int64_t based_on, Draft& draft) const {
+  int Publish(const Tool& tool, const ConfigStore& store, const std::string& document,
+              const std::string& before, const std::string& now, std::int64_t based_on,
+              Draft& draft) const {
     const std::string diff = config::DiffLines(before, now, document + " (in the store)", document);
     if (diff.empty()) {
       PrintError("Nothing has changed.\n");
       return kDone;
     }
-    ConfigChange change = Change();
+    ConfigChange change = Update().change;
     change.based_on = based_on;
     if (!yes_) {
       PrintText(diff);
@@ -151,13 +151,16 @@ class Edit : public ChangingCommand {
         std::getline(std::cin, change.reason);
       }
     }
-    const auto versions = store.Publish({{document, now}}, change).Wait();
+    ConfigUpdate update = Update();
+    update.texts[document] = now;
+    update.change = change;
+    const auto versions = store.Apply(std::move(update)).Wait();
     if (!versions.ok()) {
       draft.Keep();
       PrintError("Your text is in {}\n", draft.path());
       FailConfig(versions.status());
     }
-    return Tell(tool, name, versions->at(name));
+    return Report(tool, versions->front());
   }
 
   bool yes_ = false;

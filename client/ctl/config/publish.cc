@@ -14,6 +14,7 @@
 #include "client/ctl/config/commands.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/signals.h"
+#include "client/ctl/terminal_text.h"
 #include "client/ctl/wait.h"
 
 namespace conclave::ctl {
@@ -84,28 +85,17 @@ class Publish : public ChangingCommand {
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty()) throw Failure(kBadArguments, "config publish takes files");
-    const bool wants_json = WantsJson(tool);
-    std::map<std::string, std::optional<std::string>> texts;
+    ConfigUpdate update = Update();
     for (const std::string& word : words) {
       const auto [name, file] = NameAndFile(word);
-      if (!texts.emplace(name, ReadTextFile(file)).second) {
+      if (!update.texts.emplace(name, ReadTextFile(file)).second) {
         throw Failure(kBadArguments, fmt::format("two files are for {}", name));
       }
     }
-    ConfigChange change = Change();
-    if (!stages_.empty()) change.steps = Steps();
-    const bool staged = change.steps.has_value();
-    const ConfigStore store(tool.client());
-    const auto versions = store.Publish(std::move(texts), std::move(change)).Wait();
-    if (!versions.ok()) FailConfig(versions.status());
-    if (staged) return Conduct(store, versions->begin()->first);
-    nlohmann::json list = nlohmann::json::array();
-    for (const auto& [name, version] : *versions) {
-      list.push_back({{"name", name}, {"version", version}});
-      if (!wants_json) Tell(tool, name, version);
-    }
-    if (wants_json) PrintJson(list);
-    return kDone;
+    if (!stages_.empty()) update.change.steps = Steps();
+    const std::vector<ConfigResult> results = Apply(tool, std::move(update));
+    if (stages_.empty() || !results.front().changed) return Report(tool, results);
+    return Conduct(ConfigStore(tool.client()), results.front().name);
   }
 
  private:

@@ -140,6 +140,12 @@ void FailConfig(const absl::Status& status) {
   throw Failure(kError, text);
 }
 
+ConfigDetails ReadConfig(const ConfigStore& store, const std::string& name) {
+  auto details = store.ReadDetails(name).Wait();
+  if (!details.ok()) FailConfig(details.status());
+  return *std::move(details);
+}
+
 nlohmann::json ValueOf(const std::string& name, const ConfigTexts& documents,
                        const std::vector<std::string>& layers,
                        const std::optional<std::string>& schema) {

@@ -40,6 +40,9 @@ bool WantsJson(const Tool& tool);
 // The store's error, and what to do about it.
 [[noreturn]] void FailConfig(const absl::Status& status);
 
+// Returns what the store holds of a configuration, which must exist.
+ConfigDetails ReadConfig(const ConfigStore& store, const std::string& name);
+
 // What the document and some layers make together.
 nlohmann::json ValueOf(const std::string& name, const ConfigTexts& documents,
                        const std::vector<std::string>& layers,

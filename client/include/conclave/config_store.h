@@ -38,6 +38,14 @@ struct ConfigVersion {
   friend bool operator==(const ConfigVersion&, const ConfigVersion&) = default;
 };
 
+// A version with all that the log records of it. A deletion has no documents.
+struct ConfigLogEntry : ConfigVersion {
+  std::string format = {};  // empty: none was recorded
+  std::string user = {};    // the authenticated user; empty without authentication
+
+  friend bool operator==(const ConfigLogEntry&, const ConfigLogEntry&) = default;
+};
+
 // A version that only some instances take yet.
 struct ConfigStage {
   ConfigVersion version = {};
@@ -71,6 +79,12 @@ struct ConfigContents {
   std::optional<ConfigStage> stage = {};
 };
 
+struct ConfigDetails : ConfigContents {
+  // "json", "jsonc", "yaml", "toml", "properties", "env" or "text". Empty: none was recorded, and
+  // the document is YAML if its name ends in .yaml or .yml, and JSON otherwise.
+  std::string format = {};
+};
+
 // How a version reaches its readers step by step.
 struct ConfigSteps {
   std::vector<int> percent = {10, 50};  // of all instances; after the last step come all
@@ -88,6 +102,37 @@ struct ConfigChange {
   std::optional<ConfigSteps> steps = {};
 };
 
+// A change of any number of configurations that takes effect atomically.
+struct ConfigUpdate {
+  // New texts of documents and layers; nullopt deletes one. To delete a configuration, name its
+  // document and all of its layers. Its history and schema stay.
+  std::map<std::string, std::optional<std::string>> texts = {};
+  // The following three are by the name of the configuration.
+  // Without an entry, the recorded format stays. A new document gets that of its extension.
+  std::map<std::string, std::string> formats = {};
+  std::map<std::string, std::optional<std::string>> schemas = {};  // nullopt deletes one
+  // As ConfigChange::based_on, except that 0 means that the configuration must not exist.
+  std::map<std::string, std::int64_t> based_on = {};
+  ConfigChange change = {};
+  bool dry_run = false;    // validate and return the results, but write nothing
+  bool emergency = false;  // abandon a rollout in progress, and change the version in force
+  bool force = false;      // the stages of change.steps advance without evidence from readers
+};
+
+// What an update or a rollback did to one configuration.
+struct ConfigResult {
+  std::string name = {};
+  std::int64_t version = 0;  // the new one, or else the one in force (0: it was put by hand)
+  bool changed = false;      // there is a new version
+  bool schema_changed = false;
+  ConfigTexts before = {};
+  ConfigTexts after = {};
+  std::string format = {};
+  std::int64_t restores = 0;           // the version whose texts a rollback restored
+  std::int64_t abandoned_version = 0;  // the version whose rollout was abandoned
+  std::vector<std::string> warnings = {};
+};
+
 // Threads and common errors are described in client.h.
 class ConfigStore {
  public:
@@ -96,18 +141,31 @@ class ConfigStore {
 
   // Returns the documents, the schema and the rollout stage. NotFound: there is no such document.
   Future<ConfigContents> Read(std::string_view name) const;
+  // Returns the same and the format.
+  Future<ConfigDetails> ReadDetails(std::string_view name) const;
+  // Validates the update and commits all of it or nothing. Returns one result for each
+  // configuration, sorted by name. Unchanged texts create no version. InvalidArgument: validation
+  // errors, one per line. NotFound: a layer has no document. Aborted: a conflicting change or a
+  // rollout in progress.
+  Future<std::vector<ConfigResult>> Apply(ConfigUpdate update) const;
   // Changes all that is named, or nothing; layers that are not named stay, and those with the text
   // of no value at all, std::nullopt, go. Returns the new version of each document.
   // InvalidArgument: a validation error, with line and pointer. Aborted: a conflicting change.
   Future<std::map<std::string, std::int64_t>> Publish(
       std::map<std::string, std::optional<std::string>> texts, ConfigChange change) const;
-  // Publishes the texts of an older version; 0: of the one before this one. A roll-out that is
-  // under way is given up instead. Returns the number of the version that is in force then.
+  // Publishes the texts of an older version, and abandons a rollout in progress. With version 0 it
+  // only abandons the rollout if there is one, and otherwise restores the previous text: repeated
+  // calls walk back through the history. Returns the number of the version in force afterwards.
   // NotFound: there is no such version. Otherwise it fails as Publish does.
   Future<std::int64_t> Rollback(std::string_view name, std::int64_t version,
                                 ConfigChange change) const;
+  // Works as Rollback does, and returns what was restored or abandoned.
+  Future<ConfigResult> Restore(std::string_view name, std::int64_t version,
+                               ConfigChange change) const;
   // Returns at most `limit` versions, the newest first.
   Future<std::vector<ConfigVersion>> History(std::string_view name, std::int64_t limit = 100) const;
+  // Returns the same with the format and the user of each.
+  Future<std::vector<ConfigLogEntry>> Log(std::string_view name, std::int64_t limit = 100) const;
   // Returns the last report of each process that reads the configuration.
   Future<std::vector<ConfigInstance>> Instances(std::string_view name) const;
   // Sets the JSON Schema for later versions, or removes it with nullopt. InvalidArgument: the

@@ -1,5 +1,5 @@
 // What the store holds of a configuration, and what follows from it. docs/configuration.md describes the keys; all readers and
-// writers go by them, so this does what client/config/reading.cc, publisher.cc and tally.cc do.
+// writers go by them, so this does what client/config/store/reading.cc, publisher.cc and tally.cc do.
 import type { Bytes } from "./bytes";
 import { fromBase64, prefixEnd, toBase64, toBytes, toText } from "./bytes";
 import type { KeyValue } from "./messages";

@@ -12,8 +12,8 @@
 
 #include "absl/status/statusor.h"
 #include "client/config/records.h"
+#include "client/config/store/backend.h"
 #include "client/config/texts.h"
-#include "client/core/core.h"
 #include "conclave/kv.h"
 
 namespace conclave::config {
@@ -26,22 +26,37 @@ struct Reading {
   std::optional<KeyValue> schema = {};
   std::optional<KeyValue> stage = {};
   std::optional<KeyValue> log = {};
+  std::optional<KeyValue> format = {};
+  bool format_denied = false;               // the user's permissions predate the format key
   std::optional<KeyValue> last_entry = {};  // of the log; only ReadWhole fetches it
 };
 
-// Lane. Readers name the layers that they want: a range would cost etcd all of its keys.
-Co<absl::StatusOr<Reading>> Read(core::Core& core, std::string name,
-                                 std::vector<std::string> layers, Duration timeout);
-// Lane. With all layers, and the last entry of the log.
-Co<absl::StatusOr<Reading>> ReadWhole(core::Core& core, std::string name, Duration timeout);
+// Reads the named layers only, because a range costs etcd all of its keys. Like the next two
+// functions, it names the key in a PermissionDenied error.
+Co<absl::StatusOr<Reading>> Read(Backend& backend, std::string name,
+                                 std::vector<std::string> layers);
+// Reads all layers.
+Co<absl::StatusOr<Reading>> ReadAllLayers(Backend& backend, std::string name);
+// Reads all layers, and then the last entry of the log.
+Co<absl::StatusOr<Reading>> ReadWhole(Backend& backend, std::string name);
 
 // The revision of the last change to the document or one of its layers.
 std::int64_t LastChange(const Reading& reading);
+// Returns the number of the last version that was put in force, or 0.
+std::int64_t LastPublished(const Reading& reading);
 // The number of the version in force; 0 if somebody has changed it by hand, or nobody published it.
 std::int64_t VersionInForce(const Reading& reading);
 // The roll-out that is under way. None if there is none, or if its document has changed since it
 // began: then it has no effect any more.
-std::optional<ConfigStage> StageUnderWay(const Reading& reading);
+std::optional<Stage> StageUnderWay(const Reading& reading);
+// Returns the log entry that the version of a stage gets.
+ConfigLogEntry StagedEntry(const Reading& reading, const Stage& stage);
+// Returns the document and its layers by their full names.
+ConfigTexts TextsOf(const Reading& reading);
+// Returns the recorded format, or an empty string.
+std::string FormatOf(const Reading& reading);
+// Returns what ConfigStore::ReadDetails does. NotFound: there is no document.
+absl::StatusOr<ConfigDetails> DetailsOf(const Reading& reading);
 
 struct Instance {
   std::string name;

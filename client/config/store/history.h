@@ -1,0 +1,30 @@
+// The log of a configuration's versions: how it is read, and which version a rollback restores.
+// The coroutines run on the backend's executor.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/config/store/backend.h"
+#include "conclave/config_store.h"
+
+namespace conclave::config {
+
+inline constexpr std::int64_t kVersionsKept = 100;
+
+// Returns a log entry. One that cannot be parsed has no documents, and the error as its reason.
+ConfigLogEntry EntryOf(const KeyValue& pair);
+
+// Returns at most `limit` entries, the newest first. 0 means all.
+Co<absl::StatusOr<std::vector<ConfigLogEntry>>> History(Backend& backend, std::string name,
+                                                        std::int64_t limit);
+
+// Returns the entry that a rollback from the texts `present` restores, or null if there is none.
+// It skips abandoned rollouts, deletions, texts equal to `present`, and texts that an earlier
+// rollback removed. `history` has the newest entry first.
+const ConfigLogEntry* PreviousVersion(const std::vector<ConfigLogEntry>& history,
+                                      const ConfigTexts& present);
+
+}  // namespace conclave::config
