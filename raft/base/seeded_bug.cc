@@ -340,6 +340,8 @@ constexpr Story kStories[] = {
      "unit test: jepsen-style-tests/config/config_seeded_bugs_test.cc"},
     {kConductorForgets, "a new conductor does not count what was reported before it was elected",
      "unit test: jepsen-style-tests/config/config_seeded_bugs_test.cc"},
+    {kStageWithoutEvidence, "a rollout advances although no instance has tried the change",
+     "unit test: jepsen-style-tests/config/config_seeded_bugs_test.cc"},
     // ---- Users and permissions. ----
     {kJudgedOnArrivalOnly, "a write is judged by the member that was asked, and not when applied",
      "permission-rules"},

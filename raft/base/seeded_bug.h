@@ -203,6 +203,7 @@
   BUG(kStagePlaceMoves, 173)          \
   BUG(kStageOutlivesItsBase, 174)     \
   BUG(kConductorForgets, 175)         \
+  BUG(kStageWithoutEvidence, 176)     \
   /* Users and permissions. */        \
   BUG(kJudgedOnArrivalOnly, 180)      \
   BUG(kOldRightsKept, 181)            \

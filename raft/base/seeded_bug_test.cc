@@ -67,6 +67,8 @@ TEST(SeededBugTest, AUnitTestThatFindsOneIsThere) {
     if (!entry.checker.starts_with(kUnitTest)) continue;
     const std::string path(entry.checker.substr(kUnitTest.size()));
     std::ifstream file(CONCLAVE_SOURCE_DIR "/" + path);
+    ASSERT_TRUE(path.ends_with("_test.cc")) << entry.name << " names " << path;
+    ASSERT_TRUE(file.is_open()) << entry.name << " names the missing file " << path;
     const std::string source{std::istreambuf_iterator<char>(file), {}};
     EXPECT_THAT(source, HasSubstr("SeededBug::" + EnumeratorOf(entry.name))) << path;
   }
