@@ -60,6 +60,7 @@ conclave_library(conclave_ctl
     config/edit.cc
     config/publish.cc
     config/schema.cc
+    config/schema_file.cc
     config/set.cc
     config/status.cc
     config/texts.cc
