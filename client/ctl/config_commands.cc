@@ -35,10 +35,10 @@ std::int64_t VersionOf(std::string_view word) {
   return *number;
 }
 
-ConfigVersion FindVersion(const ConfigStore& store, const std::string& name, std::int64_t number) {
-  const auto history = store.History(name, 0).Wait();
+ConfigLogEntry FindVersion(const ConfigStore& store, const std::string& name, std::int64_t number) {
+  const auto history = store.Log(name, 0).Wait();
   if (!history.ok()) FailConfig(history.status());
-  for (const ConfigVersion& version : *history) {
+  for (const ConfigLogEntry& version : *history) {
     if (version.number == number) return version;
   }
   throw Failure(kError, fmt::format("{} has no version {}", name, number),
@@ -67,9 +67,14 @@ class Get : public Command {
     }
     const bool wants_json = WantsJson(tool);
     const ConfigStore store(tool.client());
-    ConfigContents contents;
+    ConfigDetails contents;
     if (version_ > 0) {
-      contents.documents = FindVersion(store, words[0], version_).documents;
+      ConfigLogEntry entry = FindVersion(store, words[0], version_);
+      if (!entry.documents.contains(words[0])) {
+        throw Failure(kError, fmt::format("version {} of {} has no document", version_, words[0]));
+      }
+      contents.documents = std::move(entry.documents);
+      contents.format = std::move(entry.format);
     } else {
       contents = ReadConfig(store, words[0]);
     }
@@ -79,7 +84,7 @@ class Get : public Command {
       return kDone;
     }
     const std::vector<std::string> layers = absl::StrSplit(layers_, ',', absl::SkipEmpty());
-    const json whole = ValueOf(words[0], contents.documents, layers, std::nullopt);
+    const json whole = ValueOf(words[0], contents.documents, layers, std::nullopt, contents.format);
     const json& value = words.size() == 2 ? At(whole, words[1]) : whole;
     if (value.is_string() && !wants_json) {
       PrintText(value.get<std::string>() + "\n");

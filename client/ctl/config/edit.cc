@@ -14,6 +14,7 @@
 
 #include "client/config/text/diff.h"
 #include "client/config/text/document.h"
+#include "client/config/text/format.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/terminal_text.h"
@@ -91,16 +92,17 @@ class Edit : public ChangingCommand {
     const std::string& document = words[0];
     const std::string name = document.substr(0, document.find('@'));
     const ConfigStore store(tool.client());
-    const auto contents = store.Read(name).Wait();
+    const auto contents = store.ReadDetails(name).Wait();
     if (!contents.ok() && !(absl::IsNotFound(contents.status()) && document == name)) {
       FailConfig(contents.status());
     }
     ConfigTexts documents;
     if (contents.ok()) documents = contents->documents;
     const auto found = documents.find(document);
-    const std::string before = found != documents.end()   ? found->second
-                               : config::IsYaml(document) ? ""
-                                                          : "{\n}\n";
+    const std::string format = contents.ok() ? contents->format : "";
+    const bool json = format.empty() ? config::InferFormat(name, "") == config::kJsonFormat
+                                     : format.starts_with(config::kJsonFormat);
+    const std::string before = found != documents.end() ? found->second : json ? "{\n}\n" : "";
     Draft draft(document, before);
     while (true) {
       RunEditor(draft.path());
@@ -108,7 +110,9 @@ class Edit : public ChangingCommand {
       try {
         documents[document] = ReadTextFile(draft.path());
         const std::optional<std::string> schema = contents.ok() ? contents->schema : std::nullopt;
-        static_cast<void>(ValueOf(name, documents, LayersOf(document), schema));
+        static_cast<void>(ValueOf(
+            name, documents, LayersOf(document), schema,
+            contents.ok() ? format : std::string(config::InferFormat(name, documents[name]))));
       } catch (const Failure& failure) {
         faults = failure.what();
       }

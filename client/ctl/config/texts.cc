@@ -10,57 +10,110 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <fstream>
-#include <iterator>
+#include <memory>
 
 #include "client/config/check/merged.h"
+#include "client/config/keys.h"
 #include "client/config/text/document.h"
+#include "client/config/text/encoding.h"
+#include "client/config/text/format.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
 
 constexpr std::string_view kJson = ".json";
-constexpr std::array<std::string_view, 2> kYaml{".yaml", ".yml"};
+// The longest text fits in UTF-32 with CRLF.
+constexpr std::size_t kFileBytesMax = 8 * config::kTextMax;
+
+std::string ReadBytes(std::FILE* file, const std::string& path) {
+  std::string bytes;
+  std::array<char, 1 << 16> part{};
+  for (std::size_t got = 0; (got = std::fread(part.data(), 1, part.size(), file)) > 0;) {
+    bytes.append(part.data(), got);
+    if (bytes.size() <= kFileBytesMax) continue;
+    throw Failure(kInvalidInput,
+                  fmt::format("{}: the file is larger than {} MiB; a configuration has {} bytes at "
+                              "most",
+                              path, kFileBytesMax >> 20, config::kTextsMax));
+  }
+  if (std::ferror(file) == 0) return bytes;
+  if (errno != EISDIR) throw Failure(kIo, fmt::format("{}: {}", path, std::strerror(errno)));
+  throw Failure(kIo, path + " is a folder, not a file",
+                "`conclavectl config apply` publishes a folder.");
+}
 
 }  // namespace
 
 std::string ReadTextFile(const std::string& path) {
   std::string bytes;
   if (path == "-") {
-    std::array<char, 1 << 16> part{};
-    for (std::size_t got = 0; (got = std::fread(part.data(), 1, part.size(), stdin)) > 0;) {
-      bytes.append(part.data(), got);
-    }
+    bytes = ReadBytes(stdin, path);
   } else {
-    std::ifstream file(path, std::ios::binary);
-    if (!file) throw Failure(kIo, fmt::format("{}: {}", path, std::strerror(errno)));
-    bytes.assign(std::istreambuf_iterator<char>(file), {});
-    if (file.bad()) throw Failure(kIo, fmt::format("{}: {}", path, std::strerror(errno)));
+    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"),
+                                                               std::fclose);
+    if (file == nullptr) throw Failure(kIo, fmt::format("{}: {}", path, std::strerror(errno)));
+    bytes = ReadBytes(file.get(), path);
   }
   absl::StatusOr<std::string> text = config::TextOfFile(bytes);
-  if (!text.ok()) {
-    throw Failure(kInvalidInput, fmt::format("{}: {}", path, std::string(text.status().message())));
+  if (text.ok()) return *std::move(text);
+  const bool binary = config::EncodingOf(bytes).unit == 1 && bytes.find('\0') != std::string::npos;
+  throw Failure(kInvalidInput, fmt::format("{}: {}{}", path, binary ? "the file is binary: " : "",
+                                           std::string(text.status().message())));
+}
+
+std::string NameOfFile(std::string file_name, std::string_view text) {
+  std::string name = std::move(file_name);
+  const bool json = name.ends_with(kJson);
+  if (json) name.resize(name.size() - kJson.size());
+  const std::size_t at = name.find('@');
+  const std::size_t dot = name.rfind('.');
+  if (at == std::string::npos || dot == std::string::npos || dot < at) return name;
+  const std::string extension = name.substr(dot);
+  const std::string_view format = config::FormatOfExtension(extension);
+  if (extension != ".yaml" && extension != ".yml") {
+    // The dot belongs to the layer's name if something else decides the format.
+    const bool decided = json || !config::FormatOfExtension(name).empty() ||
+                         config::InferFormat(extension, text) != format;
+    if (format.empty() || decided) return name;
   }
-  return *std::move(text);
+  return name.substr(0, at) + extension + name.substr(at, dot - at);
 }
 
 std::pair<std::string, std::string> NameAndFile(const std::string& word) {
   const std::size_t equals = word.find('=');
   if (equals != std::string::npos) return {word.substr(0, equals), word.substr(equals + 1)};
-  std::string name = word.substr(word.rfind('/') + 1);
-  if (name.ends_with(kJson)) name.resize(name.size() - kJson.size());
-  const std::size_t at = name.find('@');
-  for (const std::string_view ending : kYaml) {
-    if (at == std::string::npos || !name.ends_with(ending)) continue;
-    const std::string layer = name.substr(at, name.size() - ending.size() - at);
-    name = name.substr(0, at) + std::string(ending) + layer;
-  }
+  if (word.ends_with('/')) ReadTextFile(word);  // says what is wrong with the path
+  const std::string name = NameOfFile(word.substr(word.rfind('/') + 1));
   if (word == "-" || name.empty()) {
     throw Failure(kBadArguments,
                   fmt::format("which configuration is {}? Write NAME={}", word, word));
   }
   return {name, word};
+}
+
+std::map<std::string, std::string> AddFiles(const std::vector<std::string>& words,
+                                            const std::string& format, ConfigUpdate& update) {
+  if (const absl::Status status = config::CheckFormat(format); !status.ok() && !format.empty()) {
+    throw Failure(kBadArguments, std::string(status.message()));
+  }
+  std::map<std::string, std::string> files;
+  bool read_input = false;
+  for (const std::string& word : words) {
+    auto [name, file] = NameAndFile(word);
+    if (file == "-" && std::exchange(read_input, true)) {
+      throw Failure(kBadArguments, "only one document can come from the standard input");
+    }
+    std::string text = ReadTextFile(file);
+    if (file == word) name = NameOfFile(file.substr(file.rfind('/') + 1), text);
+    if (const auto [other, added] = files.emplace(name, file); !added) {
+      throw Failure(kBadArguments,
+                    fmt::format("two files are for {}: {} and {}", name, other->second, file));
+    }
+    update.texts[name] = std::move(text);
+    if (!format.empty()) update.formats[config::SplitLayer(name).name] = format;
+  }
+  return files;
 }
 
 std::string AuthorHere() {
@@ -148,8 +201,9 @@ ConfigDetails ReadConfig(const ConfigStore& store, const std::string& name) {
 
 nlohmann::json ValueOf(const std::string& name, const ConfigTexts& documents,
                        const std::vector<std::string>& layers,
-                       const std::optional<std::string>& schema) {
-  config::Texts texts{.name = name, .document = documents.at(name), .schema = schema};
+                       const std::optional<std::string>& schema, const std::string& format) {
+  config::Texts texts{
+      .name = name, .document = documents.at(name), .schema = schema, .format = format};
   for (const std::string& layer : layers) {
     const auto found = documents.find(name + "@" + layer);
     if (found != documents.end()) texts.layers.emplace_back(layer, found->second);

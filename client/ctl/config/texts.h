@@ -2,6 +2,8 @@
 // of a command line. Throws Failure.
 #pragma once
 
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,12 +15,24 @@
 
 namespace conclave::ctl {
 
-// A file as the store should hold it.
+// Returns a file, or the standard input for "-", as the store should hold it. Fails for a folder
+// and for a file that is unreadable, binary or far larger than any document.
 std::string ReadTextFile(const std::string& path);
 
-// "NAME=FILE", or a file that is called like its document: checkout.json is checkout, limits.yaml
-// keeps its ending, and checkout@eu.json and limits@eu.yaml are layers.
+// Returns the document or layer that a file is named after: checkout.json is checkout, other
+// extensions stay, and checkout@eu.json and limits@eu.toml are checkout@eu and limits.toml@eu. If
+// `text` is JSON, checkout@prod.env is the layer prod.env of checkout.
+std::string NameOfFile(std::string file_name, std::string_view text = "");
+
+// Splits "NAME=FILE", or returns the name of a file's document and the file.
 std::pair<std::string, std::string> NameAndFile(const std::string& word);
+
+// Reads the files that the words name (see NameAndFile) into update.texts. Sets update.formats to
+// `format`, the value of --format, unless that is empty. Returns the file of each text.
+std::map<std::string, std::string> AddFiles(const std::vector<std::string>& words,
+                                            const std::string& format, ConfigUpdate& update);
+inline constexpr char kFormatHelp[] =
+    "json, jsonc, yaml, toml, properties, env or text, if the extension does not say it";
 
 // Who changes something, for the log: user@host.
 std::string AuthorHere();
@@ -43,9 +57,9 @@ bool WantsJson(const Tool& tool);
 // Returns what the store holds of a configuration, which must exist.
 ConfigDetails ReadConfig(const ConfigStore& store, const std::string& name);
 
-// What the document and some layers make together.
+// Returns the document merged with those of the layers that exist. `format` is the recorded one.
 nlohmann::json ValueOf(const std::string& name, const ConfigTexts& documents,
                        const std::vector<std::string>& layers,
-                       const std::optional<std::string>& schema);
+                       const std::optional<std::string>& schema, const std::string& format = "");
 
 }  // namespace conclave::ctl
