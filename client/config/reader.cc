@@ -246,10 +246,11 @@ void Reader::State::SetTouch(bool now_in_touch, std::string trouble) {
 }
 
 void Reader::State::Report(std::int64_t version, std::string_view what, std::string reason) {
-  reporter->Report(ToJson(ConfigInstance{.version = version,
-                                         .state = std::string(what),
-                                         .reason = std::move(reason),
-                                         .labels = instance.labels}));
+  reporter->Report(ToJson(InstanceReport{{.version = version,
+                                          .state = std::string(what),
+                                          .reason = std::move(reason),
+                                          .labels = instance.labels},
+                                         request.layers}));
 }
 
 void Reader::State::Refuse(const Texts& texts, std::string reason) {

@@ -75,15 +75,19 @@ std::string ToJson(const Stage& stage) {
                  {"only", stage.only}});
   if (!stage.user.empty()) object["user"] = stage.user;
   if (stage.force) object["force"] = true;
+  if (!stage.include.empty()) object["include"] = stage.include;
   return JsonText(object);
 }
 
-std::string ToJson(const ConfigInstance& instance) {
-  json object{{"version", instance.version}, {"state", instance.state}};
-  if (!instance.reason.empty()) object["reason"] = instance.reason;
-  if (!instance.labels.empty()) object["labels"] = instance.labels;
+std::string ToJson(const InstanceReport& report) {
+  json object{{"version", report.version}, {"state", report.state}};
+  if (!report.reason.empty()) object["reason"] = report.reason;
+  if (!report.labels.empty()) object["labels"] = report.labels;
+  if (report.layers.has_value()) object["layers"] = *report.layers;
   return JsonText(object);
 }
+
+std::string ToJson(const ConfigInstance& instance) { return ToJson(InstanceReport{instance}); }
 
 absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view text) {
   return Parse<ConfigLogEntry>("log entry", text, [](const json& object) {
@@ -105,16 +109,19 @@ absl::StatusOr<Stage> ParseStage(std::string_view text) {
     for (const json& step : object.at("steps").get_ref<const json::array_t&>()) {
       stage.steps.push_back(RecordNumber<int>(step));
     }
-    return Stage{std::move(stage), object.value("user", ""), object.value("force", false)};
+    return Stage{std::move(stage), object.value("user", ""), object.value("force", false),
+                 object.value("include", std::set<std::string>())};
   });
 }
 
-absl::StatusOr<ConfigInstance> ParseInstance(std::string_view text) {
-  return Parse<ConfigInstance>("report", text, [](const json& object) {
-    return ConfigInstance{.version = RecordNumber<std::int64_t>(object.at("version")),
-                          .state = object.at("state").get<std::string>(),
-                          .reason = object.value("reason", ""),
-                          .labels = object.value("labels", ConfigLabels())};
+absl::StatusOr<InstanceReport> ParseInstance(std::string_view text) {
+  return Parse<InstanceReport>("report", text, [](const json& object) {
+    InstanceReport report{{.version = RecordNumber<std::int64_t>(object.at("version")),
+                           .state = object.at("state").get<std::string>(),
+                           .reason = object.value("reason", ""),
+                           .labels = object.value("labels", ConfigLabels())}};
+    if (object.contains("layers")) report.layers = object["layers"].get<std::vector<std::string>>();
+    return report;
   });
 }
 

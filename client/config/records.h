@@ -2,8 +2,11 @@
 // a roll-out, and reports of readers. Unknown fields are left for later releases. Plain values.
 #pragma once
 
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "conclave/config_store.h"
@@ -14,19 +17,31 @@ namespace conclave::config {
 struct Stage : ConfigStage {
   std::string user = {};  // that published the version
   bool force = false;     // stages advance without evidence from readers
+  // Instances that take part whatever their place is, if they have the labels in `only`.
+  std::set<std::string> include = {};
 
   friend bool operator==(const Stage&, const Stage&) = default;
+};
+
+// The report record: what ConfigInstance shows of it, and the rest.
+struct InstanceReport : ConfigInstance {
+  // The layers that the reader asks for, whether they exist or not. Readers of earlier releases
+  // report none, and ignore Stage::include.
+  std::optional<std::vector<std::string>> layers = {};
+
+  friend bool operator==(const InstanceReport&, const InstanceReport&) = default;
 };
 
 // The number of a version is in the key of its entry, the name of an instance in that of its
 // report. Texts that are not UTF-8 lose the bytes that JSON cannot hold.
 std::string ToJson(const ConfigLogEntry& entry);
 std::string ToJson(const Stage& stage);
+std::string ToJson(const InstanceReport& report);
 std::string ToJson(const ConfigInstance& instance);
 
 // InvalidArgument: not what the functions above write.
 absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view json);
 absl::StatusOr<Stage> ParseStage(std::string_view json);
-absl::StatusOr<ConfigInstance> ParseInstance(std::string_view json);
+absl::StatusOr<InstanceReport> ParseInstance(std::string_view json);
 
 }  // namespace conclave::config

@@ -204,6 +204,11 @@ bool TakesPart(const Instance& instance, std::string_view name, const ConfigStag
          PlaceInStage(name, version, instance.name) < stage.below;
 }
 
+bool TakesPart(const Instance& instance, std::string_view name, const Stage& stage) {
+  if (stage.include.contains(instance.name)) return HasLabels(instance, stage.only);
+  return TakesPart(instance, name, static_cast<const ConfigStage&>(stage));
+}
+
 std::optional<Texts> TextsFor(const Instance& instance, const std::vector<std::string>& layers,
                               const Reading& reading) {
   if (!reading.document.has_value()) return std::nullopt;

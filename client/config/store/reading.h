@@ -66,6 +66,8 @@ struct Instance {
 int PlaceInStage(std::string_view name, std::int64_t version, std::string_view instance);
 bool HasLabels(const Instance& instance, const ConfigLabels& wanted);
 bool TakesPart(const Instance& instance, std::string_view name, const ConfigStage& stage);
+// Also returns true for an instance that the stage includes by name.
+bool TakesPart(const Instance& instance, std::string_view name, const Stage& stage);
 
 // What the instance should run with; none if there is no document. Layers that are not there are
 // left out.
