@@ -2,7 +2,7 @@
 
 conclave_collect_objects(conclave_testing_kit testing_targets)
 # The client is libconclave's, but for what servers are made of, too.
-conclave_collect_objects(conclave_config_check server_targets)
+conclave_collect_objects(conclave_api server_targets)
 set(testing_parts "")
 set(CONCLAVE_TESTING_LINKS protobuf fmt leveldb yaml yaml-cpp pcre2-8 re2 crypto crypt resolv)
 foreach(target IN LISTS testing_targets)

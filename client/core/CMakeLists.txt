@@ -1,12 +1,14 @@
 # The plain values of the public headers.
 conclave_library(conclave_client_values SOURCES values.cc DEPS conclave_client_headers)
+# Those values as messages and back. A server uses this too.
+conclave_library(conclave_client_wire SOURCES wire.cc DEPS conclave_base conclave_client_protos conclave_client_values)
 # Without threads and network: what the simulator runs, too.
 conclave_library(conclave_client_core
   SOURCES
     calls.cc client.cc connection_monitor.cc core.cc endpoints.cc feed_handles.cc follow_members.cc key_calls.cc
     key_namespace.cc lease.cc operation.cc outcome.cc page_reader.cc runtime.cc shared_keepalive_stream.cc
-    shared_watch_stream.cc sign_in.cc stream.cc unary_call.cc update.cc watch.cc wire.cc
-  DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_values
+    shared_watch_stream.cc sign_in.cc stream.cc unary_call.cc update.cc watch.cc
+  DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_values conclave_client_wire
   OWN fmt::fmt)
 # The same for a real process.
 conclave_library(conclave_client_threads

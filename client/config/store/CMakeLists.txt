@@ -4,3 +4,9 @@ conclave_library(conclave_config_store
   APART draft.cc publisher.cc  # their coroutines hold classes of their own
   DEPS conclave_base conclave_client_values conclave_config_check conclave_config_records
   OWN conclave_config_text fmt::fmt)
+
+# For a backend without a client.
+conclave_library(conclave_config_txn_bytes
+  SOURCES txn_bytes.cc
+  DEPS conclave_client_values
+  OWN conclave_client_wire)
