@@ -7,6 +7,9 @@
 #include "client/config/flags/json_logic.h"
 #include "client/config/flags/place.h"
 #include "client/config/flags/rule_compiler.h"
+#include "client/config/flags/rule_results.h"
+#include "client/config/schema/similar.h"
+#include "client/config/text/fault.h"
 #include "fmt/format.h"
 
 namespace conclave::flags {
@@ -62,10 +65,23 @@ absl::StatusOr<FlagValue::Structure> ParseMetadata(const Json& parent, const Pla
   return metadata;
 }
 
+// Names a key of `object` that may be a misspelling of the missing one.
+std::string MisspellingOf(std::string_view missing, const Json& object) {
+  if (object.contains(missing)) return "";
+  for (const auto& member : object.items()) {
+    const std::string suggestion = config::SuggestionFor(member.key(), {missing});
+    if (!suggestion.empty())
+      return fmt::format(", but the key is {}{}", config::Quoted(member.key()), suggestion);
+  }
+  return "";
+}
+
 absl::StatusOr<Variants> ParseVariants(const Json& flag, const Place& place) {
   const Place within(place, "variants");
   const Json* const json = ObjectIn(flag, "variants");
-  if (json == nullptr || json->empty()) return within.Fault("must be an object with variants");
+  if (json == nullptr || json->empty()) {
+    return within.Fault("must be an object with variants" + MisspellingOf("variants", flag));
+  }
   Variants variants;
   std::string_view type;
   for (const auto& [name, variant] : json->items()) {
@@ -81,38 +97,17 @@ absl::StatusOr<Variants> ParseVariants(const Json& flag, const Place& place) {
   return variants;
 }
 
-absl::Status NoVariant(std::string_view name, const Place& place) {
-  return place.Fault(fmt::format("there is no variant \"{}\"", name));
+absl::Status NoVariant(std::string_view name, const Variants& variants, const Place& place) {
+  std::vector<std::string_view> names;
+  for (const auto& variant : variants) names.emplace_back(variant.first);
+  return place.Fault(fmt::format("there is no variant {}{}", config::Quoted(name),
+                                 config::SuggestionFor(name, names)));
 }
 
 // The text by which a result names a variant: true names "true".
 std::optional<std::string> VariantOf(const FlagValue& result) {
   const bool is_name = result.As<FlagValue::List>() == nullptr && TypeOf(result) != "object";
   return is_name ? std::optional(TextOf(result)) : std::nullopt;
-}
-
-// Names of variants that stand where a result comes from. What the context decides is only known
-// when the flag is evaluated.
-absl::Status CheckResults(const Rule& rule, const Variants& variants, const Place& place) {
-  const auto check = [&](size_t i) { return CheckResults(*rule.arguments[i], variants, place); };
-  const size_t count = rule.arguments.size();
-  absl::Status status;
-  switch (rule.op) {
-    case Operator::kValue: {
-      const std::optional<std::string> name = VariantOf(rule.value);
-      if (rule.value.IsNull() || (name.has_value() && variants.contains(*name))) return status;
-      return NoVariant(TextOf(rule.value), place);
-    }
-    case Operator::kIf:
-      for (size_t i = 1; i < count && status.ok(); i += 2) status = check(i);
-      if (count % 2 == 1 && status.ok()) status = check(count - 1);
-      return status;
-    case Operator::kFractional:
-      for (size_t i = 1; i < count && status.ok(); ++i) status = check(i);
-      return status;
-    default:
-      return status;
-  }
 }
 
 }  // namespace
@@ -122,7 +117,9 @@ absl::StatusOr<FlagSet> FlagSet::Parse(const Json& document) {
   if (!document.is_object()) return root.Fault("must be an object");
   const Place all(root, "flags");
   const auto flags = document.find("flags");
-  if (flags == document.end() || !flags->is_object()) return all.Fault("must be an object");
+  if (flags == document.end() || !flags->is_object()) {
+    return all.Fault("must be an object" + MisspellingOf("flags", document));
+  }
   const Json* const evaluators = ObjectIn(document, "$evaluators");
   if (evaluators == nullptr) return Place(root, "$evaluators").Fault("must be an object");
   const absl::StatusOr<FlagValue::Structure> metadata = ParseMetadata(document, root);
@@ -133,12 +130,13 @@ absl::StatusOr<FlagSet> FlagSet::Parse(const Json& document) {
   if (!compiled.ok()) return compiled;
   const size_t shared = std::hash<Json>()({*evaluators, *ObjectIn(document, "metadata")});
   FlagSet set;
+  set.metadata_ = *metadata;
+  ResultNames results(ResultNames::Reach::kBranches);
   for (const auto& [name, json] : flags->items()) {
     const Place place(all, name);
     if (name.empty()) return place.Fault("a flag must have a name");
-    absl::StatusOr<Flag> flag = ParseFlag(json, place, &compiler);
+    absl::StatusOr<Flag> flag = ParseFlag(json, place, &compiler, &results);
     if (!flag.ok()) return flag.status();
-    flag->metadata.insert(metadata->begin(), metadata->end());  // the flag's own stay
     flag->definition = std::hash<Json>()({shared, json});
     set.flags_.emplace(name, *std::move(flag));
   }
@@ -146,7 +144,7 @@ absl::StatusOr<FlagSet> FlagSet::Parse(const Json& document) {
 }
 
 absl::StatusOr<FlagSet::Flag> FlagSet::ParseFlag(const Json& json, const Place& place,
-                                                 RuleCompiler* compiler) {
+                                                 RuleCompiler* compiler, ResultNames* results) {
   if (!json.is_object()) return place.Fault("must be an object");
   Flag flag;
   const Json state = json.value("state", Json("ENABLED"));
@@ -163,7 +161,9 @@ absl::StatusOr<FlagSet::Flag> FlagSet::ParseFlag(const Json& json, const Place& 
     const Place at(place, "defaultVariant");
     if (!chosen.is_string()) return at.Fault("must be the name of a variant");
     flag.default_variant = chosen.get<std::string>();
-    if (!flag.variants.contains(flag.default_variant)) return NoVariant(flag.default_variant, at);
+    if (!flag.variants.contains(flag.default_variant)) {
+      return NoVariant(flag.default_variant, flag.variants, at);
+    }
   }
 
   absl::StatusOr<FlagValue::Structure> metadata = ParseMetadata(json, place);
@@ -176,8 +176,9 @@ absl::StatusOr<FlagSet::Flag> FlagSet::ParseFlag(const Json& json, const Place& 
   if (targeting->empty()) return flag;
   absl::StatusOr<RulePtr> rule = compiler->Compile(*targeting, at);
   if (!rule.ok()) return rule.status();
-  const absl::Status checked = CheckResults(**rule, flag.variants, at);
-  if (!checked.ok()) return checked;
+  for (const std::string& name : results->Of(*rule)) {
+    if (!flag.variants.contains(name)) return NoVariant(name, flag.variants, at);
+  }
   flag.targeting = *std::move(rule);
   return flag;
 }
@@ -203,21 +204,43 @@ Resolution FlagSet::Evaluate(const Subject& subject) const {
     resolution.reason = reason;
     return true;
   };
-  const FlagValue result =
-      flag.targeting != nullptr ? flags::Evaluate(*flag.targeting, subject) : FlagValue();
-  if (result.IsNull()) {
+  const auto fail = [&](std::string message) {
+    resolution.reason = "ERROR";
+    resolution.error_code = "GENERAL";
+    resolution.error_message = std::move(message);
+    return resolution;
+  };
+  std::optional<FlagValue> result = FlagValue();
+  if (flag.targeting != nullptr) result = flags::Evaluate(*flag.targeting, subject);
+  if (!result.has_value()) {
+    const bool shared = subject.shared_steps != nullptr && *subject.shared_steps == 0;
+    return fail(shared ? "the flags need too many steps together; evaluate them one by one"
+                       : fmt::format("targeting needs more than {} steps for this context",
+                                     kEvaluationStepsMax));
+  }
+  if (result->IsNull()) {
     const std::string_view reason = flag.targeting != nullptr ? "DEFAULT" : "STATIC";
     if (!choose(flag.default_variant, reason)) resolution.reason = "DEFAULT";
     return resolution;
   }
-  const std::optional<std::string> variant = VariantOf(result);
-  if (!variant.has_value() || !choose(*variant, "TARGETING_MATCH")) {
-    resolution.reason = "ERROR";
-    resolution.error_code = "GENERAL";
-    resolution.error_message =
-        fmt::format("targeting chose \"{}\", but there is no such variant", TextOf(result));
-  }
-  return resolution;
+  const std::optional<std::string> variant = VariantOf(*result);
+  if (variant.has_value() && choose(*variant, "TARGETING_MATCH")) return resolution;
+  return fail(fmt::format("targeting chose {}, but there is no such variant",
+                          config::Quoted(TextOf(*result))));
+}
+
+FlagValue::Structure FlagSet::MetadataOf(const Resolution& resolution) const {
+  if (resolution.metadata == nullptr) return {};
+  FlagValue::Structure all = *resolution.metadata;
+  all.insert(metadata_.begin(), metadata_.end());  // the flag's own stay
+  return all;
+}
+
+std::vector<std::string_view> FlagSet::Names() const {
+  std::vector<std::string_view> names;
+  names.reserve(flags_.size());
+  for (const auto& flag : flags_) names.emplace_back(flag.first);
+  return names;
 }
 
 std::vector<std::string> FlagSet::Changes(const FlagSet& before, const FlagSet& now) {

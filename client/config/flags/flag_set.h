@@ -1,5 +1,5 @@
-// A document of feature flags in flagd's format, checked and compiled: what cannot be evaluated is
-// refused, so that evaluation cannot fail. Immutable, any thread.
+// A document of feature flags in flagd's format, checked and compiled. A document with a flag that
+// cannot be evaluated is rejected as a whole. Immutable, any thread.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,7 @@ struct Resolution {
   std::string_view reason = {};      // OpenFeature's
   std::string_view error_code = {};  // empty: no error
   std::string error_message = {};
-  const FlagValue::Structure* metadata = nullptr;  // null: there is no such flag
+  const FlagValue::Structure* metadata = nullptr;  // the flag's own; null: there is no such flag
 };
 
 class FlagSet {
@@ -31,6 +31,12 @@ class FlagSet {
 
   Resolution Evaluate(const Subject& subject) const;
 
+  // Returns the metadata of the document, and over it the flag's. A missing flag has none.
+  FlagValue::Structure MetadataOf(const Resolution& resolution) const;
+  const FlagValue::Structure& metadata() const { return metadata_; }
+
+  // Returns the names of all flags in ascending order. They point into the FlagSet.
+  std::vector<std::string_view> Names() const;
   std::size_t size() const { return flags_.size(); }
   // The flags that are new in `now`, gone from it, or may give other values, in the order of their
   // names.
@@ -47,9 +53,10 @@ class FlagSet {
   };
 
   static absl::StatusOr<Flag> ParseFlag(const nlohmann::json& json, const class Place& place,
-                                        class RuleCompiler* compiler);
+                                        class RuleCompiler* compiler, class ResultNames* results);
 
   std::map<std::string, Flag, std::less<>> flags_;
+  FlagValue::Structure metadata_;
 };
 
 }  // namespace conclave::flags

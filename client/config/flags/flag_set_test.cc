@@ -37,6 +37,8 @@ TEST(FlagSetTest, RefusesWhatIsNoFlagd) {
       {R"({"flags": {"f": {"state": "on"}}})",
        "/flags/f/state: must be \"ENABLED\" or \"DISABLED\""},
       {R"({"flags": {"f": {}}})", "/flags/f/variants: must be an object with variants"},
+      {R"({"flags": {"f": {"variant": {"on": true}}}})",
+       R"(/flags/f/variants: must be an object with variants, but the key is "variant"; do you mean "variants"?)"},
       {R"({"flags": {"f": {"variants": {}}}})",
        "/flags/f/variants: must be an object with variants"},
       {R"({"flags": {"f": {"variants": {"on": true, "off": "false"}}}})",
@@ -65,8 +67,12 @@ TEST(FlagSetTest, RefusesWhatIsNoFlagd) {
 
 TEST(FlagSetTest, RefusesRulesThatCannotBeEvaluated) {
   const std::vector<std::pair<std::string, std::string>> cases = {
-      {R"({"+": [1, 2]})", ": unknown operator \"+\""},
-      {R"({"if": [{"missing": "a"}, "on"]})", "/if/0: unknown operator \"missing\""},
+      {R"({"pow": [1, 2]})", ": unknown operator \"pow\""},
+      {R"({"if": [{"mising": "a"}, "on"]})",
+       "/if/0: unknown operator \"mising\"; do you mean \"missing\"?"},
+      {R"({"if": [true, "oof"]})", ": there is no variant \"oof\"; do you mean \"off\"?"},
+      {R"({"if": [true, ["on"]]})", R"(: there is no variant "[\"on\"]")"},
+      {R"({"map": [[1]]})", "/map: map does not take 1 arguments"},
       {R"({"if": [true, "on"], "or": []})", ": a rule has one operator, but this has 2"},
       {R"({"if": [{}, "on"]})", "/if/0: a rule has one operator, but this has 0"},
       {R"({"if": [true, "maybe"]})", ": there is no variant \"maybe\""},
@@ -82,7 +88,7 @@ TEST(FlagSetTest, RefusesRulesThatCannotBeEvaluated) {
        "/sem_ver/1: must be one of = != < <= > >= ^ ~"},
       {R"({"sem_ver": [{"var": "v"}, "=", "latest"]})",
        "/sem_ver/2: must be a version, such as 1.2.3"},
-      {R"({"var": 1})", "/var: must be the name of an attribute, such as \"user.country\""},
+      {R"({"var": true})", "/var: must be the name of an attribute, such as \"user.country\""},
       {R"({"var": "$flagd.user"})",
        "/var: of $flagd there are only $flagd.flagKey and $flagd.timestamp"},
       {R"({"$ref": "e"})", "/$ref: there is no evaluator \"e\""},
@@ -91,10 +97,11 @@ TEST(FlagSetTest, RefusesRulesThatCannotBeEvaluated) {
       {R"({"fractional": ["email", ["on", 1]]})",
        "/fractional/0: must be a rule, such as {\"var\": \"email\"}, or [variant, weight]"},
       {R"({"fractional": [["on", 1], "off"]})", "/fractional/1: must be [variant, weight]"},
-      {R"({"fractional": [["on", 1.5]]})", "/fractional/0/1: must be a whole number from 0 on"},
-      {R"({"fractional": [["on", -1]]})", "/fractional/0/1: must be a whole number from 0 on"},
-      {R"({"fractional": [["on", {"var": "w"}]]})",
-       "/fractional/0/1: must be a whole number from 0 on"},
+      {R"({"fractional": [["on", 1.5]]})",
+       "/fractional/0/1: must be a whole number from 0 on, or a rule"},
+      {R"({"fractional": [["on", -1]]})",
+       "/fractional/0/1: must be a whole number from 0 on, or a rule"},
+      {R"({"fractional": [["on", {"w": 1}]]})", "/fractional/0/1: unknown operator \"w\""},
       {R"({"fractional": [["on", 0], ["off", 0]]})",
        "/fractional: the weights must add up to more than 0"},
       {R"({"fractional": [{"var": "email"}]})",
@@ -168,7 +175,23 @@ TEST(FlagSetTest, SaysWhyAFlagHasItsValue) {
 TEST(FlagSetTest, MetadataOfTheFlagComesFirst) {
   const FlagSet set = Parsed(kDocument);
   const Resolution found = set.Evaluate({.flag = "static", .context = {}});
-  EXPECT_EQ(*found.metadata, (FlagValue::Structure{{"team", "web"}, {"version", 3}}));
+  EXPECT_EQ(set.MetadataOf(found), (FlagValue::Structure{{"team", "web"}, {"version", 3}}));
+}
+
+// With a copy for each flag, the list alone would take 8 GB.
+TEST(FlagSetTest, FlagsShareEvaluatorsAndMetadata) {
+  Json document = {{"$evaluators", {{"ids", std::vector<int>(50'000, 7)}}}};
+  for (int i = 0; i < 3000; ++i) {
+    document["metadata"]["key" + std::to_string(i)] = i;
+    document["flags"][std::to_string(i)] =
+        Json::parse(R"({"variants": {"true": 1}, "targeting": {"!!": [[{"$ref": "ids"}]]}})");
+  }
+  const absl::StatusOr<FlagSet> set = FlagSet::Parse(document);
+  ASSERT_TRUE(set.ok()) << set.status();
+  const Resolution found = set->Evaluate({.flag = "2999", .context = {}});
+  EXPECT_EQ(found.variant, "true");
+  EXPECT_TRUE(found.metadata->empty());
+  EXPECT_EQ(set->MetadataOf(found).size(), 3000U);
 }
 
 TEST(FlagSetTest, TellsWhatHasChanged) {

@@ -1,8 +1,7 @@
-#include "conclave/flags.h"
-#include "nlohmann/json.hpp"
+#include "client/config/flags/flag_value.h"
 
 namespace conclave {
-namespace {
+namespace flags {
 
 nlohmann::json JsonOf(const FlagValue& value) {
   if (const auto* boolean = value.As<bool>()) return *boolean;
@@ -20,7 +19,7 @@ nlohmann::json JsonOf(const FlagValue& value) {
   return json;
 }
 
-}  // namespace
+}  // namespace flags
 
 const FlagValue& FlagValue::operator[](std::string_view name) const {
   static const FlagValue* const kNull = new FlagValue;
@@ -32,7 +31,7 @@ const FlagValue& FlagValue::operator[](std::string_view name) const {
 
 std::string FlagValue::ToJson() const {
   // A text that is not UTF-8 loses what JSON cannot hold.
-  return JsonOf(*this).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return flags::JsonOf(*this).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 }  // namespace conclave

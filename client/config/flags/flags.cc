@@ -93,7 +93,7 @@ EvaluationDetails<T> DetailsIn(const FlagSet& set, std::string_view flag, T fall
                                .reason = resolution.reason,
                                .error_code = resolution.error_code,
                                .error_message = std::move(resolution.error_message)};
-  if (resolution.metadata != nullptr) details.metadata = *resolution.metadata;
+  details.metadata = set.MetadataOf(resolution);
   if (resolution.value == nullptr) return details;
   if (std::optional<T> value = As<T>(*resolution.value)) {
     details.value = *std::move(value);

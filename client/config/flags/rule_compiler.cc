@@ -7,8 +7,12 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "client/config/flags/json_logic.h"
 #include "client/config/flags/sem_ver.h"
+#include "client/config/schema/similar.h"
+#include "client/config/text/fault.h"
 #include "fmt/format.h"
 
 namespace conclave::flags {
@@ -22,9 +26,11 @@ struct RuleCompiler::Syntax {
   size_t most = std::numeric_limits<size_t>::max();
 };
 
-const RuleCompiler::Syntax* RuleCompiler::SyntaxOf(std::string_view name) {
+absl::StatusOr<const RuleCompiler::Syntax*> RuleCompiler::SyntaxOf(std::string_view name,
+                                                                   const Place& place) {
   static constexpr Syntax kSyntaxes[] = {
-      {"if", Operator::kIf},
+      {"if", Operator::kIf, 0},
+      {"?:", Operator::kIf, 0},
       {"and", Operator::kAnd},
       {"or", Operator::kOr},
       {"!", Operator::kNot, 1, 1},
@@ -38,15 +44,37 @@ const RuleCompiler::Syntax* RuleCompiler::SyntaxOf(std::string_view name) {
       {">", Operator::kGreater, 2, 2},
       {">=", Operator::kGreaterOrEqual, 2, 2},
       {"in", Operator::kIn, 2, 2},
-      {"var", Operator::kVar, 1, 2},
-      {"cat", Operator::kCat},
+      {"var", Operator::kVar, 0, 2},
+      {"missing", Operator::kMissing, 0},
+      {"missing_some", Operator::kMissingSome, 2, 2},
+      {"log", Operator::kLog, 1, 1},
+      {"cat", Operator::kCat, 0},
+      {"substr", Operator::kSubstr, 2, 3},
+      {"+", Operator::kAdd, 0},
+      {"-", Operator::kSubtract, 1, 2},
+      {"*", Operator::kMultiply},
+      {"/", Operator::kDivide, 2, 2},
+      {"%", Operator::kRemainder, 2, 2},
+      {"min", Operator::kMin},
+      {"max", Operator::kMax},
+      {"merge", Operator::kMerge, 0},
+      {"map", Operator::kMap, 2, 2},
+      {"filter", Operator::kFilter, 2, 2},
+      {"reduce", Operator::kReduce, 2, 3},
+      {"all", Operator::kAll, 2, 2},
+      {"some", Operator::kSome, 2, 2},
+      {"none", Operator::kNone, 2, 2},
       {"starts_with", Operator::kStartsWith, 2, 2},
       {"ends_with", Operator::kEndsWith, 2, 2},
       {"sem_ver", Operator::kSemVer, 3, 3},
       {"fractional", Operator::kFractional},
   };
   const auto* const found = std::ranges::find(kSyntaxes, name, &Syntax::name);
-  return found != std::end(kSyntaxes) ? found : nullptr;
+  if (found != std::end(kSyntaxes)) return found;
+  std::vector<std::string_view> names{"$ref"};
+  for (const Syntax& syntax : kSyntaxes) names.push_back(syntax.name);
+  return place.Fault(fmt::format("unknown operator {}{}", config::Quoted(name),
+                                 config::SuggestionFor(name, names)));
 }
 
 namespace {
@@ -68,10 +96,14 @@ size_t SizeOf(const FlagValue& value) {
 
 absl::StatusOr<RulePtr> Finish(Rule rule, const Place& place) {
   rule.steps = SizeOf(rule.value);
-  for (const RulePtr& argument : rule.arguments) {
-    if (argument == nullptr) continue;
-    rule.steps += argument->steps;
-    rule.depth = std::max(rule.depth, argument->depth + 1);
+  for (const auto* parts : {&rule.arguments, &rule.weights}) {
+    for (const RulePtr& part : *parts) {
+      // The name of an attribute does not count.
+      const bool is_name = !rule.path.empty() && &part == &parts->front();
+      if (part == nullptr || is_name) continue;
+      rule.steps += part->steps;
+      rule.depth = std::max(rule.depth, part->depth + 1);
+    }
   }
   if (rule.depth > kDepthMax) return TooDeep(place);
   if (rule.steps > kStepsMax) {
@@ -105,7 +137,7 @@ absl::StatusOr<std::uint64_t> WeightOf(const Json& bucket, const Place& place) {
   if (bucket.size() == 1) return 1;
   const double weight = bucket[1].is_number() ? bucket[1].get<double>() : -1;
   if (weight < 0 || weight != std::trunc(weight)) {
-    return Place(place, 1).Fault("must be a whole number from 0 on");
+    return Place(place, 1).Fault("must be a whole number from 0 on, or a rule");
   }
   return static_cast<std::uint64_t>(std::min<double>(weight, kWeightsMax + 1.0));
 }
@@ -154,8 +186,9 @@ absl::StatusOr<RulePtr> RuleCompiler::Compile(const Json& logic, const Place& pl
   const Json& argument = member.value();
   const Place within(place, name);
   if (name == "$ref") return CompileReference(argument, within, depth);
-  const Syntax* const syntax = SyntaxOf(name);
-  if (syntax == nullptr) return place.Fault(fmt::format("unknown operator \"{}\"", name));
+  const absl::StatusOr<const Syntax*> known = SyntaxOf(name, place);
+  if (!known.ok()) return known.status();
+  const Syntax* const syntax = *known;
 
   // {"!": x} is short for {"!": [x]}.
   const Json list = argument.is_array() ? Json() : Json::array({argument});
@@ -193,7 +226,7 @@ absl::StatusOr<RulePtr> RuleCompiler::CompileReference(const Json& name, const P
   }
   const auto evaluator = evaluators_.find(text);
   if (evaluator == evaluators_.end()) {
-    return place.Fault(fmt::format("there is no evaluator \"{}\"", text));
+    return place.Fault("there is no evaluator " + config::Quoted(text));
   }
   compiled_.emplace(text, nullptr);
   const Place root;
@@ -209,7 +242,11 @@ absl::StatusOr<RulePtr> RuleCompiler::CompileList(const Json& list, const Place&
   const absl::Status compiled = CompileArguments(list, place, depth, &rule);
   if (!compiled.ok()) return compiled;
   const auto is_value = [](const RulePtr& one) { return one->op == Operator::kValue; };
-  if (!std::ranges::all_of(rule.arguments, is_value)) return Finish(std::move(rule), place);
+  // A reference to a long list stays a reference, or each use would copy the list.
+  const bool has_rule =
+      std::any_of(list.begin(), list.end(), [](const Json& one) { return one.is_object(); });
+  if (has_rule || !std::ranges::all_of(rule.arguments, is_value))
+    return Finish(std::move(rule), place);
   FlagValue::List values;
   for (const RulePtr& one : rule.arguments) values.push_back(one->value);
   return Finish({.value = std::move(values)}, place);
@@ -230,18 +267,23 @@ absl::Status RuleCompiler::CompileArguments(const Json& arguments, const Place& 
 
 absl::Status RuleCompiler::CompileVar(const Json& arguments, const Place& place, size_t depth,
                                       Rule* rule) {
-  if (!arguments[0].is_string() || arguments[0].get_ref<const std::string&>().empty()) {
+  if (arguments.empty()) return absl::OkStatus();
+  if (arguments[0].is_boolean() || arguments[0].is_array()) {
     return place.Fault("must be the name of an attribute, such as \"user.country\"");
   }
-  const auto& name = arguments[0].get_ref<const std::string&>();
-  for (size_t begin = 0, end = 0; end != std::string::npos; begin = end + 1) {
-    end = name.find('.', begin);
-    rule->path.push_back(name.substr(begin, end - begin));
+  // A literal name adds no level.
+  absl::StatusOr<RulePtr> name =
+      Compile(arguments[0], Place(place, size_t{0}), depth + (arguments[0].is_object() ? 1 : 0));
+  if (!name.ok()) return name.status();
+  if (!arguments[0].is_object()) {
+    const std::string text = TextOf((*name)->value);
+    rule->path = PathOf(text);
+    const bool is_reserved = !rule->path.empty() && rule->path.front() == "$flagd";
+    if (is_reserved && text != "$flagd.flagKey" && text != "$flagd.timestamp") {
+      return place.Fault("of $flagd there are only $flagd.flagKey and $flagd.timestamp");
+    }
   }
-  const bool is_reserved = rule->path.front() == "$flagd";
-  if (is_reserved && name != "$flagd.flagKey" && name != "$flagd.timestamp") {
-    return place.Fault("of $flagd there are only $flagd.flagKey and $flagd.timestamp");
-  }
+  rule->arguments.push_back(*std::move(name));
   if (arguments.size() == 1) return absl::OkStatus();
   absl::StatusOr<RulePtr> instead = Compile(arguments[1], Place(place, 1), depth + 1);
   if (!instead.ok()) return instead.status();
@@ -262,7 +304,6 @@ absl::Status RuleCompiler::CompileFractional(const Json& arguments, const Place&
     if (!key.ok()) return key.status();
     rule->arguments[0] = *std::move(key);
   }
-  std::uint64_t sum = 0;
   for (size_t i = has_key ? 1 : 0; i < arguments.size(); ++i) {
     const Json& bucket = arguments[i];
     const Place at(place, i);
@@ -271,15 +312,39 @@ absl::Status RuleCompiler::CompileFractional(const Json& arguments, const Place&
     }
     absl::StatusOr<RulePtr> variant = Compile(bucket[0], Place(at, size_t{0}), depth + 1);
     if (!variant.ok()) return variant.status();
+    rule->arguments.push_back(*std::move(variant));
+  }
+  return CompileWeights(arguments, place, depth, rule);
+}
+
+absl::Status RuleCompiler::CompileWeights(const Json& arguments, const Place& place, size_t depth,
+                                          Rule* rule) {
+  std::uint64_t sum = 0;
+  bool computed = false;
+  for (size_t i = arguments[0].is_array() ? 0 : 1; i < arguments.size(); ++i) {
+    const Json& bucket = arguments[i];
+    const Place at(place, i);
+    if (bucket.size() == 2 && bucket[1].is_object()) {
+      absl::StatusOr<RulePtr> weight = Compile(bucket[1], Place(at, 1), depth + 1);
+      if (!weight.ok()) return weight.status();
+      rule->weights.push_back(*std::move(weight));
+      computed = true;
+      continue;
+    }
     const absl::StatusOr<std::uint64_t> weight = WeightOf(bucket, at);
     if (!weight.ok()) return weight.status();
     sum += *weight;
     if (sum > kWeightsMax) {
       return place.Fault(fmt::format("the weights must add up to {} at most", kWeightsMax));
     }
-    rule->arguments.push_back(*std::move(variant));
+    rule->weights.push_back(std::make_shared<const Rule>(Rule{.value = *weight}));
     rule->shares.push_back(static_cast<std::uint32_t>(sum));
   }
+  if (computed) {
+    rule->shares.clear();
+    return absl::OkStatus();
+  }
+  rule->weights.clear();
   return sum > 0 ? absl::OkStatus() : place.Fault("the weights must add up to more than 0");
 }
 

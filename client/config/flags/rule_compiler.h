@@ -1,5 +1,5 @@
-// Compiles flagd's targeting (JsonLogic). It refuses what cannot be evaluated and what would take
-// too long: evaluation itself counts nothing. One thread.
+// Compiles flagd's targeting (JsonLogic). It rejects rules that cannot be evaluated, and rules that
+// are too large. One thread.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@
 namespace conclave::flags {
 
 inline constexpr std::size_t kDepthMax = 64;
-inline constexpr std::size_t kStepsMax = 100'000;  // about a millisecond
+inline constexpr std::size_t kStepsMax = 100'000;  // of Rule::steps
 
 // InvalidArgument: too deep.
 absl::StatusOr<FlagValue> ValueOf(const nlohmann::json& json, const Place& place,
@@ -33,7 +33,8 @@ class RuleCompiler {
 
  private:
   struct Syntax;
-  static const Syntax* SyntaxOf(std::string_view name);
+  // InvalidArgument: there is no such operator.
+  static absl::StatusOr<const Syntax*> SyntaxOf(std::string_view name, const Place& place);
 
   absl::StatusOr<RulePtr> CompileReference(const nlohmann::json& name, const Place& place,
                                            std::size_t depth);
@@ -45,6 +46,9 @@ class RuleCompiler {
                           Rule* rule);
   absl::Status CompileFractional(const nlohmann::json& arguments, const Place& place,
                                  std::size_t depth, Rule* rule);
+
+  absl::Status CompileWeights(const nlohmann::json& arguments, const Place& place,
+                              std::size_t depth, Rule* rule);
 
   const nlohmann::json& evaluators_;
   std::map<std::string, RulePtr, std::less<>> compiled_;  // null: under way

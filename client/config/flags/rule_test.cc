@@ -1,5 +1,6 @@
 #include "client/config/flags/rule.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,11 +21,12 @@ std::string Result(const std::string& rule, const std::string& attributes = "{}"
   const absl::StatusOr<RulePtr> compiled = compiler.Compile(Json::parse(rule), Place());
   if (!compiled.ok()) return std::string(compiled.status().message());
   const absl::StatusOr<FlagValue> context = ValueOf(Json::parse(attributes), Place());
-  return Evaluate(**compiled, {.flag = "color",
-                               .context = {.targeting_key = targeting_key,
-                                           .attributes = *context->As<FlagValue::Structure>()},
-                               .unix_seconds = [] { return std::int64_t{1766390400}; }})
-      .ToJson();
+  const EvaluationContext whom{.targeting_key = targeting_key,
+                               .attributes = *context->As<FlagValue::Structure>()};
+  const std::optional<FlagValue> result = Evaluate(
+      **compiled,
+      {.flag = "color", .context = whom, .unix_seconds = [] { return std::int64_t{1766390400}; }});
+  return result.has_value() ? result->ToJson() : "too many steps";
 }
 
 struct Case {
@@ -231,6 +233,126 @@ TEST(RuleTest, FractionalHashesWhatItIsToldTo) {
   }
   EXPECT_TRUE(seen[0] && seen[1]);
   ExpectResults({{R"({"fractional": [{"cat": "x"}, ["a", 0], [{"cat": ["b", 1]}]]})", "\"b1\""}});
+}
+
+TEST(RuleTest, VarTakesEmptyNumericAndComputedNames) {
+  const std::string attributes = R"({"7": "x", "plan": "pro", "quota": {"pro": 9}})";
+  ExpectResults({{R"({"var": 7})", "\"x\"", attributes},
+                 {R"({"var": {"cat": ["quota.", {"var": "plan"}]}})", "9", attributes},
+                 {R"({"var": [{"cat": ["quota.", "free"]}, 1]})", "1", attributes},
+                 {R"({"var": {"cat": ["$flagd", ".other"]}})", "null"},
+                 {R"({"var": ""})", R"({"a":1})", R"({"a": 1})"},
+                 {R"({"var": null})", R"({"a":1})", R"({"a": 1})"},
+                 {R"({"var": []})", R"({"a":1})", R"({"a": 1})"}});
+  EXPECT_EQ(Result(R"({"var": ""})", "{}", "u7"), R"({"targetingKey":"u7"})");
+}
+
+TEST(RuleTest, MissingListsAbsentNullAndEmptyAttributes) {
+  const std::string attributes = R"({"zero": 0, "none": null, "empty": "", "user": {"id": 1}})";
+  ExpectResults(
+      {{R"({"missing": ["zero", "none", "empty", "user.id", "user.age"]})",
+        R"(["none","empty","user.age"])", attributes},
+       {R"({"missing": "plan"})", R"(["plan"])"},
+       {R"({"missing": []})", "[]"},
+       {R"({"missing": {"merge": ["zero", ["plan"]]}})", R"(["plan"])", attributes},
+       {R"({"missing_some": [1, ["plan", "zero"]]})", "[]", attributes},
+       {R"({"missing_some": [2, ["plan", "zero", "none"]]})", R"(["plan","none"])", attributes}});
+  EXPECT_EQ(Result(R"({"missing": "targetingKey"})", "{}", "u7"), "[]");
+}
+
+TEST(RuleTest, ArithmeticIsThatOfJavaScript) {
+  ExpectResults({{R"({"+": [1, 2.5, "0.5"]})", "4"},
+                 {R"({"+": " 12 kg"})", "12"},
+                 {R"({"-": [7, "9"]})", "-2"},
+                 {R"({"-": 7})", "-7"},
+                 {R"({"-": [7, null]})", "7"},
+                 {R"({"*": [2, 3, 0.25]})", "1.5"},
+                 {R"({"/": [7, 2]})", "3.5"},
+                 {R"({"%": [-7, 4]})", "-3"},
+                 {R"({"min": [4, "-1", 2]})", "-1"},
+                 {R"({"max": [4, 9.5, true]})", "9.5"},
+                 {R"({"*": [1e300, 10]})", "1e+301"},
+                 {R"({"cat": {"/": [-1, 0]}})", "\"-Infinity\""},
+                 {R"({"cat": {"%": [1, 0]}})", "\"NaN\""},
+                 {R"({"cat": {"+": [1, {"var": "absent"}]}})", "\"NaN\""},
+                 {R"({"cat": {"max": [1, "x"]}})", "\"NaN\""}});
+}
+
+TEST(RuleTest, SubstrCountsCharacters) {
+  ExpectResults({{R"({"substr": ["Zürich", 2]})", "\"rich\""},
+                 {R"({"substr": ["Zürich", 1, 2]})", "\"ür\""},
+                 {R"({"substr": ["Zürich", -5, -3]})", "\"ür\""},
+                 {R"({"substr": ["Zürich", -99, 1]})", "\"Z\""},
+                 {R"({"substr": ["Zürich", 1e300]})", "\"\""},
+                 {R"({"substr": ["Zürich", 4, -9]})", "\"\""},
+                 {R"({"substr": [2026, "x", 2]})", "\"20\""}});
+}
+
+TEST(RuleTest, ListOperatorsReadTheirElements) {
+  const std::string attributes =
+      R"({"n": [3, 4, 5], "cart": [{"price": 2}, {"price": 30}], "rows": [[1], [2, 3]]})";
+  const auto with = [&](const char* rule) { return Result(rule, attributes); };
+  EXPECT_EQ(with(R"({"merge": [0, {"var": "n"}, [[6]]]})"), "[0,3,4,5,[6]]");
+  EXPECT_EQ(with(R"({"map": [{"var": "cart"}, {"var": "price"}]})"), "[2,30]");
+  EXPECT_EQ(with(R"({"map": [[1], {"var": "n"}]})"), "[null]");
+  EXPECT_EQ(with(R"({"map": [{"var": "absent"}, 1]})"), "[]");
+  EXPECT_EQ(with(R"({"map": [{"var": "rows"}, [{"map": [{"var": ""}, 0]}, {"var": 0}]]})"),
+            "[[[0],1],[[0,0],2]]");
+  EXPECT_EQ(with(R"({"filter": [{"var": "n"}, {"%": [{"var": ""}, 2]}]})"), "[3,5]");
+  EXPECT_EQ(
+      with(
+          R"({"reduce": [{"var": "cart"}, {"+": [{"var": "accumulator"}, {"var": "current.price"}]}, {"var": "n.0"}]})"),
+      "35");
+  EXPECT_EQ(with(R"({"reduce": [[1, 2], {"var": "accumulator.0"}, [[["x"]]]]})"), R"(["x"])");
+  EXPECT_EQ(with(R"({"reduce": [[1], {"var": ""}]})"), R"({"accumulator":null,"current":1})");
+  EXPECT_EQ(with(R"({"reduce": [null, 1, "start"]})"), "\"start\"");
+  EXPECT_EQ(with(R"({"?:": [{"log": 0}, "a", "b"]})"), "\"b\"");
+}
+
+TEST(RuleTest, QuantifiersFollowJsonLogic) {
+  const auto all_some_none = [](const std::string& list) {
+    const std::string arguments = "[" + list + R"(, {">": [{"var": ""}, 3]}]})";
+    return Result(R"([{"all": )" + arguments + R"(, {"some": )" + arguments + R"(, {"none": )" +
+                  arguments + "]");
+  };
+  EXPECT_EQ(all_some_none("[4, 5]"), "[true,true,false]");
+  EXPECT_EQ(all_some_none("[3, 4]"), "[false,true,false]");
+  EXPECT_EQ(all_some_none("[2, 3]"), "[false,false,true]");
+  EXPECT_EQ(all_some_none("[]"), "[false,false,true]");
+  EXPECT_EQ(all_some_none("null"), "[false,false,true]");
+}
+
+TEST(RuleTest, ComputedWeightsSplitLikeLiteralOnes) {
+  const std::string computed = R"({"fractional": [["a", {"var": "w"}], ["b", 50], ["c"]]})";
+  for (int i = 0; i < 50; ++i) {
+    const std::string key = "u" + std::to_string(i);
+    EXPECT_EQ(Result(computed, R"({"w": 30.0})", key),
+              Result(R"({"fractional": [["a", 30], ["b", 50], ["c"]]})", "{}", key));
+    EXPECT_EQ(Result(computed, R"({"w": -9})", key),
+              Result(R"({"fractional": [["b", 50], ["c"]]})", "{}", key));
+  }
+  for (const char* const weight : {"0.5", "\"5\"", "null", "true", "2147483647", "1e300"}) {
+    EXPECT_EQ(Result(computed, std::string(R"({"w": )") + weight + "}", "u"), "null") << weight;
+  }
+  EXPECT_EQ(Result(R"({"fractional": [["a", {"-": 1}]]})", "{}", "u"), "null");
+  EXPECT_EQ(Result(R"({"fractional": [["a", {"/": [0, 0]}]]})", "{}", "u"), "null");
+}
+
+TEST(RuleTest, StopsRulesThatGrowWithoutBound) {
+  const std::string attributes =
+      Json({{"n", std::vector<int>(2000, 1)}, {"text", std::string(60'000, '.')}}).dump();
+  const auto reduce = [&](const std::string& body, const std::string& first) {
+    return Result(R"({"!!": {"reduce": [{"var": "n"}, )" + body + ", " + first + "]}}", attributes);
+  };
+  const std::string so_far = R"({"var": "accumulator"})";
+  EXPECT_EQ(reduce(R"({"+": [1, )" + so_far + "]}", "0"), "true");
+  EXPECT_EQ(reduce(R"({"merge": [)" + so_far + ", " + so_far + "]}", "1"), "too many steps");
+  EXPECT_EQ(reduce("[" + so_far + "]", "1"), "too many steps");
+  EXPECT_EQ(reduce(R"({"var": ""})", "1"), "too many steps");
+  EXPECT_EQ(reduce(R"({"cat": )" + so_far + "}", R"({"var": "text"})"), "too many steps");
+  std::string loops = "true";
+  for (int i = 0; i < 20; ++i) loops = R"({"all": [[1, 2, 3, 4], )" + loops + "]}";
+  EXPECT_EQ(Result(loops), "too many steps");
 }
 
 }  // namespace
