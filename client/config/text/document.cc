@@ -7,13 +7,46 @@
 #include "client/config/text/fault.h"
 #include "client/config/text/format.h"
 #include "client/config/text/json_reader.h"
+#include "client/config/text/key_values.h"
+#include "client/config/text/toml_reader.h"
 #include "client/config/text/yaml_reader.h"
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 
 namespace conclave::config {
 namespace {
 
-// A token of a JSON pointer as the key that it stands for (RFC 6901).
+// Returns the error of a text that is not JSON, with the format that would read it.
+absl::Status WithFormatHint(std::string_view text, const absl::Status& error) {
+  const auto with = [&](std::string_view hint) {
+    return absl::InvalidArgumentError(fmt::format("{}; {}", std::string(error.message()), hint));
+  };
+  const std::size_t first = text.find_first_not_of(" \t\n");
+  if (first == std::string_view::npos) return error;
+  if (ReadJsonWithComments(text).ok()) {
+    return with("to allow comments and trailing commas, publish with --format jsonc");
+  }
+  if (text[first] == '{' || text[first] == '"') return error;
+  if (text[first] != '[') {
+    const absl::StatusOr<Document> yaml = ReadYaml(text, {});
+    if (yaml.ok() && yaml->value.is_object()) {
+      return absl::InvalidArgumentError(
+          "the document is YAML, but is read as JSON: publish it with --format yaml, or under a "
+          "name that ends in .yaml");
+    }
+  }
+  // Lines such as a=1 mean different things in these formats, so the user has to choose.
+  const bool assigns = text.find('=') != std::string_view::npos;
+  if (assigns && (text[first] != '[' || text.find('"') > text.find('='))) {
+    return with("if this is not JSON, publish it with --format properties, env, toml or text");
+  }
+  const bool has_words = text.find(' ', first) < text.find_last_not_of(" \n");
+  if (text[first] == '[' || !has_words) return error;
+  return with("to store a file without parsing it, publish with --format text");
+}
+
+}  // namespace
+
 std::string KeyOfToken(std::string_view token) {
   std::string key;
   for (std::size_t at = 0; at < token.size(); ++at) {
@@ -22,8 +55,6 @@ std::string KeyOfToken(std::string_view token) {
   }
   return key;
 }
-
-}  // namespace
 
 void Lines::Begin(std::string_view key, std::size_t line) {
   open_.push_back(static_cast<std::uint32_t>(parts_.size()));
@@ -37,6 +68,16 @@ void Lines::Begin(std::string_view key, std::size_t line) {
 void Lines::End() {
   parts_[open_.back()].end = static_cast<std::uint32_t>(parts_.size());
   open_.pop_back();
+}
+
+void Lines::Append(const Lines& later) {
+  const auto parts = static_cast<std::uint32_t>(parts_.size());
+  for (Part part : later.parts_) {
+    part.end += parts;
+    part.key += static_cast<std::uint32_t>(keys_.size());
+    parts_.push_back(part);
+  }
+  keys_ += later.keys_;
 }
 
 std::size_t Lines::Find(std::size_t parent, std::string_view token) const {
@@ -56,16 +97,23 @@ std::size_t Lines::Find(std::size_t parent, std::string_view token) const {
 }
 
 std::pair<std::size_t, bool> Lines::Follow(std::string_view pointer) const {
-  std::size_t part = 0;
-  while (pointer.starts_with('/')) {
-    pointer.remove_prefix(1);
-    const std::string_view token = pointer.substr(0, pointer.find('/'));
-    const std::size_t next = Find(part, token);
-    if (next == 0) return {part, false};
-    part = next;
-    pointer.remove_prefix(token.size());
+  std::size_t best = 0;
+  std::size_t least_rest = pointer.size() + 1;
+  for (std::size_t root = 0; root < parts_.size(); root = parts_[root].end) {
+    std::size_t part = root;
+    std::string_view rest = pointer;
+    while (rest.starts_with('/')) {
+      const std::string_view token = rest.substr(1, rest.find('/', 1) - 1);
+      const std::size_t next = Find(part, token);
+      if (next == 0) break;
+      part = next;
+      rest.remove_prefix(1 + token.size());
+    }
+    if (rest.size() > least_rest) continue;
+    best = part;
+    least_rest = rest.size();
   }
-  return {part, true};
+  return {best, least_rest == 0 || !pointer.starts_with('/')};
 }
 
 bool Lines::contains(std::string_view pointer) const {
@@ -83,7 +131,13 @@ bool IsYaml(std::string_view name) {
 }
 
 absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view text,
-                                       std::string_view format) {
+                                       std::string_view format,
+                                       const std::vector<std::string>& profiles) {
+  if (const absl::Status status = CheckFormat(format); !status.ok() && !format.empty()) {
+    return absl::InvalidArgumentError(fmt::format(
+        "the recorded format {} is unknown to this release: upgrade, or publish with one of {}",
+        Quoted(format), fmt::join(kFormats, ", ")));
+  }
   if (text.size() > kTextMax) {
     return absl::InvalidArgumentError(
         fmt::format("the document has {} bytes; at most {} are read", text.size(), kTextMax));
@@ -95,17 +149,22 @@ absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view t
   }
   text.remove_prefix(encoding.mark_size);
   if (const absl::Status status = CheckUtf8(text); !status.ok()) return status;
-  const std::string lines = WithLineFeeds(text);
-  if (format.empty() ? IsYaml(name) : format == kYamlFormat) return ReadYaml(lines);
-  absl::StatusOr<Document> document = ReadJson(lines);
-  const std::size_t first = lines.find_first_not_of(" \t\n");
-  if (document.ok() || first == std::string::npos || lines[first] == '{' || lines[first] == '[') {
+  if (format == kTextFormat) {
+    Document document{.value = text};
+    document.lines.Begin("", 1);
+    document.lines.End();
     return document;
   }
-  const absl::StatusOr<Document> yaml = ReadYaml(lines);
-  if (!yaml.ok() || !yaml->value.is_object()) return document;
-  return absl::InvalidArgumentError(
-      "the document is YAML, which wants a name that ends in .yaml; others are read as JSON");
+  const std::string lines = WithLineFeeds(text);
+  if (format.empty() && IsYaml(name)) return ReadUnrecordedYaml(lines);
+  if (format == kYamlFormat) return ReadYaml(lines, profiles);
+  if (format == kTomlFormat) return ReadToml(lines);
+  if (format == kJsoncFormat) return ReadJsonWithComments(lines);
+  if (format == kPropertiesFormat) return ReadProperties(lines, profiles);
+  if (format == kEnvFormat) return ReadEnv(lines);
+  absl::StatusOr<Document> document = ReadJson(lines);
+  if (!document.ok()) return WithFormatHint(lines, document.status());
+  return document;
 }
 
 }  // namespace conclave::config

@@ -1,4 +1,4 @@
-// A configuration's text as a value: JSON, or YAML if its name says so. Pure functions, any thread.
+// A configuration's text as a value, in any of the formats of format.h. Pure functions, any thread.
 //
 // Numbers keep the form in which they are written: 1 is an integer and 1.0 a decimal, which
 // nlohmann::json and schemas take for equal. An integer needs 64 bits at most, and a decimal is the
@@ -32,6 +32,8 @@ class Lines {
  public:
   void Begin(std::string_view key, std::size_t line);  // an item of a list has no key
   void End();
+  // Adds the parts of a later document of the same text, which take precedence.
+  void Append(const Lines& later);
 
   // Whether there is a part that the JSON pointer names.
   bool contains(std::string_view pointer) const;
@@ -61,6 +63,8 @@ struct Document {
   Lines lines = {};
   // JSON pointers to the values that are null because the YAML has nothing there. "" is the root.
   std::vector<std::string> empty_values = {};
+  // The Spring profiles on which parts of the text depend, sorted (profiles.h).
+  std::vector<std::string> profiles = {};
 
   std::size_t LineOf(std::string_view pointer) const { return lines.LineOf(pointer); }
 };
@@ -70,13 +74,19 @@ bool IsYaml(std::string_view name);
 
 // What the store holds under `name`: UTF-8, with any line ends. InvalidArgument names the cause and
 // where it is: "line 3, column 7: ...". `format` is the recorded one (format.h). Without it the
-// text is YAML if IsYaml(name), and JSON otherwise.
+// text is YAML if IsYaml(name), and JSON otherwise. `profiles` are the active Spring profiles,
+// which are the names of the reader's layers.
 absl::StatusOr<Document> ParseDocument(std::string_view name, std::string_view text,
-                                       std::string_view format = "");
+                                       std::string_view format = "",
+                                       const std::vector<std::string>& profiles = {});
 
 // A file as people save them (any Unicode encoding, with or without a byte-order mark, any line
 // ends) as the store should hold it: UTF-8 without a mark, lines ended by LF. InvalidArgument for
-// other encodings, as nothing in a file tells one from another.
-absl::StatusOr<std::string> TextOfFile(std::string_view bytes);
+// other encodings, as nothing in a file tells one from another. Two formats differ: opaque text
+// keeps its line endings, and properties may be Latin-1, as in Java.
+absl::StatusOr<std::string> TextOfFile(std::string_view bytes, std::string_view format = "");
+
+// Returns the key that a token of a JSON pointer stands for (RFC 6901).
+std::string KeyOfToken(std::string_view token);
 
 }  // namespace conclave::config

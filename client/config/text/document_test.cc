@@ -90,8 +90,12 @@ TEST(DocumentTest, FaultsSayWhatAndWhere) {
   const std::pair<const char*, const char*> faults[] = {
       {"", "the document is empty"},
       {" \n", "the document is empty"},
-      {"{\n  \"a\": 1,\n  \"b\": 2,\n}", "line 3, column 9: no comma may stand before }"},
-      {"[1, ]", "line 1, column 3: no comma may stand before ]"},
+      {"{\n  \"a\": 1,\n  \"b\": 2,\n}",
+       "line 3, column 9: no comma may stand before }; to allow comments and trailing commas, "
+       "publish with --format jsonc"},
+      {"[1, ]",
+       "line 1, column 3: no comma may stand before ]; to allow comments and trailing commas, "
+       "publish with --format jsonc"},
       {"[,1]", "line 1, column 2: expected a value, but here is \",\""},
       {"{\"a\": 1\n \"b\": 2}", "line 2, column 2: expected a comma or }, but here is \"\\\"\""},
       {"{\"a\" 1}", "line 1, column 6: expected a colon after the key, but here is \"1\""},
@@ -120,11 +124,13 @@ TEST(DocumentTest, FaultsSayWhatAndWhere) {
        "line 1, column 5: \"5.\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
       {"[0x1F]",
        "line 1, column 2: \"0x1F\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
-      {"[1] // why", "line 1, column 5: the document has ended, but here is \"/\""},
+      {"[1] // why",
+       "line 1, column 5: the document has ended, but here is \"/\"; to allow comments and "
+       "trailing commas, publish with --format jsonc"},
       {"{ // why\n}",
-       "line 1, column 3: JSON has no comments; a document named .yaml may have them, after #"},
-      {"[1, # why\n2]",
-       "line 1, column 5: JSON has no comments; a document named .yaml may have them, after #"},
+       "line 1, column 3: JSON has no comments; to allow comments and trailing commas, publish "
+       "with --format jsonc"},
+      {"[1, # why\n2]", "line 1, column 5: JSON has no comments after #"},
       {"[\"a]", "line 1, column 2: this text has no closing quote in its line"},
       {"[\"a\n\"]", "line 1, column 2: this text has no closing quote in its line"},
       {"[\"a\tb\"]", "line 1, column 4: a control character stands in a text: write it as \\u0009"},
@@ -145,10 +151,14 @@ TEST(DocumentTest, FaultsSayWhatAndWhere) {
        "line 1, column 2: expected a key in double quotes, but here is \"\u00a0\""},
       {"{\"ä\": \x1b[31m}", "line 1, column 7: expected a value, but here is \"\\u001b\""},
       {"```json\n{}", "line 1, column 1: here is a fence of Markdown: keep only what is in it"},
-      {"workers: 4\nrate: 1\n",
-       "the document is YAML, which wants a name that ends in .yaml; others are read as JSON"},
   };
   for (const auto& [text, fault] : faults) EXPECT_EQ(FaultOf(text), fault) << text;
+}
+
+TEST(DocumentTest, YamlUnderAnotherNameGetsAHint) {
+  EXPECT_EQ(FaultOf("workers: 4\nrate: 1\n"),
+            "the document is YAML, but is read as JSON: publish it with --format yaml, or under a "
+            "name that ends in .yaml");
 }
 
 TEST(DocumentTest, DepthAndSizeHaveBounds) {

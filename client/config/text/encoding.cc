@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "client/config/text/document.h"
 #include "client/config/text/fault.h"
+#include "client/config/text/format.h"
 #include "fmt/format.h"
 
 namespace conclave::config {
@@ -56,6 +57,12 @@ absl::StatusOr<std::string> Decoded(std::string_view bytes, const Encoding& enco
   }
   if (at != bytes.size()) return fault("ends within a character");
   return text;
+}
+
+// Excludes the bytes 0x80 to 0x9f, which only other encodings use for printable characters.
+bool IsLatin1(std::string_view bytes) {
+  return std::ranges::none_of(
+      bytes, [](char c) { return c == '\0' || (static_cast<std::uint8_t>(c) & 0xe0) == 0x80; });
 }
 
 }  // namespace
@@ -168,16 +175,22 @@ std::string WithLineFeeds(std::string_view text) {
   return lines;
 }
 
-absl::StatusOr<std::string> TextOfFile(std::string_view bytes) {
+absl::StatusOr<std::string> TextOfFile(std::string_view bytes, std::string_view format) {
   const Encoding encoding = EncodingOf(bytes);
   bytes.remove_prefix(encoding.mark_size);
+  std::string text;
   if (encoding.unit > 1) {
-    const absl::StatusOr<std::string> text = Decoded(bytes, encoding);
-    if (!text.ok()) return text.status();
-    return WithLineFeeds(*text);
+    absl::StatusOr<std::string> decoded = Decoded(bytes, encoding);
+    if (!decoded.ok()) return decoded.status();
+    text = *std::move(decoded);
+  } else if (const absl::Status status = CheckUtf8(bytes); status.ok()) {
+    text = bytes;
+  } else if (format == kPropertiesFormat && encoding.mark_size == 0 && IsLatin1(bytes)) {
+    for (const char byte : bytes) AppendUtf8(text, static_cast<std::uint8_t>(byte));
+  } else {
+    return status;
   }
-  if (const absl::Status status = CheckUtf8(bytes); !status.ok()) return status;
-  return WithLineFeeds(bytes);
+  return format == kTextFormat ? text : WithLineFeeds(text);
 }
 
 }  // namespace conclave::config

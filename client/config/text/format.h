@@ -23,11 +23,11 @@ inline constexpr std::array kFormats{kJsonFormat,       kJsoncFormat, kYamlForma
 absl::Status CheckFormat(std::string_view format);
 
 // Returns the format that a file extension in `name` implies, or an empty string. A layer's suffix
-// is ignored: "app.toml@eu" is TOML.
+// is ignored: "app.toml@eu" is TOML. Some whole names imply one too: .env.production, Caddyfile.
 std::string_view FormatOfExtension(std::string_view name);
 
 // Returns the format of a document that is published without one. The extension decides, except
-// that a JSON object or array is JSON under any name but YAML's, as it is without a record.
+// that valid JSON is JSON under any name but YAML's, as it is without a record.
 std::string_view InferFormat(std::string_view name, std::string_view text);
 
 }  // namespace conclave::config

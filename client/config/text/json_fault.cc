@@ -95,7 +95,8 @@ std::string_view WordFor(std::string_view word) {
 // What is no key or value, whatever was wanted.
 absl::Status FaultInToken(std::string_view text, std::size_t at, std::string_view wanted) {
   if (text[at] == '/' || text[at] == '#') {
-    return FaultAt(text, at, "JSON has no comments; a document named .yaml may have them, after #");
+    return FaultAt(text, at,
+                   text[at] == '#' ? "JSON has no comments after #" : "JSON has no comments");
   }
   if (text[at] == '\'' || StartsAt(text, at, "\u201c") || StartsAt(text, at, "\u201d")) {
     return FaultAt(text, at, "texts stand in straight double quotes, as in \"a\"");

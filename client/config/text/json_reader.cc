@@ -213,4 +213,44 @@ class Builder {
 
 absl::StatusOr<Document> ReadJson(std::string_view text) { return Builder(text).Read(); }
 
+absl::StatusOr<Document> ReadJsonWithComments(std::string_view text) {
+  const absl::StatusOr<std::string> plain = WithoutJsonComments(text);
+  if (!plain.ok()) return plain.status();
+  return ReadJson(*plain);
+}
+
+absl::StatusOr<std::string> WithoutJsonComments(std::string_view text) {
+  std::string plain(text);
+  char last = '[';        // the last character outside comments and white space
+  std::size_t comma = 0;  // its offset, if it is a comma that follows a value
+  for (std::size_t at = 0; at < text.size();) {
+    const std::string_view two = text.substr(at, 2);
+    if (two == "//" || two == "/*") {
+      std::size_t end = text.find(two == "//" ? "\n" : "*/", at + 2);
+      if (two == "/*") {
+        if (end == std::string_view::npos)
+          return FaultAt(text, at, "the comment has no closing */");
+        end += 2;
+      }
+      for (; at < std::min(end, text.size()); ++at) plain[at] = text[at] == '\n' ? '\n' : ' ';
+      continue;
+    }
+    const char c = text[at];
+    if (c != ' ' && c != '\t' && c != '\n') {
+      if (comma != 0 && (c == ']' || c == '}')) plain[comma] = ' ';
+      comma = c == ',' && last != '[' && last != '{' && last != ',' ? at : 0;
+      last = c;
+    }
+    at = c == '"' ? EndOfJsonString(text, at) : at + 1;
+  }
+  return plain;
+}
+
+std::size_t EndOfJsonString(std::string_view text, std::size_t at) {
+  for (++at; at < text.size() && text[at] != '"'; ++at) {
+    if (text[at] == '\\') ++at;
+  }
+  return std::min(at + 1, text.size());
+}
+
 }  // namespace conclave::config

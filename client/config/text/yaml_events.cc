@@ -44,6 +44,18 @@ std::string WithWholeCharacters(const std::string& value) {
   return whole;
 }
 
+// yaml-cpp reports `null` and an omitted value alike, the latter at the token that follows it.
+bool SpellsNull(std::string_view rest, bool has_anchor) {
+  const auto skip_to = [&](std::size_t at) { rest.remove_prefix(std::min(at, rest.size())); };
+  if (has_anchor) skip_to(rest.find_first_not_of(" \t\n", rest.find_first_of(" \t\n,]}")));
+  for (const std::string_view word : {"~", "null", "Null", "NULL"}) {
+    if (!rest.starts_with(word)) continue;
+    skip_to(rest.find_first_not_of(" \t", word.size()));
+    return rest.empty() || std::string_view("\n#,]}").find(rest[0]) != std::string_view::npos;
+  }
+  return false;
+}
+
 class Collector : public YAML::EventHandler {
  public:
   explicit Collector(std::string_view text) : text_(text) {}
@@ -53,12 +65,15 @@ class Collector : public YAML::EventHandler {
 
   void OnDocumentStart(const YAML::Mark& mark) override {
     if (!ended_) return;
-    Refuse(static_cast<std::size_t>(mark.pos), "a second document begins, but only one is read");
+    Refuse(
+        static_cast<std::size_t>(mark.pos),
+        "a second document begins, but only one is read; publish with --format yaml to merge them");
   }
   void OnDocumentEnd() override { ended_ = true; }
 
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
-    Add(YamlNode::Kind::kScalar, mark, "?", anchor);
+    YamlNode& node = Add(YamlNode::Kind::kScalar, mark, "?", anchor);
+    node.omitted = !SpellsNull(text_.substr(node.at), anchor != 0);
   }
   void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     YamlNode& node = Add(YamlNode::Kind::kAlias, mark, "", 0);
@@ -99,6 +114,9 @@ class Collector : public YAML::EventHandler {
       const std::size_t first = text_.find_first_not_of(" \t", begin);
       if (tab < first && first >= at) throw Refusal{TabFault(text_, tab)};
     }
+    // %TAG can put a long prefix before each of many tags.
+    tag_bytes_ += tag.size();
+    if (tag_bytes_ > 16 * kTextMax) Refuse(at, "the tags of the document are too long");
     if (anchor != 0) anchors_[anchor] = nodes_.size();
     YamlNode& node = nodes_.emplace_back();
     node.kind = kind;
@@ -132,6 +150,7 @@ class Collector : public YAML::EventHandler {
   std::vector<YamlNode> nodes_;
   std::vector<Level> levels_;
   std::map<YAML::anchor_t, std::size_t> anchors_;
+  std::size_t tag_bytes_ = 0;
   bool ended_ = false;
 };
 
@@ -165,26 +184,6 @@ std::string PlainWords(std::string_view said) {
   // It may repeat a part of the text.
   const std::string quoted = Quoted(said);
   return quoted.substr(1, quoted.rfind('"') - 1);
-}
-
-absl::Status FaultOf(std::string_view text, const YAML::ParserException& exception) {
-  const std::size_t at =
-      std::min(static_cast<std::size_t>(std::max(exception.mark.pos, 0)), text.size());
-  const std::size_t begin = BeginOfLine(text, at);
-  const std::size_t tab = text.find('\t', begin);
-  if (tab < text.find_first_not_of(" \t", begin)) return TabFault(text, tab);
-  if (text.substr(at).starts_with("```")) {
-    return FaultAt(text, at, "here is a fence of Markdown: keep only what is in it");
-  }
-  // The line before may have been misread, so that this one does not fit it.
-  const std::size_t before = BeginOfLine(text, begin == 0 ? 0 : begin - 1);
-  for (const std::string_view space : kOddSpaces) {
-    const std::size_t odd = text.substr(0, text.find('\n', at)).find(space, before);
-    if (odd != std::string_view::npos) {
-      return FaultAt(text, odd, fmt::format("{} is not a plain space", Quoted(space)));
-    }
-  }
-  return FaultAt(text, at, PlainWords(exception.msg));
 }
 
 // yaml-cpp takes the end of the text for the quote that is missing there. That can only be the last
@@ -227,11 +226,34 @@ absl::Status CheckCharacters(std::string_view text) {
 
 }  // namespace
 
-absl::StatusOr<std::vector<YamlNode>> ReadYamlNodes(std::string_view text) {
+absl::Status YamlSyntaxError(std::string_view text, std::size_t at, std::string_view message) {
+  const std::size_t begin = BeginOfLine(text, at);
+  const std::size_t tab = text.find('\t', begin);
+  if (tab < text.find_first_not_of(" \t", begin)) return TabFault(text, tab);
+  if (text.substr(at).starts_with("```")) {
+    return FaultAt(text, at, "here is a fence of Markdown: keep only what is in it");
+  }
+  // The line before may have been misread, so that this one does not fit it.
+  const std::size_t before = BeginOfLine(text, begin == 0 ? 0 : begin - 1);
+  for (const std::string_view space : kOddSpaces) {
+    const std::size_t odd = text.substr(0, text.find('\n', at)).find(space, before);
+    if (odd != std::string_view::npos) {
+      return FaultAt(text, odd, fmt::format("{} is not a plain space", Quoted(space)));
+    }
+  }
+  return FaultAt(text, at, message);
+}
+
+absl::Status CheckYamlText(std::string_view text) {
   if (const absl::Status status = CheckCharacters(text); !status.ok()) return status;
   if (text.starts_with("%YAML") && !text.starts_with("%YAML 1.2")) {
     return FaultAt(text, 0, "only YAML 1.2 is read, in which `no` is a text");
   }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<YamlNode>> ReadYamlNodes(std::string_view text) {
+  if (absl::Status status = CheckYamlText(text); !status.ok()) return status;
   Collector collector(text);
   try {
     std::istringstream stream{std::string(text)};
@@ -241,7 +263,8 @@ absl::StatusOr<std::vector<YamlNode>> ReadYamlNodes(std::string_view text) {
   } catch (const Refusal& refusal) {
     return refusal.status;
   } catch (const YAML::ParserException& exception) {
-    return FaultOf(text, exception);
+    const auto at = static_cast<std::size_t>(std::max(exception.mark.pos, 0));
+    return YamlSyntaxError(text, std::min(at, text.size()), PlainWords(exception.msg));
   } catch (const YAML::Exception& exception) {
     return absl::InvalidArgumentError(PlainWords(exception.msg));
   }

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 
 #include "client/config/text/fault.h"
 #include "client/config/text/json_reader.h"
+#include "client/config/text/profiles.h"
 #include "client/config/text/yaml_events.h"
 #include "fmt/format.h"
 
@@ -149,11 +151,13 @@ class Writer {
  public:
   Writer(std::string_view text, const std::vector<YamlNode>& nodes) : text_(text), nodes_(nodes) {}
 
-  absl::StatusOr<Document> Write() {
+  // The limits hold for all documents of the text together.
+  absl::StatusOr<Document> Write(std::size_t root) {
     Document document;
-    absl::Status status = Add("", 0, &document.value);
+    absl::Status status = Add("", root, &document.value);
     if (!status.ok()) return status;
-    document.lines = std::move(lines_);
+    document.lines = std::exchange(lines_, {});
+    document.empty_values = std::exchange(empty_values_, {});
     return document;
   }
 
@@ -169,6 +173,14 @@ class Writer {
     return Refuse(node, fmt::format("with its aliases written out the document has more than {} "
                                     "bytes",
                                     kTextMax));
+  }
+
+  // Stops at a limit, because many pointers can repeat one long key.
+  void NoteEmptyValue() {
+    if (pointer_bytes_ > kTextMax) return;
+    nlohmann::json::json_pointer pointer;
+    for (const std::string& token : path_) pointer.push_back(token);
+    pointer_bytes_ += empty_values_.emplace_back(pointer.to_string()).size();
   }
 
   // What the node is or stands for.
@@ -194,6 +206,7 @@ class Writer {
         return Refuse(*resolved, fmt::format("{} {}", Quoted(source.value), typed.fault));
       }
       *value = std::move(typed.value);
+      if (source.omitted) NoteEmptyValue();
     } else if (status.ok()) {
       status = AddParts(*resolved, value);
     }
@@ -221,11 +234,14 @@ class Writer {
       *value = json::array();
       for (std::size_t item = node + 1; item < source.next && status.ok();
            item = nodes_[item].next) {
-        if (IsMissing(nodes_[item]) && text_.substr(nodes_[item].at).starts_with(',')) {
+        if (IsMissing(nodes_[item]) && nodes_[item].end == 0 &&
+            text_.substr(nodes_[item].at).starts_with(',')) {
           return Refuse(item, "a value is missing before this comma");
         }
         value->push_back(nullptr);
+        path_.push_back(std::to_string(value->size() - 1));
         status = Add("", item, &value->back());
+        path_.pop_back();
       }
     }
     --levels_;
@@ -264,7 +280,9 @@ class Writer {
       }
       const auto [member, is_new] = object->emplace(name.value, nullptr);
       if (!is_new) continue;  // what is merged does not count where the map itself says something
+      path_.push_back(name.value);
       if (absl::Status status = Add(name.value, value, &*member); !status.ok()) return status;
+      path_.pop_back();
     }
     return merged == 0 ? absl::OkStatus() : Merge(merged, object, /*may_be_list=*/true);
   }
@@ -274,7 +292,9 @@ class Writer {
     return node.kind == Kind::kScalar && node.plain && node.value.empty();
   }
   bool HasColon(std::size_t key, std::size_t value) const {
-    const std::size_t begin = nodes_[key].at + nodes_[key].value.size();
+    const YamlNode& name = nodes_[key];
+    if (name.end != 0 && text_.substr(0, name.at).ends_with("? ")) return true;
+    const std::size_t begin = name.end != 0 ? name.end : name.at + name.value.size();
     const std::size_t end = nodes_[value].at;
     if (!IsMissing(nodes_[value]) || end < nodes_[key].at) return true;  // that is `? key`
     return begin < end && text_.substr(begin, end - begin).find(':') != std::string_view::npos;
@@ -285,7 +305,8 @@ class Writer {
     const absl::StatusOr<std::size_t> resolved = Resolve(node);
     if (!resolved.ok()) return resolved.status();
     const YamlNode& source = nodes_[*resolved];
-    if (levels_ == kLevelsMax) return Refuse(node, "too many maps merge each other");
+    if (levels_ == kLevelsMax || ++merges_ > kTextMax)
+      return Refuse(node, "too many maps merge each other");
     ++levels_;
     absl::Status status;
     if (source.kind == Kind::kMap) {
@@ -305,22 +326,76 @@ class Writer {
   const std::string_view text_;
   const std::vector<YamlNode>& nodes_;
   Lines lines_;
+  std::vector<std::string> path_;  // to the value that is being written
+  std::vector<std::string> empty_values_;
+  std::size_t pointer_bytes_ = 0;
+  std::size_t merges_ = 0;
   std::size_t written_ = 0;
   std::size_t levels_ = 0;
 };
 
+// All JSON is YAML, but the parsers do not know all of its escapes.
+std::optional<Document> AsJson(std::string_view text) {
+  const std::size_t first = text.find_first_not_of(" \n\t");
+  if (first == std::string_view::npos || (text[first] != '{' && text[first] != '[')) return {};
+  absl::StatusOr<Document> document = ReadJson(text);
+  if (!document.ok()) return std::nullopt;
+  return *std::move(document);
+}
+
+// YAML reads the lines of most other formats as one long string.
+absl::Status CheckIsNotOtherFormat(std::string_view text, const YamlNode& root) {
+  if (root.kind != Kind::kScalar || !root.plain) return absl::OkStatus();
+  if (text.substr(root.at, root.end - root.at).find_first_of("=\n") == std::string_view::npos) {
+    return absl::OkStatus();
+  }
+  return FaultAt(text, root.at,
+                 "as YAML the whole document is one string: write \"key: value\", or publish it "
+                 "with --format properties, env, toml or text");
+}
+
 }  // namespace
 
-absl::StatusOr<Document> ReadYaml(std::string_view text) {
-  // All JSON is YAML, but yaml-cpp does not know all of its escapes.
-  const std::size_t first = text.find_first_not_of(" \n\t");
-  if (first != std::string_view::npos && (text[first] == '{' || text[first] == '[')) {
-    absl::StatusOr<Document> document = ReadJson(text);
-    if (document.ok()) return document;
+absl::StatusOr<std::vector<Document>> YamlDocuments(std::string_view text,
+                                                    const std::vector<YamlNode>& nodes) {
+  std::vector<Document> documents;
+  Writer writer(text, nodes);
+  for (std::size_t root = 0; root < nodes.size(); root = nodes[root].next) {
+    if (absl::Status status = CheckIsNotOtherFormat(text, nodes[root]); !status.ok()) return status;
+    absl::StatusOr<Document> document = writer.Write(root);
+    if (!document.ok()) return document.status();
+    documents.push_back(*std::move(document));
   }
+  return documents;
+}
+
+absl::StatusOr<Document> ReadYaml(std::string_view text, const std::vector<std::string>& profiles) {
+  std::vector<Document> documents;
+  if (std::optional<Document> document = AsJson(text)) {
+    documents.push_back(*std::move(document));
+    return MergeDocuments(std::move(documents), profiles);
+  }
+  const absl::StatusOr<std::vector<YamlNode>> nodes = ReadYamlStream(text);
+  if (!nodes.ok()) return nodes.status();
+  if (nodes->empty()) {
+    return absl::InvalidArgumentError("the document is empty: write {} for one without settings");
+  }
+  absl::StatusOr<std::vector<Document>> all = YamlDocuments(text, *nodes);
+  if (!all.ok()) return all.status();
+  // A separator at the start or the end leaves an empty document.
+  for (Document& document : *all) {
+    const bool empty = document.value.is_null() && !document.empty_values.empty();
+    if (!empty) documents.push_back(std::move(document));
+  }
+  if (documents.empty()) return std::move(all->front());
+  return MergeDocuments(std::move(documents), profiles);
+}
+
+absl::StatusOr<Document> ReadUnrecordedYaml(std::string_view text) {
+  if (std::optional<Document> document = AsJson(text)) return *std::move(document);
   const absl::StatusOr<std::vector<YamlNode>> nodes = ReadYamlNodes(text);
   if (!nodes.ok()) return nodes.status();
-  return Writer(text, *nodes).Write();
+  return Writer(text, *nodes).Write(0);
 }
 
 }  // namespace conclave::config

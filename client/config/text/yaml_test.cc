@@ -124,7 +124,6 @@ TEST(YamlTest, FaultsSayWhatAndWhere) {
       {"# nothing\n", "the document is empty: write {} for one without settings"},
       {"a: 1\nb: 2\na: 3\n", "line 3, column 1: the key \"a\" stands twice in one map"},
       {"1: a\n'1': b\n", "line 2, column 1: the key \"1\" stands twice in one map"},
-      {"a: 1\n---\nb: 2\n", "line 2, column 1: a second document begins, but only one is read"},
       {"a:\n\tb: 1\n", "line 2, column 1: the line is indented with a tab: use spaces"},
       {"a:\n  b: 1\n\tc: 2\n", "line 3, column 1: the line is indented with a tab: use spaces"},
       {"a:\n\t- 1\n", "line 2, column 1: the line is indented with a tab: use spaces"},
@@ -187,6 +186,12 @@ TEST(YamlTest, FaultsSayWhatAndWhere) {
       {"a: `b`", "line 1, column 4: no text without quotes may begin with this character"},
   };
   for (const auto& [text, fault] : faults) EXPECT_EQ(Read(text), fault) << text;
+}
+
+TEST(YamlTest, SeveralDocumentsNeedTheRecordedFormat) {
+  EXPECT_EQ(Read("a: 1\n---\nb: 2\n"),
+            "line 2, column 1: a second document begins, but only one is read; publish with "
+            "--format yaml to merge them");
 }
 
 // Each must end soon, as refused or as a value, whatever the parser does with it.
