@@ -134,7 +134,7 @@ TEST_F(PublishTest, NamesAndSizesHaveLimits) {
   EXPECT_TRUE(absl::IsNotFound(publish("absent@eu", "{}")));
   const std::string text = '"' + std::string(499'000, 'x') + '"';
   EXPECT_TRUE(publish("big", text).ok());
-  EXPECT_TRUE(publish("big", text).ok()) << "the log holds the old texts, too";
+  EXPECT_TRUE(publish("big", text + " ").ok()) << "the log holds the old texts, too";
   EXPECT_THAT(std::string(publish("big", text + std::string(2000, ' ')).message()),
               HasSubstr("500000 at most"));
 }

@@ -70,10 +70,10 @@ void AddVersion(const Reading& reading, const ConfigLogEntry& version, Txn& txn)
   for (const auto& [layer, pair] : reading.layers) {
     if (!version.documents.contains(name + "@" + layer)) txn.Then(DeleteOp(pair.key));
   }
-  if (version.documents.empty()) txn.Then(DeleteOp(DocumentKey(name)));
-  if (!reading.format_denied &&
-      (version.format != FormatOf(reading) || version.documents.empty())) {
-    txn.Then(PutOp(FormatKey(name), version.format));
+  const bool deleted = version.documents.empty();
+  if (deleted) txn.Then(DeleteOp(DocumentKey(name)));
+  if (!reading.format_denied && (deleted || version.format != FormatOf(reading))) {
+    txn.Then(PutOp(FormatKey(name), deleted ? "" : version.format));
   }
   txn.Then(PutOp(LogKey(name), std::to_string(version.number)));
   txn.Then(PutOp(LogEntryKey(name, version.number), ToJson(version)));
