@@ -36,7 +36,10 @@ std::string ReportsPrefix(std::string_view name, std::string_view instance) {
   return fmt::format("config.seen/{}@{}/", name, instance);
 }
 std::string ConductorsName(std::string_view name) {
-  return fmt::format("config.conductor/{}", name);
+  // The election's prefix ends in a slash, and that of "app" must not contain that of "app/sub".
+  std::string flat(name);
+  std::ranges::replace(flat, '/', '@');
+  return "config.conductor/" + flat;
 }
 
 LayerName SplitLayer(std::string_view document) {

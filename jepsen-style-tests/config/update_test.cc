@@ -110,6 +110,20 @@ TEST_F(UpdateTest, AnEmergencyChangeAbandonsTheRollout) {
   EXPECT_EQ(RollBack(), "1");
 }
 
+TEST_F(UpdateTest, InvalidRolloutOptionsAreRejected) {
+  PublishEach("1");
+  const ConfigUpdate updates[] = {
+      {.change = {.steps = ConfigSteps{.bake = std::chrono::seconds(-1)}}},
+      {.change = {.steps = ConfigSteps{.bake = std::chrono::seconds::max()}}},
+      {.change = {.steps = ConfigSteps{.fail_percent = 101}}},
+      {.change = {.steps = ConfigSteps()}, .emergency = true},
+      {.force = true}};
+  for (ConfigUpdate update : updates) {
+    update.texts[kCheckout] = "2";
+    EXPECT_TRUE(absl::IsInvalidArgument(Await(store().Apply(update)).status()));
+  }
+}
+
 TEST_F(UpdateTest, ARollbackToAVersionAlsoEndsTheRollout) {
   PublishEach("12");
   StartRollout("3");

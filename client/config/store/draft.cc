@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <limits>
 #include <set>
 #include <utility>
 
@@ -39,6 +40,13 @@ absl::Status CheckSteps(const ConfigUpdate& update) {
   const bool rising = std::is_sorted(percent.begin(), percent.end(), std::less_equal<>());
   if (percent.empty() || !rising || percent.front() < 1 || percent.back() > 100) {
     return absl::InvalidArgumentError("the steps of a roll-out are rising percentages, up to 100");
+  }
+  if (steps.bake.count() < 0 || steps.bake.count() > std::numeric_limits<int>::max()) {
+    return absl::InvalidArgumentError("the bake time of a rollout is negative or too long");
+  }
+  if (steps.fail_percent < 0 || steps.fail_percent > 100) {
+    return absl::InvalidArgumentError(
+        "the failure threshold of a rollout is from 0 to 100 percent");
   }
   return absl::OkStatus();
 }

@@ -14,8 +14,9 @@
 namespace conclave::config {
 namespace {
 
-// A nested transaction may have as many operations as its parent leaves of the 128.
-constexpr std::size_t kGroupSize = 64;
+// A nested transaction may have as many operations as its parents leave of the 128. A rollout
+// controller adds a third level for its leadership.
+constexpr std::size_t kGroupSize = 60;
 // etcd takes requests of 1.5 MiB. The rest is for the conditions and the encoding.
 constexpr std::size_t kTxnBytesMax = 1'500'000;
 
