@@ -53,6 +53,8 @@ class Calls {
   const Clock& clock() { return environment_->clock(); }
   Endpoints& endpoints() { return endpoints_; }
   SignIn& sign_in() { return sign_in_; }
+  // Returns the name with which the client logs in, or an empty string.
+  const std::string& user() const { return user_; }
   // Whether the cluster keeps the results of requests; not known before a member has said so.
   std::optional<bool> keeps_results() const { return keeps_results_; }
 

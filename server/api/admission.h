@@ -100,6 +100,9 @@ inline Policy PolicyOf(const etcdserverpb::SnapshotRequest&) { return {.learner 
 inline Policy PolicyOf(const etcdserverpb::AuthStatusRequest&) {
   return {.access = Access::kAnybodyKnown};
 }
+inline Policy PolicyOf(const conclavepb::CallerRequest&) {
+  return {.access = Access::kAnybodyKnown, .learner = true};
+}
 inline Policy PolicyOf(const etcdserverpb::AuthenticateRequest&) {
   return {.access = Access::kAnybody};
 }
@@ -141,6 +144,26 @@ inline Policy PolicyOf(const v3electionpb::ProclaimRequest&) {
 }
 inline Policy PolicyOf(const v3electionpb::LeaderRequest&) { return {.access = Access::kAnybody}; }
 inline Policy PolicyOf(const v3electionpb::ResignRequest&) { return {.access = Access::kAnybody}; }
+
+// ---- Configurations: their keys are authorized by the inner calls, too. ----
+inline Policy PolicyOf(const conclavepb::ConfigurationGetRequest&) {
+  return {.access = Access::kUser};
+}
+inline Policy PolicyOf(const conclavepb::ConfigurationListRequest&) {
+  return {.access = Access::kUser};
+}
+inline Policy PolicyOf(const conclavepb::ConfigurationHistoryRequest&) {
+  return {.access = Access::kUser};
+}
+inline Policy PolicyOf(const conclavepb::ConfigurationInstancesRequest&) {
+  return {.access = Access::kUser};
+}
+inline Policy PolicyOf(const conclavepb::ConfigurationPublishRequest&) {
+  return {.access = Access::kUser};
+}
+inline Policy PolicyOf(const conclavepb::ConfigurationRollbackRequest&) {
+  return {.access = Access::kUser};
+}
 
 // ---- About the program and not its state. ----
 inline Policy PolicyOf(const grpc::health::v1::HealthCheckRequest&) {

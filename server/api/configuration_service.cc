@@ -1,14 +1,24 @@
-// The Configuration service: what is wrong with texts that somebody may want to publish, by the
-// same code that publishers and readers use. It knows nothing of the store, and takes no part of
-// the lane's time.
+// The Configuration service: reads, validates and publishes configurations with the client
+// library's code (configuration_backend.h). Parsing and validation run in the background.
+#include <cstddef>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/config/check/merged.h"
+#include "client/config/store/background.h"
+#include "client/config/store/history.h"
+#include "client/config/store/preview.h"
+#include "client/config/store/publisher.h"
+#include "client/config/store/queries.h"
 #include "fmt/format.h"
+#include "kvstore/errors.h"
+#include "server/api/configuration_backend.h"
+#include "server/api/configuration_messages.h"
 #include "server/api/service.h"
-#include "server/auth/work_queue.h"
 
 namespace conclave::server {
 
@@ -16,9 +26,33 @@ namespace {
 
 using conclavepb::ConfigurationCheckRequest;
 using conclavepb::ConfigurationCheckResponse;
+using conclavepb::ConfigurationGetRequest;
+using conclavepb::ConfigurationGetResponse;
+using conclavepb::ConfigurationHistoryRequest;
+using conclavepb::ConfigurationHistoryResponse;
+using conclavepb::ConfigurationInstancesRequest;
+using conclavepb::ConfigurationInstancesResponse;
+using conclavepb::ConfigurationListRequest;
+using conclavepb::ConfigurationListResponse;
+using conclavepb::ConfigurationPublishRequest;
+using conclavepb::ConfigurationPublishResponse;
+using conclavepb::ConfigurationRollbackRequest;
+using conclavepb::ConfigurationRollbackResponse;
+using config::Backend;
 
-// An empty layer has no bytes, but may have a fault.
-constexpr int kLayersMax = 100;
+// A publish checks each layer alone, within a bound on its work. A merge has no such bound.
+constexpr int kMergedLayersMax = 100;
+// Calls in progress on one member. Each holds texts in memory.
+constexpr int kReadsMax = 64;
+constexpr int kWritesMax = 16;
+
+absl::Status CheckLayerCount(int layers) {
+  if (layers <= kMergedLayersMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("there are {} layers; at most {} are merged", layers, kMergedLayersMax));
+}
+
+// ---- Check. ----
 
 size_t SizeOf(const ConfigurationCheckRequest& request) {
   size_t size = request.name().size() + request.document().size() + request.schema().size();
@@ -28,23 +62,15 @@ size_t SizeOf(const ConfigurationCheckRequest& request) {
   return size;
 }
 
-void AddFault(const config::Fault& fault, std::string_view document,
-              ConfigurationCheckResponse& response) {
-  conclavepb::ConfigurationFault& added = *response.add_faults();
-  added.set_document(std::string(document));
-  added.set_line(static_cast<uint32_t>(config::LineOf(fault)));
-  added.set_pointer(fault.pointer);
-  added.set_message(fault.message);
-}
-
 // On any thread.
-ConfigurationCheckResponse CheckTexts(const ConfigurationCheckRequest& request) {
+absl::StatusOr<ConfigurationCheckResponse> CheckTexts(const ConfigurationCheckRequest& request) {
   ConfigurationCheckResponse response;
-  config::Texts texts{.name = request.name(), .document = request.document()};
+  config::Texts texts{
+      .name = request.name(), .document = request.document(), .format = request.format()};
   if (request.has_schema()) {
-    const std::optional<config::Fault> fault = config::FaultOfSchema(request.schema());
-    if (fault.has_value()) {
-      AddFault(*fault, "", response);
+    if (std::optional<config::Fault> fault = config::FaultOfSchema(request.schema())) {
+      fault->document.clear();
+      *response.add_faults() = ToMessage(*fault);
     } else {
       texts.schema = request.schema();
     }
@@ -53,45 +79,197 @@ ConfigurationCheckResponse CheckTexts(const ConfigurationCheckRequest& request) 
   for (const conclavepb::ConfigurationLayer& layer : request.layers()) {
     texts.layers.emplace_back(layer.name(), layer.text());
   }
-  const config::Merged merged = config::Merge(texts, config::Checks::kSchemaAndFlags);
-  for (const config::Fault& fault : merged.faults) AddFault(fault, fault.document, response);
-  if (response.faults().empty()) {
-    response.set_value(merged.value.dump(-1, ' ', /*ensure_ascii=*/false,
-                                         nlohmann::json::error_handler_t::replace));
-  }
+  const std::set<std::string> unchanged(request.unchanged().begin(), request.unchanged().end());
+  const absl::StatusOr<config::Preview> preview =
+      config::PreviewTexts(std::move(texts), unchanged, !request.skip_value());
+  if (!preview.ok()) return preview.status();
+  const config::Findings& findings = preview->findings;
+  for (const config::Fault& fault : findings.faults) *response.add_faults() = ToMessage(fault);
+  for (const config::Fault& fault : findings.warnings) *response.add_warnings() = ToMessage(fault);
+  response.set_format(preview->format);
+  if (response.faults().empty()) response.set_value(preview->value);
   return response;
 }
 
-void Check(const ApiContext& context, const CallRef& call, ConfigurationCheckRequest& request,
-           std::string_view) {
+Co<absl::StatusOr<ConfigurationCheckResponse>> Check(Backend& backend,
+                                                     ConfigurationCheckRequest request) {
   // With its schema, which may be as long again.
   constexpr size_t kBytesMax = 2 * config::kTextsMax;
   if (const size_t size = SizeOf(request); size > kBytesMax) {
-    return call->Finish(absl::InvalidArgumentError(
-        fmt::format("the texts have {} bytes; at most {} are checked", size, kBytesMax)));
+    co_return absl::InvalidArgumentError(
+        fmt::format("the texts have {} bytes; at most {} are checked", size, kBytesMax));
   }
-  if (request.layers_size() > kLayersMax) {
-    return call->Finish(absl::InvalidArgumentError(fmt::format(
-        "there are {} layers; at most {} are checked", request.layers_size(), kLayersMax)));
+  const absl::Status count = CheckLayerCount(request.skip_value() ? 0 : request.layers_size());
+  if (!count.ok()) co_return count;
+  auto check = config::InBackground<ConfigurationCheckResponse>(
+      backend, [texts = std::move(request)] { return CheckTexts(texts); });
+  absl::StatusOr<ConfigurationCheckResponse> response = co_await check;
+  co_return response;
+}
+
+// ---- Reading. ----
+
+// On any thread.
+absl::StatusOr<ConfigurationGetResponse> Describe(const config::Reading& reading,
+                                                  const ConfigurationGetRequest& request) {
+  if (!reading.document.has_value() && !request.allow_missing()) {
+    return absl::NotFoundError("there is no document " + reading.name);
   }
-  const auto response = std::make_shared<ConfigurationCheckResponse>();
-  context.config_checks->Run(
-      call->peer().address,
-      [response, texts = std::make_unique<ConfigurationCheckRequest>(std::move(request))] {
-        *response = CheckTexts(*texts);
-      },
-      [context, call, response](const absl::Status& status) {
-        if (!status.ok()) return call->Finish(status);
-        context.node->FillHeader(response->mutable_header());
-        response->mutable_header()->set_revision(context.node->store().revision());
-        call->Reply(*response);
-      });
+  if (request.skip_value() || !reading.document.has_value()) return ToMessage(reading, {});
+  const absl::StatusOr<config::Preview> preview =
+      config::PreviewStored(reading, {request.layers().begin(), request.layers().end()});
+  if (!preview.ok()) return preview.status();
+  return ToMessage(reading, *preview);
+}
+
+Co<absl::StatusOr<ConfigurationGetResponse>> Get(Backend& backend,
+                                                 ConfigurationGetRequest request) {
+  if (absl::Status status = config::CheckName(request.name()); !status.ok()) co_return status;
+  if (absl::Status status = CheckLayerCount(request.layers_size()); !status.ok()) co_return status;
+  if (request.skip_value() && request.layers_size() > 0) {
+    co_return absl::InvalidArgumentError("layers have no effect with skip_value");
+  }
+  auto read = config::ReadAllLayers(backend, request.name());
+  absl::StatusOr<config::Reading> reading = co_await read;
+  if (!reading.ok()) co_return reading.status();
+  auto describe = config::InBackground<ConfigurationGetResponse>(
+      backend, [found = *std::move(reading), request] { return Describe(found, request); });
+  absl::StatusOr<ConfigurationGetResponse> response = co_await describe;
+  co_return response;
+}
+
+Co<absl::StatusOr<ConfigurationListResponse>> List(Backend& backend,
+                                                   ConfigurationListRequest request) {
+  auto read = config::ReadSummaries(backend, request.prefix());
+  const absl::StatusOr<config::Summaries> summaries = co_await read;
+  if (!summaries.ok()) co_return summaries.status();
+  co_return ToMessage(*summaries);
+}
+
+Co<absl::StatusOr<ConfigurationHistoryResponse>> History(Backend& backend,
+                                                         ConfigurationHistoryRequest request) {
+  if (absl::Status status = config::CheckName(request.name()); !status.ok()) co_return status;
+  if (request.before() < 0) co_return absl::InvalidArgumentError("before must not be negative");
+  if (request.limit() < 0 || request.limit() > config::kLogPageMax) {
+    co_return absl::InvalidArgumentError(fmt::format(
+        "limit must be between 0 and {}; use `before` for older versions", config::kLogPageMax));
+  }
+  auto read = config::ReadLogPage(backend, request.name(), request.before(),
+                                  request.limit() == 0 ? config::kLogPageMax : request.limit());
+  const absl::StatusOr<config::LogPage> page = co_await read;
+  if (!page.ok()) co_return page.status();
+  ConfigurationHistoryResponse response;
+  for (const ConfigLogEntry& entry : page->entries) {
+    *response.add_versions() = ToMessage(entry, !request.skip_documents());
+  }
+  response.set_more(page->more);
+  co_return response;
+}
+
+Co<absl::StatusOr<ConfigurationInstancesResponse>> Instances(
+    Backend& backend, ConfigurationInstancesRequest request) {
+  auto read = config::ReadReports(backend, request.name());
+  const absl::StatusOr<config::Reports> reports = co_await read;
+  if (!reports.ok()) co_return reports.status();
+  co_return ToMessage(*reports);
+}
+
+// ---- Writing. ----
+
+Co<absl::StatusOr<ConfigurationPublishResponse>> Publish(Backend& backend,
+                                                         ConfigurationPublishRequest request) {
+  absl::StatusOr<ConfigUpdate> update = UpdateOf(request);
+  if (!update.ok()) co_return update.status();
+  auto publish = config::Publish(backend, *std::move(update));
+  const absl::StatusOr<std::vector<ConfigResult>> results = co_await publish;
+  if (!results.ok()) co_return results.status();
+  ConfigurationPublishResponse response;
+  for (const ConfigResult& result : *results) {
+    conclavepb::ConfigurationResult& added = *response.add_results();
+    added = ToMessage(result, request.dry_run());
+    if (!request.has_rollout() || !result.changed) continue;
+    added.set_staged(true);
+    added.add_warnings(fmt::format(
+        "{}: the rollout of version {} advances only while `conclavectl config conduct` runs",
+        result.name, result.version));
+  }
+  co_return response;
+}
+
+Co<absl::StatusOr<ConfigurationRollbackResponse>> Rollback(Backend& backend,
+                                                           ConfigurationRollbackRequest request) {
+  if (request.version() != 0 && request.abandon() != 0) {
+    co_return absl::InvalidArgumentError("set either version or abandon, not both");
+  }
+  ConfigChange change{
+      .author = request.author(), .reason = request.reason(), .based_on = request.based_on()};
+  auto rollback = config::Rollback(backend, request.name(), request.version(), std::move(change),
+                                   {.dry_run = request.dry_run(), .abandon = request.abandon()});
+  const absl::StatusOr<ConfigResult> result = co_await rollback;
+  if (!result.ok()) co_return result.status();
+  ConfigurationRollbackResponse response;
+  *response.mutable_result() = ToMessage(*result, request.dry_run());
+  co_return response;
+}
+
+// ---- What all methods share. ----
+
+// Takes one of a limited number of places for its lifetime.
+class Slot {
+ public:
+  explicit Slot(std::shared_ptr<int> free) : free_(std::move(free)) { --*free_; }
+  ~Slot() { ++*free_; }
+  Slot(const Slot&) = delete;
+  Slot& operator=(const Slot&) = delete;
+
+ private:
+  const std::shared_ptr<int> free_;
+};
+
+template <typename Response>
+Co<void> Respond(Node* node, CallRef call, CallerBackend& backend, std::shared_ptr<int> free,
+                 Co<absl::StatusOr<Response>> method) {
+  const Slot slot(std::move(free));
+  absl::StatusOr<Response> response = co_await method;
+  if (!response.ok()) co_return call->Finish(response.status());
+  node->FillHeader(response->mutable_header());
+  response->mutable_header()->set_revision(backend.revision() != 0 ? backend.revision()
+                                                                   : node->store().revision());
+  call->Reply(*response);
+}
+
+// `free` counts the calls that may still start. Further calls get ErrTooManyRequests.
+template <typename Request, typename Response>
+void AddMethod(DispatchTable& table, const ApiContext& api, const std::string& name,
+               Co<absl::StatusOr<Response>> (*method)(Backend&, Request),
+               const std::shared_ptr<int>& free) {
+  AddUnary<Request>(table, "/conclavepb.Configuration/" + name, api,
+                    [method, free](const ApiContext& context, const CallRef& call, Request& request,
+                                   std::string_view) {
+                      if (*free == 0) return call->Finish(kv::ErrTooManyRequests());
+                      RunWithConfigBackend(
+                          context, call,
+                          [node = context.node, call, method, free,
+                           request = std::move(request)](CallerBackend& backend) mutable {
+                            return Respond<Response>(node, call, backend, free,
+                                                     method(backend, std::move(request)));
+                          });
+                    });
 }
 
 }  // namespace
 
 void AddConfigurationService(DispatchTable& table, const ApiContext& context) {
-  AddUnary<ConfigurationCheckRequest>(table, "/conclavepb.Configuration/Check", context, Check);
+  // Counted apart, so that many reads leave places for an emergency change.
+  const auto reads = std::make_shared<int>(kReadsMax);
+  const auto writes = std::make_shared<int>(kWritesMax);
+  AddMethod(table, context, "Check", Check, reads);
+  AddMethod(table, context, "Get", Get, reads);
+  AddMethod(table, context, "List", List, reads);
+  AddMethod(table, context, "History", History, reads);
+  AddMethod(table, context, "Instances", Instances, reads);
+  AddMethod(table, context, "Publish", Publish, writes);
+  AddMethod(table, context, "Rollback", Rollback, writes);
 }
 
 }  // namespace conclave::server

@@ -74,22 +74,45 @@ TEST_F(ConfigurationServiceTest, ASchemaIsCheckedWithAndWithoutADocument) {
   EXPECT_EQ(Check(request).faults_size(), 0);
 }
 
+TEST_F(ConfigurationServiceTest, CheckRejectsWhatAPublishRejects) {
+  ConfigurationCheckRequest request;
+  request.set_name("checkout");
+  request.set_schema(R"({"required": ["port"]})");
+  request.set_document("{}");
+  conclavepb::ConfigurationLayer& layer = *request.add_layers();
+  layer.set_name("eu");
+  layer.set_text(R"({"port": 80})");
+  // The merged value is valid, but a reader without the layer would reject the document.
+  EXPECT_EQ(Check(request).faults_size(), 1);
+}
+
+TEST_F(ConfigurationServiceTest, CheckReadsTheGivenFormat) {
+  ConfigurationCheckRequest request;
+  request.set_name("checkout");
+  request.set_document("port: 80\n");
+  EXPECT_EQ(Check(request).faults_size(), 1);
+  request.set_format("yaml");
+  EXPECT_EQ(Check(request).value(), R"({"port":80})");
+  request.set_format("xml");
+  EXPECT_TRUE(absl::IsInvalidArgument(api_.StatusOf(kCheck, request)));
+}
+
 TEST_F(ConfigurationServiceTest, RefusesWhatIsTooMuch) {
   ConfigurationCheckRequest request;
   request.set_name("checkout");
   request.set_document("{}");
   std::vector<std::shared_ptr<FakeCall>> calls;
-  for (int i = 0; i < 6; ++i) {
+  for (int i = 0; i < 18; ++i) {
     calls.push_back(api_.Start(0, kCheck, request.SerializeAsString()));
   }
   api_.Run(Seconds(1));
-  for (int i = 0; i < 5; ++i) EXPECT_EQ(calls[i]->status(), absl::OkStatus()) << i;
-  EXPECT_EQ(calls[5]->status(), kv::ErrTooManyRequests());
+  for (int i = 0; i < 17; ++i) EXPECT_EQ(calls[i]->status(), absl::OkStatus()) << i;
+  EXPECT_EQ(calls[17]->status(), kv::ErrTooManyRequests());
   request.set_document(std::string(1'000'001, ' '));
   EXPECT_THAT(api_.StatusOf(kCheck, request).message(), HasSubstr("at most 1000000 are checked"));
   request.set_document("{}");
   for (int i = 0; i < 101; ++i) request.add_layers();
-  EXPECT_THAT(api_.StatusOf(kCheck, request).message(), HasSubstr("at most 100 are checked"));
+  EXPECT_THAT(api_.StatusOf(kCheck, request).message(), HasSubstr("at most 100 are merged"));
 }
 
 }  // namespace

@@ -96,7 +96,8 @@ TEST(FencedMemberTest, RefusesWhatComesFromItsState) {
   for (const char* path : {kRange, "/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange",
                            "/etcdserverpb.KV/Txn", "/etcdserverpb.KV/Compact",
                            "/etcdserverpb.Lease/LeaseGrant", "/etcdserverpb.Lease/LeaseLeases",
-                           "/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Watch/Watch"}) {
+                           "/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Watch/Watch",
+                           "/conclavepb.Configuration/Get", "/conclavepb.Configuration/Publish"}) {
     EXPECT_EQ(fenced.AnswerTo(odd, path), kv::ErrCorrupt()) << path;
   }
   EXPECT_EQ(fenced.watch().status(), kv::ErrCorrupt());

@@ -6,8 +6,8 @@ namespace conclave::server {
 
 namespace {
 
-// Each holds up to a megabyte.
-constexpr WorkQueueOptions kConfigChecks{.waiting_of_address_max = 4, .waiting_max = 64};
+// Each holds up to a few megabytes.
+constexpr WorkQueueOptions kConfigChecks{.waiting_of_address_max = 16, .waiting_max = 96};
 
 // For what a service asks of another: limits and audit log have seen the client's call.
 ApiContext WithoutLimits(ApiContext context) {

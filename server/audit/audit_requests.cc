@@ -1,9 +1,12 @@
 #include "server/audit/audit_requests.h"
 
+#include <map>
 #include <string>
+#include <string_view>
 
 #include "absl/container/flat_hash_map.h"
 #include "kvstore/mvcc/request_keys.h"
+#include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -87,6 +90,54 @@ void DescribeOne(const v3electionpb::ResignRequest& request, AuditRecord& record
 }
 void DescribeOne(const v3electionpb::LeaderRequest& request, AuditRecord& record) {
   record.Keys("get", KeySpan::Of(request.name(), {}));
+}
+
+// A configuration is named by the key of its document.
+void DescribeConfiguration(std::string_view operation, const std::string& name,
+                           AuditRecord& record) {
+  record.Keys(operation, KeySpan::Of("config/" + name, {}));
+}
+void DescribeOne(const conclavepb::ConfigurationGetRequest& request, AuditRecord& record) {
+  DescribeConfiguration("get", request.name(), record);
+}
+void DescribeOne(const conclavepb::ConfigurationHistoryRequest& request, AuditRecord& record) {
+  DescribeConfiguration("get", request.name(), record);
+}
+void DescribeOne(const conclavepb::ConfigurationInstancesRequest& request, AuditRecord& record) {
+  DescribeConfiguration("get", request.name(), record);
+}
+void DescribeOne(const conclavepb::ConfigurationListRequest& request, AuditRecord& record) {
+  DescribeConfiguration("list", request.prefix(), record);
+}
+void DescribeOne(const conclavepb::ConfigurationRollbackRequest& request, AuditRecord& record) {
+  DescribeConfiguration(request.dry_run() ? "get" : "put", request.name(), record);
+  if (request.dry_run()) record.Text(AuditField::kAction, "dry-run");
+  if (request.version() != 0) record.Text(AuditField::kVersion, std::to_string(request.version()));
+}
+
+void DescribePublish(const conclavepb::ConfigurationPublishRequest& request, bool rejected,
+                     AuditRecord& record) {
+  constexpr size_t kRejectedKeysMax = 16;
+  std::map<std::string, const std::string*> values;  // by key; null for a deletion
+  for (const auto& [name, text] : request.texts()) values["config/" + name] = &text;
+  for (const auto& [name, text] : request.schemas()) values["config.schema/" + name] = &text;
+  for (const auto& [name, text] : request.formats()) values["config.format/" + name] = &text;
+  for (const std::string& name : request.delete_texts()) values["config/" + name];
+  for (const std::string& name : request.delete_schemas()) values["config.schema/" + name];
+  size_t listed = 0;
+  for (const auto& [key, value] : values) {
+    if (rejected && listed == kRejectedKeysMax) break;
+    ++listed;
+    const char* const write = value != nullptr ? "put" : "delete";
+    record.Keys(request.dry_run() ? "get" : write, KeySpan::Of(key, {}));
+    if (value != nullptr && !request.dry_run()) record.Value(*value);
+  }
+  if (listed < values.size()) record.Number(AuditField::kMoreKeys, values.size() - listed);
+  if (request.dry_run()) {
+    record.Text(AuditField::kAction, "dry-run");
+  } else if (request.emergency() || request.has_rollout()) {
+    record.Text(AuditField::kAction, request.emergency() ? "emergency" : "rollout");
+  }
 }
 
 // A URL may hold a password as well: such ones are left out.
@@ -194,7 +245,10 @@ Describers AllDescribers() {
       AlarmRequest, MoveLeaderRequest, DowngradeRequest, AuthenticateRequest, AuthUserAddRequest,
       AuthUserGetRequest, AuthUserDeleteRequest, AuthUserChangePasswordRequest,
       AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, AuthRoleAddRequest, AuthRoleGetRequest,
-      AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest>();
+      AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest,
+      conclavepb::ConfigurationGetRequest, conclavepb::ConfigurationHistoryRequest,
+      conclavepb::ConfigurationInstancesRequest, conclavepb::ConfigurationListRequest,
+      conclavepb::ConfigurationRollbackRequest>();
 }
 
 }  // namespace
@@ -206,6 +260,9 @@ void DescribeRequest(const Message& request, AuditRecord& record, const AuditRes
   if (found != describers->end()) found->second(request, record);
   const auto* const txn = dynamic_cast<const etcdserverpb::TxnRequest*>(&request);
   if (txn != nullptr) DescribeTransaction(*txn, result, rejected, record);
+  const auto* const publish =
+      dynamic_cast<const conclavepb::ConfigurationPublishRequest*>(&request);
+  if (publish != nullptr) DescribePublish(*publish, rejected, record);
   if (result == nullptr) return;
   if (txn == nullptr && !result->deleted.empty()) {
     record.Number(AuditField::kDeleted, result->deleted.front());

@@ -1,5 +1,6 @@
 #include "server/audit/audit_result.h"
 
+#include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -38,7 +39,8 @@ AuditResult AuditResultOf(const MessageLite& response) {
       HeaderRevision<PutResponse, TxnResponse, DeleteRangeResponse, LeaseRevokeResponse,
                      v3lockpb::LockResponse, v3lockpb::UnlockResponse,
                      v3electionpb::CampaignResponse, v3electionpb::ProclaimResponse,
-                     v3electionpb::ResignResponse>(response);
+                     v3electionpb::ResignResponse, conclavepb::ConfigurationPublishResponse,
+                     conclavepb::ConfigurationRollbackResponse>(response);
   if (const auto* txn = dynamic_cast<const TxnResponse*>(&response)) {
     AddExecutedPath(*txn, result);
   } else if (const auto* deletion = dynamic_cast<const DeleteRangeResponse*>(&response)) {

@@ -85,7 +85,8 @@ TEST_F(ConsoleTest, AReadOnlyPageChangesNothingOtherProgramsDo) {
   const char* const page = "Origin: http://127.0.0.1:2379\r\n";
   EXPECT_THAT(Call("/v3/kv/range", page), StartsWith("HTTP/1.1 200 "));
   for (const char* path : {"/v3/kv/put", "/v3beta/kv/put", "/v3alpha/kv/put", "/v3/kv/txn",
-                           "/v3/auth/disable", "/v3/cluster/member/remove", "/v3/lock/lock"}) {
+                           "/v3/auth/disable", "/v3/cluster/member/remove", "/v3/lock/lock",
+                           "/v3/config/publish", "/v3/config/rollback"}) {
     EXPECT_THAT(Call(path, page),
                 AllOf(StartsWith("HTTP/1.1 403 "), HasSubstr("--console=read-only")))
         << path;

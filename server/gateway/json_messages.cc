@@ -171,7 +171,10 @@ absl::StatusOr<std::string> MessageFromJson(const std::string& type, std::string
     json = unbroken;
   }
   util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
+  // etcd ignores unknown fields, but a misspelt "dry_run" must not publish. Check is older than
+  // this rule.
+  options.ignore_unknown_fields = !type.starts_with("conclavepb.Configuration") ||
+                                  type == "conclavepb.ConfigurationCheckRequest";
   std::string message;
   const auto status =
       util::JsonToBinaryString(Types(), UrlOf(type), {json.data(), json.size()}, &message, options);

@@ -5,6 +5,7 @@
 
 #include "client/config/keys.h"
 #include "client/config/records.h"
+#include "client/config/store/background.h"
 
 namespace conclave::config {
 
@@ -20,26 +21,39 @@ ConfigLogEntry EntryOf(const KeyValue& pair) {
   return entry;
 }
 
+Co<absl::StatusOr<LogPage>> ReadLogPage(Backend& backend, std::string name, std::int64_t before,
+                                        std::int64_t limit) {
+  const Keys all = Keys::Prefix(LogPrefix(name));
+  Txn txn;
+  txn.Then(GetOp(before > 0 ? Keys::Range(all.first(), LogEntryKey(name, before)) : all,
+                 {.limit = limit, .order = Order::kByKeyDescending}));
+  Co<absl::StatusOr<TxnResult>> read = backend.Commit(std::move(txn), Backend::Retry::kSafe);
+  absl::StatusOr<TxnResult> result = co_await read;
+  if (!result.ok()) co_return result.status();
+  Co<absl::StatusOr<LogPage>> parse = InBackground<LogPage>(
+      backend, [found = std::get<Listing>(std::move(result->results.front()))] {
+        LogPage parsed{.more = found.more};
+        for (const KeyValue& pair : found.pairs) parsed.entries.push_back(EntryOf(pair));
+        return parsed;
+      });
+  absl::StatusOr<LogPage> page = co_await parse;
+  co_return page;
+}
+
 Co<absl::StatusOr<std::vector<ConfigLogEntry>>> History(Backend& backend, std::string name,
                                                         std::int64_t limit) {
-  // An entry can have a megabyte, so the log is read in pages.
-  constexpr std::int64_t kPage = 20;
-  const Keys all = Keys::Prefix(LogPrefix(name));
-  std::string end = all.end();
   std::vector<ConfigLogEntry> entries;
-  for (bool more = true; more && (limit <= 0 || std::ssize(entries) < limit);) {
-    const ListOptions newest{
-        .limit = limit <= 0 ? kPage : std::min(kPage, limit - std::ssize(entries)),
-        .order = Order::kByKeyDescending};
-    Txn txn;
-    txn.Then(GetOp(Keys::Range(all.first(), end), newest));
-    Co<absl::StatusOr<TxnResult>> read = backend.Commit(std::move(txn), Backend::Retry::kSafe);
-    const absl::StatusOr<TxnResult> result = co_await read;
-    if (!result.ok()) co_return result.status();
-    const Listing& page = std::get<Listing>(result->results.front());
-    for (const KeyValue& pair : page.pairs) entries.push_back(EntryOf(pair));
-    more = page.more;
-    if (more) end = page.pairs.back().key;
+  for (std::int64_t before = 0; limit <= 0 || std::ssize(entries) < limit;) {
+    Co<absl::StatusOr<LogPage>> read =
+        ReadLogPage(backend, name, before,
+                    limit <= 0 ? kLogPageMax : std::min(kLogPageMax, limit - std::ssize(entries)));
+    absl::StatusOr<LogPage> page = co_await read;
+    if (!page.ok()) co_return page.status();
+    for (ConfigLogEntry& entry : page->entries) entries.push_back(std::move(entry));
+    // A key that was put by hand may have no number, or one that is out of order.
+    const std::int64_t last = page->more ? entries.back().number : 0;
+    if (last == 0 || (before != 0 && last >= before)) break;
+    before = last;
   }
   co_return entries;
 }

@@ -17,6 +17,16 @@ inline constexpr std::int64_t kVersionsKept = 100;
 // Returns a log entry. One that cannot be parsed has no documents, and the error as its reason.
 ConfigLogEntry EntryOf(const KeyValue& pair);
 
+// An entry can have a megabyte, so the log is read in pages.
+inline constexpr std::int64_t kLogPageMax = 20;
+struct LogPage {
+  std::vector<ConfigLogEntry> entries = {};  // the newest first
+  bool more = false;
+};
+// Returns at most `limit` entries with numbers below `before`. With 0 it starts at the newest.
+Co<absl::StatusOr<LogPage>> ReadLogPage(Backend& backend, std::string name, std::int64_t before,
+                                        std::int64_t limit);
+
 // Returns at most `limit` entries, the newest first. 0 means all.
 Co<absl::StatusOr<std::vector<ConfigLogEntry>>> History(Backend& backend, std::string name,
                                                         std::int64_t limit);

@@ -140,7 +140,18 @@ std::vector<ConfigResult> ResultsOf(Drafts drafts) {
 
 // Ends a rollout without a new version.
 Co<absl::StatusOr<ConfigResult>> AbandonRollout(Backend& backend, Reading reading, Stage stage,
-                                                ConfigChange change) {
+                                                ConfigChange change, bool dry_run) {
+  ConfigResult abandoned{.name = reading.name,
+                         .version = VersionInForce(reading),
+                         .before = TextsOf(reading),
+                         .after = TextsOf(reading),
+                         .format = FormatOf(reading),
+                         .abandoned_version = stage.version.number};
+  if (dry_run) co_return abandoned;
+  if (change.author.empty()) {
+    Co<std::string> user = backend.User();
+    change.author = co_await user;
+  }
   const std::string reason = fmt::format("rolled back by {}: {}", change.author, change.reason);
   Txn txn;
   txn.If(Compare(StageKey(reading.name), Field::kCreateRevision, Relation::kEqual,
@@ -154,12 +165,6 @@ Co<absl::StatusOr<ConfigResult>> AbandonRollout(Backend& backend, Reading readin
   if (!result->succeeded) {
     co_return absl::AbortedError(reading.name + ": the roll-out has moved on meanwhile: try again");
   }
-  ConfigResult abandoned{.name = reading.name,
-                         .version = VersionInForce(reading),
-                         .before = TextsOf(reading),
-                         .after = TextsOf(reading),
-                         .format = FormatOf(reading),
-                         .abandoned_version = stage.version.number};
   co_return abandoned;
 }
 
@@ -207,16 +212,20 @@ Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUp
 }
 
 Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, std::int64_t version,
-                                          ConfigChange change) {
+                                          ConfigChange change, RollbackOptions options) {
   if (absl::Status status = CheckName(name); !status.ok()) co_return status;
   Co<absl::StatusOr<Reading>> read = ReadAllLayers(backend, name);
   const absl::StatusOr<Reading> reading = co_await read;
   if (!reading.ok()) co_return reading.status();
   if (change.based_on != 0 && change.based_on != LastChange(*reading)) co_return Conflict(*reading);
   const std::optional<Stage> stage = StageUnderWay(*reading);
+  if (options.abandon != 0 && (!stage.has_value() || stage->version.number != options.abandon)) {
+    co_return absl::AbortedError(
+        fmt::format("{}: version {} is not being rolled out", name, options.abandon));
+  }
   if (stage.has_value() && version == 0) {
     Co<absl::StatusOr<ConfigResult>> abandon =
-        AbandonRollout(backend, *reading, *stage, std::move(change));
+        AbandonRollout(backend, *reading, *stage, std::move(change), options.dry_run);
     absl::StatusOr<ConfigResult> abandoned = co_await abandon;
     co_return abandoned;
   }
@@ -225,7 +234,8 @@ Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, st
   if (!history.ok()) co_return history.status();
   const absl::StatusOr<const ConfigLogEntry*> target = RollbackTarget(*history, *reading, version);
   if (!target.ok()) co_return target.status();
-  ConfigUpdate update{.change = std::move(change), .emergency = stage.has_value()};
+  ConfigUpdate update{
+      .change = std::move(change), .dry_run = options.dry_run, .emergency = stage.has_value()};
   update.based_on[name] = LastChange(*reading);
   update.formats[name] = (*target)->format;
   for (const auto& [layer, pair] : reading->layers) update.texts[name + "@" + layer];

@@ -17,9 +17,15 @@ namespace conclave::config {
 Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUpdate update,
                                                       std::int64_t restores = 0);
 
+struct RollbackOptions {
+  bool dry_run = false;
+  // Unless this is 0, the rollback fails with Aborted if that version is not being rolled out.
+  std::int64_t abandon = 0;
+};
+
 // Restores `version`. With 0 it abandons the rollout in progress, or else restores the previous
 // text (history.h).
 Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, std::int64_t version,
-                                          ConfigChange change);
+                                          ConfigChange change, RollbackOptions options = {});
 
 }  // namespace conclave::config
