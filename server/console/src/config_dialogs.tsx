@@ -2,11 +2,12 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { user } from "./api";
+import type { Change, Fault, Reading, Rollout, Stage, Version } from "./config_api";
+import { abandon, previousVersion, publish, restore, setSchema } from "./config_api";
 import type { Draft } from "./config_draft";
-import type { Documents, Reading, Stage, Version } from "./config_records";
-import { readLabels, readSteps, textsIn } from "./config_records";
-import type { Change, Steps } from "./config_store";
-import { giveUp, publish, restore, schemaIn, setSchema, versionBefore } from "./config_store";
+import { Warnings } from "./config_editor";
+import type { Documents } from "./config_input";
+import { readLabels, readSteps } from "./config_input";
 import type { Action } from "./store";
 import { useAction } from "./store";
 import { Choice, DialogForm, Notice, TextField } from "./ui";
@@ -35,9 +36,13 @@ export function DocumentsDifference({ before, after }: { before: Documents; afte
   );
 }
 
-/** What is in force, as far as it is text. */
-export function presentTexts(reading: Reading): Documents {
-  return Object.fromEntries(Object.entries(textsIn(reading)).map(([name, text]) => [name, text ?? "(not UTF-8)"]));
+function Checkbox({ label, checked, onChange }: { label: string; checked: boolean; onChange: (now: boolean) => void }): JSX.Element {
+  return (
+    <label class="check">
+      <input type="checkbox" checked={checked} onChange={(event) => onChange(event.currentTarget.checked)} />
+      {label}
+    </label>
+  );
 }
 
 interface ChangeFormProps {
@@ -72,40 +77,79 @@ function ChangeForm({ reason: given, onSubmit, children, ...form }: ChangeFormPr
   );
 }
 
+/** The settings of a rollout as they were typed. */
+interface RolloutInput {
+  percent: string;
+  bake: string;
+  fail: string;
+  only: string;
+  force: boolean;
+}
+
+function rolloutOf({ percent, bake, fail, only, force }: RolloutInput): Rollout {
+  const steps = readSteps(percent);
+  const labels = readLabels(only);
+  if (steps === null) throw new Error("Steps are rising percentages: 10, 50");
+  if (labels === null) throw new Error("Labels are names with values: region=eu");
+  if (!/^\d{1,8}$/.test(bake) || !/^\d{1,3}$/.test(fail)) throw new Error("Seconds and percentages are whole numbers.");
+  return { percent: steps, bake_seconds: Number(bake), fail_percent: Number(fail), only: labels, force };
+}
+
+function RolloutFields({ input, onInput }: { input: RolloutInput; onInput: (now: RolloutInput) => void }): JSX.Element {
+  const field = (name: "percent" | "bake" | "fail" | "only", label: string, hint: string): JSX.Element => (
+    <TextField label={label} value={input[name]} onInput={(text) => onInput({ ...input, [name]: text })} hint={hint} />
+  );
+  return (
+    <>
+      <div class="pair">
+        {field("percent", "Steps, %", "of all instances; after the last step come all")}
+        {field("bake", "Quiet time, s", "without trouble, before the next step")}
+        {field("fail", "Trouble, %", "if more than that have any, it is given up")}
+        {field("only", "Only labels", "as in region=eu; until the last step")}
+      </div>
+      <Checkbox label="Advance even if no instance has tried the change" checked={input.force} onChange={(force) => onInput({ ...input, force })} />
+      <p class="quiet">
+        It moves on while somebody runs <code>conclavectl config conduct</code>.
+      </p>
+    </>
+  );
+}
+
 interface PublishProps {
   reading: Reading;
   draft: Draft;
   documents: Documents;
+  warnings: Fault[];
   onClose: () => void;
 }
 
-export function PublishDialog({ reading, draft, documents, onClose }: PublishProps): JSX.Element {
+export function PublishDialog({ reading, draft, documents, warnings, onClose }: PublishProps): JSX.Element {
   const action = useAction();
-  const isNew = reading.document === null;
   const [way, setWay] = useState<"at once" | "in steps">("at once");
-  const [percent, setPercent] = useState("10, 50");
-  const [bake, setBake] = useState("300");
-  const [fail, setFail] = useState("5");
-  const [only, setOnly] = useState("");
-  const stepsNow = (): Steps => {
-    const steps = readSteps(percent);
-    const labels = readLabels(only);
-    if (steps === null) throw new Error("Steps are rising percentages: 10, 50");
-    if (labels === null) throw new Error("Labels are names with values: region=eu");
-    if (!/^\d{1,8}$/.test(bake) || !/^\d{1,3}$/.test(fail)) throw new Error("Seconds and percentages are whole numbers.");
-    if (Number(fail) > 100) throw new Error("At most 100 % can be in trouble.");
-    return { percent: steps, bakeSeconds: Number(bake), failPercent: Number(fail), only: labels };
-  };
+  const [input, setInput] = useState<RolloutInput>({ percent: "10, 50", bake: "300", fail: "5", only: "", force: false });
+  const [abandoned, setAbandoned] = useState(0); // the version whose rollout the author has agreed to end
+  const staged = reading.stage?.version.number;
+  const emergency = staged === abandoned;
+  const isInSteps = way === "in steps" && staged === undefined;
   const submit = async (change: Change): Promise<void> => {
-    const { texts, basedOn } = draft;
-    await publish(reading.name, { texts, change, basedOn, ...(way === "in steps" ? { steps: stepsNow() } : {}) });
-    if (way === "in steps") draft.discard(); // it is in the roll-out, and not in force yet
+    const { texts, format, basedOn } = draft;
+    await publish(reading.name, { ...change, texts, format, basedOn, emergency, ...(isInSteps ? { rollout: rolloutOf(input) } : {}) });
+    if (isInSteps) draft.discard(); // it is in the roll-out, and not in force yet
     onClose();
   };
+  const isBlocked = staged !== undefined && !emergency;
   return (
-    <ChangeForm title={`Publish ${reading.name}`} submit="Publish" reason="" action={action} onSubmit={submit} onClose={onClose}>
-      <DocumentsDifference before={presentTexts(reading)} after={documents} />
-      {!isNew && (
+    <ChangeForm title={`Publish ${reading.name}`} submit="Publish" reason="" isBlocked={isBlocked} action={action} onSubmit={submit} onClose={onClose}>
+      <DocumentsDifference before={reading.documents} after={documents} />
+      {draft.format && <p>The format becomes {draft.format}.</p>}
+      <Warnings warnings={warnings} />
+      {staged !== undefined && (
+        <Notice mood="warn" title={`Version ${staged} is being rolled out`}>
+          <p>An emergency change gives that rollout up, and reaches all instances at once.</p>
+          <Checkbox label="This is an emergency change" checked={emergency} onChange={(is) => setAbandoned(is ? staged : 0)} />
+        </Notice>
+      )}
+      {reading.exists && staged === undefined && (
         <Choice
           label="Who gets it"
           options={[
@@ -116,26 +160,14 @@ export function PublishDialog({ reading, draft, documents, onClose }: PublishPro
           onChange={setWay}
         />
       )}
-      {way === "in steps" && (
-        <div class="pair">
-          <TextField label="Steps, %" value={percent} onInput={setPercent} hint="of all instances; after the last step come all" />
-          <TextField label="Quiet time, s" value={bake} onInput={setBake} hint="without trouble, before the next step" />
-          <TextField label="Trouble, %" value={fail} onInput={setFail} hint="if more than that have any, it is given up" />
-          <TextField label="Only labels" value={only} onInput={setOnly} hint="as in region=eu; until the last step" />
-        </div>
-      )}
-      {way === "in steps" && (
-        <p class="quiet">
-          It moves on while somebody runs <code>conclavectl config conduct</code>.
-        </p>
-      )}
+      {isInSteps && <RolloutFields input={input} onInput={setInput} />}
     </ChangeForm>
   );
 }
 
 interface RollbackProps {
   reading: Reading;
-  /** null: the one before that in force. */
+  /** null: the previous text. */
   version: Version | null;
   onClose: () => void;
 }
@@ -143,14 +175,10 @@ interface RollbackProps {
 export function RollbackDialog({ reading, version, onClose }: RollbackProps): JSX.Element {
   const action = useAction();
   const [shown] = useState(reading); // what the difference is of
-  const [wanted, setWanted] = useState(version);
+  const [wanted, setWanted] = useState<Pick<Version, "number" | "documents"> | null>(version);
   useEffect(() => {
     if (version !== null) return;
-    action.run(async () => {
-      const before = await versionBefore(shown);
-      if (before === null) throw new Error("There is no earlier version.");
-      setWanted(before);
-    });
+    action.run(async () => setWanted(await previousVersion(shown)));
   }, []);
   if (wanted === null && action.error === "") return <></>; // it takes a moment
   const number = wanted?.number ?? "";
@@ -163,12 +191,12 @@ export function RollbackDialog({ reading, version, onClose }: RollbackProps): JS
       reason={`back to version ${number}`}
       action={action}
       onSubmit={async (change) => {
-        if (wanted) await restore(shown, wanted, change);
+        if (wanted) await restore(shown, wanted.number, change);
         onClose();
       }}
       onClose={onClose}
     >
-      {wanted && <DocumentsDifference before={presentTexts(shown)} after={wanted.documents} />}
+      {wanted && <DocumentsDifference before={shown.documents} after={wanted.documents} />}
     </ChangeForm>
   );
 }
@@ -184,7 +212,7 @@ export function GiveUpDialog({ name, stage, onClose }: { name: string; stage: St
       reason="given up in the console"
       action={action}
       onSubmit={async (change) => {
-        await giveUp(name, number, change);
+        await abandon(name, number, change);
         onClose();
       }}
       onClose={onClose}
@@ -197,7 +225,7 @@ export function GiveUpDialog({ name, stage, onClose }: { name: string; stage: St
 interface SchemaProps {
   reading: Reading;
   text: string;
-  basedOn: string;
+  basedOn: string | null;
   onClose: () => void;
   onDone: () => void;
 }
@@ -218,7 +246,7 @@ export function SchemaDialog({ reading, text, basedOn, onClose, onDone }: Schema
       }}
       onClose={onClose}
     >
-      <LineDifference before={schemaIn(reading) ?? ""} after={isRemoved ? "" : text} />
+      <LineDifference before={reading.schema ?? ""} after={isRemoved ? "" : text} />
       <Notice mood="info">It holds at once: for each publish, and for each text that a service reads.</Notice>
     </DialogForm>
   );

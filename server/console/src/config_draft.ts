@@ -1,12 +1,14 @@
 // What somebody has written of a configuration and not published yet. It outlives what others do to the configuration meanwhile.
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Changes, Documents, Reading } from "./config_records";
-import { changesOf, lastChange, textsIn } from "./config_records";
-import { newDocuments } from "./config_store";
+import type { Reading } from "./config_api";
+import type { Changes, Documents } from "./config_input";
+import { changesOf } from "./config_input";
 
 interface Kept {
   texts: Changes;
-  /** lastChange of what they were written over. */
+  /** The format that the author has chosen; empty if it stays, or is inferred. */
+  format: string;
+  /** The revision of the texts that they were written over. */
   basedOn: number;
 }
 
@@ -19,48 +21,53 @@ export interface Draft extends Kept {
   isOvertaken: boolean;
   /** null: the layer is deleted. */
   write: (document: string, text: string | null) => void;
+  chooseFormat: (format: string) => void;
   /** Publishes over what the others have done. */
   goOn: () => void;
   discard: () => void;
 }
 
-export const isYaml = (name: string): boolean => /\.ya?ml$/i.test(name);
+function beginOf({ name, exists, revision }: Reading): Kept {
+  // A JSON sample would make a document with another extension JSON.
+  const sample = /\.(?!json$)[^./]+$/i.test(name) ? "" : '{\n  "key": "value"\n}\n';
+  return { texts: exists ? {} : { [name]: sample }, format: "", basedOn: revision };
+}
 
-function beginOf(reading: Reading): Kept {
-  const { name } = reading;
-  const texts = reading.document === null ? { [name]: isYaml(name) ? "key: value\n" : '{\n  "key": "value"\n}\n' } : {};
-  return { texts, basedOn: lastChange(reading) };
+/** Returns what is left to publish. */
+function changesTo(reading: Reading, kept: Kept): Kept & { isChanged: boolean } {
+  const texts = changesOf(kept.texts, reading.documents);
+  const format = reading.exists && kept.format === reading.format ? "" : kept.format;
+  return { texts, format, basedOn: kept.basedOn, isChanged: Object.keys(texts).length > 0 || format !== "" };
+}
+
+function documentsAfter(reading: Reading, texts: Changes): [Documents | null, string] {
+  const binary = reading.not_utf8.find((document) => !Object.hasOwn(texts, document));
+  if (binary !== undefined) return [null, `${binary} is not UTF-8: change it as a key.`];
+  const all = Object.entries({ ...reading.documents, ...texts }).filter((each): each is [string, string] => each[1] !== null);
+  return [Object.fromEntries(all), ""];
 }
 
 export function useDraft(reading: Reading): Draft {
   const [kept, setKept] = useState(() => beginOf(reading));
-  const present = useMemo(() => textsIn(reading), [reading]);
-  const texts = useMemo(() => changesOf(kept.texts, present), [kept, present]);
-  const isChanged = Object.keys(texts).length > 0;
-  const last = lastChange(reading);
+  const left = useMemo(() => changesTo(reading, kept), [kept, reading]);
+  const { texts, format, isChanged } = left;
   useEffect(() => {
     // What has been published is no change any more, whatever comes later.
     setKept((now) => {
-      const left = changesOf(now.texts, present);
-      return Object.keys(left).length > 0 ? { ...now, texts: left } : beginOf(reading);
+      const rest = changesTo(reading, now);
+      return rest.isChanged ? rest : beginOf(reading);
     });
   }, [reading]);
-  const [documents, fault] = useMemo((): [Documents | null, string] => {
-    try {
-      return [newDocuments(reading, texts), ""];
-    } catch (error) {
-      return [null, error instanceof Error ? error.message : String(error)];
-    }
-  }, [reading, texts]);
+  const [documents, fault] = useMemo(() => documentsAfter(reading, texts), [reading, texts]);
+  const basedOn = isChanged ? kept.basedOn : reading.revision;
   return {
-    texts,
-    basedOn: kept.basedOn,
+    ...left,
     documents,
     fault,
-    isChanged,
-    isOvertaken: isChanged && kept.basedOn !== last,
-    write: (document, text) => setKept({ texts: { ...texts, [document]: text }, basedOn: isChanged ? kept.basedOn : last }),
-    goOn: () => setKept({ ...kept, basedOn: last }),
+    isOvertaken: basedOn !== reading.revision,
+    write: (document, text) => setKept({ texts: { ...texts, [document]: text }, format, basedOn }),
+    chooseFormat: (chosen) => setKept({ texts, format: chosen, basedOn }),
+    goOn: () => setKept({ ...kept, basedOn: reading.revision }),
     discard: () => setKept(beginOf(reading)),
   };
 }

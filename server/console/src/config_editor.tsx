@@ -1,7 +1,9 @@
 // A text that somebody writes, with the numbers of its lines, and what is wrong with it beside them.
 import type { JSX } from "preact";
 import { useEffect, useId, useMemo, useRef, useState } from "preact/hooks";
-import type { Fault } from "./config_store";
+import type { Checked, Fault } from "./config_api";
+import { showFault } from "./config_api";
+import { Notice } from "./ui";
 import { plural } from "./words";
 
 const TYPING_MS = 250;
@@ -10,25 +12,25 @@ const LINES_SHOWN_MAX = 26;
 
 export interface Findings {
   /** Of the texts as they are now; while they are checked, null. */
-  faults: Fault[] | null;
+  checked: Checked | null;
   /** Why they could not be checked. */
   error: string;
 }
 
 /** Has the texts checked once somebody rests. `inputs` are what they depend on. */
-export function useFindings(find: (signal: AbortSignal) => Promise<Fault[]>, inputs: readonly unknown[]): Findings {
-  const [findings, setFindings] = useState<Findings>({ faults: null, error: "" });
+export function useFindings(find: (signal: AbortSignal) => Promise<Checked>, inputs: readonly unknown[]): Findings {
+  const [findings, setFindings] = useState<Findings>({ checked: null, error: "" });
   useEffect(() => {
     const ended = new AbortController();
     const finish = (now: Findings): void => {
       if (!ended.signal.aborted) setFindings(now);
     };
-    setFindings((before) => (before.faults === null ? before : { faults: null, error: "" }));
+    setFindings((before) => (before.checked === null ? before : { checked: null, error: "" }));
     const timer = window.setTimeout(() => {
       const found = Promise.resolve().then(() => find(ended.signal));
       found.then(
-        (faults) => finish({ faults, error: "" }),
-        (error: unknown) => finish({ faults: null, error: error instanceof Error ? error.message : String(error) }),
+        (checked) => finish({ checked, error: "" }),
+        (error: unknown) => finish({ checked: null, error: error instanceof Error ? error.message : String(error) }),
       );
     }, TYPING_MS);
     return () => {
@@ -115,9 +117,23 @@ export function TextEditor({ label, text, onInput, faults }: EditorProps): JSX.E
   );
 }
 
+export function Warnings({ warnings }: { warnings: Fault[] }): JSX.Element | null {
+  if (warnings.length === 0) return null;
+  return (
+    <Notice mood="warn" title={plural(warnings.length, "warning")}>
+      {warnings.map((warning, i) => (
+        <p key={i} class="break">
+          {showFault(warning)}
+        </p>
+      ))}
+    </Notice>
+  );
+}
+
 /** Whether all is well, as soon as it is known. A screen reader says each change of it. */
 export function Verdict({ findings }: { findings: Findings }): JSX.Element {
-  const { faults, error } = findings;
+  const { checked, error } = findings;
+  const faults = checked?.faults ?? null;
   const isWell = faults?.length === 0;
   return (
     <span role="status" class={isWell ? "verdict good" : faults || error ? "verdict bad" : "verdict quiet"}>

@@ -1,10 +1,9 @@
 // The versions of a configuration: who published each, when and why, and what it has changed.
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import type { Reading, Version } from "./config_api";
+import { readHistory, showAuthor } from "./config_api";
 import { DocumentsDifference } from "./config_dialogs";
-import type { Reading, Version } from "./config_records";
-import { nextVersion, versionInForce } from "./config_records";
-import { readHistory } from "./config_store";
 import { useFollowing } from "./following";
 import { Failure } from "./ui";
 import { showTime } from "./words";
@@ -19,12 +18,12 @@ interface HistoryProps {
 
 export function ConfigHistory({ reading, onRestore }: HistoryProps): JSX.Element {
   const [wanted, setWanted] = useState(VERSIONS_AT_A_TIME);
-  const present = versionInForce(reading);
+  const present = reading.version;
   // One more than is shown, for the last difference.
   const [found, error] = useFollowing(
-    () => readHistory(reading.name, nextVersion(reading), wanted + 1),
+    () => readHistory(reading.name, 0, wanted + 1),
     [],
-    [reading.lastEntry?.key, reading.lastEntry?.mod_revision, wanted],
+    [reading.latest?.number, reading.revision, wanted],
   );
   const versions = found ?? [];
   return (
@@ -64,19 +63,20 @@ interface ItemProps {
 
 function VersionItem({ version, before, isPresent, onRestore }: ItemProps): JSX.Element {
   const [isOpen, setIsOpen] = useState(false);
-  const { number, author, time, reason, restores, abandoned, by_hand } = version;
+  const { number, format, time, reason, restores, abandoned, by_hand, deleted } = version;
   return (
     <li class="card">
       <div class="bar">
         <h3 class="break">
-          Version {number} <small>{[showTime(time), author].filter(Boolean).join(", ")}</small>
+          Version {number} <small>{[showTime(time), showAuthor(version), format].filter(Boolean).join(", ")}</small>
         </h3>
         <div class="buttons">
           {isPresent && <span class="tag">in force</span>}
           {by_hand && <span class="tag">put by hand</span>}
-          {restores !== undefined && <span class="tag">as version {restores}</span>}
+          {deleted && <span class="tag">deleted</span>}
+          {restores !== 0 && <span class="tag">as version {restores}</span>}
           {abandoned && <span class="tag bad">given up</span>}
-          {onRestore && !abandoned && <button onClick={() => onRestore(version)}>Roll back to {number}…</button>}
+          {onRestore && !abandoned && !deleted && <button onClick={() => onRestore(version)}>Roll back to {number}…</button>}
         </div>
       </div>
       {reason && <p class="break">{reason}</p>}

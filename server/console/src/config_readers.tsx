@@ -1,10 +1,10 @@
 // Which instances run which version, who refused one and why, and how far a roll-out has come.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { Instance, Labels, Stage } from "./config_records";
-import { conductorsPrefix, reportsPrefix } from "./config_records";
-import type { Readers } from "./config_store";
-import { readReaders } from "./config_store";
+import { toBytes } from "./bytes";
+import type { Instance, Readers, Stage } from "./config_api";
+import { readReaders, showAuthor } from "./config_api";
+import type { Labels } from "./config_input";
 import { useFollowing } from "./following";
 import { Failure, Meter, Notice } from "./ui";
 import { plural, showCount } from "./words";
@@ -27,7 +27,7 @@ interface ReadersProps {
 }
 
 export function ReadersView({ name, stage, onGiveUp }: ReadersProps): JSX.Element {
-  const places = [reportsPrefix(name), conductorsPrefix(name)].map((key) => ({ key, isPrefix: true }));
+  const places = [`config.seen/${name}@`, `config.conductor/${name}/`].map((key) => ({ key: toBytes(key), isPrefix: true }));
   const [readers, error] = useFollowing(() => readReaders(name), places, [name]);
   return (
     <section aria-label="Instances">
@@ -69,19 +69,23 @@ function InstanceTable({ instances }: { instances: Instance[] }): JSX.Element {
           <th>Instance</th>
           <th>Version</th>
           <th>State</th>
+          <th>Layers</th>
           <th>Labels</th>
           <th>Reason</th>
         </tr>
       </thead>
       <tbody>
-        {instances.slice(0, ROWS_MAX).map((instance) => (
-          <tr key={instance.key}>
+        {instances.slice(0, ROWS_MAX).map((instance, i) => (
+          <tr key={i}>
             <th scope="row" class="break">
               {instance.name}
             </th>
             <td data-label="Version">{showNumber(instance.version)}</td>
             <td data-label="State">
               <span class={/^(rejected|failing)$/.test(instance.state) ? "tag bad" : "tag"}>{instance.state}</span>
+            </td>
+            <td data-label="Layers" class="break">
+              {instance.layers.join(", ")}
             </td>
             <td data-label="Labels" class="break">
               {showLabels(instance.labels)}
@@ -103,9 +107,10 @@ interface RollOutProps {
 }
 
 function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
-  const { version, percent, steps } = stage;
+  const { version, percent, rollout } = stage;
+  const steps = rollout.percent;
   const having = readers?.instances.filter((each) => each.version === version.number && each.state === "applied").length ?? 0;
-  const labels = showLabels(stage.only);
+  const labels = showLabels(rollout.only);
   return (
     <div class="card">
       <div class="bar">
@@ -116,7 +121,7 @@ function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
           </button>
         )}
       </div>
-      <p class="break">{[version.author, version.reason].filter(Boolean).join(": ")}</p>
+      <p class="break">{[showAuthor(version), version.reason].filter(Boolean).join(": ")}</p>
       <ol class="steps" aria-label="Steps">
         {[...steps, 100].map((step, i) => (
           <li key={i} {...(i < steps.length && step === percent ? { "aria-current": "step" } : {})}>
@@ -132,8 +137,12 @@ function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
         </p>
       )}
       <p class="quiet break">
-        Each step takes {stage.bake_s} s without trouble. It is given up if more than {stage.fail_percent} % have any.
+        Each step takes {rollout.bake_seconds} s without trouble. It is given up if more than {rollout.fail_percent} % have any.
         {labels && ` Until the last step only instances with ${labels} take part.`}
+        {rollout.force && " It advances even if no instance has tried it."}
+      </p>
+      <p class="quiet">
+        If it does not advance, <code>conclavectl config status</code> says what it waits for.
       </p>
       {readers && !readers.isConducted && <NoConductor />}
     </div>

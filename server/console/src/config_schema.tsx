@@ -1,18 +1,18 @@
 // The schema of a configuration: what is wrong with it, and what it would find wrong with the texts in force.
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import type { Reading } from "./config_api";
+import { check, showFault } from "./config_api";
 import { SchemaDialog } from "./config_dialogs";
 import { TextEditor, useFindings, Verdict } from "./config_editor";
-import type { Reading } from "./config_records";
-import { findFaults, newDocuments, schemaIn, showFault } from "./config_store";
 import { readOnly } from "./settings";
 import { Notice } from "./ui";
 
 /** What somebody has written; until then, the text follows the one in the store. */
 export interface SchemaDraft {
   text: string;
-  /** The mod_revision of the schema that it was written over; empty: there was none. */
-  basedOn: string;
+  /** The schema that it was written over; null: there was none. */
+  basedOn: string | null;
 }
 
 interface SchemaProps {
@@ -22,15 +22,17 @@ interface SchemaProps {
 }
 
 export function SchemaView({ reading, draft, onDraft }: SchemaProps): JSX.Element {
-  const present = schemaIn(reading) ?? "";
+  const present = reading.schema ?? "";
   const [isAsking, setIsAsking] = useState(false);
   const text = draft?.text ?? present;
   const findings = useFindings(
-    async (signal) =>
-      text.trim() === "" ? [] : findFaults(reading.name, reading.document ? newDocuments(reading, {}) : {}, text, signal),
+    (signal) => {
+      const documents = text.trim() === "" ? {} : reading.documents;
+      return check({ reading, documents, format: reading.format, schema: text.trim() === "" ? null : text }, signal);
+    },
     [text, reading],
   );
-  const faults = findings.faults ?? [];
+  const faults = findings.checked?.faults ?? [];
   const broken = faults.filter((fault) => fault.document);
   return (
     <>
@@ -41,7 +43,7 @@ export function SchemaView({ reading, draft, onDraft }: SchemaProps): JSX.Elemen
         {...(readOnly.value
           ? {}
           : {
-              onInput: (now: string) => onDraft({ text: now, basedOn: draft?.basedOn ?? reading.schema?.mod_revision ?? "" }),
+              onInput: (now: string) => onDraft({ text: now, basedOn: draft ? draft.basedOn : reading.schema }),
             })}
       />
       {broken.length > 0 && (

@@ -1,14 +1,13 @@
 // Settings of services: all of them, or one of them, to change it safely.
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { toBytes } from "./bytes";
+import type { List, Reading, Row, Stage, Version } from "./config_api";
+import { readConfiguration, readList, showAuthor } from "./config_api";
 import { GiveUpDialog, RollbackDialog } from "./config_dialogs";
 import { ConfigHistory } from "./config_history";
-import type { List, Row } from "./config_list";
-import { readList } from "./config_list";
+import { nameFault } from "./config_input";
 import { ReadersView } from "./config_readers";
-import type { Reading, Version } from "./config_records";
-import * as records from "./config_records";
-import { readConfiguration } from "./config_store";
 import { ConfigTexts } from "./config_texts";
 import { useFollowing } from "./following";
 import { goTo, linkTo, route } from "./route";
@@ -75,15 +74,14 @@ function ConfigList(): JSX.Element {
           </tbody>
         </table>
       )}
-      {list?.isPart && <Notice mood="info">There are more than can be shown. For one that is not here, type its name.</Notice>}
+      {list?.more && <Notice mood="info">There are more than can be shown. For one that is not here, type its name.</Notice>}
       {isAdding && <NewDialog onClose={() => setIsAdding(false)} />}
     </>
   );
 }
 
 function ListRow({ row }: { row: Row }): JSX.Element {
-  const { name, version, revision, entry, stage, instances } = row;
-  const troubled = instances.filter(({ state }) => state === "rejected" || state === "failing").length;
+  const { name, version, revision, entry, stage, instances, failing } = row;
   return (
     <tr>
       <th scope="row" class="mono break">
@@ -92,7 +90,7 @@ function ListRow({ row }: { row: Row }): JSX.Element {
       <td data-label="In force">
         <span>
           {version ? `version ${version}` : `put by hand at revision ${showCount(revision)}`}
-          {entry && <small class="break"> {[showTime(entry.time), entry.author].filter(Boolean).join(", ")}</small>}
+          {entry && <small class="break"> {[showTime(entry.time), showAuthor(entry)].filter(Boolean).join(", ")}</small>}
         </span>
       </td>
       <td data-label="Why" class="break">
@@ -103,9 +101,9 @@ function ListRow({ row }: { row: Row }): JSX.Element {
       </td>
       <td data-label="Instances">
         <span>
-          {showCount(instances.length)}
-          {!row.isCounted && " or more"}
-          {troubled > 0 && <span class="tag bad">{showCount(troubled)} in trouble</span>}
+          {showCount(instances)}
+          {row.more_instances && " or more"}
+          {failing > 0 && <span class="tag bad">{showCount(failing)} in trouble</span>}
         </span>
       </td>
     </tr>
@@ -121,28 +119,28 @@ function NewDialog({ onClose }: { onClose: () => void }): JSX.Element {
       submit="Write it"
       action={action}
       onSubmit={async () => {
-        if (records.nameFault(name)) throw new Error(records.nameFault(name));
+        if (nameFault(name)) throw new Error(nameFault(name));
         goTo("config", { name });
       }}
       onClose={onClose}
     >
-      <TextField label="Name of the configuration" value={name} onInput={setName} mono required hint="YAML if it ends in .yaml, else JSON" />
+      <TextField label="Name of the configuration" value={name} onInput={setName} mono required hint="An extension such as .yaml or .toml sets the format" />
     </DialogForm>
   );
 }
 
 // ---- One of them. ----
 
-type Question = { kind: "roll back"; version: Version | null } | { kind: "give up"; stage: records.Stage } | null;
+type Question = { kind: "roll back"; version: Version | null } | { kind: "give up"; stage: Stage } | null;
 
 function Configuration({ name }: { name: string }): JSX.Element {
   const places = [
-    ...[records.documentKey, records.schemaKey, records.stageKey, records.logKey].map((key) => ({ key: key(name) })),
-    { key: records.layersPrefix(name), isPrefix: true },
+    ...["config", "config.schema", "config.stage", "config.log"].map((folder) => ({ key: toBytes(`${folder}/${name}`) })),
+    { key: toBytes(`config/${name}@`), isPrefix: true },
   ];
   const [reading, error] = useFollowing(() => readConfiguration(name), places, [name]);
   const [question, setQuestion] = useState<Question>(null);
-  const stage = reading && records.stageUnderWay(reading);
+  const stage = reading?.stage ?? null;
   const mayChange = !readOnly.value;
   const close = (): void => setQuestion(null);
   return (
@@ -152,7 +150,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
           <a href={linkTo("config")}>← All configurations</a>
           <h1 class="mono break">{name}</h1>
         </div>
-        {mayChange && reading?.document && !stage && reading.lastEntry && (
+        {mayChange && reading?.exists && !stage && reading.latest && (
           <button onClick={() => setQuestion({ kind: "roll back", version: null })}>Roll back…</button>
         )}
       </div>
@@ -160,7 +158,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
       {reading && (
         <>
           <InForce reading={reading} />
-          {reading.document && (
+          {reading.exists && (
             <ReadersView name={name} stage={stage} {...(mayChange && stage ? { onGiveUp: () => setQuestion({ kind: "give up", stage }) } : {})} />
           )}
           <ConfigTexts reading={reading} />
@@ -178,15 +176,15 @@ function Configuration({ name }: { name: string }): JSX.Element {
 
 /** What the services have now, and what became of the newest version if that is another one. */
 function InForce({ reading }: { reading: Reading }): JSX.Element {
-  const version = records.versionInForce(reading);
-  const last = reading.lastEntry && records.readEntry(reading.lastEntry);
-  if (reading.document === null) return <Notice mood="info">There is none called so yet. Write its text and publish it.</Notice>;
+  const { version, latest: last } = reading;
+  const layers = Object.keys(reading.documents).length - 1;
+  if (!reading.exists) return <Notice mood="info">There is none called so yet. Write its text and publish it.</Notice>;
   return (
     <>
       <p class="break">
-        {version ? `Version ${version} is in force` : `It was put by hand at revision ${showCount(records.lastChange(reading))}`}
-        {last?.number === version && `: ${[last.reason, last.author, showTime(last.time)].filter(Boolean).join(", ")}`}.
-        {reading.layers.length > 0 && ` It has ${plural(reading.layers.length, "layer")}.`}
+        {version ? `Version ${version} is in force` : `It was put by hand at revision ${showCount(reading.revision)}`}
+        {last?.number === version && `: ${[last.reason, showAuthor(last), showTime(last.time)].filter(Boolean).join(", ")}`}.
+        {layers > 0 && ` It has ${plural(layers, "layer")}.`}
       </p>
       {last?.abandoned && (
         <Notice mood="warn" title={`Version ${last.number} was given up`}>

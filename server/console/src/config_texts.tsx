@@ -1,25 +1,26 @@
 // The document and its layers, as somebody changes them, with what is wrong with them and what a service gets.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import type { Candidate, Checked, Fault, Reading } from "./config_api";
+import { check, showFault } from "./config_api";
 import { PublishDialog } from "./config_dialogs";
 import type { Draft } from "./config_draft";
-import { isYaml, useDraft } from "./config_draft";
+import { useDraft } from "./config_draft";
 import type { Findings } from "./config_editor";
-import { TextEditor, useFindings, Verdict } from "./config_editor";
-import type { Documents, Reading } from "./config_records";
-import { layerOf, nameFault, stageUnderWay, textsIn, versionInForce } from "./config_records";
-import type { Checked, Fault } from "./config_store";
-import { checkTexts, findFaults, schemaIn, showFault } from "./config_store";
+import { TextEditor, useFindings, Verdict, Warnings } from "./config_editor";
+import { FORMATS, layerOf, nameFault } from "./config_input";
 import type { SchemaDraft } from "./config_schema";
 import { SchemaView } from "./config_schema";
 import { indentJson } from "./json_text";
 import { readOnly } from "./settings";
 import { useAction } from "./store";
-import { DialogForm, Failure, Notice, TextField } from "./ui";
+import { DialogForm, Failure, Field, Notice, TextField } from "./ui";
 
 // What no document is called.
 const SCHEMA = "@schema";
 const VALUE = "@value";
+// One object, so that hooks see no change.
+const NO_DOCUMENTS = {};
 
 export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
   const { name } = reading;
@@ -28,17 +29,18 @@ export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
   const [tab, setTab] = useState(name);
   const [dialog, setDialog] = useState<"publish" | "layer" | null>(null);
   const { documents } = draft;
-  const shown: Record<string, string | null> = { ...textsIn(reading), ...draft.texts };
+  const binary = Object.fromEntries(reading.not_utf8.map((document) => [document, null]));
+  const shown: Record<string, string | null> = { ...reading.documents, ...binary, ...draft.texts };
+  const candidate = { reading, documents: documents ?? NO_DOCUMENTS, format: draft.format || (reading.exists ? reading.format : ""), schema: reading.schema };
   const findings = useFindings(
     async (signal) => {
       if (documents === null) throw new Error(draft.fault);
-      return findFaults(name, documents, schemaIn(reading), signal);
+      return check(candidate, signal);
     },
     [documents, draft.fault],
   );
-  const faults = findings.faults ?? [];
-  const isStaged = stageUnderWay(reading) !== null;
-  const mayPublish = draft.isChanged && documents !== null && !draft.isOvertaken && faults.length === 0 && !isStaged;
+  const { faults = [], warnings = [], format = "" } = findings.checked ?? {};
+  const mayPublish = draft.isChanged && documents !== null && !draft.isOvertaken && faults.length === 0;
   return (
     <section
       aria-label="Texts"
@@ -52,7 +54,7 @@ export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
       {tab === SCHEMA ? (
         <SchemaView reading={reading} draft={schemaDraft} onDraft={setSchemaDraft} />
       ) : tab === VALUE ? (
-        <ServiceValue name={name} documents={documents ?? {}} schema={schemaIn(reading)} />
+        <ServiceValue candidate={candidate} />
       ) : (
         <DocumentText
           label={`Text of ${tab}`}
@@ -62,12 +64,14 @@ export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
           onWrite={(text) => draft.write(tab, text)}
         />
       )}
+      {tab !== SCHEMA && <FormatChoice value={candidate.format} inferred={format} onChange={draft.chooseFormat} />}
+      {tab !== SCHEMA && <Warnings warnings={warnings} />}
       {draft.isOvertaken && <Overtaken reading={reading} draft={draft} />}
       {!readOnly.value && tab !== SCHEMA && (
-        <PublishBar draft={draft} findings={findings} isNew={reading.document === null} mayPublish={mayPublish} onPublish={() => setDialog("publish")} />
+        <PublishBar draft={draft} findings={findings} isNew={!reading.exists} mayPublish={mayPublish} onPublish={() => setDialog("publish")} />
       )}
       {dialog === "publish" && documents && (
-        <PublishDialog reading={reading} draft={draft} documents={documents} onClose={() => setDialog(null)} />
+        <PublishDialog reading={reading} draft={draft} documents={documents} warnings={warnings} onClose={() => setDialog(null)} />
       )}
       {dialog === "layer" && (
         <LayerDialog
@@ -75,7 +79,7 @@ export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
           name={name}
           onClose={() => setDialog(null)}
           onDone={(document) => {
-            draft.write(document, isYaml(name) ? "" : "{\n}\n");
+            draft.write(document, (candidate.format || format).startsWith("json") ? "{\n}\n" : "");
             setTab(document);
             setDialog(null);
           }}
@@ -124,8 +128,26 @@ function Tabs({ name, shown, draft, faults, tab, onTab, onLayer }: TabsProps): J
   );
 }
 
+/** The format of the document and its layers. If `value` is empty, a publish infers it. */
+function FormatChoice({ value, inferred, onChange }: { value: string; inferred: string; onChange: (format: string) => void }): JSX.Element {
+  return (
+    <div class="buttons">
+      <Field label="Format">
+        {(id) => (
+          <select id={id} value={value} disabled={readOnly.value} onChange={(event) => onChange(event.currentTarget.value)}>
+            {value === "" && <option value="">{inferred ? `${inferred} (inferred)` : "inferred"}</option>}
+            {FORMATS.map((format) => (
+              <option key={format}>{format}</option>
+            ))}
+          </select>
+        )}
+      </Field>
+    </div>
+  );
+}
+
 function Overtaken({ reading, draft }: { reading: Reading; draft: Draft }): JSX.Element {
-  const version = versionInForce(reading);
+  const { version } = reading;
   return (
     <Notice mood="warn" title="Somebody has changed it while you were writing">
       <p>{version ? `There is version ${version}.` : "It was put by hand."} Your changes are kept here.</p>
@@ -211,7 +233,8 @@ function LayerDialog({ name, known, onClose, onDone }: LayerProps): JSX.Element 
 }
 
 /** The merged value for the layers that somebody chooses, in the order in which they were chosen. */
-function ServiceValue({ name, documents, schema }: { name: string; documents: Documents; schema: string | null }): JSX.Element {
+function ServiceValue({ candidate }: { candidate: Candidate }): JSX.Element {
+  const { documents, format, schema } = candidate;
   const [chosen, setChosen] = useState<string[]>([]);
   const [checked, setChecked] = useState<Checked | null>(null);
   const [error, setError] = useState("");
@@ -224,12 +247,12 @@ function ServiceValue({ name, documents, schema }: { name: string; documents: Do
       setChecked(now);
       setError(why);
     };
-    checkTexts(name, documents, used, schema, ended.signal).then(
+    check(candidate, ended.signal, used).then(
       (now) => finish(now, ""),
       (reason: unknown) => finish(null, String(reason instanceof Error ? reason.message : reason)),
     );
     return () => ended.abort();
-  }, [documents, schema, chosen]);
+  }, [documents, format, schema, chosen]);
   return (
     <div class="value">
       {layers.length > 0 && (

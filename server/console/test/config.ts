@@ -185,25 +185,43 @@ async function addsALayer(page: Page): Promise<void> {
   await page.getByRole("row", { name: /^limits version 11 .*Europe sleeps 3$/ }).waitFor();
 }
 
+/** A change during a rollout needs a confirmation, and ends that rollout. */
+async function makesAnEmergencyChange(page: Page): Promise<void> {
+  await page.getByRole("link", { name: NAME }).click();
+  await write(page, "70");
+  await publish(page, "slowly", { "Steps, %": "50" });
+  await see(page, "Version 12 is being rolled out");
+  await write(page, "1");
+  await press(page, "Publish…");
+  await fill(page, "Reason", "stop the sale");
+  assert.equal(await page.getByRole("button", { name: "Publish", exact: true }).isDisabled(), true);
+  await page.getByRole("checkbox", { name: "This is an emergency change" }).check();
+  await press(page, "Publish");
+  await see(page, "Version 13 is in force");
+  assert.equal(await ctl("config", "get", NAME, "/per_second"), "1\n");
+  assert.match((await versions())[1]!.abandoned, /^emergency change by .*: stop the sale$/);
+  await page.getByRole("link", { name: "← All configurations" }).click();
+}
+
 /** On a phone nothing is wider than the page. */
 async function fitsAPhone(page: Page): Promise<void> {
   await page.setViewportSize({ width: 360, height: 700 });
   await page.getByRole("link", { name: NAME }).click();
-  await see(page, "Version 11 is in force");
+  await see(page, "Version 13 is in force");
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
   await page.getByRole("link", { name: "← All configurations" }).click();
   await page.setViewportSize({ width: 1280, height: 800 });
 }
 
-/** The page that a read-only member serves, which takes no transaction from it. */
+/** The page that a read-only member serves, which takes no transaction or publish from it. */
 async function onlyLooks(page: Page): Promise<void> {
   await page.route("**/console/settings.json", (route) => route.fulfill({ json: { readOnly: true } }));
-  await page.route("**/v3/kv/txn", (route) => route.fulfill({ status: 403, json: { message: "only reads", code: 7 } }));
+  await page.route(/\/v3\/(kv\/txn|config\/(publish|rollback))$/, (route) => route.fulfill({ status: 403, json: { message: "only reads", code: 7 } }));
   await page.reload();
-  await page.getByRole("row", { name: /^limits version 11 / }).getByRole("link").click();
-  await see(page, "Version 11 is in force: Europe sleeps");
+  await page.getByRole("row", { name: /^limits version 13 / }).getByRole("link").click();
+  await see(page, "Version 13 is in force: stop the sale");
   await press(page, "What a service gets");
-  await page.getByLabel("Value", { exact: true }).getByText('"per_second": 6').waitFor();
+  await page.getByLabel("Value", { exact: true }).getByText('"per_second": 1').waitFor();
   for (const name of ["Publish…", "Roll back…", "+ Layer"]) assert.equal(await page.getByRole("button", { name }).count(), 0, name);
   await page.unrouteAll();
 }
@@ -220,7 +238,8 @@ async function meetsAnotherRelease(page: Page): Promise<void> {
 export async function changesConfigurations(browser: Browser): Promise<void> {
   const page = await openPage(browser, 0, "#/config");
   try {
-    for (const step of [writesOne, mendsAFault, rollsOut, rollsBack, addsALayer, fitsAPhone, onlyLooks, meetsAnotherRelease]) await step(page);
+    const changes = [writesOne, mendsAFault, rollsOut, rollsBack, addsALayer, makesAnEmergencyChange];
+    for (const step of [...changes, fitsAPhone, onlyLooks, meetsAnotherRelease]) await step(page);
   } finally {
     for (const child of children) child.kill("SIGKILL");
   }

@@ -1,11 +1,9 @@
 // The parts of the console that need no page. Run by run.ts before all else.
 import assert from "node:assert/strict";
 import { fromHex, hexDump, prefixEnd, readKey, showKey, toBytes, toHex, toText } from "../src/bytes";
-import type { Reading, Version } from "../src/config_records";
-import * as config from "../src/config_records";
+import * as config from "../src/config_input";
 import { aroundChanges, diffLines } from "../src/diff";
 import { indentJson, looksLikeJson } from "../src/json_text";
-import type { KeyValue } from "../src/messages";
 import { parseMetrics, quantileOf, rateOf } from "../src/metrics";
 import { compareNames, showCount, showSize, showSpan } from "../src/words";
 
@@ -74,70 +72,13 @@ function numbersAreForPeople(): void {
   assert.deepEqual(["m10", "M2", "m1", "a"].sort(compareNames), ["a", "m1", "M2", "m10"]);
 }
 
-// ---- Configurations: what client/config's tests ask of the same rules. ----
-
-const kv = (key: string, value: string, revision: number): KeyValue => ({
-  key: btoa(key),
-  value: btoa(value),
-  create_revision: String(revision),
-  mod_revision: String(revision),
-});
-
-function readingOf(more: Partial<Reading>): Reading {
-  return {
-    name: "shop", revision: 20, document: kv("config/shop", "{}", 7), layers: [], schema: null, stage: null,
-    log: kv("config.log/shop", "3", 7), lastEntry: kv("config.log/shop@0000000003", "{}", 7), ...more,
-  };
-}
-
-function handWorkIsFound(): void {
-  assert.equal(config.versionInForce(readingOf({})), 3);
-  const layers = [kv("config/shop@eu", "{}", 9)];
-  assert.equal(config.versionInForce(readingOf({ layers })), 0, "a layer was changed after the publish");
-  assert.equal(config.versionInForce(readingOf({ document: kv("config/shop", "{}", 8) })), 0);
-  assert.equal(config.handWorkTxn(readingOf({}), ""), null);
-  const found = config.handWorkTxn(readingOf({ layers }), "2026-12-22T07:50:33Z")!;
-  assert.equal(atob(found.entry.key), "config.log/shop@0000000004");
-  const kept = config.readEntry(found.entry);
-  assert.deepEqual([kept.documents, kept.by_hand], [{ shop: "{}", "shop@eu": "{}" }, true]);
-  const again = readingOf({ layers, lastEntry: found.entry });
-  assert.equal(config.handWorkTxn(again, ""), null, "it is in the log already");
-  assert.equal(config.nextVersion(again), 5);
-}
-
-function stagesEndWithTheirBase(): void {
-  const version: Version = { number: 4, documents: { shop: "{}" }, author: "ada", time: "", reason: "sale" };
-  const stage = { version, base: 7, percent: 10, below: 1000, steps: [10], bake_s: 5, fail_percent: 5, only: { region: "eu" } };
-  const reading = readingOf({ stage: kv("config.stage/shop", config.writeStage(stage), 12) });
-  assert.deepEqual(config.stageUnderWay(reading), stage);
-  assert.equal(config.stageUnderWay({ ...reading, layers: [kv("config/shop@eu", "{}", 13)] }), null);
-  assert.equal(config.stageUnderWay({ ...reading, document: kv("config/shop", "{}", 13) }), null);
-}
-
-function publishesComparesAllThatWasRead(): void {
-  const reading = readingOf({ layers: [kv("config/shop@eu", "{}", 7), kv("config/shop@us", "{}", 7)] });
-  const documents = { shop: "{}", "shop@eu": "{}" };
-  const { compare, success } = config.versionTxn(reading, { number: 104, documents, author: "", time: "", reason: "" });
-  const keysOf = (all: object[]): string[] => all.map((each) => atob((each as { key: string }).key));
-  assert.deepEqual(keysOf(compare), ["config/shop", "config.schema/shop", "config.stage/shop", "config/shop@eu", "config/shop@us",
-    "config/shop@", "config.log/shop@0000000104"]);
-  const operations = success.map((each) => Object.entries(each)[0]! as [string, { key: string; range_end?: string }]);
-  assert.deepEqual(operations.map(([kind, { key }]) => `${kind.slice(8)} ${atob(key)}`), ["put config/shop",
-    "delete_range config/shop@us", "put config.log/shop", "put config.log/shop@0000000104", "delete_range config.log/shop@0000000000"]);
-  assert.equal(atob(operations[4]![1].range_end!), "config.log/shop@0000000005", "the newest 100 stay");
-}
-
-function layersOutliveTheirDocument(): void {
-  const reading = readingOf({ document: null, layers: [kv("config/shop@eu", "{}", 9)] });
-  const { success } = config.versionTxn(reading, { number: 4, documents: { shop: "{}" }, author: "", time: "", reason: "" });
-  const deleted = success.flatMap((each) => ("request_delete_range" in each ? [each.request_delete_range as { key: string }] : []));
-  assert.deepEqual(deleted.map(({ key }) => atob(key)), ["config/shop@eu"], "else they would change a version that has none");
-}
-
 function onlyDifferencesAreChanges(): void {
-  const present = { shop: "a\r\nb\r\n", "shop@us": "{}", "shop@odd": null };
+  const present = { shop: "a\r\nb\r\n", "shop@us": "{}" };
   const texts = { shop: "a\nb\n", "shop@eu": null, "shop@us": null, "shop@new": "{}" };
   assert.deepEqual(config.changesOf(texts, present), { "shop@us": null, "shop@new": "{}" });
+  const edited = config.changesOf({ shop: "a\nc\n" }, present);
+  assert.deepEqual(edited, { shop: "a\r\nc\r\n" }, "an edit keeps the line ends");
+  assert.deepEqual(config.changesOf(edited, present), edited);
 }
 
 function stepsAndLabelsAreRead(): void {
@@ -149,10 +90,6 @@ function stepsAndLabelsAreRead(): void {
 }
 
 export function checkUnits(): void {
-  handWorkIsFound();
-  stagesEndWithTheirBase();
-  publishesComparesAllThatWasRead();
-  layersOutliveTheirDocument();
   onlyDifferencesAreChanges();
   stepsAndLabelsAreRead();
   keysAreShownAndReadBack();
