@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,11 @@
 #include "conclave/config_store.h"
 
 namespace conclave::config {
+
+// A list of errors or warnings ends after this many, with a note.
+inline constexpr std::size_t kFindingsMax = 50;
+// The limit on the work of validation: the bytes of the document count once for each layer.
+inline constexpr std::size_t kMergedBytesMax = 100'000'000;
 
 struct Candidate {
   std::string name = {};
@@ -26,5 +32,10 @@ struct Findings {
 
 // Checks the total size, the document alone, and the document with each layer.
 Findings CheckCandidate(const Candidate& candidate);
+
+// Returns the validation errors of the document with each list of layers, as a reader merges them.
+// Layers that do not exist are left out. It stops at the limit on work.
+std::vector<Fault> CheckCombinations(const Candidate& candidate,
+                                     const std::set<std::vector<std::string>>& combinations);
 
 }  // namespace conclave::config

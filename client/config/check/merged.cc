@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "client/config/check/sources.h"
+#include "client/config/flags/flag_document.h"
 #include "client/config/flags/flag_set.h"
 #include "client/config/schema/schema.h"
 #include "client/config/text/document.h"
@@ -19,36 +21,22 @@ namespace {
 
 using nlohmann::json;
 
-// The texts of one value, parsed, in the order in which they count.
-struct Source {
-  std::string name;
-  Document document;
-};
-
 // Where a part of the merged value comes from: the last text that has it, or something around it.
-Fault Locate(const std::vector<Source>& sources, const SchemaFault& fault) {
-  const Source* best = &sources.front();
+Fault Locate(const std::vector<const Source*>& sources, const SchemaFault& fault) {
+  const Source* best = sources.front();
   for (std::string pointer = fault.pointer; !pointer.empty(); pointer.resize(pointer.rfind('/'))) {
-    const auto holds = [&](const Source& source) {
-      return source.document.lines.contains(pointer);
+    const auto holds = [&](const Source* source) {
+      return source->document.lines.contains(pointer);
     };
     const auto last = std::find_if(sources.rbegin(), sources.rend(), holds);
     if (last == sources.rend()) continue;
-    best = &*last;
+    best = *last;
     break;
   }
   return {.document = best->name,
           .line = best->document.LineOf(fault.pointer),
           .pointer = fault.pointer,
           .message = fault.message};
-}
-
-bool HasFlags(const json& value) {
-  if (!value.is_object() || !value.contains("flags") || !value["flags"].is_object()) return false;
-  const json& flags = value["flags"];
-  return std::any_of(flags.begin(), flags.end(), [](const json& flag) {
-    return flag.is_object() && flag.contains("variants");
-  });
 }
 
 // What is told as "POINTER: CAUSE", or without a pointer.
@@ -59,26 +47,15 @@ SchemaFault FaultFrom(const absl::Status& status) {
   return {.pointer = text.substr(0, colon), .message = text.substr(colon + 2)};
 }
 
-// Of flags that their readers would refuse.
-std::optional<SchemaFault> FlagFault(const json& value) {
-  const absl::Status status = flags::FlagSet::Parse(value).status();
-  return status.ok() ? std::nullopt : std::optional(FaultFrom(status));
-}
-
-// None: `fault` says why, but for the name of its document.
-std::optional<Schema> SchemaOf(const std::string& text, Fault& fault) {
-  const absl::StatusOr<Document> document = ParseDocument("schema", text);
-  if (!document.ok()) {
-    fault.message = std::string(document.status().message());
-    return std::nullopt;
+void CheckFlags(const std::vector<const Source*>& sources, Merged& merged) {
+  const std::string& name = sources.front()->name;
+  if (flags::IsFlagDocument(name, merged.value)) {
+    const absl::Status status = flags::FlagSet::Parse(merged.value).status();
+    if (!status.ok()) merged.faults.push_back(Locate(sources, FaultFrom(status)));
   }
-  absl::StatusOr<Schema> schema = Schema::Compile(document->value);
-  if (schema.ok()) return *std::move(schema);
-  SchemaFault found = FaultFrom(schema.status());
-  fault.line = document->LineOf(found.pointer);
-  fault.pointer = std::move(found.pointer);
-  fault.message = std::move(found.message);
-  return std::nullopt;
+  for (const flags::Warning& warning : flags::Warnings(name, merged.value)) {
+    merged.warnings.push_back(Locate(sources, {warning.pointer, warning.message}));
+  }
 }
 
 }  // namespace
@@ -105,46 +82,72 @@ std::string TextOf(const std::vector<Fault>& faults) {
   return text;
 }
 
-Merged Merge(const Texts& texts, Checks checks) {
+std::optional<Source> ParseSource(const std::string& name, const std::string& text,
+                                  const std::string& format,
+                                  const std::vector<std::string>& profiles,
+                                  std::vector<Fault>& faults) {
+  absl::StatusOr<Document> document = ParseDocument(name, text, format, profiles);
+  if (document.ok()) return Source{name, *std::move(document)};
+  faults.push_back({.document = name, .message = std::string(document.status().message())});
+  return std::nullopt;
+}
+
+std::optional<Schema> CompileSchema(const std::string& document, const std::string& text,
+                                    std::vector<Fault>& faults) {
+  std::optional<Source> source = ParseSource("schema", text, "", {}, faults);
+  if (!source.has_value()) {
+    faults.back().document = document;
+    return std::nullopt;
+  }
+  absl::StatusOr<Schema> schema = Schema::Compile(source->document.value);
+  if (schema.ok()) return *std::move(schema);
+  source->name = document;
+  faults.push_back(Locate({&*source}, FaultFrom(schema.status())));
+  return std::nullopt;
+}
+
+Merged MergeSources(const std::vector<const Source*>& sources, const std::optional<Schema>& schema,
+                    Checks checks) {
   Merged merged;
-  std::vector<Source> sources;
-  const auto parse = [&](const std::string& name, const std::string& text) {
-    absl::StatusOr<Document> document = ParseDocument(name, text, texts.format);
-    if (!document.ok()) {
-      merged.faults.push_back(
-          {.document = name, .message = std::string(document.status().message())});
-      return;
-    }
-    sources.push_back({name, *std::move(document)});
-  };
-  parse(texts.name, texts.document);
-  for (const auto& [layer, text] : texts.layers) parse(texts.name + "@" + layer, text);
-  if (!merged.faults.empty()) return merged;
-  merged.value = sources.front().document.value;
+  merged.value = sources.front()->document.value;
   for (std::size_t i = 1; i < sources.size(); ++i) {
-    merged.value.merge_patch(sources[i].document.value);
+    merged.value.merge_patch(sources[i]->document.value);
   }
-  if (checks == Checks::kSchemaAndFlags && HasFlags(merged.value)) {
-    if (const std::optional<SchemaFault> fault = FlagFault(merged.value)) {
-      merged.faults.push_back(Locate(sources, *fault));
-    }
-  }
-  if (!texts.schema.has_value() || SEEDED_BUG(kConfigSchemaIgnored)) return merged;
-  Fault of_schema{.document = "the schema of " + texts.name};
-  const std::optional<Schema> schema = SchemaOf(*texts.schema, of_schema);
-  if (!schema.has_value()) {
-    merged.faults.push_back(std::move(of_schema));
-    return merged;
-  }
+  if (checks == Checks::kSchemaAndFlags) CheckFlags(sources, merged);
+  if (!schema.has_value() || SEEDED_BUG(kConfigSchemaIgnored)) return merged;
   for (const SchemaFault& fault : schema->Check(merged.value)) {
     merged.faults.push_back(Locate(sources, fault));
   }
   return merged;
 }
 
+Merged Merge(const Texts& texts, Checks checks) {
+  Merged failed;
+  std::vector<std::string> profiles;
+  profiles.reserve(texts.layers.size());
+  for (const auto& [layer, text] : texts.layers) profiles.push_back(layer);
+  std::vector<std::optional<Source>> parsed;
+  parsed.push_back(ParseSource(texts.name, texts.document, texts.format, profiles, failed.faults));
+  for (const auto& [layer, text] : texts.layers) {
+    parsed.push_back(
+        ParseSource(texts.name + "@" + layer, text, texts.format, profiles, failed.faults));
+  }
+  if (!failed.faults.empty()) return failed;
+  std::optional<Schema> schema;
+  if (texts.schema.has_value()) {
+    schema = CompileSchema("the schema of " + texts.name, *texts.schema, failed.faults);
+    if (!schema.has_value()) return failed;
+  }
+  std::vector<const Source*> sources;
+  sources.reserve(parsed.size());
+  for (const std::optional<Source>& source : parsed) sources.push_back(&*source);
+  return MergeSources(sources, schema, checks);
+}
+
 std::optional<Fault> FaultOfSchema(const std::string& text) {
-  Fault fault{.document = "the schema"};
-  return SchemaOf(text, fault).has_value() ? std::nullopt : std::optional(std::move(fault));
+  std::vector<Fault> faults;
+  if (CompileSchema("the schema", text, faults).has_value()) return std::nullopt;
+  return std::move(faults.front());
 }
 
 }  // namespace conclave::config

@@ -30,7 +30,8 @@ std::string TextOf(const std::vector<Fault>& faults);
 
 struct Merged {
   nlohmann::json value = {};
-  std::vector<Fault> faults = {};  // if there are any, the value is of no use
+  std::vector<Fault> faults = {};    // if there are any, the value is of no use
+  std::vector<Fault> warnings = {};  // likely mistakes in flags
 };
 
 // Readers cannot know what a document is for. Who publishes one with flags in flagd's format is
