@@ -47,6 +47,7 @@ conclave_script_test(services LABELS e2e load COMMAND services/run.py ${server} 
 conclave_script_test(services_following LABELS e2e COMMAND services/following.py ${server} ${ctl} ${driver})
 conclave_script_test(dynamic_config LABELS e2e COST 30
   COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
+conclave_script_test(config_commands LABELS e2e COMMAND config/commands_test.py ${server} ${ctl})
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
 
 # ---- tier 2 ----

@@ -55,6 +55,7 @@ conclave_library(conclave_ctl
     auth_commands.cc check_commands.cc cluster_commands.cc completion_command.cc context_commands.cc hold_commands.cc key_commands.cc
     lease_commands.cc maintenance_commands.cc manual.cc member_commands.cc migrate_command.cc mirror_command.cc run_tool.cc snapshot_commands.cc tool.cc top_command.cc txn_command.cc
     wait_for_hold.cc watch_command.cc
+    config/apply.cc config/delete.cc config/folder.cc config/grant.cc config/list.cc config/stored.cc config/validate.cc
   APART  # their classes are named like those of the key commands
     config/changing_command.cc
     config/edit.cc

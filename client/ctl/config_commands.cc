@@ -4,12 +4,12 @@
 #include <optional>
 
 #include "absl/strings/str_split.h"
-#include "client/config/check/merged.h"
-#include "client/config/text/diff.h"
-#include "client/config/text/document.h"
+#include "client/config/keys.h"
+#include "client/config/text/format.h"
 #include "client/ctl/command.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
 
@@ -35,16 +35,6 @@ std::int64_t VersionOf(std::string_view word) {
   return *number;
 }
 
-ConfigLogEntry FindVersion(const ConfigStore& store, const std::string& name, std::int64_t number) {
-  const auto history = store.Log(name, 0).Wait();
-  if (!history.ok()) FailConfig(history.status());
-  for (const ConfigLogEntry& version : *history) {
-    if (version.number == number) return version;
-  }
-  throw Failure(kError, fmt::format("{} has no version {}", name, number),
-                fmt::format("`conclavectl config history {}` lists them.", name));
-}
-
 template <typename Json>
 const Json& At(const Json& value, const std::string& pointer) {
   try {
@@ -66,28 +56,28 @@ class Get : public Command {
       throw Failure(kBadArguments, "config get takes a name and perhaps a /POINTER");
     }
     const bool wants_json = WantsJson(tool);
-    const ConfigStore store(tool.client());
-    ConfigDetails contents;
-    if (version_ > 0) {
-      ConfigLogEntry entry = FindVersion(store, words[0], version_);
-      if (!entry.documents.contains(words[0])) {
-        throw Failure(kError, fmt::format("version {} of {} has no document", version_, words[0]));
-      }
-      contents.documents = std::move(entry.documents);
-      contents.format = std::move(entry.format);
-    } else {
-      contents = ReadConfig(store, words[0]);
+    const std::string& document = words[0];
+    const auto [name, layer] = config::SplitLayer(document);
+    if (document != name && !layers_.empty()) {
+      throw Failure(kBadArguments, "--layers needs the name of a document, not of a layer");
     }
-    const std::string& document = contents.documents.at(words[0]);
+    const ConfigLogEntry contents = Read(tool, name);
+    if (!contents.documents.contains(document)) {
+      throw Failure(kError, NoSuchLayer(name, layer, contents.documents));
+    }
     if (words.size() == 1 && layers_.empty() && !wants_json) {
-      PrintText(document);
+      PrintText(contents.documents.at(document));
       return kDone;
     }
     const std::vector<std::string> layers = absl::StrSplit(layers_, ',', absl::SkipEmpty());
-    const json whole = ValueOf(words[0], contents.documents, layers, std::nullopt, contents.format);
+    for (const std::string& each : layers) {
+      if (contents.documents.contains(name + "@" + each)) continue;
+      Warn(NoSuchLayer(name, each, contents.documents));
+    }
+    const json whole = ValueOf(document, contents.documents, layers, std::nullopt, contents.format);
     const json& value = words.size() == 2 ? At(whole, words[1]) : whole;
     if (value.is_string() && !wants_json) {
-      PrintText(value.get<std::string>() + "\n");
+      PrintText(value.get<std::string>() + (contents.format == config::kTextFormat ? "" : "\n"));
     } else {
       PrintJson(value);
     }
@@ -95,6 +85,16 @@ class Get : public Command {
   }
 
  private:
+  ConfigLogEntry Read(Tool& tool, const std::string& name) const {
+    if (version_ == 0) {
+      ConfigDetails details = ReadConfig(ConfigStore(tool.client()), name);
+      return {{.documents = std::move(details.documents)}, std::move(details.format)};
+    }
+    ConfigLogEntry entry = ReadVersion(tool.client(), name, VersionOf(std::to_string(version_)));
+    if (entry.documents.contains(name)) return entry;
+    throw Failure(kError, fmt::format("version {} of {} has no document", version_, name));
+  }
+
   std::string layers_;
   std::int64_t version_ = 0;
 };
@@ -117,44 +117,6 @@ class Rollback : public ChangingCommand {
   }
 };
 
-class Validate : public Command {
- public:
-  void AddFlags(Flags& flags) override {
-    flags.Text("--schema", schema_, "check them with the schema in this file, without a server");
-  }
-  int Run(Tool& tool, const Words& all) override {
-    const std::vector<std::string> words = all.All();
-    if (words.empty()) throw Failure(kBadArguments, "config validate takes files");
-    std::optional<std::string> schema;
-    if (!schema_.empty()) schema = ReadTextFile(schema_);
-    std::string faults;
-    for (const std::string& word : words) {
-      const auto [name, file] = NameAndFile(word);
-      config::Texts texts{.name = file, .document = ReadTextFile(file), .schema = schema};
-      // The format follows from the document's name, faults are told by the file's.
-      if (config::IsYaml(name) != config::IsYaml(file)) texts.name = name;
-      if (schema_.empty()) texts.schema = SchemaOf(tool, name);
-      for (const config::Fault& fault :
-           config::Merge(texts, config::Checks::kSchemaAndFlags).faults) {
-        faults += (faults.empty() ? "" : "\n") + Visible(config::TextOf(fault));
-      }
-    }
-    if (!faults.empty()) throw Failure(kInvalidInput, faults);
-    return kDone;
-  }
-
- private:
-  // The store's, if there is a server and it has one.
-  static std::optional<std::string> SchemaOf(Tool& tool, const std::string& name) {
-    const auto contents = ConfigStore(tool.client()).Read(name.substr(0, name.find('@'))).Wait();
-    if (contents.ok()) return contents->schema;
-    if (absl::IsNotFound(contents.status())) return std::nullopt;
-    FailConfig(contents.status());
-  }
-
-  std::string schema_;
-};
-
 class Diff : public Command {
  public:
   int Run(Tool& tool, const Words& all) override {
@@ -162,48 +124,60 @@ class Diff : public Command {
     if (words.empty() || words.size() > 3) {
       throw Failure(kBadArguments, "config diff takes a name, and two versions, one, or a file");
     }
-    const ConfigStore store(tool.client());
-    const std::string& name = words[0];
-    const ConfigContents now = ReadConfig(store, name);
+    const Client& client = tool.client();
+    const std::string name = config::SplitLayer(words[0]).name;
     if (words.size() == 2 && !NumberOf(words[1]).has_value()) {
-      return Compare({{name, now.documents.at(name)}}, "in the store",
-                     {{name, ReadTextFile(words[1])}}, words[1]);
+      return CompareFile(ReadConfig(ConfigStore(client), name), words[0], words[1]);
     }
-    std::int64_t from = words.size() > 1 ? VersionOf(words[1]) : 0;
-    if (from == 0) from = VersionBefore(store, name, now.version);
-    const ConfigVersion before = FindVersion(store, name, from);
-    const std::string label = fmt::format("version {}", from);
-    if (words.size() < 3) return Compare(before.documents, label, now.documents, "now");
-    const ConfigVersion after = FindVersion(store, name, VersionOf(words[2]));
-    return Compare(before.documents, label, after.documents, "version " + words[2]);
+    ConfigLogEntry after =
+        words.size() == 3 ? ReadVersion(client, name, VersionOf(words[2])) : Present(client, name);
+    ConfigLogEntry before = words.size() > 1 ? ReadVersion(client, name, VersionOf(words[1]))
+                                             : ReadVersionBefore(client, name, after.number);
+    if (words[0] != name) {
+      if (!before.documents.contains(words[0]) && !after.documents.contains(words[0])) {
+        throw Failure(kError,
+                      NoSuchLayer(name, config::SplitLayer(words[0]).layer, after.documents));
+      }
+      const auto other = [&](const auto& each) { return each.first != words[0]; };
+      std::erase_if(before.documents, other);
+      std::erase_if(after.documents, other);
+    }
+    std::string text =
+        DiffTexts(before.documents, fmt::format("version {}", before.number), after.documents,
+                  words.size() == 3 ? "version " + words[2] : "now");
+    if (before.format != after.format && !before.format.empty() && !after.format.empty()) {
+      text += fmt::format("The format of {} changed from {} to {}\n", name, before.format,
+                          after.format);
+    }
+    return Show(text);
   }
 
  private:
-  static std::int64_t VersionBefore(const ConfigStore& store, const std::string& name,
-                                    std::int64_t present) {
-    const auto history = store.History(name, 0).Wait();
-    if (!history.ok()) FailConfig(history.status());
-    for (const ConfigVersion& version : *history) {
-      if (version.abandoned.empty() && (present == 0 || version.number < present)) {
-        return version.number;
-      }
+  // Returns what is in force. Its number is 0 if it was changed by hand.
+  static ConfigLogEntry Present(const Client& client, const std::string& name) {
+    auto details = ConfigStore(client).ReadDetails(name).Wait();
+    if (details.ok()) {
+      return {{.number = details->version, .documents = details->documents}, details->format};
     }
-    throw Failure(kError, name + " has no earlier version");
+    if (!absl::IsNotFound(details.status())) FailConfig(details.status());
+    const std::int64_t last = config::LastPublished(ReadStored(client, name));
+    if (last == 0) FailConfig(details.status());
+    return {{.number = ReadVersion(client, name, last).documents.empty() ? last : 0}};
   }
 
-  static int Compare(const ConfigTexts& before, const std::string& before_label,
-                     const ConfigTexts& after, const std::string& after_label) {
-    ConfigTexts names = before;
-    names.insert(after.begin(), after.end());
-    std::string text;
-    for (const auto& [name, unused] : names) {
-      const auto of = [&name = name](const ConfigTexts& texts) {
-        const auto found = texts.find(name);
-        return found == texts.end() ? std::string() : found->second;
-      };
-      text += config::DiffLines(of(before), of(after), fmt::format("{} ({})", name, before_label),
-                                fmt::format("{} ({})", name, after_label));
+  // A file that is named after a layer of the document is compared with that layer.
+  static int CompareFile(const ConfigDetails& now, std::string document, const std::string& file) {
+    const std::string named = NameOfFile(file.substr(file.rfind('/') + 1));
+    if (named.starts_with(document + "@")) document = named;
+    ConfigTexts stored;
+    if (const auto found = now.documents.find(document); found != now.documents.end()) {
+      stored.insert(*found);
     }
+    return Show(
+        DiffTexts(stored, "in the store", {{document, ReadTextFile(file, now.format)}}, file));
+  }
+
+  static int Show(const std::string& text) {
     PrintText(text);
     return text.empty() ? kDone : kDifferent;
   }
@@ -218,22 +192,34 @@ class History : public Command {
     const std::vector<std::string> words = all.All();
     if (words.size() != 1) throw Failure(kBadArguments, "config history takes a name");
     const bool wants_json = WantsJson(tool);
-    const auto history = ConfigStore(tool.client()).History(words[0], limit_).Wait();
+    if (limit_ < 0)
+      throw Failure(kBadArguments, "--limit takes a number of versions, or 0 for all");
+    const ConfigStore store(tool.client());
+    const auto history = store.Log(words[0], limit_).Wait();
     if (!history.ok()) FailConfig(history.status());
+    if (history->empty()) ReadConfig(store, words[0]);  // fails unless it was put by hand
     json list = json::array();
-    std::vector<std::vector<std::string>> rows{{"VERSION", "TIME", "AUTHOR", "REASON"}};
-    for (const ConfigVersion& version : *history) {
+    std::vector<std::vector<std::string>> rows{{"VERSION", "TIME", "AUTHOR", "USER", "REASON"}};
+    bool users = false;
+    for (std::size_t i = 0; i < history->size(); ++i) {
+      const ConfigLogEntry& version = (*history)[i];
       list.push_back({{"version", version.number},
                       {"time", version.time},
                       {"author", version.author},
+                      {"user", version.user},
                       {"reason", version.reason},
+                      {"format", version.format},
                       {"restores", version.restores},
                       {"abandoned", version.abandoned},
+                      {"deleted", IsDeletion(version)},
                       {"by_hand", version.by_hand}});
-      std::string reason = version.by_hand ? "put by hand" : version.reason;
-      if (version.restores != 0) reason += fmt::format(" [restores {}]", version.restores);
-      if (!version.abandoned.empty()) reason += fmt::format(" [given up: {}]", version.abandoned);
-      rows.push_back({std::to_string(version.number), version.time, version.author, reason});
+      const bool oldest = i + 1 == history->size();
+      rows.push_back({std::to_string(version.number), version.time, version.author, version.user,
+                      ReasonOf(version, oldest ? "" : (*history)[i + 1].format)});
+      users = users || !version.user.empty();
+    }
+    for (std::vector<std::string>& row : rows) {
+      if (!users) row.erase(row.end() - 2);
     }
     if (wants_json) {
       PrintJson(list);
@@ -244,6 +230,22 @@ class History : public Command {
   }
 
  private:
+  // An entry that cannot be parsed has no documents either, but it has no time.
+  static bool IsDeletion(const ConfigLogEntry& version) {
+    return version.documents.empty() && !version.time.empty();
+  }
+
+  static std::string ReasonOf(const ConfigLogEntry& version, const std::string& format_before) {
+    std::string reason = version.by_hand ? "put by hand" : version.reason;
+    if (IsDeletion(version)) reason += " [deleted]";
+    if (version.restores != 0) reason += fmt::format(" [restores {}]", version.restores);
+    if (!version.abandoned.empty()) reason += fmt::format(" [given up: {}]", version.abandoned);
+    if (!version.format.empty() && version.format != format_before) {
+      reason += fmt::format(" [format {}]", version.format);
+    }
+    return reason;
+  }
+
   std::int64_t limit_ = 20;
 };
 
@@ -255,7 +257,13 @@ std::vector<CommandEntry> ConfigCommands() {
       {"config set", "<name> </pointer> <value>", "Changes one value of a document", MakeConfigSet},
       {"config edit", "<name>", "Changes a document in an editor", MakeConfigEdit},
       {"config validate", "<file> ...", "Checks documents before they are published",
-       Make<Validate>},
+       MakeConfigValidate},
+      {"config apply", "<path>", "Publishes a folder atomically and shows the differences",
+       MakeConfigApply},
+      {"config list", "[prefix]", "Lists configurations with their layers and versions",
+       MakeConfigList},
+      {"config delete", "<name> ...", "Deletes configurations or layers", MakeConfigDelete},
+      {"config grant", "<name>", "Lets roles read or change a configuration", MakeConfigGrant},
       {"config publish", "<file> ...", "Publishes documents, at once or step by step",
        MakeConfigPublish},
       {"config diff", "<name> [version [version] | file]", "Shows what has changed", Make<Diff>},

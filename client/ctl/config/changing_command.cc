@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <set>
 #include <utility>
 
+#include "client/config/check/candidate.h"
+#include "client/config/keys.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
@@ -38,15 +41,61 @@ std::string TextOfResult(const ConfigResult& result) {
   return text + "\n";
 }
 
+// Returns the lists of two or more existing layers that running readers report.
+std::set<std::vector<std::string>> CombinationsInUse(const Client& client,
+                                                     const ConfigResult& result) {
+  std::set<std::vector<std::string>> combinations;
+  const auto reports = client.List(Keys::Prefix(config::ReportsPrefix(result.name))).Wait();
+  if (!reports.ok()) return combinations;  // a publisher needs no permission for reports
+  for (const KeyValue& pair : reports->pairs) {
+    const auto report = nlohmann::json::parse(pair.value, nullptr, /*allow_exceptions=*/false);
+    if (!report.contains("layers")) continue;
+    std::vector<std::string> layers;
+    for (const nlohmann::json& layer : report["layers"]) {
+      if (layer.is_string() &&
+          result.after.contains(result.name + "@" + layer.get<std::string>())) {
+        layers.push_back(layer.get<std::string>());
+      }
+    }
+    if (layers.size() > 1) combinations.insert(std::move(layers));
+  }
+  return combinations;
+}
+
+void WarnOfCombinations(const Client& client, const ConfigUpdate& update,
+                        const ConfigResult& result) {
+  if (result.after.size() <= 2 || (!result.changed && !result.schema_changed)) return;
+  const std::set<std::vector<std::string>> combinations = CombinationsInUse(client, result);
+  if (combinations.empty()) return;
+  config::Candidate candidate{
+      .name = result.name, .documents = result.after, .format = result.format};
+  if (const auto schema = update.schemas.find(result.name); schema != update.schemas.end()) {
+    candidate.schema = schema->second;
+  } else if (const auto stored = client.Get(config::SchemaKey(result.name)).Wait();
+             stored.ok() && stored->has_value()) {
+    candidate.schema = (*stored)->value;
+  }
+  for (const config::Fault& fault : config::CheckCombinations(candidate, combinations)) {
+    Warn("a running reader will reject this version: " + config::TextOf(fault));
+  }
+}
+
 }  // namespace
+
+void ChangingCommand::PrintWarnings(Tool& tool, const ConfigUpdate& update,
+                                    const std::vector<ConfigResult>& results) {
+  for (const ConfigResult& result : results) {
+    for (const std::string& warning : result.warnings) Warn(warning);
+    WarnOfCombinations(tool.client(), update, result);
+  }
+}
 
 std::vector<ConfigResult> ChangingCommand::Apply(Tool& tool, ConfigUpdate update) {
   WantsJson(tool);  // rejects another output format before anything is written
+  const ConfigUpdate schemas{.schemas = update.schemas};
   auto results = ConfigStore(tool.client()).Apply(std::move(update)).Wait();
   if (!results.ok()) FailConfig(results.status());
-  for (const ConfigResult& result : *results) {
-    for (const std::string& warning : result.warnings) Warn(warning);
-  }
+  PrintWarnings(tool, schemas, *results);
   return *std::move(results);
 }
 

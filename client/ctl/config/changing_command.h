@@ -17,6 +17,11 @@ class ChangingCommand : public Command {
     flags.Switch("--emergency", emergency_, "abandon a rollout in progress instead of failing");
   }
 
+  // Prints the warnings of the results, and warns if a running reader combines layers that are
+  // invalid together.
+  static void PrintWarnings(Tool& tool, const ConfigUpdate& update,
+                            const std::vector<ConfigResult>& results);
+
  protected:
   void AddLogFlags(Flags& flags) {
     flags.Text("-m,--message", reason_, "why, for the log");

@@ -8,6 +8,12 @@
 
 namespace conclave::ctl {
 
+std::unique_ptr<Command> MakeConfigApply();     // apply.cc
+std::unique_ptr<Command> MakeConfigDelete();    // delete.cc
+std::unique_ptr<Command> MakeConfigGrant();     // grant.cc
+std::unique_ptr<Command> MakeConfigList();      // list.cc
+std::unique_ptr<Command> MakeConfigValidate();  // validate.cc
+
 std::unique_ptr<Command> MakeConfigEdit();     // edit.cc
 std::unique_ptr<Command> MakeConfigPublish();  // publish.cc
 std::unique_ptr<Command> MakeConfigConduct();

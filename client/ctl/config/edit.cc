@@ -12,6 +12,7 @@
 #include <fstream>
 #include <iostream>
 
+#include "client/config/keys.h"
 #include "client/config/text/diff.h"
 #include "client/config/text/document.h"
 #include "client/config/text/format.h"
@@ -25,7 +26,7 @@ namespace {
 // A file that only its owner can read; it goes unless it is kept.
 class Draft {
  public:
-  Draft(const std::string& name, std::string_view text) {
+  Draft(const std::string& name, std::string_view format, std::string_view text) {
     std::string folder = (std::filesystem::temp_directory_path() / "conclavectl.XXXXXX").string();
     if (mkdtemp(folder.data()) == nullptr) {
       throw Failure(kIo, fmt::format("{}: {}", folder, std::strerror(errno)));
@@ -33,9 +34,13 @@ class Draft {
     folder_ = folder;
     // Editors choose their colours by the ending.
     std::string file = name.substr(name.rfind('/') + 1);
-    if (!config::IsYaml(name)) file += ".json";
+    if (config::FormatOfExtension(file.substr(file.find('@') + 1)) != format) {
+      file += fmt::format(".{}", format == config::kTextFormat ? "txt" : format);
+    }
     path_ = folder_ / file;
-    std::ofstream(path_, std::ios::binary) << text;
+    if (!(std::ofstream(path_, std::ios::binary) << text << std::flush)) {
+      throw Failure(kIo, fmt::format("cannot write {}: {}", path(), std::strerror(errno)));
+    }
   }
   ~Draft() {
     std::error_code ignored;
@@ -45,7 +50,10 @@ class Draft {
   Draft& operator=(const Draft&) = delete;
 
   std::string path() const { return path_.string(); }
-  void Keep() { kept_ = true; }
+  void Keep() {
+    kept_ = true;
+    PrintError("Your text is in {}\n", path());
+  }
 
  private:
   std::filesystem::path folder_;
@@ -83,6 +91,7 @@ class Edit : public ChangingCommand {
   void AddFlags(Flags& flags) override {
     ChangingCommand::AddFlags(flags);
     flags.Switch("-y,--yes", yes_, "publish without a question");
+    flags.Text("--format", format_, kFormatHelp);
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -90,83 +99,76 @@ class Edit : public ChangingCommand {
     if (words.size() != 1) throw Failure(kBadArguments, "config edit takes a name");
     WantsJson(tool);
     const std::string& document = words[0];
-    const std::string name = document.substr(0, document.find('@'));
+    const std::string name = config::SplitLayer(document).name;
     const ConfigStore store(tool.client());
-    const auto contents = store.ReadDetails(name).Wait();
-    if (!contents.ok() && !(absl::IsNotFound(contents.status()) && document == name)) {
-      FailConfig(contents.status());
+    auto contents = store.ReadDetails(name).Wait();
+    if (absl::IsNotFound(contents.status()) && document == name) {
+      contents = ConfigDetails{{}, std::string(config::InferFormat(name, ""))};
     }
-    ConfigTexts documents;
-    if (contents.ok()) documents = contents->documents;
-    const auto found = documents.find(document);
-    const std::string format = contents.ok() ? contents->format : "";
-    const bool json = format.empty() ? config::InferFormat(name, "") == config::kJsonFormat
-                                     : format.starts_with(config::kJsonFormat);
-    const std::string before = found != documents.end() ? found->second : json ? "{\n}\n" : "";
-    Draft draft(document, before);
-    while (true) {
-      RunEditor(draft.path());
-      std::string faults;
-      try {
-        documents[document] = ReadTextFile(draft.path());
-        const std::optional<std::string> schema = contents.ok() ? contents->schema : std::nullopt;
-        static_cast<void>(ValueOf(
-            name, documents, LayersOf(document), schema,
-            contents.ok() ? format : std::string(config::InferFormat(name, documents[name]))));
-      } catch (const Failure& failure) {
-        faults = failure.what();
+    if (!contents.ok()) FailConfig(contents.status());
+    ConfigUpdate update = Update();
+    update.based_on[name] = contents->revision;
+    std::string format = contents->format;
+    if (format.empty()) format = config::IsYaml(name) ? config::kYamlFormat : config::kJsonFormat;
+    const bool reformatted = !format_.empty() && format_ != format;
+    if (!format_.empty()) {
+      if (const absl::Status status = config::CheckFormat(format_); !status.ok()) {
+        throw Failure(kBadArguments, std::string(status.message()));
       }
-      if (faults.empty()) break;
-      PrintError("{}\n", faults);
-      if (yes_ || !Ask("Edit it again?", true)) {
-        draft.Keep();
-        throw Failure(kInvalidInput, "nothing was published", "Your text is in " + draft.path());
-      }
+      format = update.formats[name] = format_;
     }
-    return Publish(tool, store, document, before, documents[document],
-                   contents.ok() ? contents->revision : 0, draft);
+    const auto found = contents->documents.find(document);
+    std::string before = format.starts_with(config::kJsonFormat) ? "{\n}\n" : "";
+    if (found != contents->documents.end()) before = found->second;
+    Draft draft(document, format, before);
+    try {
+      const std::string now = EditUntilValid(store, draft, document, format, update);
+      const std::string diff =
+          config::DiffLines(before, now, document + " (in the store)", document);
+      if (diff.empty() && !reformatted) {
+        PrintError("Nothing has changed.\n");
+        return kDone;
+      }
+      if (!yes_) Confirm(diff, update.change.reason);
+      return Report(tool, Apply(tool, std::move(update)).front());
+    } catch (const Failure&) {
+      draft.Keep();
+      throw;
+    }
   }
 
  private:
-  static std::vector<std::string> LayersOf(const std::string& document) {
-    const std::size_t at = document.find('@');
-    if (at == std::string::npos) return {};
-    return {document.substr(at + 1)};
+  // Runs the editor until a publish would accept the text. Puts it into `update` and returns it.
+  std::string EditUntilValid(const ConfigStore& store, const Draft& draft,
+                             const std::string& document, const std::string& format,
+                             ConfigUpdate& update) const {
+    while (true) {
+      RunEditor(draft.path());
+      try {
+        update.texts[document] = ReadTextFile(draft.path(), format);
+        ConfigUpdate trial = update;
+        trial.dry_run = true;
+        const absl::Status status = store.Apply(std::move(trial)).Wait().status();
+        if (!status.ok()) FailConfig(status);
+        return *update.texts[document];
+      } catch (const Failure& failure) {
+        if (failure.status() != kInvalidInput) throw;
+        PrintError("{}\n", failure.what());
+      }
+      if (yes_ || !Ask("Edit it again?", true))
+        throw Failure(kInvalidInput, "nothing was published");
+    }
   }
 
-  int Publish(const Tool& tool, const ConfigStore& store, const std::string& document,
-              const std::string& before, const std::string& now, std::int64_t based_on,
-              Draft& draft) const {
-    const std::string diff = config::DiffLines(before, now, document + " (in the store)", document);
-    if (diff.empty()) {
-      PrintError("Nothing has changed.\n");
-      return kDone;
-    }
-    ConfigChange change = Update().change;
-    change.based_on = based_on;
-    if (!yes_) {
-      PrintText(diff);
-      if (!Ask("Publish this?", false)) {
-        draft.Keep();
-        throw Failure(kError, "nothing was published", "Your text is in " + draft.path());
-      }
-      if (change.reason.empty()) {
-        PrintError("Why? ");
-        std::getline(std::cin, change.reason);
-      }
-    }
-    ConfigUpdate update = Update();
-    update.texts[document] = now;
-    update.change = change;
-    const auto versions = store.Apply(std::move(update)).Wait();
-    if (!versions.ok()) {
-      draft.Keep();
-      PrintError("Your text is in {}\n", draft.path());
-      FailConfig(versions.status());
-    }
-    return Report(tool, versions->front());
+  static void Confirm(const std::string& diff, std::string& reason) {
+    PrintText(diff);
+    if (!Ask("Publish this?", false)) throw Failure(kError, "nothing was published");
+    if (!reason.empty()) return;
+    PrintError("Why? ");
+    std::getline(std::cin, reason);
   }
 
+  std::string format_;
   bool yes_ = false;
 };
 

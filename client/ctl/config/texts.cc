@@ -12,6 +12,7 @@
 #include <cstring>
 #include <memory>
 
+#include "absl/strings/str_split.h"
 #include "client/config/check/merged.h"
 #include "client/config/keys.h"
 #include "client/config/text/document.h"
@@ -45,7 +46,7 @@ std::string ReadBytes(std::FILE* file, const std::string& path) {
 
 }  // namespace
 
-std::string ReadTextFile(const std::string& path) {
+std::string ReadTextFile(const std::string& path, std::string_view format) {
   std::string bytes;
   if (path == "-") {
     bytes = ReadBytes(stdin, path);
@@ -55,7 +56,7 @@ std::string ReadTextFile(const std::string& path) {
     if (file == nullptr) throw Failure(kIo, fmt::format("{}: {}", path, std::strerror(errno)));
     bytes = ReadBytes(file.get(), path);
   }
-  absl::StatusOr<std::string> text = config::TextOfFile(bytes);
+  absl::StatusOr<std::string> text = config::TextOfFile(bytes, format);
   if (text.ok()) return *std::move(text);
   const bool binary = config::EncodingOf(bytes).unit == 1 && bytes.find('\0') != std::string::npos;
   throw Failure(kInvalidInput, fmt::format("{}: {}{}", path, binary ? "the file is binary: " : "",
@@ -104,7 +105,8 @@ std::map<std::string, std::string> AddFiles(const std::vector<std::string>& word
     if (file == "-" && std::exchange(read_input, true)) {
       throw Failure(kBadArguments, "only one document can come from the standard input");
     }
-    std::string text = ReadTextFile(file);
+    std::string text = ReadTextFile(
+        file, format.empty() ? config::FormatOfExtension(name) : std::string_view(format));
     if (file == word) name = NameOfFile(file.substr(file.rfind('/') + 1), text);
     if (const auto [other, added] = files.emplace(name, file); !added) {
       throw Failure(kBadArguments,
@@ -114,6 +116,18 @@ std::map<std::string, std::string> AddFiles(const std::vector<std::string>& word
     if (!format.empty()) update.formats[config::SplitLayer(name).name] = format;
   }
   return files;
+}
+
+absl::Status WithFileNames(const absl::Status& status,
+                           const std::map<std::string, std::string>& files) {
+  if (!absl::IsInvalidArgument(status)) return status;
+  std::vector<std::string> lines = absl::StrSplit(status.message(), '\n');
+  for (std::string& line : lines) {
+    const auto file = files.find(line.substr(0, line.find(':')));
+    if (file != files.end() && file->second != "-")
+      line.replace(0, file->first.size(), file->second);
+  }
+  return absl::InvalidArgumentError(fmt::format("{}", fmt::join(lines, "\n")));
 }
 
 std::string AuthorHere() {

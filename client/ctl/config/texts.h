@@ -17,7 +17,8 @@ namespace conclave::ctl {
 
 // Returns a file, or the standard input for "-", as the store should hold it. Fails for a folder
 // and for a file that is unreadable, binary or far larger than any document.
-std::string ReadTextFile(const std::string& path);
+// `format` decides how line endings and Latin-1 are treated.
+std::string ReadTextFile(const std::string& path, std::string_view format = "");
 
 // Returns the document or layer that a file is named after: checkout.json is checkout, other
 // extensions stay, and checkout@eu.json and limits@eu.toml are checkout@eu and limits.toml@eu. If
@@ -33,6 +34,10 @@ std::map<std::string, std::string> AddFiles(const std::vector<std::string>& word
                                             const std::string& format, ConfigUpdate& update);
 inline constexpr char kFormatHelp[] =
     "json, jsonc, yaml, toml, properties, env or text, if the extension does not say it";
+
+// Returns validation errors that start with the names of files, not of their documents.
+absl::Status WithFileNames(const absl::Status& status,
+                           const std::map<std::string, std::string>& files);
 
 // Who changes something, for the log: user@host.
 std::string AuthorHere();
