@@ -48,6 +48,7 @@ conclave_script_test(services_following LABELS e2e COMMAND services/following.py
 conclave_script_test(dynamic_config LABELS e2e COST 30
   COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
 conclave_script_test(config_commands LABELS e2e COMMAND config/commands_test.py ${server} ${ctl})
+conclave_script_test(config_schemas LABELS e2e COMMAND config/schemas_test.py ${server} ${ctl})
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
 
 # ---- tier 2 ----

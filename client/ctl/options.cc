@@ -102,6 +102,11 @@ CLI::Option* Flags::Text(const std::string& name, std::string& value, const std:
   return AddRead(app_, name, help, value, [&value](const std::string& text) { value = text; });
 }
 
+CLI::Option* Flags::Texts(const std::string& name, std::vector<std::string>& values,
+                          const std::string& help) {
+  return app_.add_option(name, values, help)->allow_extra_args(false);
+}
+
 CLI::Option* Flags::Number(const std::string& name, std::int64_t& value, const std::string& help) {
   return AddRead(app_, name, help, value == 0 ? "" : std::to_string(value),
                  [&value](const std::string& text) { value = ParseInt(text, 10); })

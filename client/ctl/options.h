@@ -58,6 +58,9 @@ class Flags {
 
   CLI::Option* Switch(const std::string& name, bool& value, const std::string& help);
   CLI::Option* Text(const std::string& name, std::string& value, const std::string& help);
+  // Adds a flag that may be repeated.
+  CLI::Option* Texts(const std::string& name, std::vector<std::string>& values,
+                     const std::string& help);
   CLI::Option* Number(const std::string& name, std::int64_t& value, const std::string& help);
   CLI::Option* Duration(const std::string& name, std::chrono::nanoseconds& value,
                         const std::string& help);

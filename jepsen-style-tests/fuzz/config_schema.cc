@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "client/config/schema/schema.h"
+#include "client/config/schema/warnings.h"
 #include "client/config/text/document.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "raft/base/check.h"
@@ -30,9 +31,13 @@ void Run(std::string_view input) {
   const json& schema = document->value[0];
   const absl::StatusOr<Schema> compiled = Schema::Compile(schema);
   CHECK(compiled.ok() || absl::IsInvalidArgument(compiled.status()));
+  for (const SchemaFault& warning : config::WarningsOfSchema(schema)) {
+    CHECK_MSG(schema.contains(json::json_pointer(warning.pointer)), warning.pointer);
+  }
   if (!compiled.ok()) return;
   // Pointers into the schema would lead elsewhere once it is within another.
-  const bool refers = schema.dump().find("$ref") != std::string::npos;
+  // A $schema counts only at the root.
+  const bool refers = schema.dump().find("\"$") != std::string::npos;
   const absl::StatusOr<Schema> opposite = Schema::Compile({{"not", refers ? json(true) : schema}});
   const absl::StatusOr<Schema> same =
       Schema::Compile(Within("allOf", refers ? json(true) : schema));
@@ -62,6 +67,13 @@ std::vector<std::string> Seeds() {
            "$ref": "#/$defs/t"}, {"a": {"b": {}}}, {"a": {"b": 1, "c": 2, "d": 3}}])",
       R"([{"if": {"type": ["string", "null"]}, "then": {"const": "x"}, "else": {"exclusiveMaximum": 1e9},
            "oneOf": [true, false, {"minProperties": 1}]}, "x", 3, {"a": 1}])",
+      R"([{"$id": "http://a/b", "$dynamicAnchor": "n", "$ref": "c", "unevaluatedProperties": false,
+           "$defs": {"c": {"$id": "c", "$dynamicAnchor": "n", "properties": {"a": {"$dynamicRef": "#n"}}}}},
+          {"a": {"b": 1}}, {"a": {}}])",
+      R"([{"$schema": "http://json-schema.org/draft-04/schema#", "items": [{"$ref": "#x"}], "additionalItems": false,
+           "definitions": {"x": {"id": "#x", "minimum": 1, "exclusiveMinimum": true}}}, [1], [2, 3]])",
+      R"([{"contains": {"pattern": "^(?!b)(a|c)\\1(?<=a)$"}, "unevaluatedItems": false,
+           "propertyNames": {"maxLength": 1}, "dependencies": {"a": ["b"]}}, ["aa", 1], {"a": 1, "cc": 2}])",
   };
 }
 

@@ -1,35 +1,26 @@
 #!/usr/bin/python3
-"""Compares the judgement of schemas with that of python3-jsonschema, for random ones, and with the public cases of
-draft 7 that mean the same in draft 2020-12 (json-schema-test-suite). The argument is the program conclave-schema-judge."""
+"""Compares the verdicts of schemas with those of python3-jsonschema, for random schemas, and with the public cases of
+drafts 4, 6 and 7 (json-schema-test-suite). The argument is the program conclave-schema-judge."""
 
 import json
 import pathlib
 import random
-import subprocess
 import sys
 import unittest
 
 import jsonschema
+from corpus import check_suite, judge
 
 JUDGE = ""
 SEED = 1
 SCHEMAS = 3000
 VALUES = 8
-SUITE = pathlib.Path("/usr/share/json-schema-test-suite/tests/draft7")
-# In schemas that draft 2020-12 reads in another way, or that are refused here.
-OTHERS = ('"additionalItems', '"contains', '"dependencies', '"propertyNames', '"$id', '"http://', '"items": [', '"percent%', '"reffed')
+SUITE = pathlib.Path("/usr/share/json-schema-test-suite/tests")
 
 KEYS = ["a", "b", "ab", "c1", "ä"]
-PATTERNS = ["^a", "b$", "^[a-c]+$", "[0-9]", "^.{2}$", "a|c", "^(?:ab?)+$"]
+PATTERNS = ["^a", "b$", "^[a-c]+$", "[0-9]", "^.{2}$", "a|c", "^(?:ab?)+$", "^(?!ab).", "(?<=a)b"]
 # Python takes 1 for True in lists, so neither is there.
 SCALARS = [None, "", "a", "ab", "abc", "ä", "c1", 2, 2.0, 3, -3, 2.5, 0.5, 10, 9007199254740993, 1e20]
-
-
-def judge(cases: list[dict]) -> list:
-    """The program's answer to each case."""
-    lines = "".join(json.dumps(case) + "\n" for case in cases)
-    done = subprocess.run([JUDGE], input=lines, capture_output=True, text=True, check=True)
-    return [json.loads(line) for line in done.stdout.splitlines()]
 
 
 class Generator:
@@ -61,6 +52,7 @@ class Generator:
             lambda: {self.random.choice(["minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"]): size},
             lambda: {"pattern": self.random.choice(PATTERNS)},
             lambda: {"uniqueItems": True},
+            lambda: {"dependentRequired": {self.random.choice(KEYS): self.random.sample(KEYS, 1)}},
             lambda: {"required": self.random.sample(KEYS, self.random.randrange(3))},
         ]
         within = [
@@ -70,6 +62,9 @@ class Generator:
             lambda: {"items": self.schema(depth - 1)},
             lambda: {"prefixItems": self.schemas(depth - 1)},
             lambda: {self.random.choice(["allOf", "anyOf", "oneOf"]): self.schemas(depth - 1)},
+            lambda: {"contains": self.schema(depth - 1)},
+            lambda: {"propertyNames": self.schema(depth - 1)},
+            lambda: {"dependentSchemas": {self.random.choice(KEYS): self.schema(depth - 1)}},
             lambda: {"not": self.schema(depth - 1)},
             lambda: {"if": self.schema(depth - 1), "then": self.schema(depth - 1), "else": self.schema(depth - 1)},
             lambda: {"$ref": "#/$defs/" + self.random.choice(["one", "two"])},
@@ -96,7 +91,7 @@ class ComparedTest(unittest.TestCase):
         generator = Generator(SEED)
         cases = [generator.case() for _ in range(SCHEMAS)]
         fitting = 0
-        for case, answer in zip(cases, judge(cases), strict=True):
+        for case, answer in zip(cases, judge(JUDGE, cases), strict=True):
             validator = jsonschema.Draft202012Validator(case["schema"])
             expected = [validator.is_valid(value) for value in case["values"]]
             self.assertEqual(answer, expected, json.dumps(case))
@@ -105,19 +100,11 @@ class ComparedTest(unittest.TestCase):
         self.assertGreater(fitting, SCHEMAS * VALUES / 10)
         self.assertLess(fitting, SCHEMAS * VALUES * 9 / 10)
 
-    def test_shared_cases_of_draft_7(self):
+    def test_public_cases(self):
         self.assertTrue(SUITE.is_dir(), "json-schema-test-suite is not installed: run scripts/install-deps --tests")
-        groups = [group for path in sorted(SUITE.glob("*.json")) for group in json.loads(path.read_text())]
-        cases = [{"schema": group["schema"], "values": [test["data"] for test in group["tests"]]} for group in groups]
-        checked = 0
-        for group, answer in zip(groups, judge(cases), strict=True):
-            text = json.dumps(group["schema"])
-            if any(part in text for part in OTHERS):
-                continue
-            with self.subTest(group["description"], schema=text):
-                self.assertEqual(answer, [test["valid"] for test in group["tests"]])
-                checked += 1
-        self.assertGreater(checked, 80)
+        passed, failures = check_suite(JUDGE, SUITE)
+        self.assertEqual(failures, [])
+        self.assertGreater(passed, 1000)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #include "client/config/schema/checker.h"
 
 #include <algorithm>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 
@@ -13,12 +14,12 @@ namespace {
 
 using nlohmann::json;
 
-// About a second. A schema of usual size needs some steps for each part of the value.
-constexpr std::size_t kStepsMax = 10'000'000;
 constexpr std::size_t kFaultsMax = 20;
-constexpr int kCallsMax = 1000;  // within each other, for the stack
+constexpr std::size_t kReasonsMax = 3;  // why a value fits none of several choices
+constexpr int kCallsMax = 1000;         // within each other, for the stack
+constexpr int kDepthMax = 128;          // of the value: twice that of a document
 
-unsigned TypeOf(const json& value) {
+unsigned TypeOf(const json& value, Draft draft) {
   switch (value.type()) {
     case json::value_t::null:
       return kNull;
@@ -31,6 +32,7 @@ unsigned TypeOf(const json& value) {
     case json::value_t::object:
       return kObject;
     default:
+      if (draft == kDraft4 && value.is_number_float()) return kNumber;  // even 1.0
       return IsInteger(value) ? kInteger : kNumber;
   }
 }
@@ -73,43 +75,38 @@ std::size_t CharactersIn(const std::string& text) {
   }));
 }
 
-}  // namespace
-
-std::string PointerOf(const Path* path) {
-  std::vector<const Path*> parts;
-  for (; path != nullptr; path = path->parent) parts.push_back(path);
-  std::string pointer;
-  for (auto part = parts.rbegin(); part != parts.rend(); ++part) {
-    pointer += '/';
-    if ((*part)->key == nullptr) {
-      pointer += std::to_string((*part)->index);
-      continue;
-    }
-    for (const char c : *(*part)->key) {
-      if (c == '~') {
-        pointer += "~0";
-      } else if (c == '/') {
-        pointer += "~1";
-      } else {
-        pointer += c;
-      }
-    }
+// Returns the keys that a schema describes, with those of the schemas that it includes if `all`.
+std::vector<std::string_view> KnownKeys(const SchemaNode& schema, bool all) {
+  constexpr std::size_t kIncludedMax = 100;
+  std::vector<std::string_view> names;
+  std::vector<const SchemaNode*> nodes = {&schema};
+  for (std::size_t i = 0; i < std::min(nodes.size(), kIncludedMax); ++i) {
+    const SchemaNode& node = *nodes[i];
+    for (const auto& [name, member] : node.members) names.push_back(name);
+    if (!all) break;
+    if (node.reference != nullptr) nodes.push_back(node.reference);
+    nodes.insert(nodes.end(), node.all_of.begin(), node.all_of.end());
   }
-  return pointer;
+  return names;
 }
+
+}  // namespace
 
 std::vector<SchemaFault> SchemaChecker::Check(const SchemaNode& schema, const json& value) {
   // Most values fit, so the faults are looked for only when there are some.
   std::vector<SchemaFault> faults;
   for (std::vector<SchemaFault>* wanted :
        {static_cast<std::vector<SchemaFault>*>(nullptr), &faults}) {
-    steps_ = Steps(kStepsMax);
+    steps_ = Steps(kSchemaStepsMax);
     const bool fits = Fits({.schema = schema,
                             .value = value,
                             .path = nullptr,
-                            .references = 0,
+                            .depth = 0,
                             .nesting = 0,
+                            .scope = nullptr,
+                            .evaluated = nullptr,
                             .faults = wanted});
+    used_ += kSchemaStepsMax - steps_.left();
     if (too_deep_) {
       return {{.pointer = "", .message = "is nested too deeply to be checked by this schema"}};
     }
@@ -132,13 +129,49 @@ bool SchemaChecker::IsDecided(const Part& part, bool fits) {
 
 bool SchemaChecker::Fits(const Part& part) {
   steps_.Spend(1);
-  if (part.references > kReferencesMax || part.nesting > kCallsMax) too_deep_ = true;
-  if (steps_.spent() || too_deep_) return false;
+  if (part.depth > kDepthMax || part.nesting > kCallsMax) {
+    too_deep_ = true;
+    steps_.SpendAll();  // ends every loop of the check
+  }
+  if (steps_.spent()) return false;
   if (part.schema.accepts_nothing) {
     return part.faults != nullptr && Refuse(part, "must not be here");
   }
   // Of a value with the wrong type, or not among those allowed, the rest would say the same again.
   if (!FitsValue(part)) return false;
+  Part inner = part;
+  const Scope scope = {.anchors = part.schema.anchors, .outer = part.scope};
+  if (scope.anchors != nullptr && (part.scope == nullptr || part.scope->anchors != scope.anchors)) {
+    inner.scope = &scope;
+  }
+  const SchemaNode* rest = nullptr;
+  if (part.value.is_array()) rest = part.schema.unevaluated_items;
+  if (part.value.is_object()) rest = part.schema.unevaluated_members;
+  if (rest == nullptr) return FitsKeywords(inner);
+  // This schema sees only what its own keywords evaluate, and then evaluates all the rest.
+  steps_.Spend(part.value.size() / 8);
+  Evaluated evaluated(part.value.size());
+  inner.evaluated = &evaluated;
+  if (part.evaluated != nullptr) part.evaluated->assign(evaluated.size(), true);
+  return FitsKeywords(inner) && FitsUnevaluated(inner, rest);
+}
+
+bool SchemaChecker::FitsUnevaluated(const Part& part, const SchemaNode* rest) {
+  bool fits = true;
+  std::size_t i = 0;
+  for (auto each = part.value.begin(); each != part.value.end(); ++each, ++i) {
+    if (IsDecided(part, fits) || steps_.spent()) return false;
+    if ((*part.evaluated)[i]) continue;
+    if (part.value.is_object()) {
+      fits = FitsOtherMember(part, rest, each.key(), *each) && fits;
+    } else {
+      fits = FitsWithin(part, rest, *each, {.parent = part.path, .index = i}) && fits;
+    }
+  }
+  return fits;
+}
+
+bool SchemaChecker::FitsKeywords(const Part& part) {
   bool fits = true;
   if (part.value.is_number()) {
     fits = FitsNumber(part);
@@ -156,7 +189,7 @@ bool SchemaChecker::Fits(const Part& part) {
 bool SchemaChecker::FitsValue(const Part& part) {
   const SchemaNode& schema = part.schema;
   const json& value = part.value;
-  if ((schema.types & TypeOf(value)) == 0) {
+  if ((schema.types & TypeOf(value, schema.draft)) == 0) {
     return part.faults != nullptr &&
            Refuse(part, fmt::format("must be {}, but is {}", NamesOf(schema.types), Shown(value)));
   }
@@ -210,7 +243,7 @@ bool SchemaChecker::FitsText(const Part& part) {
   const SchemaNode& schema = part.schema;
   steps_.Spend(text.size() / 64);
   if (!FitsSize(part, CharactersIn(text), schema.length, "character")) return false;
-  if (schema.pattern == nullptr || schema.pattern->IsIn(text, &steps_)) return true;
+  if (schema.pattern == nullptr || matcher_.Matches(*schema.pattern, text, &steps_)) return true;
   return part.faults != nullptr &&
          Refuse(part, fmt::format("must match the pattern {}, but is {}",
                                   Quoted(*schema.pattern_text), Quoted(text)));
@@ -221,8 +254,10 @@ bool SchemaChecker::FitsWithin(const Part& part, const SchemaNode* schema, const
   return Fits({.schema = *schema,
                .value = value,
                .path = &path,
-               .references = part.references,
+               .depth = part.depth + 1,
                .nesting = part.nesting + 1,
+               .scope = part.scope,
+               .evaluated = nullptr,
                .faults = part.faults});
 }
 
@@ -234,11 +269,35 @@ bool SchemaChecker::FitsList(const Part& part) {
     const SchemaNode* const item =
         i < schema.first_items.size() ? schema.first_items[i] : schema.items;
     if (item == nullptr) break;
+    if (part.evaluated != nullptr) (*part.evaluated)[i] = true;
     const Path path = {.parent = part.path, .index = i};
     fits = FitsWithin(part, item, list[i], path) && fits;
   }
+  if (schema.contained != nullptr && !IsDecided(part, fits)) fits = FitsContains(part) && fits;
   if (IsDecided(part, fits)) return false;
   return (!schema.unique_items || FitsUniqueItems(part)) && fits;
+}
+
+bool SchemaChecker::FitsContains(const Part& part) {
+  const SizeRange& range = part.schema.contained_count;
+  const bool evaluates = part.evaluated != nullptr && part.schema.draft >= kDraft2020;
+  const bool needs_all = evaluates || range.most < part.value.size();
+  Part silent = part;
+  silent.faults = nullptr;
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < part.value.size() && !steps_.spent(); ++i) {
+    if (!needs_all && count >= range.least) break;
+    const Path path = {.parent = part.path, .index = i};
+    if (!FitsWithin(silent, part.schema.contained, part.value[i], path)) continue;
+    ++count;
+    if (evaluates) (*part.evaluated)[i] = true;
+  }
+  if (count >= range.least && count <= range.most) return true;
+  const bool few = count < range.least;
+  return part.faults != nullptr &&
+         Refuse(part, fmt::format("must have at {} {} of the items that \"contains\" describes, "
+                                  "but has {}",
+                                  few ? "least" : "most", few ? range.least : range.most, count));
 }
 
 bool SchemaChecker::FitsUniqueItems(const Part& part) {
@@ -268,17 +327,52 @@ bool SchemaChecker::FitsObject(const Part& part) {
     if (object.contains(*key)) continue;
     fits = part.faults != nullptr && Refuse(part, fmt::format("lacks the key {}", Quoted(*key)));
   }
-  const bool judges =
-      !schema.members.empty() || !schema.member_patterns.empty() || schema.other_members != nullptr;
+  if (IsDecided(part, fits)) return false;
+  fits = FitsDependencies(part) && fits;
+  const bool judges = !schema.members.empty() || !schema.member_patterns.empty() ||
+                      schema.other_members != nullptr || schema.keys != nullptr;
   if (!judges) return fits;
+  std::size_t position = 0;
   for (const auto& [key, value] : object) {
     if (IsDecided(part, fits) || steps_.spent()) return false;
-    fits = FitsMember(part, key, value) && fits;
+    if (schema.keys != nullptr) fits = FitsKey(part, key) && fits;
+    fits = FitsMember(part, key, value, position++) && fits;
   }
   return fits;
 }
 
-bool SchemaChecker::FitsMember(const Part& part, const std::string& key, const json& value) {
+bool SchemaChecker::FitsDependencies(const Part& part) {
+  bool fits = true;
+  for (const Dependency& dependency : part.schema.dependencies) {
+    if (IsDecided(part, fits) || steps_.spent()) return false;
+    steps_.Spend(1 + dependency.key->size() / 64);
+    if (!part.value.contains(*dependency.key)) continue;
+    steps_.Spend(dependency.required.size());
+    for (const std::string* key : dependency.required) {
+      if (IsDecided(part, fits)) return false;
+      if (part.value.contains(*key)) continue;
+      fits = part.faults != nullptr &&
+             Refuse(part, fmt::format("lacks the key {}, which {} needs", Quoted(*key),
+                                      Quoted(*dependency.key)));
+    }
+    if (dependency.schema != nullptr) fits = FitsAlso(part, dependency.schema) && fits;
+  }
+  return fits;
+}
+
+bool SchemaChecker::FitsKey(const Part& part, const std::string& key) {
+  const std::size_t before = part.faults == nullptr ? 0 : part.faults->size();
+  steps_.Spend(key.size() / 64);
+  if (FitsWithin(part, part.schema.keys, json(key), {.parent = part.path, .key = &key}))
+    return true;
+  for (std::size_t i = before; part.faults != nullptr && i < part.faults->size(); ++i) {
+    (*part.faults)[i].message.insert(0, "the key ");
+  }
+  return false;
+}
+
+bool SchemaChecker::FitsMember(const Part& part, const std::string& key, const json& value,
+                               std::size_t position) {
   const SchemaNode& schema = part.schema;
   const Path path = {.parent = part.path, .key = &key};
   steps_.Spend(1 + key.size() / 64);
@@ -289,17 +383,23 @@ bool SchemaChecker::FitsMember(const Part& part, const std::string& key, const j
     fits = FitsWithin(part, member->second, value, path);
   }
   for (const auto& [pattern, member] : schema.member_patterns) {
-    if (IsDecided(part, fits) || !pattern->IsIn(key, &steps_)) continue;
+    if (IsDecided(part, fits) || !matcher_.Matches(*pattern, key, &steps_)) continue;
     known = true;
     fits = FitsWithin(part, member, value, path) && fits;
   }
-  if (known || schema.other_members == nullptr) return fits;
-  if (!schema.other_members->accepts_nothing) {
-    return FitsWithin(part, schema.other_members, value, path);
-  }
+  if (!known && schema.other_members == nullptr) return true;
+  if (part.evaluated != nullptr) (*part.evaluated)[position] = true;
+  return known ? fits : FitsOtherMember(part, schema.other_members, key, value);
+}
+
+bool SchemaChecker::FitsOtherMember(const Part& part, const SchemaNode* schema,
+                                    const std::string& key, const json& value) {
+  const Path path = {.parent = part.path, .key = &key};
+  if (!schema->accepts_nothing) return FitsWithin(part, schema, value, path);
   if (part.faults == nullptr) return false;
-  std::vector<std::string_view> names;
-  for (const auto& [name, member] : schema.members) names.push_back(name);
+  const std::vector<std::string_view> names =
+      KnownKeys(part.schema, /*all=*/schema == part.schema.unevaluated_members);
+  steps_.Spend(names.size());
   Part unknown = part;
   unknown.path = &path;
   return Refuse(unknown, fmt::format("the key {} is not known here{}", Quoted(key),
@@ -310,9 +410,31 @@ bool SchemaChecker::FitsAlso(const Part& part, const SchemaNode* schema) {
   return Fits({.schema = *schema,
                .value = part.value,
                .path = part.path,
-               .references = part.references + (schema == part.schema.reference ? 1 : 0),
+               .depth = part.depth,
                .nesting = part.nesting + 1,
+               .scope = part.scope,
+               .evaluated = part.evaluated,
                .faults = part.faults});
+}
+
+bool SchemaChecker::FitsBranch(const Part& part, const SchemaNode* schema) {
+  if (part.evaluated == nullptr) return FitsAlso(part, schema);
+  steps_.Spend(part.evaluated->size() / 64);
+  Evaluated before = *part.evaluated;
+  if (FitsAlso(part, schema)) return true;
+  *part.evaluated = std::move(before);
+  return false;
+}
+
+const SchemaNode* SchemaChecker::TargetOf(const Part& part, const DynamicReference& reference) {
+  const SchemaNode* target = reference.target;
+  if (!reference.anchor.has_value()) return target;
+  for (const Scope* scope = part.scope; scope != nullptr; scope = scope->outer) {
+    steps_.Spend(1 + reference.anchor->size() / 64);
+    const auto found = scope->anchors->find(*reference.anchor);
+    if (found != scope->anchors->end()) target = found->second;
+  }
+  return target;
 }
 
 bool SchemaChecker::FitsOthers(const Part& part) {
@@ -320,6 +442,10 @@ bool SchemaChecker::FitsOthers(const Part& part) {
   Part silent = part;
   silent.faults = nullptr;
   bool fits = schema.reference == nullptr || FitsAlso(part, schema.reference);
+  for (const DynamicReference& reference : schema.dynamic_references) {
+    if (IsDecided(part, fits)) return false;
+    fits = FitsAlso(part, TargetOf(part, reference)) && fits;
+  }
   for (const SchemaNode* each : schema.all_of) {
     if (IsDecided(part, fits)) return false;
     fits = FitsAlso(part, each) && fits;
@@ -330,14 +456,16 @@ bool SchemaChecker::FitsOthers(const Part& part) {
   if (!schema.one_of.empty() && !IsDecided(part, fits)) {
     fits = FitsChoice(part, schema.one_of, /*only_one=*/true) && fits;
   }
-  if (schema.excluded != nullptr && !IsDecided(part, fits) && FitsAlso(silent, schema.excluded)) {
+  Part negated = silent;
+  negated.evaluated = nullptr;
+  if (schema.excluded != nullptr && !IsDecided(part, fits) && FitsAlso(negated, schema.excluded)) {
     fits = part.faults != nullptr &&
            Refuse(part,
                   fmt::format("must not be what \"not\" describes, but is {}", Shown(part.value)));
   }
   if (schema.condition != nullptr && !IsDecided(part, fits)) {
     const SchemaNode* const then =
-        FitsAlso(silent, schema.condition) ? schema.when_true : schema.when_false;
+        FitsBranch(silent, schema.condition) ? schema.when_true : schema.when_false;
     if (then != nullptr) fits = FitsAlso(part, then) && fits;
   }
   return fits;
@@ -345,16 +473,17 @@ bool SchemaChecker::FitsOthers(const Part& part) {
 
 bool SchemaChecker::FitsChoice(const Part& part, const std::vector<const SchemaNode*>& choices,
                                bool only_one) {
-  std::vector<std::vector<SchemaFault>> tried(choices.size());
+  std::vector<std::vector<SchemaFault>> tried(part.faults == nullptr ? 0 : choices.size());
   std::vector<std::size_t> fitting;
-  for (std::size_t i = 0; i < choices.size(); ++i) {
+  for (std::size_t i = 0; i < choices.size() && !steps_.spent(); ++i) {
     Part choice = part;
     if (part.faults != nullptr) choice.faults = &tried[i];
-    if (FitsAlso(choice, choices[i])) fitting.push_back(i);
-    if (fitting.size() == (only_one ? 2 : 1)) break;
+    if (FitsBranch(choice, choices[i])) fitting.push_back(i);
+    // Every choice that fits evaluates parts of the value.
+    if (only_one ? fitting.size() == 2 : !fitting.empty() && part.evaluated == nullptr) break;
   }
-  if (fitting.size() == 1) return true;
-  if (part.faults == nullptr || steps_.spent() || too_deep_) return false;
+  if (only_one ? fitting.size() == 1 : !fitting.empty()) return true;
+  if (part.faults == nullptr || steps_.spent()) return false;
   if (!fitting.empty()) {
     return Refuse(part, fmt::format("must fit only one of {} choices, but fits {} and {} (from 0)",
                                     choices.size(), fitting[0], fitting[1]));
@@ -377,9 +506,8 @@ bool SchemaChecker::FitsChoice(const Part& part, const std::vector<const SchemaN
     const std::string& reason = faults.front().message;
     if (std::find(reasons.begin(), reasons.end(), reason) == reasons.end())
       reasons.push_back(reason);
+    if (reasons.size() == kReasonsMax) break;
   }
-  constexpr std::size_t kReasonsMax = 3;
-  if (reasons.size() > kReasonsMax) reasons.resize(kReasonsMax);
   std::string message;
   for (const std::string& reason : reasons) message += (message.empty() ? "" : "; or ") + reason;
   return Refuse(part, message);

@@ -1,50 +1,40 @@
 #include "client/config/schema/compiler.h"
 
 #include <algorithm>
-#include <charconv>
-#include <cmath>
-#include <optional>
+#include <cstdint>
+#include <limits>
+#include <utility>
+#include <vector>
 
-#include "client/config/schema/similar.h"
+#include "client/config/schema/uri.h"
 #include "client/config/schema/values.h"
 #include "client/config/text/fault.h"
 #include "fmt/format.h"
+#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {
 
 using nlohmann::json;
 
-constexpr int kSchemasMax = 64;  // within each other
-constexpr std::size_t kPatternsMax = 1000;
-constexpr std::size_t kPatternsSizeMax = std::size_t{1} << 18;
-constexpr std::string_view kDialect = "https://json-schema.org/draft/2020-12/schema";
+constexpr int kReferencesMax = 64;  // that lead from one to the next
+constexpr std::size_t kPatternsMax = 4096;
+constexpr std::size_t kPatternsSizeMax = std::size_t{32} << 20;
 
-// A token of a pointer in a URI's fragment as the key that it stands for.
-std::string KeyOfFragment(std::string_view token) {
-  std::string key;
-  for (std::size_t at = 0; at < token.size(); ++at) {
-    unsigned char code = 0;
-    const bool coded =
-        token[at] == '%' && at + 2 < token.size() &&
-        std::from_chars(&token[at + 1], &token[at + 1] + 2, code, 16).ptr == &token[at + 1] + 2;
-    key += coded ? static_cast<char>(code) : token[at];
-    if (coded) at += 2;
-  }
-  std::string plain;
-  for (std::size_t at = 0; at < key.size(); ++at) {
-    const bool escape = key[at] == '~' && at + 1 < key.size();
-    plain += escape ? (key[++at] == '1' ? '/' : '~') : key[at];
-  }
-  return plain;
+std::string UriOfVocabulary(const KeywordRule& rule, Draft draft) {
+  const std::string_view uri = UriOfDraft(draft);
+  return fmt::format("{}/vocab/{}", uri.substr(0, uri.rfind('/')), VocabularyOf(rule, draft));
 }
 
-// nullopt if it is no size.
-std::optional<std::uint64_t> SizeOf(const json& value) {
-  if (!IsInteger(value) || CompareNumbers(value, json(0)) < 0) return std::nullopt;
-  constexpr auto kMost = std::numeric_limits<std::uint64_t>::max();
-  if (CompareNumbers(value, json(kMost)) >= 0) return kMost;
-  return value.get<std::uint64_t>();
+bool IsInVocabularies(const KeywordRule& rule, const json& vocabularies) {
+  return rule.vocabulary == "core" || vocabularies.contains(UriOfVocabulary(rule, kDraft2019)) ||
+         vocabularies.contains(UriOfVocabulary(rule, kDraft2020));
+}
+
+std::vector<const std::string*> KeysOfList(const json& list) {
+  std::vector<const std::string*> keys;
+  for (const json& key : list) keys.push_back(key.get_ptr<const std::string*>());
+  return keys;
 }
 
 }  // namespace
@@ -52,33 +42,30 @@ std::optional<std::uint64_t> SizeOf(const json& value) {
 const std::map<std::string_view, SchemaCompiler::Read>& SchemaCompiler::Readers() {
   using C = SchemaCompiler;
   static const auto* const readers = new std::map<std::string_view, Read>{
-      {"$comment", &C::ReadNothing},
-      {"$defs", &C::ReadDefinitions},
+      {"$dynamicRef", &C::ReadReference},
+      {"$recursiveRef", &C::ReadReference},
       {"$ref", &C::ReadReference},
-      {"$schema", &C::ReadDialect},
+      {"additionalItems", &C::ReadItems},
       {"additionalProperties", &C::ReadSchema},
       {"allOf", &C::ReadSchemas},
       {"anyOf", &C::ReadSchemas},
       {"const", &C::ReadConst},
-      {"contentEncoding", &C::ReadNothing},
-      {"contentMediaType", &C::ReadNothing},
-      {"contentSchema", &C::ReadNothing},
-      {"default", &C::ReadNothing},
-      {"definitions", &C::ReadDefinitions},
-      {"deprecated", &C::ReadNothing},
-      {"description", &C::ReadNothing},
+      {"contains", &C::ReadSchema},
+      {"dependencies", &C::ReadDependencies},
+      {"dependentRequired", &C::ReadDependencies},
+      {"dependentSchemas", &C::ReadDependencies},
       {"else", &C::ReadSchema},
       {"enum", &C::ReadEnum},
-      {"examples", &C::ReadNothing},
       {"exclusiveMaximum", &C::ReadBound},
       {"exclusiveMinimum", &C::ReadBound},
-      {"format", &C::ReadNothing},
       {"if", &C::ReadSchema},
-      {"items", &C::ReadSchema},
+      {"items", &C::ReadItems},
+      {"maxContains", &C::ReadSize},
       {"maxItems", &C::ReadSize},
       {"maxLength", &C::ReadSize},
       {"maxProperties", &C::ReadSize},
       {"maximum", &C::ReadBound},
+      {"minContains", &C::ReadSize},
       {"minItems", &C::ReadSize},
       {"minLength", &C::ReadSize},
       {"minProperties", &C::ReadSize},
@@ -90,88 +77,107 @@ const std::map<std::string_view, SchemaCompiler::Read>& SchemaCompiler::Readers(
       {"patternProperties", &C::ReadMemberPatterns},
       {"prefixItems", &C::ReadSchemas},
       {"properties", &C::ReadMembers},
-      {"readOnly", &C::ReadNothing},
+      {"propertyNames", &C::ReadSchema},
       {"required", &C::ReadRequired},
       {"then", &C::ReadSchema},
-      {"title", &C::ReadNothing},
       {"type", &C::ReadType},
+      {"unevaluatedItems", &C::ReadSchema},
+      {"unevaluatedProperties", &C::ReadSchema},
       {"uniqueItems", &C::ReadUniqueItems},
-      {"writeOnly", &C::ReadNothing},
   };
   return *readers;
 }
 
-absl::Status SchemaCompiler::Compile() {
-  NodeOf(schema_, nullptr, 0);
+absl::Status SchemaCompiler::Compile(const json& schema) {
+  const absl::StatusOr<SchemaPlace> root = index_.Add(schema, "", kAnyDraft);
+  if (!root.ok()) return root.status();
+  NodeOf(*root, 0);
   for (; !tasks_.empty(); tasks_.pop_front()) {
-    const absl::Status status = CompileNode(tasks_.front());
-    if (!status.ok()) return status;
+    if (absl::Status status = CompileNode(tasks_.front()); !status.ok()) return status;
   }
-  for (const SchemaNode& node : nodes_) {
+  for (const SchemaNode& node : graph_.nodes) {
     const absl::StatusOr<int> count = CountReferences(&node, 0);
     if (!count.ok()) return count.status();
   }
   return absl::OkStatus();
 }
 
-absl::Status SchemaCompiler::Refuse(const Path* path, std::string_view why) {
-  const std::string pointer = PointerOf(path);
-  return absl::InvalidArgumentError(
-      fmt::format("{}{}", pointer.empty() ? "the schema " : Escaped(pointer) + ": ", why));
-}
-
-absl::Status SchemaCompiler::Want(const Keyword& keyword, std::string_view what) {
-  return Refuse(keyword.path,
-                fmt::format("{} must be {}, but is {}", keyword.name, what, Shown(keyword.value)));
-}
-
-const Path* SchemaCompiler::Below(const Path* parent, const std::string& key) {
-  return &paths_.emplace_back(Path{.parent = parent, .key = &key});
-}
-
-const Path* SchemaCompiler::Below(const Path* parent, std::size_t index) {
-  return &paths_.emplace_back(Path{.parent = parent, .index = index});
-}
-
-const SchemaNode* SchemaCompiler::NodeOf(const json& schema, const Path* path, int nesting) {
-  const auto [known, is_new] = known_.emplace(&schema, nullptr);
+const SchemaNode* SchemaCompiler::NodeOf(const SchemaPlace& place, int nesting) {
+  const auto [known, is_new] = known_.emplace(place.schema, nullptr);
   if (is_new) {
-    SchemaNode* const node = &nodes_.emplace_back();
+    SchemaNode* const node = &graph_.nodes.emplace_back();
     known->second = node;
-    places_[node] = path;
-    tasks_.push_back({.node = node, .schema = &schema, .path = path, .nesting = nesting});
+    places_[node] = place.path;
+    tasks_.push_back({.node = node, .place = place, .nesting = nesting});
   }
   return known->second;
 }
 
+const SchemaNode* SchemaCompiler::NodeOf(const Keyword& keyword, const SchemaPlace& place) {
+  return NodeOf(place, keyword.task.nesting + 1);
+}
+
+const DynamicAnchors* SchemaCompiler::AnchorsOf(const SchemaResource& resource) {
+  if (resource.dynamic_anchors.empty()) return nullptr;
+  const auto [known, is_new] = anchors_.emplace(&resource, nullptr);
+  if (is_new) {
+    DynamicAnchors& anchors = graph_.anchors.emplace_back();
+    for (const auto& [name, place] : resource.dynamic_anchors) anchors[name] = NodeOf(place, 0);
+    known->second = &anchors;
+  }
+  return known->second;
+}
+
+absl::StatusOr<const json*> SchemaCompiler::VocabulariesOf(const SchemaResource& resource) {
+  const auto [known, is_new] = vocabularies_.emplace(resource.dialect, nullptr);
+  if (!is_new || resource.dialect == nullptr) return known->second;
+  const SchemaResource* const metaschema = index_.Find(ResolveUri(resource.uri, *resource.dialect));
+  if (metaschema == nullptr) return known->second;
+  const auto listed = metaschema->root.schema->find("$vocabulary");
+  if (listed == metaschema->root.schema->end() || !listed->is_object()) return known->second;
+  for (const auto& entry : listed->get_ref<const json::object_t&>()) {
+    const bool supported = std::ranges::any_of(KeywordRules(), [&](const KeywordRule& rule) {
+      return entry.first == UriOfVocabulary(rule, kDraft2019) ||
+             entry.first == UriOfVocabulary(rule, kDraft2020);
+    });
+    if (supported || entry.second != true) continue;
+    return SchemaErrorAt(
+        resource.root.path,
+        fmt::format("requires the vocabulary {}, which is not supported", Quoted(entry.first)));
+  }
+  return known->second = &*listed;
+}
+
 absl::Status SchemaCompiler::CompileNode(const Task& task) {
-  const json& schema = *task.schema;
+  const json& schema = *task.place.schema;
+  const SchemaResource& resource = *task.place.resource;
   if (task.nesting > kSchemasMax) {
-    return Refuse(task.path, fmt::format("is nested in more than {} schemas", kSchemasMax));
+    return SchemaErrorAt(task.place.path,
+                         fmt::format("is nested in more than {} schemas", kSchemasMax));
   }
   if (schema.is_boolean()) {
     task.node->accepts_nothing = !schema.get<bool>();
     return absl::OkStatus();
   }
   if (!schema.is_object()) {
-    return Refuse(task.path,
-                  fmt::format("must be an object, true or false, but is {}", Shown(schema)));
+    return SchemaErrorAt(task.place.path,
+                         fmt::format("must be an object, true or false, but is {}", Shown(schema)));
   }
+  const absl::StatusOr<const json*> vocabularies = VocabulariesOf(resource);
+  if (!vocabularies.ok()) return vocabularies.status();
+  task.node->draft = resource.draft;
+  task.node->anchors = AnchorsOf(resource);
+  const bool only_reference = IsOnlyReference(task.place);
   for (const auto& [name, value] : schema.get_ref<const json::object_t&>()) {
-    if (name.starts_with("x-")) continue;  // other programs' notes
-    const Path* const path = Below(task.path, name);
-    const auto reader = Readers().find(name);
-    if (reader == Readers().end()) {
-      std::vector<std::string_view> names;
-      for (const auto& [each, read] : Readers()) names.push_back(each);
-      return Refuse(path, fmt::format("the keyword {} is not supported{}", Quoted(name),
-                                      SuggestionFor(name, names)));
+    const KeywordRule* const rule = FindKeyword(name, resource.draft);
+    if (rule == nullptr || !rule->validates || (only_reference && name != "$ref")) continue;
+    if (*vocabularies != nullptr && !IsInVocabularies(*rule, **vocabularies)) continue;
+    const SchemaPlace place = index_.Below(task.place, name, value);
+    if (const std::string error = ShapeError(*rule, value); !error.empty()) {
+      return SchemaErrorAt(place.path, error);
     }
-    const absl::Status status = (this->*reader->second)({.name = name,
-                                                         .value = value,
-                                                         .path = path,
-                                                         .node = task.node,
-                                                         .nesting = task.nesting + 1});
+    absl::Status status = (this->*Readers().at(name))(
+        {.name = name, .value = value, .place = place, .task = task, .node = *task.node});
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
@@ -181,12 +187,12 @@ absl::StatusOr<int> SchemaCompiler::CountReferences(const SchemaNode* node, int 
   constexpr int kUnderWay = -1;
   const auto [known, is_new] = references_.emplace(node, kUnderWay);
   if (!is_new && known->second == kUnderWay) {
-    return Refuse(places_[node], "$ref leads back to this schema without end");
+    return SchemaErrorAt(places_[node], "$ref leads back to this schema without end");
   }
   const auto check = [&](int count) -> absl::StatusOr<int> {
     if (before + count <= kReferencesMax) return count;
-    return Refuse(places_[node],
-                  fmt::format("more than {} $ref lead from one to the next", kReferencesMax));
+    return SchemaErrorAt(
+        places_[node], fmt::format("more than {} $ref lead from one to the next", kReferencesMax));
   };
   if (!is_new || before > kReferencesMax) return check(is_new ? 0 : known->second);
   std::vector<const SchemaNode*> parts = {node->reference, node->excluded, node->condition,
@@ -208,48 +214,26 @@ absl::StatusOr<int> SchemaCompiler::CountReferences(const SchemaNode* node, int 
 
 // ---- Keywords about schemas. ----
 
-absl::Status SchemaCompiler::ReadNothing(const Keyword& /*keyword*/) { return absl::OkStatus(); }
-
-absl::Status SchemaCompiler::ReadDialect(const Keyword& keyword) {
-  const std::string* const dialect = keyword.value.get_ptr<const std::string*>();
-  const bool known =
-      dialect != nullptr && (*dialect == kDialect || *dialect == fmt::format("{}#", kDialect));
-  return known ? absl::OkStatus() : Want(keyword, fmt::format("\"{}\"", kDialect));
-}
-
-absl::Status SchemaCompiler::ReadDefinitions(const Keyword& keyword) {
-  if (!keyword.value.is_object()) return Want(keyword, "an object");
-  for (const auto& [name, schema] : keyword.value.get_ref<const json::object_t&>()) {
-    NodeOf(schema, Below(keyword.path, name), keyword.nesting);
-  }
-  return absl::OkStatus();
-}
-
 absl::Status SchemaCompiler::ReadReference(const Keyword& keyword) {
-  const std::string* const text = keyword.value.get_ptr<const std::string*>();
-  if (text == nullptr || (*text != "#" && !text->starts_with("#/"))) {
-    return Want(keyword, "a pointer into this schema, as in \"#/$defs/name\"");
+  const auto& text = keyword.value.get_ref<const std::string&>();
+  const absl::StatusOr<SchemaPlace> target = index_.Resolve(*keyword.place.resource, text);
+  if (!target.ok()) {
+    return SchemaErrorAt(keyword.place.path,
+                         fmt::format("{} {}", keyword.name, MessageOf(target.status())));
   }
-  const json* target = &schema_;
-  const Path* path = nullptr;
-  for (std::string_view rest = std::string_view(*text).substr(1); !rest.empty();) {
-    const std::string_view token = rest.substr(1, rest.find('/', 1) - 1);
-    rest.remove_prefix(token.size() + 1);
-    const std::string key = KeyOfFragment(token);
-    std::size_t index = 0;
-    const auto [end, error] = std::from_chars(key.data(), key.data() + key.size(), index);
-    const bool is_index = error == std::errc() && end == key.data() + key.size();
-    if (const auto member = target->find(key); target->is_object() && member != target->end()) {
-      path = Below(path, target->get_ref<const json::object_t&>().find(key)->first);
-      target = &*member;
-    } else if (target->is_array() && is_index && index < target->size()) {
-      path = Below(path, index);
-      target = &(*target)[index];
-    } else {
-      return Refuse(keyword.path, fmt::format("$ref names {}, which is not there", Quoted(*text)));
-    }
+  const SchemaNode* const node = NodeOf(*target, 0);
+  if (keyword.name == "$ref") {
+    keyword.node.reference = node;
+    return absl::OkStatus();
   }
-  keyword.node->reference = NodeOf(*target, path, 0);
+  // A reference is dynamic only if its static target has the dynamic anchor.
+  DynamicReference reference = {.target = node};
+  const auto& anchors = target->resource->dynamic_anchors;
+  const auto anchor = anchors.find(PercentDecoded(FragmentOf(text)));
+  if (anchor != anchors.end() && anchor->first.empty() == (keyword.name == "$recursiveRef")) {
+    reference.anchor = anchor->first;
+  }
+  keyword.node.dynamic_references.push_back(reference);
   return absl::OkStatus();
 }
 
@@ -257,30 +241,69 @@ absl::Status SchemaCompiler::ReadSchema(const Keyword& keyword) {
   static const auto* const fields =
       new std::map<std::string_view, const SchemaNode * SchemaNode::*>{
           {"additionalProperties", &SchemaNode::other_members},
+          {"contains", &SchemaNode::contained},
           {"else", &SchemaNode::when_false},
           {"if", &SchemaNode::condition},
-          {"items", &SchemaNode::items},
           {"not", &SchemaNode::excluded},
+          {"propertyNames", &SchemaNode::keys},
           {"then", &SchemaNode::when_true},
+          {"unevaluatedItems", &SchemaNode::unevaluated_items},
+          {"unevaluatedProperties", &SchemaNode::unevaluated_members},
       };
-  if (keyword.name == "items" && keyword.value.is_array()) {
-    return Want(keyword, "one schema (prefixItems has one for each)");
-  }
-  keyword.node->*fields->at(keyword.name) = NodeOf(keyword.value, keyword.path, keyword.nesting);
+  keyword.node.*fields->at(keyword.name) = NodeOf(keyword, keyword.place);
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::ReadSchemas(const Keyword& keyword) {
-  if (!keyword.value.is_array() || keyword.value.empty()) {
-    return Want(keyword, "a list of one schema or more");
-  }
-  SchemaNode& node = *keyword.node;
+  SchemaNode& node = keyword.node;
   std::vector<const SchemaNode*>& nodes = keyword.name == "allOf"   ? node.all_of
                                           : keyword.name == "anyOf" ? node.any_of
                                           : keyword.name == "oneOf" ? node.one_of
                                                                     : node.first_items;
+  if (!nodes.empty()) {
+    return SchemaErrorAt(keyword.place.path, "prefixItems and a list in items exclude each other");
+  }
   for (std::size_t i = 0; i < keyword.value.size(); ++i) {
-    nodes.push_back(NodeOf(keyword.value[i], Below(keyword.path, i), keyword.nesting));
+    nodes.push_back(NodeOf(keyword, index_.Below(keyword.place, i)));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SchemaCompiler::ReadItems(const Keyword& keyword) {
+  const json& schema = *keyword.task.place.schema;
+  const bool listed = schema.contains("items") && schema["items"].is_array();
+  if (keyword.name == "items" && listed) return ReadSchemas(keyword);
+  // additionalItems applies only after a list of schemas.
+  if (keyword.name == "items" || listed) keyword.node.items = NodeOf(keyword, keyword.place);
+  return absl::OkStatus();
+}
+
+absl::Status SchemaCompiler::ReadDependencies(const Keyword& keyword) {
+  for (const auto& [key, value] : keyword.value.get_ref<const json::object_t&>()) {
+    Dependency dependency = {.key = &key};
+    if (value.is_array() && keyword.name != "dependentSchemas") {
+      dependency.required = KeysOfList(value);
+    } else {
+      dependency.schema = NodeOf(keyword, index_.Below(keyword.place, key, value));
+    }
+    keyword.node.dependencies.push_back(std::move(dependency));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SchemaCompiler::ReadMembers(const Keyword& keyword) {
+  for (const auto& [name, schema] : keyword.value.get_ref<const json::object_t&>()) {
+    keyword.node.members[name] = NodeOf(keyword, index_.Below(keyword.place, name, schema));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SchemaCompiler::ReadMemberPatterns(const Keyword& keyword) {
+  for (const auto& [text, schema] : keyword.value.get_ref<const json::object_t&>()) {
+    const SchemaPlace place = index_.Below(keyword.place, text, schema);
+    const Pattern* pattern = nullptr;
+    if (absl::Status status = AddPattern(text, place.path, &pattern); !status.ok()) return status;
+    keyword.node.member_patterns.emplace_back(pattern, NodeOf(keyword, place));
   }
   return absl::OkStatus();
 }
@@ -288,39 +311,23 @@ absl::Status SchemaCompiler::ReadSchemas(const Keyword& keyword) {
 // ---- Keywords about values. ----
 
 absl::Status SchemaCompiler::ReadType(const Keyword& keyword) {
-  static const auto* const types = new std::map<std::string_view, unsigned>{
-      {"array", kList},  {"boolean", kBoolean},          {"integer", kInteger},
-      {"null", kNull},   {"number", kNumber | kInteger}, {"object", kObject},
-      {"string", kText},
-  };
-  unsigned found = 0;
-  const json list = keyword.value.is_array() ? keyword.value : json::array({keyword.value});
-  for (const json& name : list) {
-    const std::string* const text = name.get_ptr<const std::string*>();
-    const auto type = text == nullptr ? types->end() : types->find(*text);
-    if (type == types->end()) {
-      return Refuse(keyword.path, fmt::format("type must be array, boolean, integer, null, number, "
-                                              "object or string, but is {}",
-                                              Shown(name)));
-    }
-    found |= type->second;
-  }
-  keyword.node->types = found;
+  keyword.node.types = 0;
+  // Iterating over a string yields the string itself.
+  for (const json& name : keyword.value) keyword.node.types |= TypesOfName(name);
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::ReadEnum(const Keyword& keyword) {
-  if (!keyword.value.is_array()) return Want(keyword, "a list");
-  keyword.node->allowed = &keyword.value;
+  keyword.node.allowed = &keyword.value;
   Steps steps(std::numeric_limits<std::size_t>::max());
   for (const json& value : keyword.value) {
-    keyword.node->allowed_set.emplace(HashOf(value, &steps), &value);
+    keyword.node.allowed_set.emplace(HashOf(value, &steps), &value);
   }
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::ReadConst(const Keyword& keyword) {
-  keyword.node->constant = &keyword.value;
+  keyword.node.constant = &keyword.value;
   return absl::OkStatus();
 }
 
@@ -330,82 +337,60 @@ absl::Status SchemaCompiler::ReadBound(const Keyword& keyword) {
       {"maximum", &SchemaNode::maximum},        {"minimum", &SchemaNode::minimum},
       {"multipleOf", &SchemaNode::multiple_of},
   };
-  if (!keyword.value.is_number()) return Want(keyword, "a number");
-  if (keyword.name == "multipleOf" && CompareNumbers(keyword.value, json(0)) <= 0) {
-    return Want(keyword, "above 0");
+  const json* bound = &keyword.value;
+  if (bound->is_boolean()) {  // draft 4: it makes the other bound exclusive
+    const json& schema = *keyword.task.place.schema;
+    const auto other = schema.find(keyword.name == "exclusiveMaximum" ? "maximum" : "minimum");
+    bound = bound->get<bool>() && other != schema.end() ? &*other : nullptr;
   }
-  keyword.node->*fields->at(keyword.name) = &keyword.value;
+  keyword.node.*fields->at(keyword.name) = bound;
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::ReadSize(const Keyword& keyword) {
-  const std::optional<std::uint64_t> size = SizeOf(keyword.value);
-  if (!size) return Want(keyword, "a whole number from 0 on");
-  SizeRange& range = keyword.name.ends_with("Length")  ? keyword.node->length
-                     : keyword.name.ends_with("Items") ? keyword.node->items_count
-                                                       : keyword.node->members_count;
-  (keyword.name.starts_with("min") ? range.least : range.most) = *size;
+  constexpr auto kMost = std::numeric_limits<std::uint64_t>::max();
+  const bool huge = CompareNumbers(keyword.value, json(kMost)) >= 0;
+  SchemaNode& node = keyword.node;
+  SizeRange& range = keyword.name.ends_with("Length")     ? node.length
+                     : keyword.name.ends_with("Items")    ? node.items_count
+                     : keyword.name.ends_with("Contains") ? node.contained_count
+                                                          : node.members_count;
+  (keyword.name.starts_with("min") ? range.least : range.most) =
+      huge ? kMost : keyword.value.get<std::uint64_t>();
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::AddPattern(const std::string& text, const Path* path,
                                         const Pattern** pattern) {
-  auto known = patterns_.find(text);
-  if (known == patterns_.end()) {
+  auto known = graph_.patterns.find(text);
+  if (known == graph_.patterns.end()) {
     absl::StatusOr<Pattern> compiled = Pattern::Compile(text);
     if (!compiled.ok()) {
-      return Refuse(path, fmt::format("the pattern {} cannot be used: {}", Quoted(text),
-                                      Escaped({compiled.status().message().data(),
-                                               compiled.status().message().size()})));
+      return SchemaErrorAt(path, fmt::format("the pattern {} cannot be used: {}", Quoted(text),
+                                             Escaped(MessageOf(compiled.status()))));
     }
     patterns_size_ += compiled->size();
-    if (patterns_.size() == kPatternsMax || patterns_size_ > kPatternsSizeMax) {
-      return Refuse(path, "the patterns of this schema are too large together");
+    if (graph_.patterns.size() == kPatternsMax || patterns_size_ > kPatternsSizeMax) {
+      return SchemaErrorAt(path, "the patterns of this schema are too large together");
     }
-    known = patterns_.emplace(text, *std::move(compiled)).first;
+    known = graph_.patterns.emplace(text, *std::move(compiled)).first;
   }
   *pattern = &known->second;
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::ReadPattern(const Keyword& keyword) {
-  keyword.node->pattern_text = keyword.value.get_ptr<const std::string*>();
-  if (keyword.node->pattern_text == nullptr) return Want(keyword, "a text");
-  return AddPattern(*keyword.node->pattern_text, keyword.path, &keyword.node->pattern);
+  keyword.node.pattern_text = keyword.value.get_ptr<const std::string*>();
+  return AddPattern(*keyword.node.pattern_text, keyword.place.path, &keyword.node.pattern);
 }
 
 absl::Status SchemaCompiler::ReadUniqueItems(const Keyword& keyword) {
-  if (!keyword.value.is_boolean()) return Want(keyword, "true or false");
-  keyword.node->unique_items = keyword.value.get<bool>();
+  keyword.node.unique_items = keyword.value.get<bool>();
   return absl::OkStatus();
 }
 
 absl::Status SchemaCompiler::ReadRequired(const Keyword& keyword) {
-  if (!keyword.value.is_array()) return Want(keyword, "a list of keys");
-  for (const json& key : keyword.value) {
-    if (!key.is_string()) return Want(keyword, "a list of keys");
-    keyword.node->required.push_back(key.get_ptr<const std::string*>());
-  }
-  return absl::OkStatus();
-}
-
-absl::Status SchemaCompiler::ReadMembers(const Keyword& keyword) {
-  if (!keyword.value.is_object()) return Want(keyword, "an object");
-  for (const auto& [name, schema] : keyword.value.get_ref<const json::object_t&>()) {
-    keyword.node->members[name] = NodeOf(schema, Below(keyword.path, name), keyword.nesting);
-  }
-  return absl::OkStatus();
-}
-
-absl::Status SchemaCompiler::ReadMemberPatterns(const Keyword& keyword) {
-  if (!keyword.value.is_object()) return Want(keyword, "an object");
-  for (const auto& [text, schema] : keyword.value.get_ref<const json::object_t&>()) {
-    const Path* const path = Below(keyword.path, text);
-    const Pattern* pattern = nullptr;
-    const absl::Status status = AddPattern(text, path, &pattern);
-    if (!status.ok()) return status;
-    keyword.node->member_patterns.emplace_back(pattern, NodeOf(schema, path, keyword.nesting));
-  }
+  keyword.node.required = KeysOfList(keyword.value);
   return absl::OkStatus();
 }
 

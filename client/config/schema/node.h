@@ -7,25 +7,18 @@
 #include <deque>
 #include <limits>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "client/config/schema/keywords.h"
 #include "client/config/schema/pattern.h"
 #include "nlohmann/json.hpp"
 
 namespace conclave::config {
-
-// Where a part of a value is, as long as it is looked at. Only faults need the pointer as a text.
-struct Path {
-  const Path* parent = nullptr;  // null for the whole value
-  const std::string* key = nullptr;
-  std::size_t index = 0;  // in a list, which has no key
-};
-// The JSON pointer (RFC 6901).
-std::string PointerOf(const Path* path);
 
 // The JSON types, as bits.
 enum Type : unsigned {
@@ -47,12 +40,30 @@ struct SizeRange {
 // Values that a part may have, by their hashes.
 using ValueSet = std::unordered_multimap<std::uint64_t, const nlohmann::json*>;
 
-// How many $ref may lead from one to the next.
-inline constexpr int kReferencesMax = 64;
+struct SchemaNode;
+
+// The dynamic anchors of one schema resource, by name.
+using DynamicAnchors = std::map<std::string_view, const SchemaNode*>;
+
+// $dynamicRef or $recursiveRef.
+struct DynamicReference {
+  const SchemaNode* target = nullptr;
+  // If set, the outermost resource in use that has this anchor provides the target instead.
+  std::optional<std::string_view> anchor = {};
+};
+
+// What an object must also satisfy if it has a key.
+struct Dependency {
+  const std::string* key = nullptr;
+  std::vector<const std::string*> required = {};
+  const SchemaNode* schema = nullptr;
+};
 
 // Null and empty stand for keywords that are not there.
 struct SchemaNode {
   bool accepts_nothing = false;  // the schema `false`
+  Draft draft = kAnyDraft;
+  const DynamicAnchors* anchors = nullptr;  // of its resource
   unsigned types = kAnyType;
   const nlohmann::json* allowed = nullptr;  // enum, a list
   ValueSet allowed_set = {};
@@ -72,12 +83,18 @@ struct SchemaNode {
   std::vector<const SchemaNode*> first_items = {};
   const SchemaNode* items = nullptr;
   bool unique_items = false;
+  const SchemaNode* contained = nullptr;
+  SizeRange contained_count = {.least = 1};
+  const SchemaNode* unevaluated_items = nullptr;
 
   SizeRange members_count = {};
   std::map<std::string_view, const SchemaNode*> members = {};
   std::vector<std::pair<const Pattern*, const SchemaNode*>> member_patterns = {};
   const SchemaNode* other_members = nullptr;
   std::vector<const std::string*> required = {};
+  const SchemaNode* keys = nullptr;  // propertyNames
+  std::vector<Dependency> dependencies = {};
+  const SchemaNode* unevaluated_members = nullptr;
 
   std::vector<const SchemaNode*> all_of = {};
   std::vector<const SchemaNode*> any_of = {};
@@ -87,6 +104,13 @@ struct SchemaNode {
   const SchemaNode* when_true = nullptr;
   const SchemaNode* when_false = nullptr;
   const SchemaNode* reference = nullptr;
+  std::vector<DynamicReference> dynamic_references = {};
+};
+
+struct SchemaGraph {
+  std::deque<SchemaNode> nodes = {};  // the first is that of the whole schema
+  std::map<std::string_view, Pattern> patterns = {};
+  std::deque<DynamicAnchors> anchors = {};
 };
 
 }  // namespace conclave::config

@@ -1,309 +1,220 @@
 #include "client/config/schema/pattern.h"
 
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <chrono>
 #include <cstdint>
-#include <ctime>
+#include <limits>
 #include <optional>
+#include <string>
+#include <unordered_map>
 
-#include "client/config/text/encoding.h"
-#include "client/config/text/fault.h"
+#include "client/config/schema/pattern_syntax.h"
 #include "fmt/format.h"
+#include "raft/base/check.h"
 
 namespace conclave::config {
 namespace {
 
-constexpr std::int64_t kMemoryMax = std::int64_t{2} << 20;
-constexpr int kRepeatMax = 1000;  // RE2's
+constexpr std::int64_t kRe2MemoryMax = std::int64_t{2} << 20;
+constexpr std::uint32_t kBacktrackingKibMax = 32 << 10;
 
-// What \s stands for in JavaScript, which is more than in RE2, and all the rest.
-constexpr std::string_view kSpaces =
-    R"(\x{9}-\x{d} \x{a0}\x{1680}\x{2000}-\x{200a}\x{2028}\x{2029}\x{202f}\x{205f}\x{3000}\x{feff})";
-constexpr std::string_view kNoSpaces =
-    R"(\x{0}-\x{8}\x{e}-\x{1f}\x{21}-\x{9f}\x{a1}-\x{167f}\x{1681}-\x{1fff}\x{200b}-\x{2027})"
-    R"(\x{202a}-\x{202e}\x{2030}-\x{205e}\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff})";
+// Work is counted in units of about the time that it takes to pass one byte of the text.
+constexpr std::size_t kWorkPerStep = 32;
+constexpr std::size_t kWorkPerItem = 8;
+// PCRE2 gets this much work before RE2 takes over.
+constexpr std::size_t kTrialWork = 20'000;
+constexpr std::size_t kTrialWorkPerByte = 64;
+// In steps: the compilation of one instruction of RE2, and one that ends at the memory limit.
+constexpr std::size_t kRe2InstructionSteps = 4;
+constexpr std::size_t kRe2FailureSteps = 200'000;
 
-// The long names of general categories.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 36> kCategories = {{
-    {"Letter", "L"},
-    {"Uppercase_Letter", "Lu"},
-    {"Lowercase_Letter", "Ll"},
-    {"Titlecase_Letter", "Lt"},
-    {"Modifier_Letter", "Lm"},
-    {"Other_Letter", "Lo"},
-    {"Mark", "M"},
-    {"Nonspacing_Mark", "Mn"},
-    {"Spacing_Mark", "Mc"},
-    {"Enclosing_Mark", "Me"},
-    {"Number", "N"},
-    {"Decimal_Number", "Nd"},
-    {"digit", "Nd"},
-    {"Letter_Number", "Nl"},
-    {"Other_Number", "No"},
-    {"Punctuation", "P"},
-    {"punct", "P"},
-    {"Connector_Punctuation", "Pc"},
-    {"Dash_Punctuation", "Pd"},
-    {"Open_Punctuation", "Ps"},
-    {"Close_Punctuation", "Pe"},
-    {"Initial_Punctuation", "Pi"},
-    {"Final_Punctuation", "Pf"},
-    {"Other_Punctuation", "Po"},
-    {"Symbol", "S"},
-    {"Math_Symbol", "Sm"},
-    {"Currency_Symbol", "Sc"},
-    {"Modifier_Symbol", "Sk"},
-    {"Other_Symbol", "So"},
-    {"Separator", "Z"},
-    {"Space_Separator", "Zs"},
-    {"Line_Separator", "Zl"},
-    {"Paragraph_Separator", "Zp"},
-    {"Control", "Cc"},
-    {"Format", "Cf"},
-    {"Private_Use", "Co"},
-}};
+template <typename T>
+using Pcre2Owner = std::unique_ptr<T, void (*)(T*)>;
 
-bool IsLetterOrDigit(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+Pcre2Owner<pcre2_code> CompileWithPcre2(std::string_view pattern, int* error) {
+  const Pcre2Owner<pcre2_compile_context> context(pcre2_compile_context_create(nullptr),
+                                                  pcre2_compile_context_free);
+  CHECK(context != nullptr);
+  pcre2_set_compile_extra_options(context.get(), PCRE2_EXTRA_ALLOW_SURROGATE_ESCAPES);
+  // Each item calls CountWork. Making repeats possessive is off, because its analysis can be slow.
+  constexpr std::uint32_t kOptions =
+      PCRE2_UTF | PCRE2_MATCH_UNSET_BACKREF | PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS;
+  std::size_t offset = 0;
+  return {pcre2_compile(reinterpret_cast<PCRE2_SPTR>(pattern.data()), pattern.size(), kOptions,
+                        error, &offset, context.get()),
+          pcre2_code_free};
 }
 
-class Translator {
- public:
-  explicit Translator(std::string_view pattern) : rest_(pattern) {}
-
-  absl::StatusOr<std::string> Translate() {
-    while (!rest_.empty() && fault_.empty()) Next();
-    if (!fault_.empty()) return absl::InvalidArgumentError(fault_);
-    return std::move(to_);
+std::string TextOfPcre2Error(int error) {
+  if (error == PCRE2_ERROR_LOOKBEHIND_NOT_FIXED_LENGTH) {
+    return "each alternative of a look-behind must have a fixed length";
   }
+  std::array<PCRE2_UCHAR, 256> text{};
+  pcre2_get_error_message(error, text.data(), text.size());
+  return reinterpret_cast<const char*>(text.data());
+}
 
- private:
-  bool Take(std::string_view what) {
-    if (!rest_.starts_with(what)) return false;
-    rest_.remove_prefix(what.size());
-    return true;
-  }
+// Returns null if RE2 cannot match the pattern.
+std::unique_ptr<const RE2> CompileWithRe2(const std::string& pattern) {
+  RE2::Options options;
+  options.set_log_errors(false);
+  options.set_max_mem(kRe2MemoryMax);
+  auto regex = std::make_unique<const RE2>(pattern, options);
+  if (!regex->ok()) return nullptr;
+  return regex;
+}
 
-  void Refuse(std::string_view why) {
-    if (fault_.empty()) fault_ = why;
-  }
-
-  // One character as itself.
-  void Copy() {
-    std::string_view after = rest_;
-    TakeCharacter(after);
-    to_ += rest_.substr(0, rest_.size() - after.size());
-    rest_ = after;
-  }
-
-  void Literal(std::uint32_t character) { to_ += fmt::format("\\x{{{:x}}}", character); }
-
-  void Next() {
-    if (Take("\\")) return Escape(/*in_class=*/false);
-    if (Take("[")) return Class();
-    if (Take("(")) return Group();
-    if (Take(".")) {
-      to_ += R"([^\n\r\x{2028}\x{2029}])";
-    } else if (rest_[0] == '{') {
-      Braces();
-    } else if (Take("]")) {
-      to_ += "\\]";
-    } else if (Take("}")) {
-      to_ += "\\}";
-    } else {
-      Copy();
-    }
-  }
-
-  void Group() {
-    if (rest_.starts_with("?=") || rest_.starts_with("?!")) {
-      return Refuse("it looks ahead with (?= or (?!, which is not supported");
-    }
-    if (rest_.starts_with("?<=") || rest_.starts_with("?<!")) {
-      return Refuse("it looks behind with (?<= or (?<!, which is not supported");
-    }
-    to_ += "(?:";  // what a group has matched does not matter
-    if (Take("?:") || !rest_.starts_with('?')) return;
-    const std::size_t end = rest_.find('>');
-    if (!rest_.starts_with("?<") || end == std::string_view::npos) {
-      return Refuse("a group begins with (? and something that is not known");
-    }
-    rest_.remove_prefix(end + 1);
-  }
-
-  // {2}, {2,} and {2,3} repeat; other braces stand for themselves.
-  void Braces() {
-    const std::size_t end = rest_.find('}');
-    const std::string_view inner = rest_.substr(1, end == std::string_view::npos ? 0 : end - 1);
-    const bool repeats = !inner.empty() && inner[0] != ',' &&
-                         inner.find_first_not_of("0123456789,") == std::string_view::npos &&
-                         std::count(inner.begin(), inner.end(), ',') <= 1;
-    if (!repeats) {
-      to_ += "\\{";
-      rest_.remove_prefix(1);
-      return;
-    }
-    for (std::string_view part = inner; !part.empty();) {
-      int count = kRepeatMax + 1;
-      const std::string_view digits = part.substr(0, part.find(','));
-      if (digits.empty()) break;
-      std::from_chars(digits.data(), digits.data() + digits.size(), count);
-      if (count > kRepeatMax) {
-        return Refuse(fmt::format(
-            "it repeats something more than {} times: see minLength and maxLength", kRepeatMax));
-      }
-      part.remove_prefix(std::min(part.size(), digits.size() + 1));
-    }
-    to_ += rest_.substr(0, end + 1);
-    rest_.remove_prefix(end + 1);
-  }
-
-  void Class() {
-    const bool excludes = Take("^");
-    if (Take("]")) {  // none, or any
-      to_ += excludes ? R"([\x{0}-\x{10ffff}])" : R"([^\x{0}-\x{10ffff}])";
-      return;
-    }
-    to_ += excludes ? "[^" : "[";
-    while (!Take("]")) {
-      if (rest_.empty() || !fault_.empty()) return Refuse("a [ is not closed");
-      if (Take("\\")) {
-        Escape(/*in_class=*/true);
-      } else if (Take("[")) {
-        to_ += "\\[";
-      } else if (Take("^")) {
-        to_ += "\\^";
-      } else {
-        Copy();
-      }
-    }
-    to_ += ']';
-  }
-
-  void Escape(bool in_class) {
-    if (rest_.empty()) return Refuse("it ends with a backslash");
-    const char c = rest_[0];
-    if (!IsLetterOrDigit(c)) {
-      if (static_cast<unsigned char>(c) < 0x80 && c != '_') to_ += '\\';
-      return Copy();
-    }
-    rest_.remove_prefix(1);
-    constexpr std::string_view kSame = "dDwWtnvfr";
-    if (kSame.find(c) != std::string_view::npos || (!in_class && (c == 'b' || c == 'B'))) {
-      to_ += '\\';
-      to_ += c;
-    } else if (c == 'b') {
-      Literal(0x08);
-    } else if (c == 's' || c == 'S') {
-      const std::string_view set = c == 's' ? kSpaces : kNoSpaces;
-      to_ += in_class ? std::string(set) : fmt::format("[{}]", set);
-    } else if (c == 'p' || c == 'P') {
-      Property(c);
-    } else if (c == 'x' || c == 'u') {
-      Coded(c);
-    } else if (c == 'c' && !rest_.empty() && IsLetterOrDigit(rest_[0]) && rest_[0] > '9') {
-      Literal(static_cast<std::uint32_t>(rest_[0]) & 0x1f);
-      rest_.remove_prefix(1);
-    } else if (c == '0' && (rest_.empty() || rest_[0] < '0' || rest_[0] > '9')) {
-      Literal(0);
-    } else if (c == 'k' || (c >= '0' && c <= '9')) {
-      Refuse(fmt::format("it refers back to a group with \\{}, which is not supported", c));
-    } else {
-      Refuse(fmt::format("\\{} means nothing", c));
-    }
-  }
-
-  std::optional<std::uint32_t> TakeHex(std::size_t size) {
-    std::uint32_t value = 0;
-    if (rest_.size() < size || size == 0) return std::nullopt;
-    const char* const end = rest_.data() + size;
-    const auto [stop, error] = std::from_chars(rest_.data(), end, value, 16);
-    if (error != std::errc() || stop != end) return std::nullopt;
-    rest_.remove_prefix(size);
-    return value;
-  }
-
-  // \x41, \u0041, \u{1d11e}, and two \u for one character.
-  void Coded(char kind) {
-    const bool in_braces = kind == 'u' && Take("{");
-    const std::size_t digits = kind == 'u' ? 4 : 2;
-    std::optional<std::uint32_t> value =
-        TakeHex(in_braces ? std::min(rest_.find('}'), rest_.size()) : digits);
-    if (!value || (in_braces && !Take("}"))) {
-      return Refuse(fmt::format("\\{} wants hexadecimal digits after it", kind));
-    }
-    if (!in_braces && *value >= 0xd800 && *value < 0xdc00 && Take("\\u")) {
-      const std::optional<std::uint32_t> low = TakeHex(4);
-      if (low && *low >= 0xdc00 && *low < 0xe000) {
-        value = 0x10000 + ((*value - 0xd800) << 10) + (*low - 0xdc00);
-      }
-    }
-    if (*value > 0x10ffff || (*value >= 0xd800 && *value < 0xe000)) {
-      return Refuse("an escape with \\u names no character");
-    }
-    Literal(*value);
-  }
-
-  // \p{L}, \p{Letter}, \p{gc=L}, \p{Script=Greek}
-  void Property(char kind) {
-    const std::size_t end = rest_.find('}');
-    if (!rest_.starts_with('{') || end == std::string_view::npos) {
-      return Refuse(fmt::format("\\{} wants a name in braces after it", kind));
-    }
-    std::string_view name = rest_.substr(1, end - 1);
-    rest_.remove_prefix(end + 1);
-    for (const std::string_view of : {"General_Category=", "gc=", "Script=", "sc="}) {
-      if (name.starts_with(of)) name.remove_prefix(of.size());
-    }
-    const auto* const category = std::find_if(kCategories.begin(), kCategories.end(),
-                                              [&](const auto& each) { return each.first == name; });
-    if (category != kCategories.end()) name = category->second;
-    to_ += fmt::format("\\{}{{{}}}", kind, name);
-  }
-
-  std::string_view rest_;
-  std::string to_;
-  std::string fault_;
+// The work of one match by PCRE2.
+struct MatchWork {
+  const TranslatedPattern* pattern = nullptr;
+  std::size_t per_item = 0;
+  std::size_t limit = 0;
+  std::size_t done = 0;
+  std::size_t position = 0;  // in the text, at the previous item
+  std::size_t per_byte = 1;  // of the previous item: a large class is slower
 };
 
-// What the processor has spent on this thread, which pauses of the machine do not lengthen.
-std::chrono::nanoseconds TimeOfThread() {
-  timespec time{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+// PCRE2 calls this before each item of the pattern. Its own match limit would not do, because it
+// counts neither the bytes that a repeat passes nor how much of the limit a match has used.
+int CountWork(pcre2_callout_block* at, void* data) {
+  MatchWork& work = *static_cast<MatchWork*>(data);
+  const std::size_t position = at->current_position;
+  work.done += work.per_item;
+  if (position > work.position) work.done += (position - work.position) * work.per_byte;
+  work.position = position;
+  work.per_byte = 1 + at->next_item_length / 256;
+  // An item that fails has passed bytes that no later call shows, so they are counted in advance.
+  std::size_t ahead = 0;
+  const auto& repeats = work.pattern->long_repeats;
+  const auto repeat = std::lower_bound(repeats.begin(), repeats.end(),
+                                       std::pair(at->pattern_position, std::size_t{0}));
+  if (repeat != repeats.end() && repeat->first == at->pattern_position) ahead = repeat->second;
+  if (at->capture_top > 1 && work.pattern->pcre2.compare(at->pattern_position, 2, "\\g") == 0) {
+    std::size_t longest = 0;
+    for (std::size_t i = 1; i < at->capture_top; ++i) {
+      longest = std::max(longest, at->offset_vector[2 * i + 1] - at->offset_vector[2 * i]);
+    }
+    ahead = longest * std::max<std::size_t>(ahead, 1);
+  }
+  work.done += std::min(ahead, at->subject_length - position) * work.per_byte;
+  return work.done > work.limit ? PCRE2_ERROR_CALLOUT : 0;
 }
 
 }  // namespace
 
-absl::StatusOr<std::string> TranslatePattern(std::string_view pattern) {
-  return Translator(pattern).Translate();
-}
+struct Pattern::Program {
+  TranslatedPattern source = {};
+  Pcre2Owner<pcre2_code> pcre2 = {nullptr, pcre2_code_free};
+  std::unique_ptr<const RE2> re2 = {};  // only if PCRE2 rejects the pattern
+  std::size_t size = 0;
+  std::size_t work_per_item = kWorkPerItem;
+};
 
 absl::StatusOr<Pattern> Pattern::Compile(std::string_view pattern) {
-  const absl::StatusOr<std::string> translated = TranslatePattern(pattern);
-  if (!translated.ok()) return translated.status();
-  RE2::Options options;
-  options.set_log_errors(false);
-  options.set_max_mem(kMemoryMax);
-  auto regex = std::make_unique<const RE2>(*translated, options);
-  if (!regex->ok()) return absl::InvalidArgumentError(regex->error());
-  return Pattern(std::move(regex));
+  absl::StatusOr<TranslatedPattern> source = TranslatePattern(pattern);
+  if (!source.ok()) return source.status();
+  auto program = std::make_shared<Program>();
+  program->source = *std::move(source);
+  int error = 0;
+  program->pcre2 = CompileWithPcre2(program->source.pcre2, &error);
+  if (program->pcre2 != nullptr) {
+    std::uint32_t behind = 0;
+    pcre2_pattern_info(program->pcre2.get(), PCRE2_INFO_SIZE, &program->size);
+    pcre2_pattern_info(program->pcre2.get(), PCRE2_INFO_MAXLOOKBEHIND, &behind);
+    // An item may copy all captures, or step back for a look-behind.
+    program->work_per_item += program->source.captures + behind;
+    return Pattern(std::move(program));
+  }
+  // RE2 has room for larger patterns.
+  if (!program->source.backtracks) program->re2 = CompileWithRe2(program->source.re2);
+  if (program->re2 == nullptr) return absl::InvalidArgumentError(TextOfPcre2Error(error));
+  program->size = static_cast<std::size_t>(program->re2->ProgramSize()) * 64;
+  return Pattern(std::move(program));
 }
 
-bool Pattern::IsIn(std::string_view text, Steps* steps) const {
-  // Some seconds at worst, and nothing can end a match once it has begun.
-  constexpr std::size_t kWorkMax = std::size_t{1} << 28;
-  if (text.size() * size() > kWorkMax) steps->SpendAll();
+std::size_t Pattern::size() const { return program_->size; }
+
+class PatternMatcher::Engines {
+ public:
+  Engines() {
+    CHECK(context_ != nullptr && data_ != nullptr);
+    pcre2_set_heap_limit(context_.get(), kBacktrackingKibMax);
+    pcre2_set_match_limit(context_.get(), std::numeric_limits<std::uint32_t>::max());
+  }
+
+  bool Matches(const Pattern::Program& program, std::string_view text, Steps* steps) {
+    if (program.re2 != nullptr) return MatchLinearly(program, *program.re2, text, steps);
+    if (!program.source.backtracks) {
+      auto linear = linear_.find(&program);
+      if (linear == linear_.end()) {
+        const std::size_t trial = kTrialWork + kTrialWorkPerByte * text.size();
+        if (const std::optional<bool> found = Backtrack(program, text, trial, steps)) return *found;
+        if (steps->spent()) return false;
+        linear = linear_.emplace(&program, CompileWithRe2(program.source.re2)).first;
+        steps->Spend(linear->second == nullptr
+                         ? kRe2FailureSteps
+                         : kRe2InstructionSteps * InstructionsOf(*linear->second));
+      }
+      if (linear->second != nullptr) return MatchLinearly(program, *linear->second, text, steps);
+    }
+    const std::optional<bool> found =
+        Backtrack(program, text, std::numeric_limits<std::size_t>::max(), steps);
+    if (!found.has_value()) steps->SpendAll();
+    return found.value_or(false);
+  }
+
+ private:
+  static std::size_t InstructionsOf(const RE2& regex) {
+    return static_cast<std::size_t>(regex.ProgramSize());
+  }
+
+  // Returns nullopt if the match needs more than `limit` of work, the steps or too much memory.
+  std::optional<bool> Backtrack(const Pattern::Program& program, std::string_view text,
+                                std::size_t limit, Steps* steps) {
+    MatchWork work = {.pattern = &program.source,
+                      .per_item = program.work_per_item,
+                      .limit = std::min(limit, steps->left() * kWorkPerStep),
+                      .done = text.size()};
+    pcre2_set_callout(context_.get(), CountWork, &work);
+    const int result = pcre2_match(program.pcre2.get(), reinterpret_cast<PCRE2_SPTR>(text.data()),
+                                   text.size(), 0, 0, data_.get(), context_.get());
+    steps->Spend(1 + work.done / kWorkPerStep);
+    if (result < 0 && result != PCRE2_ERROR_NOMATCH) return std::nullopt;
+    return result >= 0;
+  }
+
+  // Charges the worst case in advance, because nothing can stop RE2 once it has begun.
+  static bool MatchLinearly(const Pattern::Program& program, const RE2& regex,
+                            std::string_view text, Steps* steps) {
+    const std::size_t width = std::min<std::size_t>(program.source.width, InstructionsOf(regex));
+    steps->Spend(1 + text.size() * width / kWorkPerStep);
+    return !steps->spent() && regex.Match(re2::StringPiece(text.data(), text.size()), 0,
+                                          text.size(), RE2::UNANCHORED, nullptr, 0);
+  }
+
+  Pcre2Owner<pcre2_match_context> context_ = {pcre2_match_context_create(nullptr),
+                                              pcre2_match_context_free};
+  Pcre2Owner<pcre2_match_data> data_ = {pcre2_match_data_create(1, nullptr), pcre2_match_data_free};
+  // The patterns that have backtracked too much in this check. Null if RE2 rejects one.
+  std::unordered_map<const Pattern::Program*, std::unique_ptr<const RE2>> linear_;
+};
+
+PatternMatcher::PatternMatcher() = default;
+PatternMatcher::~PatternMatcher() = default;
+
+bool PatternMatcher::Matches(const Pattern& pattern, std::string_view text, Steps* steps) {
   if (steps->spent()) return false;
-  // Most matches take a thousandth of the worst, and only the processor's time tells which.
-  constexpr std::chrono::nanoseconds kStep(100);
-  const std::chrono::nanoseconds begun = TimeOfThread();
-  const bool found = regex_->Match(re2::StringPiece(text.data(), text.size()), 0, text.size(),
-                                   RE2::UNANCHORED, nullptr, 0);
-  steps->Spend(1 + static_cast<std::size_t>((TimeOfThread() - begun) / kStep));
-  return found;
+  if (engines_ == nullptr) engines_ = std::make_unique<Engines>();
+  return engines_->Matches(*pattern.program_, text, steps);
+}
+
+bool IsScriptName(std::string_view name) {
+  int error = 0;
+  return name.size() > 1 && CompileWithPcre2(fmt::format("\\p{{sc:{}}}", name), &error) != nullptr;
 }
 
 }  // namespace conclave::config

@@ -1,12 +1,12 @@
 // A regular expression as JSON Schema has it: JavaScript's, in characters, anywhere in a text.
-// Immutable, any thread.
+//
+// PCRE2 matches first, and its work is counted as it goes. If it backtracks much, RE2 takes over,
+// which needs linear time but has no look-around and no back-references. RE2 is charged for its
+// worst case. No clock is involved, so a check gives the same result on every machine.
 #pragma once
-
-#include <re2/re2.h>
 
 #include <cstddef>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <utility>
 
@@ -15,22 +15,39 @@
 
 namespace conclave::config {
 
+// Immutable, any thread.
 class Pattern {
  public:
-  // InvalidArgument says what RE2 cannot do, such as to look ahead.
+  // InvalidArgument names the syntax error, or the limit that the pattern exceeds.
   static absl::StatusOr<Pattern> Compile(std::string_view pattern);
 
-  bool IsIn(std::string_view text, Steps* steps) const;
-  // In instructions: what it takes of memory and, at worst, of time for each byte.
-  std::size_t size() const { return static_cast<std::size_t>(regex_->ProgramSize()); }
+  // Returns about how many bytes of memory the compiled pattern takes.
+  std::size_t size() const;
 
  private:
-  explicit Pattern(std::unique_ptr<const RE2> regex) : regex_(std::move(regex)) {}
+  friend class PatternMatcher;
+  struct Program;
+  explicit Pattern(std::shared_ptr<const Program> program) : program_(std::move(program)) {}
 
-  std::unique_ptr<const RE2> regex_;
+  std::shared_ptr<const Program> program_;
 };
 
-// The same in RE2's syntax.
-absl::StatusOr<std::string> TranslatePattern(std::string_view pattern);
+// The working memory of the matches of one check. The patterns must outlive it. One thread.
+class PatternMatcher {
+ public:
+  PatternMatcher();
+  ~PatternMatcher();
+
+  // Returns true if the pattern matches a part of the text. The result is void if the steps are
+  // spent afterwards, which includes a match that needs too much memory.
+  bool Matches(const Pattern& pattern, std::string_view text, Steps* steps);
+
+ private:
+  class Engines;
+  std::unique_ptr<Engines> engines_;  // created by the first match
+};
+
+// Returns true if Unicode has a script of this name, such as "Greek".
+bool IsScriptName(std::string_view name);
 
 }  // namespace conclave::config

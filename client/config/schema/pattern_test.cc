@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,24 @@ struct Case {
   std::vector<const char*> matching;
   std::vector<const char*> others;
 };
+
+void ExpectMatches(std::span<const Case> cases) {
+  for (const Case& each : cases) {
+    const absl::StatusOr<Pattern> pattern = Pattern::Compile(each.pattern);
+    ASSERT_TRUE(pattern.ok()) << each.pattern << ' ' << pattern.status();
+    Steps steps(1'000'000);
+    PatternMatcher matcher;
+    for (const char* text : each.matching) {
+      // The one with \0 in it.
+      const std::string whole =
+          std::string_view(text) == "äA𝄞𝄞\x01" ? std::string(text) + std::string("\0/-", 3) : text;
+      EXPECT_TRUE(matcher.Matches(*pattern, whole, &steps)) << each.pattern << ' ' << text;
+    }
+    for (const char* text : each.others) {
+      EXPECT_FALSE(matcher.Matches(*pattern, text, &steps)) << each.pattern << ' ' << text;
+    }
+  }
+}
 
 TEST(PatternTest, MatchesAsInJavaScript) {
   const Case cases[] = {
@@ -44,37 +63,78 @@ TEST(PatternTest, MatchesAsInJavaScript) {
       {"^.{1,1000}$", {"a"}, {""}},
       {"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", {"a", "a-b"}, {"-a", "A"}},
   };
-  for (const Case& each : cases) {
-    const absl::StatusOr<Pattern> pattern = Pattern::Compile(each.pattern);
-    ASSERT_TRUE(pattern.ok()) << each.pattern << ' ' << pattern.status();
-    Steps steps(1'000'000);
-    for (const char* text : each.matching) {
-      // The one with \0 in it.
-      const std::string whole =
-          std::string_view(text) == "äA𝄞𝄞\x01" ? std::string(text) + std::string("\0/-", 3) : text;
-      EXPECT_TRUE(pattern->IsIn(whole, &steps)) << each.pattern << ' ' << text;
-    }
-    for (const char* text : each.others) {
-      EXPECT_FALSE(pattern->IsIn(text, &steps)) << each.pattern << ' ' << text;
-    }
+  ExpectMatches(cases);
+}
+
+TEST(PatternTest, AcceptsEverydayPatterns) {
+  const Case cases[] = {
+      {R"(^\p{L}{1,128}$)", {"abc", "äß"}, {"", "a1"}},
+      {R"(^[\p{L}\p{N}. ]{1,255}$)", {"ab.de 5"}, {"a-b"}},
+      {R"(^([a-z0-9-]{1,63}\.){1,20}[a-z]+$)", {"ab.de"}, {"ab", "ab..de"}},
+      {"^.{1,2048}$", {"a"}, {""}},
+      {R"(^(?!bundle::)(?=.*\d).{3,}$)", {"ab1"}, {"abc", "bundle::1", "a1"}},
+      {R"((?<!\.|--)b(?<=ab)$)", {"ab"}, {".b", "cb"}},
+      {R"(^(['"]).*\1$)", {"'a'", "\"\""}, {"'a\""}},
+      {R"(^(x)?\k<$n>(?<$n>a|b)\k<$n>\1$)", {"aa", "xbbx"}, {"ab", "xaa"}},
+      {R"(^[\w-.]+[+-\d][\s-a]$)", {"a-.+ ", "a--", "a5a"}, {"a,a"}},
+      {R"(^[^\W\d]\v[\1\D]$)", {"a\vα"}, {"α\va", "a\na", "a\v1"}},
+      {R"(^[^\ud800-\udfff]\p{Emoji}\p{Lu}\p{ASCII}\p{LC}$)", {"a😀Ä-b"}, {"aaÄ-b", "a😀ä-b"}},
+      {R"(^\p{Script=Greek}$)", {"α"}, {"\u0342"}},
+      {R"((?i)\Aab(?-i:c)\z)", {"ABc"}, {"ABC", "abc\n"}},
+      {"^(?:[a-c][d-f][g-i]){1000}$|^*x", {"x"}, {"adg"}},  // only RE2 accepts it
+  };
+  ExpectMatches(cases);
+}
+
+// Returns "yes", "no" or "spent", and the steps that are left.
+std::pair<std::string, std::size_t> MatchWithin(std::size_t budget, std::string_view source,
+                                                const std::string& text) {
+  const absl::StatusOr<Pattern> pattern = Pattern::Compile(source);
+  if (!pattern.ok()) return {std::string(MessageOf(pattern.status())), 0};
+  Steps steps(budget);
+  const bool found = PatternMatcher().Matches(*pattern, text, &steps);
+  return {steps.spent() ? "spent" : found ? "yes" : "no", steps.left()};
+}
+
+TEST(PatternTest, LongTextsNeedLinearWork) {
+  const std::string text(400'000, 'a');
+  const std::pair<const char*, const char*> cases[] = {
+      {"^(a|b)*$", "yes"},   {R"(^\p{L}+$)", "yes"}, {"^(?!b)[a-z]*$", "yes"},
+      {"(a+a+)+[bc]", "no"}, {"[a-z]+[0-9]", "no"},  {R"(^(\w+\s?)*[.!]$)", "no"},
+  };
+  for (const auto& [pattern, result] : cases) {
+    EXPECT_EQ(MatchWithin(2'000'000, pattern, text).first, result) << pattern;
   }
 }
 
-TEST(PatternTest, RefusesWhatRe2DoesNotKnow) {
+TEST(PatternTest, BacktrackingIsChargedExactly) {
+  const std::string text(20'000, 'a');
+  for (const char* pattern : {"^(?=a)(a+)+[bc]", "(?!b)a*[bc]", R"((a*)\1\1[bc])",
+                              "(?=a{10000}[bc])", "(?<=[bc]a{10000})a"}) {
+    EXPECT_EQ(MatchWithin(100'000, pattern, text).first, "spent") << pattern;
+  }
+  // This one exceeds the limit of memory, not that of steps.
+  EXPECT_EQ(MatchWithin(10'000'000, "^(?=a)(a|b)*$", std::string(1'000'000, 'a')).first, "spent");
+  const auto first = MatchWithin(100'000, "^(?=a)(a+)+[bc]", "aaaaaaaaaaaa");
+  EXPECT_EQ(first.first, "no");
+  EXPECT_LT(first.second, 99'000U);
+  EXPECT_EQ(MatchWithin(100'000, "^(?=a)(a+)+[bc]", "aaaaaaaaaaaa"), first);
+}
+
+TEST(PatternTest, NamesSyntaxErrors) {
   const std::pair<const char*, const char*> cases[] = {
-      {"a(?!b)", "it looks ahead with (?= or (?!, which is not supported"},
-      {"(?<=a)b", "it looks behind with (?<= or (?<!, which is not supported"},
-      {R"((a)\1)", R"(it refers back to a group with \1, which is not supported)"},
-      {R"((?<n>a)\k<n>)", R"(it refers back to a group with \k, which is not supported)"},
-      {"(?i)a", "a group begins with (? and something that is not known"},
-      {R"(\Aa)", R"(\A means nothing)"},
+      {R"((a)\2)", "it refers back to a group that is not there"},
+      {R"((?<n>a)\k<m>)", "it refers back to a group that is not there"},
+      {"(?R)a", "a group begins with (? and something that is not known"},
+      {"(*ACCEPT)", "a quantifier has nothing to repeat"},
+      {R"(\Qa)", R"(\Q means nothing)"},
       {"a\\", "it ends with a backslash"},
       {"[a", "a [ is not closed"},
+      {"a)", "a ) closes no group"},
       {R"(\u12)", R"(\u wants hexadecimal digits after it)"},
-      {R"(\ud834)", R"(an escape with \u names no character)"},
-      {"^.{1,2048}$", "it repeats something more than 1000 times: see minLength and maxLength"},
-      {"a**", "bad repetition operator: **"},
-      {R"(\p{Emoji})", R"(invalid character class range: \p{Emoji})"},
+      {R"(\u{110000})", R"(an escape with \u names no character)"},
+      {"^.{1,70000}$", "it repeats something more than 65535 times: see minLength and maxLength"},
+      {"a**", "a quantifier has nothing to repeat"},
   };
   for (const auto& [text, fault] : cases) {
     const absl::StatusOr<Pattern> pattern = Pattern::Compile(text);

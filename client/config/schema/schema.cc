@@ -1,35 +1,21 @@
 #include "client/config/schema/schema.h"
 
-#include <deque>
-#include <functional>
-#include <map>
-#include <string>
-
 #include "client/config/schema/checker.h"
 #include "client/config/schema/compiler.h"
 #include "client/config/schema/node.h"
-#include "client/config/schema/pattern.h"
 
 namespace conclave::config {
 
 class Schema::Impl {
  public:
-  explicit Impl(const nlohmann::json& schema) : schema_(schema) {}
+  explicit Impl(nlohmann::json schema) : schema_(std::move(schema)) {}
 
-  absl::Status Compile() {
-    SchemaCompiler compiler(schema_);
-    absl::Status status = compiler.Compile();
-    patterns_ = compiler.TakePatterns();
-    nodes_ = compiler.TakeNodes();
-    return status;
-  }
-
-  const SchemaNode& root() const { return nodes_.front(); }
+  absl::Status Compile() { return SchemaCompiler(graph_).Compile(schema_); }
+  const SchemaNode& root() const { return graph_.nodes.front(); }
 
  private:
-  const nlohmann::json schema_;  // the nodes refer to it
-  std::map<std::string, Pattern, std::less<>> patterns_;
-  std::deque<SchemaNode> nodes_;
+  const nlohmann::json schema_;  // the graph refers to it
+  SchemaGraph graph_;
 };
 
 absl::StatusOr<Schema> Schema::Compile(const nlohmann::json& schema) {
@@ -38,8 +24,11 @@ absl::StatusOr<Schema> Schema::Compile(const nlohmann::json& schema) {
   return Schema(std::move(impl));
 }
 
-std::vector<SchemaFault> Schema::Check(const nlohmann::json& value) const {
-  return SchemaChecker().Check(impl_->root(), value);
+std::vector<SchemaFault> Schema::Check(const nlohmann::json& value, std::size_t* steps) const {
+  SchemaChecker checker;
+  std::vector<SchemaFault> faults = checker.Check(impl_->root(), value);
+  if (steps != nullptr) *steps += checker.used();
+  return faults;
 }
 
 }  // namespace conclave::config

@@ -1,10 +1,11 @@
-// What a JSON Schema (draft 2020-12) says about a configuration. docs/configuration.md lists the
-// keywords that it may use. Immutable, any thread.
+// Validates values with a JSON Schema of draft 4, 6, 7, 2019-09 or 2020-12, as
+// docs/configuration-schemas.md describes. Immutable, any thread.
 //
 // 1.0 equals 1 and is an integer; decimals count as they are written, so 0.07 is a multiple of
-// 0.01. Lengths are in characters. Patterns are JavaScript's, as far as RE2 knows them.
+// 0.01. Lengths are in characters. Patterns are JavaScript's.
 #pragma once
 
+#include <cstddef>
 #include <memory>
 #include <string>
 #include <utility>
@@ -15,6 +16,9 @@
 
 namespace conclave::config {
 
+// The limit of one check, about a second. A usual schema needs some steps for each part of a value.
+inline constexpr std::size_t kSchemaStepsMax = 10'000'000;
+
 struct SchemaFault {
   std::string pointer;  // to the part of the value that breaks the schema, "" for all of it
   std::string message;  // "must be at least 1, but is -3"
@@ -22,12 +26,12 @@ struct SchemaFault {
 
 class Schema {
  public:
-  // InvalidArgument: what cannot be checked, with the keyword's name and its pointer.
+  // InvalidArgument, as "POINTER: CAUSE": a keyword is invalid, or a $ref leads out of the schema.
   static absl::StatusOr<Schema> Compile(const nlohmann::json& schema);
 
   // Empty if the value is as the schema wants it; else the first faults. A value that would take
-  // seconds to check has one fault, which says so.
-  std::vector<SchemaFault> Check(const nlohmann::json& value) const;
+  // seconds to check has one fault, which says so. Adds the steps that it used to `*steps`.
+  std::vector<SchemaFault> Check(const nlohmann::json& value, std::size_t* steps = nullptr) const;
 
  private:
   class Impl;

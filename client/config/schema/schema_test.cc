@@ -62,6 +62,15 @@ TEST(SchemaTest, FaultsSayWhatIsWantedAndWhatIsThere) {
        ": must fit only one of 3 choices, but fits 0 and 1 (from 0)"},
       {R"({"if": {"minimum": 5}, "then": {"maximum": 6}, "else": {"maximum": 1}})", "3",
        ": must be at most 1, but is 3"},
+      {R"({"contains": {"const": 1}, "maxContains": 1})", "[1, 1]",
+       ": must have at most 1 of the items that \"contains\" describes, but has 2"},
+      {R"({"propertyNames": {"maxLength": 1}})", R"({"ab": 1})",
+       "/ab: the key must have at most 1 character, but has 2"},
+      {R"({"dependencies": {"cert": ["key"]}})", R"({"cert": 1})",
+       R"(: lacks the key "key", which "cert" needs)"},
+      {R"({"allOf": [{"properties": {"workers": {}}}], "unevaluatedProperties": false})",
+       R"({"wrokers": 1})",
+       R"(/wrokers: the key "wrokers" is not known here; do you mean "workers"?)"},
   };
   for (const auto& [schema, value, faults] : cases) EXPECT_EQ(CheckTexts(schema, value), faults);
 }
@@ -98,18 +107,14 @@ TEST(SchemaTest, NumbersAreExact) {
 
 TEST(SchemaTest, WhatCannotBeCheckedIsRefusedByName) {
   const char* const cases[][2] = {
-      {R"({"$id": "a"})", R"(/$id: the keyword "$id" is not supported)"},
-      {R"({"properties": {"a": {"contains": {}}}})",
-       R"(/properties/a/contains: the keyword "contains" is not supported)"},
-      {R"({"requried": []})",
-       R"(/requried: the keyword "requried" is not supported; do you mean "required"?)"},
-      {R"({"$ref": "http://a/b"})",
-       R"(/$ref: $ref must be a pointer into this schema, as in "#/$defs/name", but is "http://a/b")"},
+      {R"({"$id": "http://a/c/d", "not": {"$ref": "../b#/e"}})",
+       "/not/$ref: $ref names a schema that was not supplied, and schemas are never fetched: save "
+       "it as a file and give conclavectl --ref http://a/b=FILE"},
+      {R"({"$ref": "#a"})", R"(/$ref: $ref names "#a", which is not there)"},
+      {R"({"dependentRequired": {"a": "b"}})",
+       R"(/dependentRequired: dependentRequired must have a list of keys for "a", but has "b")"},
       {R"({"$ref": "#/$defs/a"})", R"(/$ref: $ref names "#/$defs/a", which is not there)"},
-      {R"({"$schema": "http://json-schema.org/draft-07/schema#"})",
-       R"(/$schema: $schema must be "https://json-schema.org/draft/2020-12/schema", but is )"
-       R"("http://json-schema.org/draft-07/schema#")"},
-      {R"({"items": [{}]})",
+      {R"({"$schema": "https://json-schema.org/draft/2020-12/schema", "items": [{}]})",
        "/items: items must be one schema (prefixItems has one for each), but is a list"},
       {R"({"type": "text"})",
        R"(/type: type must be array, boolean, integer, null, number, object or string, but is "text")"},
@@ -121,14 +126,11 @@ TEST(SchemaTest, WhatCannotBeCheckedIsRefusedByName) {
        "/anyOf: anyOf must be a list of one schema or more, but is an empty list"},
       {R"({"not": 1})", "/not: must be an object, true or false, but is 1"},
       {"[]", "the schema must be an object, true or false, but is an empty list"},
-      {R"~({"pattern": "(?=a)"})~",
-       R"~(/pattern: the pattern "(?=a)" cannot be used: it looks ahead with (?= or (?!, which is not supported)~"},
-      {R"~({"patternProperties": {"(a)\\1": {}}})~",
-       R"~(/patternProperties/(a)\1: the pattern "(a)\\1" cannot be used: it refers back to a group with \1, )~"
-       "which is not supported"},
-      {R"~({"pattern": "a("})~", R"~(/pattern: the pattern "a(" cannot be used: missing ): a(?:)~"},
+      {R"~({"patternProperties": {"a(": {}}})~",
+       R"~(/patternProperties/a(: the pattern "a(" cannot be used: a ( is not closed)~"},
       {R"({"$ref": "#"})", "the schema $ref leads back to this schema without end"},
-      {R"({"\u001b[31m": 1})", R"(/\u001b[31m: the keyword "\u001b[31m" is not supported)"},
+      {R"({"properties": {"\u001b[31m": 1}})",
+       R"(/properties/\u001b[31m: must be an object, true or false, but is 1)"},
   };
   for (const auto& [schema, fault] : cases) {
     EXPECT_EQ(CheckTexts(schema, "0"), std::string("refused: ") + fault);
@@ -145,6 +147,23 @@ TEST(SchemaTest, SchemasMayReferToThemselvesForParts) {
   json deep = json::object();
   for (int i = 0; i < 200; ++i) deep = {{"next", deep}, {"name", i}};
   EXPECT_EQ(Check(json::parse(tree), deep), ": is nested too deeply to be checked by this schema");
+}
+
+TEST(SchemaTest, DeepestDocumentMayTakeSeveralReferencesForEachLevel) {
+  const json schema = json::parse(R"({"items": {"$ref": "#/$defs/a"}, "type": "array",
+      "$defs": {"a": {"$ref": "#/$defs/b"}, "b": {"$ref": "#"}}})");
+  EXPECT_EQ(Check(schema, json::parse(std::string(64, '[') + std::string(64, ']'))), "");
+}
+
+TEST(SchemaTest, EndlessDynamicReferenceEndsTheCheck) {
+  EXPECT_EQ(CheckTexts(R"({"$dynamicAnchor": "a", "$dynamicRef": "#a"})", "1"),
+            ": is nested too deeply to be checked by this schema");
+}
+
+TEST(SchemaTest, CheckAddsTheStepsThatItUsed) {
+  std::size_t steps = 10;
+  EXPECT_TRUE(Schema::Compile({{"items", true}})->Check(json::array({1, 2}), &steps).empty());
+  EXPECT_EQ(steps, 13U);
 }
 
 // No schema may hold up whoever reads a configuration.
@@ -167,7 +186,7 @@ TEST(SchemaTest, ChecksTakeBoundedTime) {
       {{{"uniqueItems", true}}, numbers, ""},
       {{{"items", {{"enum", numbers}}}}, numbers, ""},
       {{{"uniqueItems", true}}, long_texts, ""},
-      {{{"items", {{"pattern", "(a?){900}b"}}}}, long_texts, many},
+      {{{"pattern", "(a?){900}[bc]"}}, std::string(500'000, 'a'), many},
       {{{"patternProperties", patterns}}, keys, many},
       {{{"pattern", "(x+x+)+y"}},
        std::string(500'000, 'x'),

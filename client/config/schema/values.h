@@ -16,6 +16,7 @@ class Steps {
 
   void Spend(std::size_t steps) { left_ -= steps < left_ ? steps : left_; }
   void SpendAll() { left_ = 0; }
+  std::size_t left() const { return left_; }
   bool spent() const { return left_ == 0; }
 
  private:

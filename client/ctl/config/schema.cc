@@ -1,7 +1,9 @@
 // `config schema`: prints, sets or deletes the schema of a configuration.
 #include <fmt/format.h>
 
+#include "client/config/keys.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/texts.h"
 
 namespace conclave::ctl {
@@ -9,28 +11,41 @@ namespace {
 
 class SchemaCommand : public Command {
  public:
-  void AddFlags(Flags& flags) override { flags.Switch("--delete", delete_, "have none any more"); }
+  void AddFlags(Flags& flags) override {
+    flags.Switch("--delete", delete_, "remove the schema");
+    flags.Texts("--ref", refs_, kRefHelp);
+  }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 2 || (delete_ && words.size() > 1)) {
       throw Failure(kBadArguments, "config schema takes a name, and a file to set it");
     }
-    const ConfigStore store(tool.client());
-    if (words.size() == 1 && !delete_) {
-      const ConfigContents contents = ReadConfig(store, words[0]);
-      if (!contents.schema.has_value()) throw Failure(kError, words[0] + " has no schema");
-      PrintText(*contents.schema);
-      return kDone;
+    if (!refs_.empty() && words.size() == 1) {
+      throw Failure(kBadArguments, "--ref needs the file of a schema to set");
+    }
+    if (words.size() == 1) {
+      // A schema may exist before its document.
+      if (const absl::Status named = config::CheckName(words[0]); !named.ok()) FailConfig(named);
+      const auto stored = tool.client().Get(config::SchemaKey(words[0])).Wait();
+      if (!stored.ok()) FailConfig(stored.status());
+      if (!delete_) {
+        if (!stored->has_value()) throw Failure(kError, words[0] + " has no schema");
+        PrintText((*stored)->value);
+        return kDone;
+      }
+      if (!stored->has_value()) Warn(words[0] + " has no schema");
     }
     std::optional<std::string> schema;
-    if (!delete_) schema = ReadTextFile(words[1]);
-    const absl::Status set = store.SetSchema(words[0], std::move(schema)).Wait();
+    if (!delete_) schema = ReadSchemaFile(words[1], refs_);
+    const absl::Status set =
+        ConfigStore(tool.client()).SetSchema(words[0], std::move(schema)).Wait();
     if (!set.ok()) FailConfig(set);
     return kDone;
   }
 
  private:
   bool delete_ = false;
+  std::vector<std::string> refs_;
 };
 
 }  // namespace
