@@ -1,10 +1,9 @@
-// Moves a roll-out from step to step, and gives it up if its readers get into trouble. Of several
-// conductors of a name one is elected, and the store lets only that one write. Lane.
+// The rollout controller: advances a rollout on evidence from its readers, and abandons it if they
+// fail. All controllers of a name follow the rollout, but only the elected one writes. Lane only.
 #pragma once
 
-#include <functional>
+#include <memory>
 #include <string>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/core/core.h"
@@ -12,9 +11,8 @@
 
 namespace conclave::config {
 
-// Until the roll-out that is under way has ended: why it was given up; empty if the version is in
-// force. `progress` runs as a callback.
+// Works as ConfigStore::RunRollout does. The functions in `options` run as callbacks.
 Co<absl::StatusOr<std::string>> Conduct(core::Core& core, std::string name,
-                                        std::shared_ptr<ConfigStore::Progress> progress);
+                                        std::shared_ptr<const ConfigRolloutOptions> options);
 
 }  // namespace conclave::config

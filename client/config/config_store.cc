@@ -8,10 +8,10 @@
 #include "client/config/conductor.h"
 #include "client/config/core_backend.h"
 #include "client/config/keys.h"
-#include "client/config/records.h"
 #include "client/config/store/history.h"
 #include "client/config/store/publisher.h"
 #include "client/config/store/reading.h"
+#include "client/config/tally.h"
 #include "client/core/key_calls.h"
 #include "client/core/runtime.h"
 
@@ -82,11 +82,7 @@ Co<absl::StatusOr<std::vector<ConfigInstance>>> ReadInstances(Core& core, std::s
   if (!listing.ok()) co_return listing.status();
   std::vector<ConfigInstance> instances;
   for (const KeyValue& pair : listing->pairs) {
-    absl::StatusOr<ConfigInstance> instance = config::ParseInstance(pair.value);
-    if (!instance.ok())
-      instance = ConfigInstance{.reason = std::string(instance.status().message())};
-    instance->name = config::InstanceOfReport(name, pair.key);
-    instances.push_back(*std::move(instance));
+    instances.push_back(config::ReportOf(name, pair));
   }
   co_return instances;
 }
@@ -162,9 +158,14 @@ Future<void> ConfigStore::SetSchema(std::string_view name,
 }
 
 Future<std::string> ConfigStore::Conduct(std::string_view name, Progress progress) const {
+  return RunRollout(name, {.progress = std::move(progress)});
+}
+
+Future<std::string> ConfigStore::RunRollout(std::string_view name,
+                                            ConfigRolloutOptions options) const {
   return client_.runtime()->Run<std::string>(
-      [name = std::string(name), progress = client_.runtime()->Keep(std::move(progress))](
-          Core& core) { return config::Conduct(core, name, progress); });
+      [name = std::string(name), options = client_.runtime()->Keep(std::move(options))](
+          Core& core) { return config::Conduct(core, name, options); });
 }
 
 }  // namespace conclave

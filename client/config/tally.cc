@@ -3,89 +3,284 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "client/config/keys.h"
-#include "client/config/records.h"
 #include "client/config/store/reading.h"
 
 namespace conclave::config {
 namespace {
 
 constexpr int kPlacesPerPercent = 100;
+constexpr std::size_t kListedMax = 10;
 
-bool IsTrouble(const ConfigInstance& instance) {
-  return instance.state == "rejected" || instance.state == "failing";
+bool IsRunning(const InstanceReport& report) {
+  return !report.state.empty() && report.state != "left";
+}
+
+std::string TextOfLabels(const ConfigLabels& labels) {
+  std::string text;
+  for (const auto& [name, value] : labels) {
+    text += fmt::format("{}{}={}", text.empty() ? "" : ",", name, value);
+  }
+  return text;
+}
+
+std::string TextOfChanged(const std::string& text) {
+  return text.empty() ? "the document" : "the layer " + text;
 }
 
 }  // namespace
 
-void Tally::Apply(const Changes& changes) {
+ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after) {
+  ChangedTexts changed;
+  for (const auto& [document, text] : after) {
+    const auto found = before.find(document);
+    if (found == before.end() || found->second != text) changed.insert(SplitLayer(document).layer);
+  }
+  for (const auto& [document, text] : before) {
+    if (!after.contains(document)) changed.insert(SplitLayer(document).layer);
+  }
+  if (changed.empty()) changed.insert("");
+  return changed;
+}
+
+InstanceReport ReportOf(std::string_view name, const KeyValue& pair) {
+  absl::StatusOr<InstanceReport> parsed = ParseInstance(pair.value);
+  InstanceReport report;
+  if (parsed.ok()) {
+    report = *std::move(parsed);
+  } else {
+    report.reason = std::string(parsed.status().message());
+  }
+  report.name = InstanceOfReport(name, pair.key);
+  return report;
+}
+
+std::string ShortList(const std::set<std::string>& items) {
+  std::string text;
+  std::size_t listed = 0;
+  for (const std::string& item : items) {
+    if (listed == kListedMax) return fmt::format("{} and {} more", text, items.size() - listed);
+    text += (listed++ == 0 ? "" : ", ") + item;
+  }
+  return items.empty() ? "none" : text;
+}
+
+void Tally::Apply(const Changes& changes, Instant now) {
   for (const Event& event : changes.events) {
     if (event.deleted) {
       Delete(event.pair.key);
     } else {
-      Put(event.pair);
+      Put(event.pair, now);
     }
+  }
+  revision_ = changes.revision;
+}
+
+void Tally::Reset(const Listing& listing, Instant now) {
+  std::set<std::string> gone;
+  for (const auto& [key, entry] : reports_) gone.insert(key);
+  for (const KeyValue& pair : listing.pairs) {
+    gone.erase(pair.key);
+    Put(pair, now);
+  }
+  // Their last reports are unknown, so they do not count as vanished.
+  for (const std::string& key : gone) reports_.erase(key);
+  revision_ = listing.revision;
+}
+
+void Tally::Put(const KeyValue& pair, Instant now) {
+  Entry& entry = reports_[pair.key];
+  entry.report = ReportOf(name_, pair);
+  const InstanceReport& report = entry.report;
+  entry.place = PlaceInStage(name_, version_, report.name);
+  const bool staged = report.version == version_ && !report.state.empty();
+  if (staged && report.state == "applied") {
+    entry.applied = entry.applied.value_or(now);
+  } else {
+    entry.applied.reset();
+  }
+  if (!staged) return;
+  std::set<std::string>& layers = tried_[report.name];
+  if (report.layers.has_value()) layers.insert(report.layers->begin(), report.layers->end());
+  if (report.state == "rejected" || report.state == "failing") {
+    failed_.emplace(report.name, fmt::format("{}: {}", report.state, report.reason));
   }
 }
 
-void Tally::Put(const KeyValue& pair) {
-  absl::StatusOr<ConfigInstance> report = ParseInstance(pair.value);
-  if (!report.ok()) return;
-  report->name = InstanceOfReport(name_, pair.key);
-  if (report->version == version_) reported_.insert(report->name);
-  present_[pair.key] = *std::move(report);
-}
-
 void Tally::Delete(const std::string& key) {
-  const auto found = present_.find(key);
-  if (found == present_.end()) return;
-  const ConfigInstance& last = found->second;
-  if (last.version == version_ && last.state != "left") vanished_.insert(last.name);
-  present_.erase(found);
+  const auto found = reports_.find(key);
+  if (found == reports_.end()) return;
+  const InstanceReport& last = found->second.report;
+  if (last.version == version_ && IsRunning(last)) failed_.emplace(last.name, "has vanished");
+  reports_.erase(found);
 }
 
 std::vector<ConfigInstance> Tally::Present() const {
   std::vector<ConfigInstance> instances;
-  for (const auto& [key, instance] : present_) {
-    if (instance.state != "left") instances.push_back(instance);
+  for (const auto& [key, entry] : reports_) {
+    if (IsRunning(entry.report)) instances.push_back(entry.report);
   }
   return instances;
 }
 
-bool Tally::AllHaveAnswered(const ConfigStage& stage) const {
-  return std::all_of(present_.begin(), present_.end(), [&](const auto& entry) {
-    const ConfigInstance& instance = entry.second;
-    if (!TakesPart({instance.name, instance.labels}, name_, stage)) return true;
-    return instance.state == "left" || (instance.version == version_ && instance.state != "trying");
-  });
-}
-
-std::string Tally::Trouble(int fail_percent) const {
-  std::map<std::string, std::string> reasons;
-  for (const std::string& name : vanished_) reasons[name] = "has vanished";
-  for (const auto& [key, instance] : present_) {
-    if (instance.version == version_ && IsTrouble(instance)) {
-      reasons[instance.name] = fmt::format("{}: {}", instance.state, instance.reason);
+std::string Tally::Trouble(int fail_percent, const ChangedTexts& changed) const {
+  if (failed_.empty()) return "";
+  struct Group {
+    std::int64_t tried = 0;
+    std::int64_t failed = 0;
+    std::string example = {};
+  };
+  std::map<std::string, Group> groups;
+  for (const auto& [instance, layers] : tried_) {
+    const auto failure = failed_.find(instance);
+    const auto count = [&](Group& group) {
+      ++group.tried;
+      if (failure == failed_.end()) return;
+      if (group.failed++ == 0) group.example = failure->first + " " + failure->second;
+    };
+    count(groups[""]);
+    for (const std::string& layer : layers) {
+      if (!layer.empty() && changed.contains(layer)) count(groups[layer]);
     }
   }
-  if (reasons.size() * 100 <= reported_.size() * static_cast<std::size_t>(fail_percent)) return "";
-  return fmt::format("{} of {} instances that had it are in trouble; {} {}", reasons.size(),
-                     reported_.size(), reasons.begin()->first, reasons.begin()->second);
+  for (const auto& [layer, group] : groups) {
+    if (group.failed == 0 || group.failed * 100 <= group.tried * fail_percent) continue;
+    return fmt::format("{} of {} instances that had {} are in trouble; {}", group.failed,
+                       group.tried, layer.empty() ? "it" : TextOfChanged(layer), group.example);
+  }
+  return "";
 }
 
-int NextBelow(const std::string& name, const ConfigStage& stage, int percent,
-              const std::vector<ConfigInstance>& present) {
-  const int share = std::max(stage.below, kPlacesPerPercent * percent);
-  int next = -1;  // the first place behind the share that somebody has
-  for (const ConfigInstance& instance : present) {
-    if (!HasLabels({instance.name, instance.labels}, stage.only)) continue;
-    const int place = PlaceInStage(name, stage.version.number, instance.name);
-    if (place >= stage.below && place < share) return share;
-    if (place >= share && (next < 0 || place < next)) next = place;
+Tally::Readers Tally::ReadersOf(const Stage& stage, const ChangedTexts& changed) const {
+  Readers readers;
+  for (const std::string& text : changed) readers[text];
+  for (const auto& [key, entry] : reports_) {
+    const InstanceReport& report = entry.report;
+    if (!IsRunning(report) || !HasLabels({report.name, report.labels}, stage.only)) continue;
+    if (changed.contains("")) readers[""].push_back(&entry);
+    if (!report.layers.has_value()) continue;
+    for (const std::string& layer : *report.layers) {
+      if (changed.contains(layer)) readers[layer].push_back(&entry);
+    }
   }
-  return next < 0 ? share : next + 1;
+  return readers;
+}
+
+bool Tally::InStage(const Entry& entry, const Stage& stage) const {
+  const Instance instance{.name = entry.report.name, .labels = entry.report.labels};
+  if (entry.report.layers.has_value()) return TakesPart(instance, name_, stage);
+  return TakesPart(instance, name_, static_cast<const ConfigStage&>(stage));
+}
+
+std::set<std::string> Tally::Unanswered(const Stage& stage) const {
+  std::set<std::string> names;
+  for (const auto& [key, entry] : reports_) {
+    const InstanceReport& report = entry.report;
+    const bool answered = report.version == version_ && report.state != "trying";
+    if (IsRunning(report) && !answered && InStage(entry, stage)) names.insert(report.name);
+  }
+  return names;
+}
+
+std::string Tally::NoReader(const Stage& stage, const ChangedTexts& texts) const {
+  std::set<std::string> labels;
+  std::set<std::string> layers;
+  std::size_t running = 0;
+  std::size_t matching = 0;
+  std::size_t without_layers = 0;
+  for (const auto& [key, entry] : reports_) {
+    const InstanceReport& report = entry.report;
+    if (!IsRunning(report)) continue;
+    ++running;
+    for (const auto& [label, value] : report.labels) {
+      labels.insert(fmt::format("{}={}", label, value));
+    }
+    if (!HasLabels({report.name, report.labels}, stage.only)) continue;
+    ++matching;
+    if (report.layers.has_value()) {
+      layers.insert(report.layers->begin(), report.layers->end());
+    } else {
+      ++without_layers;
+    }
+  }
+  if (running == 0) return fmt::format("no running instance reports that it reads {}", name_);
+  if (matching == 0) {
+    // Labels that the stage does not ask about could fill the list.
+    const auto asked = [&](const std::string& label) {
+      return stage.only.contains(label.substr(0, label.find('=')));
+    };
+    if (std::ranges::any_of(labels, asked)) std::erase_if(labels, std::not_fn(asked));
+    return fmt::format("no instance has the labels {} (labels in use: {})",
+                       TextOfLabels(stage.only), ShortList(labels));
+  }
+  const std::string which =
+      stage.only.empty() ? "" : " with the labels " + TextOfLabels(stage.only);
+  const std::string unknown = without_layers == 0
+                                  ? ""
+                                  : fmt::format("; {} of {} instances do not report their layers",
+                                                without_layers, matching);
+  return fmt::format("no instance{} reads the layer{} {} (layers in use: {}{})", which,
+                     texts.size() == 1 ? "" : "s", ShortList(texts), ShortList(layers), unknown);
+}
+
+Evidence Tally::EvidenceFor(const Stage& stage, const ChangedTexts& changed) const {
+  Evidence evidence;
+  ChangedTexts unread;
+  std::set<std::string> untried;
+  for (const auto& [text, readers] : ReadersOf(stage, changed)) {
+    if (readers.empty()) unread.insert(text);
+    Instant first = kNever;
+    for (const Entry* reader : readers) {
+      if (reader->applied.has_value() && *reader->applied < first && InStage(*reader, stage)) {
+        first = *reader->applied;
+      }
+    }
+    if (first == kNever) untried.insert(TextOfChanged(text));
+    evidence.since = std::max(evidence.since, first);
+  }
+  if (!unread.empty()) return {.missing = NoReader(stage, unread)};
+  if (stage.percent == 0) return {};
+  if (const std::set<std::string> names = Unanswered(stage); !names.empty()) {
+    return {.missing = fmt::format("no result for version {} from {}", version_, ShortList(names))};
+  }
+  if (!untried.empty()) {
+    return {.missing = fmt::format("no instance in the stage runs {} of version {}",
+                                   ShortList(untried), version_)};
+  }
+  return evidence;
+}
+
+Stage Tally::Advanced(Stage stage, int percent) const {
+  const int share = std::max(stage.below, kPlacesPerPercent * std::clamp(percent, 0, 100));
+  std::optional<int> next;  // the first place of an instance that is not in the stage yet
+  for (const auto& [key, entry] : reports_) {
+    const InstanceReport& report = entry.report;
+    if (!IsRunning(report) || !HasLabels({report.name, report.labels}, stage.only)) continue;
+    if (!InStage(entry, stage)) next = std::min(next.value_or(entry.place), entry.place);
+  }
+  stage.below = std::max(share, next.value_or(0) + 1);
+  stage.percent = percent;
+  return stage;
+}
+
+bool Tally::AddReaders(Stage& stage, const ChangedTexts& changed) const {
+  bool added = false;
+  for (const auto& [text, readers] : ReadersOf(stage, changed)) {
+    const auto in_stage = [&](const Entry* reader) { return InStage(*reader, stage); };
+    if (readers.empty() || std::ranges::any_of(readers, in_stage)) continue;
+    const Entry& first = **std::ranges::min_element(readers, {}, &Entry::place);
+    // Raising `below` to the only reader of a layer could put most other instances in the stage.
+    if (first.report.layers.has_value()) {
+      stage.include.insert(first.report.name);
+    } else {
+      stage.below = std::max(stage.below, first.place + 1);
+    }
+    added = added || in_stage(&first);
+  }
+  return added;
 }
 
 }  // namespace conclave::config

@@ -1,46 +1,95 @@
-// What the instances say about a version that is being rolled out, and what follows from it. Plain
-// values and pure functions.
+// Collects the reports of readers about a staged version, and derives from them whether the
+// rollout may advance, must wait or must be abandoned. Plain values and pure functions.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "client/config/records.h"
 #include "conclave/config_store.h"
 #include "conclave/watch.h"
+#include "raft/base/time.h"
 
 namespace conclave::config {
+
+// The texts that a rollout adds, changes or deletes: layers by their own names, and the document as
+// the empty string.
+using ChangedTexts = std::set<std::string>;
+// Returns the texts that differ, or the document if none does.
+ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after);
+
+// Returns the report under a key of ReportsPrefix. If it is unreadable, it has no state and its
+// reason is the error.
+InstanceReport ReportOf(std::string_view name, const KeyValue& pair);
+
+// Returns the first few items separated by commas, and the number of the others.
+std::string ShortList(const std::set<std::string>& items);
+
+// What the reports show about the current stage.
+struct Evidence {
+  std::string missing = {};  // why the stage cannot advance; empty: it can, after the bake time
+  // Each changed text has a reader that has run it since this time, and that still runs it.
+  Instant since = {};
+};
 
 class Tally {
  public:
   Tally(std::string name, std::int64_t version) : name_(std::move(name)), version_(version) {}
 
-  // Of the keys under ReportsPrefix.
-  void Apply(const Changes& changes);
+  // Applies changes to the keys under ReportsPrefix, which were seen at `now`.
+  void Apply(const Changes& changes, Instant now);
+  // Replaces the current reports with a listing of those keys.
+  void Reset(const Listing& listing, Instant now = {});
 
-  // Those that are there, by name.
+  // Returns the revision up to which the reports are known, and the number of keys at that time.
+  std::int64_t revision() const { return revision_; }
+  std::size_t keys() const { return reports_.size(); }
+  // Returns the instances that are running, sorted by name.
   std::vector<ConfigInstance> Present() const;
-  // Whether each of them that takes part has said what became of the version.
-  bool AllHaveAnswered(const ConfigStage& stage) const;
-  // Why the version should be given up; empty: it should not. Counted are those that have reported
-  // it: how many refused it, work badly with it, or have vanished since.
-  std::string Trouble(int fail_percent) const;
+
+  // Returns why the version must be abandoned, or an empty string. An instance counts as failed
+  // once it has rejected the version, reported a failure or vanished with it. The limit holds for
+  // all instances that had the version, and for the readers of each changed layer among them.
+  std::string Trouble(int fail_percent, const ChangedTexts& changed) const;
+  // Before the first stage, it is enough that each changed text has a reader that can take part.
+  Evidence EvidenceFor(const Stage& stage, const ChangedTexts& changed) const;
+  // Returns the stage at `percent`. It gets at least one more instance, if there is one.
+  Stage Advanced(Stage stage, int percent) const;
+  // Adds a reader of each changed text that has none in the stage. Returns false if it added none.
+  bool AddReaders(Stage& stage, const ChangedTexts& changed) const;
 
  private:
-  void Put(const KeyValue& pair);
+  struct Entry {
+    InstanceReport report = {};
+    int place = 0;
+    std::optional<Instant> applied = {};  // since when it has run the staged version
+  };
+  // Running instances by the changed texts that they read.
+  using Readers = std::map<std::string, std::vector<const Entry*>>;
+
+  void Put(const KeyValue& pair, Instant now);
   void Delete(const std::string& key);
+  // Returns those with the labels that the stage requires.
+  Readers ReadersOf(const Stage& stage, const ChangedTexts& changed) const;
+  bool InStage(const Entry& entry, const Stage& stage) const;
+  // Returns the names of the instances in the stage that have not reported a result.
+  std::set<std::string> Unanswered(const Stage& stage) const;
+  // Explains why no instance can try the texts, with the labels and layers that instances report.
+  std::string NoReader(const Stage& stage, const ChangedTexts& texts) const;
 
   std::string name_;
   std::int64_t version_;
-  std::map<std::string, ConfigInstance> present_;  // by key
-  std::set<std::string> reported_;                 // instances that have had the version
-  std::set<std::string> vanished_;                 // without a word, while they had it
+  std::int64_t revision_ = 0;
+  std::map<std::string, Entry> reports_;  // by key
+  // The following two are by instance name, and keep instances that have gone.
+  std::map<std::string, std::set<std::string>> tried_;  // with the layers of each
+  std::map<std::string, std::string> failed_;           // with the first reason of each
 };
-
-// What ConfigStage::below becomes with a step: its share of all places, or more until at least one
-// more of the instances that are there takes part.
-int NextBelow(const std::string& name, const ConfigStage& stage, int percent,
-              const std::vector<ConfigInstance>& present);
 
 }  // namespace conclave::config

@@ -60,6 +60,7 @@ conclave_library(conclave_ctl
     config/changing_command.cc
     config/edit.cc
     config/publish.cc
+    config/rollout.cc
     config/schema.cc
     config/schema_file.cc
     config/set.cc

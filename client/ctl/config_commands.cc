@@ -274,6 +274,7 @@ std::vector<CommandEntry> ConfigCommands() {
        MakeConfigWatch},
       {"config schema", "<name> [file]", "Prints or sets what documents must be like",
        MakeConfigSchema},
+      {"config resume", "<name>", "Continues a rollout that has stopped", MakeConfigResume},
       {"config conduct", "[prefix]", "Moves roll-outs from step to step", MakeConfigConduct}};
 }
 

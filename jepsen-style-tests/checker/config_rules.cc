@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "jepsen-style-tests/checker/key_versions.h"
@@ -24,6 +25,7 @@ class ConfigRules {
  public:
   ConfigRules(const ConfigHistory& history, const EventLog& log, const ConfigRulesOptions& options)
       : history_(history),
+        log_(log),
         options_(options),
         versions_(log),
         last_revision_(log.last_revision()),
@@ -41,6 +43,7 @@ class ConfigRules {
     for (const ConfigObservation& observation : history_.observations) CheckValue(observation);
     for (const ConfigObservation& observation : history_.observations) CheckRest(observation);
     for (const ConfigPublication& publication : history_.publications) CheckChange(publication);
+    for (const int64_t revision : changes_) CheckEvidence(revision);
     if (history_.observations.size() < options_.observations_min ||
         history_.publications.size() < options_.publications_min) {
       report_.Invalidate(fmt::format("only {} observations and {} publications",
@@ -131,7 +134,47 @@ class ConfigRules {
               fmt::format("publish {} over revision {}", publication.text, publication.based_on)}});
   }
 
+  // Returns the documents and layers of the readers that reported `version` as applied between the
+  // two revisions.
+  std::set<std::string> AppliedTexts(const json& version, int64_t first, int64_t last) const {
+    std::set<std::string> keys;
+    for (int64_t revision = first; revision <= last; ++revision) {
+      for (const KvEvent& event : log_.At(revision)) {
+        if (event.is_delete || !event.key.starts_with("config.seen/" + history_.name + "@"))
+          continue;
+        json report = ParseOrNull(event.value);
+        if (report["version"] != version || report["state"] != "applied") continue;
+        keys.insert(document_);
+        for (const json& layer : report["layers"]) {
+          keys.insert(document_ + "@" + layer.get<std::string>());
+        }
+      }
+    }
+    return keys;
+  }
+
+  // If the change completes a rollout, each text that it changes must have been applied before.
+  void CheckEvidence(int64_t revision) {
+    const mvccpb::KeyValue* const pair = versions_.Get(stage_, revision - 1);
+    if (pair == nullptr) return;
+    json stage = ParseOrNull(pair->value());
+    const bool completes = Text("config.log/" + history_.name, revision) == stage["version"].dump();
+    if (!completes || stage["force"] == true) return;
+    const std::set<std::string> applied =
+        AppliedTexts(stage["version"], pair->create_revision(), revision);
+    for (const KvEvent& event : log_.At(revision)) {
+      if (event.key != document_ && !event.key.starts_with(document_ + "@")) continue;
+      if (Text(event.key, revision - 1) == event.value || applied.contains(event.key)) continue;
+      report_.Fail(
+          "config-untried",
+          fmt::format("a rollout changed {} at {}, but no reader of it had applied version {}",
+                      event.key, revision, stage["version"].dump()),
+          {});
+    }
+  }
+
   const ConfigHistory& history_;
+  const EventLog& log_;
   const ConfigRulesOptions& options_;
   const KeyVersions versions_;
   const int64_t last_revision_;

@@ -51,6 +51,7 @@ struct ConfigRulesOptions {
 //   config-bad          a value that its schema forbids
 //   config-late         at rest, a service has neither the last good value nor a right to refuse it
 //   config-lost-change  a publish went over a change that its author had not seen
+//   config-untried      an unforced rollout put a text in force that no reader had applied
 Report CheckConfigs(const ConfigHistory& history, const EventLog& log,
                     const ConfigRulesOptions& options = {});
 

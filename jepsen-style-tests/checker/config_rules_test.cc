@@ -28,5 +28,30 @@ TEST(ConfigRulesTest, AServiceMayRejectAGoodDocumentOnlyAfterItsProcessesDied) {
   EXPECT_EQ(check(/*has_refused=*/false, /*processes_died=*/true).anomaly, "config-late");
 }
 
+TEST(ConfigRulesTest, ARolloutNeedsAReaderOfEachChangedLayerUnlessItIsForced) {
+  const auto anomaly = [](const std::string& stage, const std::string& report) {
+    EventLog log;
+    log.Add(2, {{.key = "config.stage/app", .value = stage, .create_revision = 2, .version = 1}},
+            20);
+    log.Add(3,
+            {{.key = "config.seen/app@a/1", .value = report, .create_revision = 3, .version = 1}},
+            30);
+    log.Add(4,
+            {{.key = "config/app@eu", .value = "{}", .create_revision = 4, .version = 1},
+             {.key = "config.log/app", .value = "2", .create_revision = 4, .version = 1},
+             {.key = "config.stage/app", .is_delete = true}},
+            40);
+    return CheckConfigs({.name = "app", .observations = {}, .publications = {}}, log,
+                        {.observations_min = 0, .publications_min = 0})
+        .anomaly;
+  };
+  const std::string stage = R"({"version":2})";
+  EXPECT_EQ(anomaly(stage, R"({"version":2,"state":"applied","layers":["eu"]})"), "");
+  EXPECT_EQ(anomaly(stage, R"({"version":2,"state":"applied"})"), "config-untried");
+  EXPECT_EQ(anomaly(stage, R"({"version":2,"state":"trying","layers":["eu"]})"), "config-untried");
+  EXPECT_EQ(anomaly(stage, R"({"version":1,"state":"applied","layers":["eu"]})"), "config-untried");
+  EXPECT_EQ(anomaly(R"({"version":2,"force":true})", "{}"), "");
+}
+
 }  // namespace
 }  // namespace conclave::checker

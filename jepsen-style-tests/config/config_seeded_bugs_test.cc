@@ -1,6 +1,7 @@
 // The seeded bugs of configurations that no checker of a workload sees, each with it and without
 // it.
 #include "client/config/store/reading.h"
+#include "jepsen-style-tests/checker/config_rules.h"
 #include "jepsen-style-tests/config/config_fixture.h"
 #include "raft/base/with_seeded_bug.h"
 
@@ -57,6 +58,20 @@ class ConfigSeededBugsTest : public ConfigTest {
     }
     return counted;
   }
+
+  // Rolls out a layer that the only reader does not take, and returns what the checker finds.
+  std::string AnomalyOfUnreadLayer(const std::string& reader) {
+    Publish({{kCheckout, "{}"}});
+    const JsonConfig config = Open(reader);
+    Publish({{"checkout@eu", R"({"n": 1})"}},
+            {.steps = ConfigSteps{.percent = {100}, .bake = std::chrono::seconds(1)}});
+    if (!Await(store().Conduct(kCheckout)).ok()) {
+      EXPECT_TRUE(Await(store().Rollback(kCheckout, 0, {})).ok());
+    }
+    return checker::CheckConfigs({.name = kCheckout, .observations = {}, .publications = {}},
+                                 world().events(), {.observations_min = 0, .publications_min = 0})
+        .anomaly;
+  }
 };
 
 TEST_F(ConfigSeededBugsTest, StagePlaceMoves) {
@@ -75,6 +90,12 @@ TEST_F(ConfigSeededBugsTest, ConductorForgets) {
   EXPECT_TRUE(CountsTheDead("a"));
   const WithSeededBug bug(SeededBug::kConductorForgets);
   EXPECT_FALSE(CountsTheDead("b"));
+}
+
+TEST_F(ConfigSeededBugsTest, StageWithoutEvidence) {
+  EXPECT_EQ(AnomalyOfUnreadLayer("a"), "");
+  const WithSeededBug bug(SeededBug::kStageWithoutEvidence);
+  EXPECT_EQ(AnomalyOfUnreadLayer("b"), "config-untried");
 }
 
 }  // namespace

@@ -57,6 +57,35 @@ class RollOutTest : public ConfigTest {
     return nullptr;
   }
 
+  // Begins a rollout of the texts, with a stage of 10 % that bakes for 30 s.
+  void StageTexts(std::map<std::string, std::optional<std::string>> texts, int fail_percent = 5) {
+    Publish(std::move(texts),
+            {.steps = ConfigSteps{
+                 .percent = {10}, .bake = std::chrono::seconds(30), .fail_percent = fail_percent}});
+  }
+  // Returns the error of a controller, which must leave the rollout in place.
+  std::string WhyItStops() {
+    const auto outcome = Await(store().Conduct(kCheckout), Seconds(200));
+    EXPECT_TRUE(absl::IsFailedPrecondition(outcome.status())) << outcome.status();
+    EXPECT_TRUE(Await(store().Read(kCheckout))->stage.has_value());
+    return std::string(outcome.status().message());
+  }
+  // Returns the outcome of a controller.
+  std::string Finish(ConfigRolloutOptions options = {}) {
+    const auto outcome = Await(store().RunRollout(kCheckout, std::move(options)), Seconds(200));
+    return outcome.ok() ? *outcome : outcome.status().ToString();
+  }
+  // Returns the name of an instance that no stage of version 2 below 95 % selects by its place.
+  static std::string LateInstance() {
+    for (int i = 0;; ++i) {
+      std::string name = "late" + std::to_string(i);
+      if (config::PlaceInStage(kCheckout, 2, name) >= 9500) return name;
+    }
+  }
+  void ReportByHand(const std::string& instance, const json& report) {
+    PutByHand("config.seen/checkout@" + instance + "/1", report.dump());
+  }
+
   std::vector<JsonConfig> readers_;
 };
 
@@ -148,6 +177,150 @@ TEST_F(RollOutTest, ARollbackOrAChangeByHandEndsIt) {
   for (const JsonConfig& reader : readers_) EXPECT_TRUE(Reaches(reader, {{"n", 9}}));
   ASSERT_TRUE(RunUntil([&] { return again.done(); }, Seconds(5)));
   EXPECT_THAT(*again.result(), HasSubstr("changed meanwhile"));
+}
+
+TEST_F(RollOutTest, AMistypedLabelStopsItUntilAReaderMatches) {
+  Stage({.percent = {50}, .bake = std::chrono::seconds(5), .only = {{"region", "EU"}}});
+  EXPECT_THAT(WhyItStops(), HasSubstr("no instance has the labels region=EU (labels in use: "
+                                      "region=eu, region=us)"));
+  EXPECT_EQ(HaveNew(), 0);
+  const JsonConfig matching = Open("matching", {.labels = {{"region", "EU"}}});
+  EXPECT_EQ(Finish(), "");
+}
+
+TEST_F(RollOutTest, ItStopsWithoutReadersUntilItIsForced) {
+  readers_.clear();
+  Run(Seconds(2));
+  Stage({.percent = {50}, .bake = std::chrono::seconds(5)});
+  EXPECT_THAT(WhyItStops(), HasSubstr("no running instance"));
+  EXPECT_EQ(Finish({.force = true}), "");
+  EXPECT_EQ(Await(store().Read(kCheckout))->version, 2);
+  EXPECT_EQ(Finish({.version = 2}), "") << "the outcome of a rollout that has ended";
+}
+
+TEST_F(RollOutTest, AddedAndDeletedLayersNeedTheirReaders) {
+  const JsonConfig us = Open("us", {.layers = {"us"}});
+  StageTexts({{"checkout@eu", R"({"n": 2})"}, {"checkout@us", "{}"}});
+  EXPECT_THAT(WhyItStops(), HasSubstr("no instance reads the layer eu (layers in use: us)"));
+  EXPECT_EQ(Finish({.force = true}), "");
+  StageTexts({{"checkout@eu", std::nullopt}});
+  EXPECT_THAT(WhyItStops(), HasSubstr("the layer eu"));
+  const JsonConfig eu = Open("eu", {.layers = {"eu"}});
+  EXPECT_EQ(Finish(), "");
+  EXPECT_EQ(*eu.Get(), json({{"n", 1}}));
+}
+
+TEST_F(RollOutTest, TheOnlyReaderOfALayerJoinsTheFirstStageWithoutWideningIt) {
+  const JsonConfig late = Open(LateInstance(), {.layers = {"eu"}});
+  StageTexts({{kCheckout, R"({"n": 2})"}, {"checkout@eu", R"({"eu": 1})"}});
+  Waiting<std::string> conducting = Conduct("conductor");
+  EXPECT_TRUE(Reaches(late, {{"n", 2}, {"eu", 1}}));
+  Run(Seconds(20));
+  EXPECT_LE(HaveNew(), 6);
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(20)));
+  EXPECT_EQ(conducting.result().value_or("error"), "");
+}
+
+TEST_F(RollOutTest, OtherInstancesDoNotDiluteTheFailuresOfALayer) {
+  const JsonConfig eu = Open("eu", {.layers = {"eu"}});
+  StageTexts({{"checkout@eu", R"({"n": 2})"}}, /*fail_percent=*/60);
+  Waiting<std::string> conducting = Conduct("conductor");
+  ASSERT_TRUE(Reaches(eu, {{"n", 2}}));
+  Run(Seconds(5));
+  eu.ReportFailing("reload failed");
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(5)));
+  EXPECT_THAT(*conducting.result(), HasSubstr("1 of 1 instances that had the layer eu"));
+}
+
+TEST_F(RollOutTest, AReplacementReaderJoinsTheStageAndBakesInFull) {
+  // The client outlives the reader, so that the reader can report that it leaves.
+  const conclave::Client kept = client("first");
+  std::optional<JsonConfig> first(*Await(Opening(kept, "first", {.layers = {"eu"}})));
+  StageTexts({{"checkout@eu", R"({"n": 2})"}});
+  Waiting<std::string> conducting = Conduct("conductor");
+  Run(Seconds(20));
+  first.reset();
+  Run(Seconds(20));
+  const JsonConfig second = Open(LateInstance(), {.layers = {"eu"}});
+  ASSERT_TRUE(Reaches(second, {{"n", 2}}));
+  Run(Seconds(28));
+  EXPECT_FALSE(conducting.done());
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(5)));
+  EXPECT_EQ(conducting.result().value_or("error"), "");
+}
+
+TEST_F(RollOutTest, AReaderOfAnEarlierReleaseIsEvidenceForTheDocumentOnly) {
+  readers_.clear();
+  ReportByHand("old", {{"version", 2}, {"state", "applied"}});
+  Stage({.percent = {10}, .bake = std::chrono::seconds(5)});
+  EXPECT_EQ(Finish(), "");
+  ReportByHand("old", {{"version", 3}, {"state", "applied"}});
+  StageTexts({{"checkout@eu", "{}"}});
+  EXPECT_THAT(WhyItStops(), HasSubstr("1 of 1 instances do not report their layers"));
+}
+
+TEST_F(RollOutTest, AnInstanceOutsideTheStageIsNoEvidence) {
+  readers_.clear();
+  ReportByHand(LateInstance(), {{"version", 2}, {"state", "applied"}});
+  ReportByHand("inside", {{"version", 2}, {"state", "rejected"}});
+  StageTexts({{kCheckout, "{}"}}, /*fail_percent=*/100);
+  EXPECT_THAT(WhyItStops(), HasSubstr("no instance in the stage runs the document"));
+}
+
+TEST_F(RollOutTest, AStandbyControllerAlsoLearnsOfAnInstanceThatNeverAnswers) {
+  ReportByHand("silent", {{"version", 1}, {"state", "applied"}});
+  Stage({.percent = {100}, .bake = std::chrono::seconds(5)});
+  const auto reason = std::make_shared<std::string>();
+  Waiting<std::string> elected(
+      ConfigStore(client("elected"))
+          .RunRollout(kCheckout, {.wait = std::nullopt,
+                                  .waiting = [reason](const std::string& now) { *reason = now; }}));
+  Run(Seconds(5));
+  EXPECT_EQ(*reason, "no result for version 2 from silent");
+  EXPECT_THAT(WhyItStops(), HasSubstr("stopped at 100 %: no result for version 2 from silent"));
+  EXPECT_FALSE(elected.done());
+  ReportByHand("silent", {{"version", 2}, {"state", "applied"}});
+  ASSERT_TRUE(RunUntil([&] { return elected.done(); }, Seconds(5)));
+  EXPECT_EQ(elected.result().value_or("error"), "");
+}
+
+TEST_F(RollOutTest, AForcedRolloutIsAbandonedAfterAFailureThatHasPassed) {
+  Stage({.percent = {100}, .bake = std::chrono::seconds(30), .fail_percent = 0});
+  ReportByHand("flaky", {{"version", 2}, {"state", "failing"}, {"reason", "reload failed"}});
+  ReportByHand("flaky", {{"version", 2}, {"state", "applied"}});
+  EXPECT_THAT(Finish({.force = true}), HasSubstr("flaky failing: reload failed"));
+}
+
+// A report that is stored before the version is in force must abandon the rollout, however late.
+TEST_F(RollOutTest, AFailureInTheLastMomentAbandonsIt) {
+  readers_.clear();
+  const conclave::Client writer = client("writer");
+  ASSERT_TRUE(Await(writer.Put("connected", "")).ok());
+  int abandoned = 0;
+  int completed = 0;
+  for (int version = 2; completed == 0; ++version) {
+    ASSERT_LT(version, 500);
+    const json applied{{"version", version}, {"state", "applied"}};
+    const json failing{{"version", version}, {"state", "failing"}};
+    ReportByHand("a", applied);
+    Publish({{kCheckout, std::to_string(version)}},
+            {.steps = ConfigSteps{.percent = {100}, .bake = std::chrono::seconds(1)}});
+    const auto began = std::make_shared<bool>(false);
+    Waiting<std::string> conducting(store().Conduct(
+        kCheckout, [began](const ConfigStage& stage, const std::vector<ConfigInstance>&) {
+          *began = stage.percent == 100;
+        }));
+    ASSERT_TRUE(RunUntil([&] { return *began; }));
+    Run(Milliseconds(990 + version));
+    const auto stored = Await(writer.Put("config.seen/checkout@a/1", failing.dump()));
+    ASSERT_TRUE(stored.ok() && RunUntil([&] { return conducting.done(); }));
+    const bool in_force = conducting.result().value_or("error").empty();
+    ++(in_force ? completed : abandoned);
+    if (in_force) {
+      EXPECT_LT(Await(store().Read(kCheckout))->revision, stored->revision);
+    }
+  }
+  EXPECT_GT(abandoned, 0);
 }
 
 }  // namespace

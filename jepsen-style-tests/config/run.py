@@ -106,7 +106,7 @@ def pages(tool: Tool, examples: str) -> None:
     wanted = json.loads(tool.run("config", "get", "p", "--layers", "eu", "-w", "json"))
     assert module["read"](store, "p", ["eu"]) == wanted == {"a": {"c": 2, "e": [1]}, "d": None}
     # In a roll-out both must draw the same instances: the library's say so in the store.
-    staged = tool.start("config", "publish", tool.file("p.json", {"new": True}), "--stages", "50", "--bake", "1h")
+    staged = tool.start("config", "publish", tool.file("p.json", {"new": True}), "--stages", "50", "--bake", "1h", "--force")
     try:
         wait_until(lambda: '"below":5000' in tool.run("get", "config.stage/p", "--print-value-only"), HANG_LIMIT_S, "the first step")
         took = [module["read"](store, "p", [], f"host{number}") == {"new": True} for number in range(100)]
@@ -195,7 +195,8 @@ def roll_out(tool: Tool, examples: str) -> None:
             process.wait()
 
 
-def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float) -> None:
+def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float,
+                 while_open: Callable[[], None] = lambda: None) -> None:
     """One change reaches all readers."""
     tool.run("config", "publish", tool.file("many.json", {"number": 0}))
     with subprocess.Popen([program, tool.endpoints, "many", str(count)], text=True, stdin=subprocess.PIPE,
@@ -208,6 +209,7 @@ def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: fl
             readers.stdin.flush()
             took.append(int(read_until(readers, "^reached ").split()[1]))
             time.sleep(pause_s)  # separates the measurements
+        while_open()
         readers.stdin.close()
     assert min(took) >= 0, took
     print(f"a change reaches {count} readers in {sorted(took)} ms", flush=True)

@@ -49,14 +49,17 @@ std::map<std::string, std::optional<std::string>> TextsOf(const std::string& nam
   if (!layer) return {{name, text}};
   return {{name, text}, {name + "@" + kLayer, json({{"eu", text}}).dump()}};
 }
-ConfigChange ChangeOf(int64_t based_on, bool staged) {
+// No instance matches the label of a `mistyped` rollout.
+ConfigChange ChangeOf(int64_t based_on, bool staged, bool mistyped) {
   ConfigChange change{.author = "operator", .reason = "test", .based_on = based_on};
   if (staged) {
     change.steps =
         ConfigSteps{.percent = {30, 60}, .bake = std::chrono::seconds(1), .fail_percent = 50};
+    if (mistyped) change.steps->only.emplace("region", "nowhere");
   }
   return change;
 }
+ConfigRolloutOptions Forced() { return {.force = true}; }
 
 class ConfigWorkload : public Workload {
  public:
@@ -178,9 +181,10 @@ Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
   const std::string text = DocumentOf(static_cast<int64_t>(session.UniqueNumber()));
   const int64_t based_on = now.ok() ? now->revision : 0;
   const bool staged = now.ok() && session.random().OneIn(4);
+  const bool mistyped = staged && session.random().OneIn(4);
   const int64_t called_ns = site().NowNs();
-  Future<std::map<std::string, int64_t>> publish =
-      store.Publish(TextsOf(name_, text, session.random().OneIn(2)), ChangeOf(based_on, staged));
+  Future<std::map<std::string, int64_t>> publish = store.Publish(
+      TextsOf(name_, text, session.random().OneIn(2)), ChangeOf(based_on, staged, mistyped));
   const absl::StatusOr<std::map<std::string, int64_t>> published = co_await publish;
   // Only who has seen the last change can be held to it.
   if (published.ok() && based_on != 0) {
@@ -194,7 +198,12 @@ Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
   // Whoever has begun it, or a successor.
   Future<std::string> conduct = store.Conduct(name_);
   const Later give_up(site(), kConductMax, [&conduct] { conduct.Cancel(); });
-  co_await conduct;
+  const absl::StatusOr<std::string> outcome = co_await conduct;
+  if (!absl::IsFailedPrecondition(outcome.status())) co_return;
+  // It has stopped for lack of evidence, and would block all later changes.
+  Future<std::string> force = store.RunRollout(name_, Forced());
+  const Later give_up_force(site(), kConductMax, [&force] { force.Cancel(); });
+  co_await force;
 }
 
 Co<void> ConfigWorkload::Operator(Session& session) {

@@ -1,197 +1,187 @@
-// `config publish` and `config conduct`: new versions, at once or step by step, and the table that
-// shows how far a roll-out is.
+// `config publish`: publishes files as new versions, to all instances at once or in the stages of a
+// rollout.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <charconv>
-#include <map>
 #include <memory>
-#include <mutex>
-#include <optional>
+#include <utility>
 
 #include "absl/strings/str_split.h"
+#include "client/config/keys.h"
+#include "client/config/tally.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
-#include "client/ctl/go_text.h"
-#include "client/ctl/guard/signals.h"
+#include "client/ctl/config/rollout.h"
 #include "client/ctl/terminal_text.h"
-#include "client/ctl/wait.h"
 
 namespace conclave::ctl {
 namespace {
 
-constexpr std::string_view kStandsStill =
-    "The roll-out stands still. `config conduct` goes on with it, `config rollback` gives it up.";
+constexpr std::chrono::hours kBakeMax{24 * 365};
 
-// How far a roll-out is, drawn anew with each change.
-class RollOutTable {
- public:
-  void Show(const ConfigStage& stage, const std::vector<ConfigInstance>& instances) {
-    std::map<std::string, std::size_t> states;
-    std::vector<std::string> troubles;
-    for (const ConfigInstance& instance : instances) {
-      if (instance.version != stage.version.number) continue;
-      ++states[instance.state];
-      if (instance.reason.empty() || troubles.size() == kTroublesMax) continue;
-      troubles.push_back(Coloured(STDOUT_FILENO, Colour::kRed,
-                                  fmt::format("  {} {}: {}", Visible(instance.name),
-                                              Visible(instance.state), Visible(instance.reason))));
-    }
-    std::vector<std::string> lines{fmt::format(
-        "{} of version {}: {} of {} instances run it", fmt::format("{} %", stage.percent),
-        stage.version.number, states["applied"], instances.size())};
-    for (const auto& [state, count] : states) {
-      if (state != "applied" && count > 0)
-        lines[0] += fmt::format(", {} {}", count, Visible(state));
-    }
-    lines.insert(lines.end(), troubles.begin(), troubles.end());
-    const std::lock_guard lock(mutex_);
-    if (lines == shown_) return;
-    shown_ = lines;
-    text_.Show(lines);
-  }
-
- private:
-  static constexpr std::size_t kTroublesMax = 5;
-
-  std::mutex mutex_;
-  std::vector<std::string> shown_;
-  LiveText text_{LiveText::Place::kInline};
-};
-
-// A percentage such as 5 or 5%.
-int PercentOf(std::string_view word) {
+// Parses a percentage such as 5 or 5%.
+int PercentOf(std::string_view flag, std::string_view word) {
   std::string_view digits = word;
   if (digits.ends_with('%')) digits.remove_suffix(1);
   int percent = -1;
   const auto [last, error] = std::from_chars(digits.data(), digits.data() + digits.size(), percent);
   if (error != std::errc() || last != digits.data() + digits.size() || percent < 0 ||
       percent > 100) {
-    throw Failure(kBadArguments, fmt::format("{} is no percentage", word));
+    throw Failure(kBadArguments,
+                  fmt::format("{} takes whole percentages up to 100, not \"{}\"", flag, word));
   }
   return percent;
+}
+
+ConfigLabels RequiredLabels(const std::string& text) {
+  ConfigLabels labels;
+  for (const std::string& word : std::vector<std::string>(absl::StrSplit(text, ','))) {
+    const std::size_t equals = word.find('=');
+    if (equals == std::string::npos || equals == 0) {
+      throw Failure(kBadArguments,
+                    fmt::format("--only takes labels such as region=eu, not \"{}\"", word));
+    }
+    if (!labels.emplace(word.substr(0, equals), word.substr(equals + 1)).second) {
+      throw Failure(kBadArguments,
+                    fmt::format("--only names the label {} twice, but an instance must match all "
+                                "labels and has one value for each",
+                                word.substr(0, equals)));
+    }
+  }
+  return labels;
 }
 
 class Publish : public ChangingCommand {
  public:
   void AddFlags(Flags& flags) override {
     ChangingCommand::AddFlags(flags);
-    flags.Text("--stages", stages_, "first to so many percent of all instances, such as 10,50");
-    flags.Duration("--bake", bake_, "how long each step lasts");
-    flags.Text("--fail", fail_, "give it up if more of those who have it are in trouble");
-    flags.Text("--only", only_, "steps are for instances with these labels: region=eu");
+    format_flag_ = flags.Text("--format", format_, kFormatHelp);
+    flags.Switch("--dry-run", dry_run_, "validate, but publish nothing");
+    stages_flag_ = flags.Text(
+        "--stages", stages_, "roll out to these percentages of the instances first, such as 10,50");
+    only_flag_ =
+        flags.Text("--only", only_, "limit the stages to instances with these labels: region=eu");
+    stage_flags_ = {
+        only_flag_,
+        flags.Duration("--bake", bake_, "how long readers must run the version in each stage"),
+        flags.Text("--fail", fail_, "abandon the rollout if more of its instances fail"),
+        rollout_.Add(flags)};
   }
 
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty()) throw Failure(kBadArguments, "config publish takes files");
+    CheckFlags();
     ConfigUpdate update = Update();
-    for (const std::string& word : words) {
-      const auto [name, file] = NameAndFile(word);
-      if (!update.texts.emplace(name, ReadTextFile(file)).second) {
-        throw Failure(kBadArguments, fmt::format("two files are for {}", name));
-      }
-    }
-    if (!stages_.empty()) update.change.steps = Steps();
+    update.dry_run = dry_run_;
+    update.force = rollout_.force();
+    const bool staged = stages_flag_->count() > 0;
+    if (staged) update.change.steps = Steps();
+    ConfigRolloutOptions options = rollout_.Options();
+    AddFiles(words, format_, update);
+    if (staged && !update.force) CheckReaders(tool, update);
     const std::vector<ConfigResult> results = Apply(tool, std::move(update));
-    if (stages_.empty() || !results.front().changed) return Report(tool, results);
-    return Conduct(ConfigStore(tool.client()), results.front().name);
+    if (staged && !results.front().changed) {
+      Warn(fmt::format("{}: no rollout is started, because the text is unchanged",
+                       results.front().name));
+    }
+    if (dry_run_) return ReportDryRun(tool, results);
+    if (!staged || !results.front().changed) return Report(tool, results);
+    options.version = results.front().version;
+    return FollowRollout(tool, results.front().name, std::move(options));
   }
 
  private:
+  // Rejects flags that would have no effect.
+  void CheckFlags() const {
+    std::vector<const CLI::Option*> all = stage_flags_;
+    all.insert(all.end(), {stages_flag_, format_flag_});
+    for (const CLI::Option* flag : all) {
+      if (flag->count() <= 1) continue;
+      throw Failure(kBadArguments, flag->get_name() + " is given more than once",
+                    "--stages and --only take lists that are separated by commas.");
+    }
+    if (format_flag_->count() > 0 && format_.empty()) {
+      throw Failure(kBadArguments, fmt::format("--format takes {}", kFormatHelp));
+    }
+    if (stages_flag_->count() > 0) return;
+    std::string needless = rollout_.force() ? "--force" : "";
+    for (const CLI::Option* flag : stage_flags_) {
+      if (flag->count() > 0) needless += (needless.empty() ? "" : ", ") + flag->get_name();
+    }
+    if (needless.empty()) return;
+    throw Failure(kBadArguments,
+                  needless + " cannot be used without --stages: nothing is published",
+                  "With --stages 100, all instances that match --only get the version first.");
+  }
+
   ConfigSteps Steps() const {
     ConfigSteps steps{.percent = {},
                       .bake = std::chrono::duration_cast<std::chrono::seconds>(bake_),
-                      .fail_percent = PercentOf(fail_)};
+                      .fail_percent = PercentOf("--fail", fail_)};
+    if (steps.bake != bake_ || bake_.count() < 0 || bake_ > kBakeMax) {
+      throw Failure(kBadArguments, "--bake takes whole seconds, from 0s to 8760h");
+    }
     for (const std::string& word : std::vector<std::string>(absl::StrSplit(stages_, ','))) {
-      steps.percent.push_back(PercentOf(word));
+      steps.percent.push_back(PercentOf("--stages", word));
     }
-    for (const std::string& word :
-         std::vector<std::string>(absl::StrSplit(only_, ',', absl::SkipEmpty()))) {
-      const std::size_t equals = word.find('=');
-      if (equals == std::string::npos) {
-        throw Failure(kBadArguments,
-                      fmt::format("--only takes labels such as region=eu, not {}", word));
-      }
-      steps.only.emplace(word.substr(0, equals), word.substr(equals + 1));
-    }
+    if (only_flag_->count() > 0) steps.only = RequiredLabels(only_);
     return steps;
   }
 
-  static int Conduct(const ConfigStore& store, const std::string& name) {
-    const Signals signals;
-    std::optional<int> signal;
-    const auto table = std::make_shared<RollOutTable>();
-    const auto outcome = WaitOrSignal(
-        store.Conduct(
-            name,
-            [table](const ConfigStage& stage, const std::vector<ConfigInstance>& instances) {
-              table->Show(stage, instances);
-            }),
-        signals, signal);
-    if (signal) throw Failure(kInterrupted, "interrupted", std::string(kStandsStill));
-    if (!outcome.ok()) FailConfig(outcome.status());
-    if (!outcome->empty()) throw Failure(kError, "given up: " + Visible(*outcome));
-    Print(fmt::format("{}: all instances take it now\n", Visible(name)));
+  // Fails if no running instance could try one of the texts that the update changes.
+  static void CheckReaders(Tool& tool, ConfigUpdate update) {
+    update.dry_run = true;
+    const auto results = ConfigStore(tool.client()).Apply(update).Wait();
+    // The publish itself reports the error.
+    if (absl::IsInvalidArgument(results.status())) return;
+    if (!results.ok()) FailConfig(results.status());
+    const ConfigResult& result = results->front();
+    if (!result.changed) return;
+    const auto reports =
+        tool.client().List(Keys::Prefix(config::ReportsPrefix(result.name))).Wait();
+    if (!reports.ok()) FailConfig(reports.status());
+    config::Tally tally(result.name, result.version);
+    tally.Reset(*reports);
+    const config::Evidence evidence =
+        tally.EvidenceFor(config::Stage{{.only = update.change.steps->only}},
+                          config::ChangesBetween(result.before, result.after));
+    if (evidence.missing.empty()) return;
+    throw Failure(kError,
+                  Visible(fmt::format("cannot roll out {}: {}; nothing is published", result.name,
+                                      evidence.missing)),
+                  "Start a reader that can try the change, or add --force to go on without one.");
+  }
+
+  static int ReportDryRun(const Tool& tool, const std::vector<ConfigResult>& results) {
+    if (WantsJson(tool)) return Report(tool, results);
+    for (const ConfigResult& result : results) {
+      const std::string name = Visible(result.name);
+      if (result.abandoned_version != 0) {
+        Print(fmt::format("{}: the rollout of version {} would be abandoned\n", name,
+                          result.abandoned_version));
+      }
+      Print(result.changed ? fmt::format("{} would get version {}\n", name, result.version)
+                           : fmt::format("{} is unchanged\n", name));
+    }
     return kDone;
   }
 
+  std::string format_;
+  bool dry_run_ = false;
   std::string stages_;
   std::chrono::nanoseconds bake_ = std::chrono::minutes(5);
   std::string fail_ = "5%";
   std::string only_;
-};
-
-// Conducts every roll-out whose name begins with the prefix, until a signal comes.
-class ConductAll : public Command {
- public:
-  int Run(Tool& tool, const Words& all) override {
-    const std::vector<std::string> words = all.All();
-    if (words.size() > 1) throw Failure(kBadArguments, "config conduct takes a prefix at most");
-    const std::string prefix = "config.stage/" + (words.empty() ? "" : words[0]);
-    const Signals signals;
-    const ConfigStore store(tool.client());
-    Watcher watcher = tool.client().Watch(Keys::Prefix(prefix));
-    while (true) {
-      std::optional<int> signal;
-      const auto changes = WaitOrSignal(watcher.Next(), signals, signal);
-      if (signal) return kDone;
-      if (!changes.ok()) FailConfig(changes.status());
-      for (const Event& event : changes->events) {
-        if (!event.deleted)
-          Begin(store, event.pair.key.substr(std::string("config.stage/").size()));
-      }
-    }
-  }
-
- private:
-  struct Names {
-    std::mutex mutex;
-    std::map<std::string, bool> conducted;  // true while it is
-  };
-
-  void Begin(const ConfigStore& store, const std::string& name) {
-    {
-      const std::lock_guard lock(names_->mutex);
-      if (std::exchange(names_->conducted[name], true)) return;
-    }
-    Print(fmt::format("{}: conducting\n", Visible(name)));
-    store.Conduct(name).Then([names = names_, name](const absl::StatusOr<std::string>& outcome) {
-      const std::string text = !outcome.ok()      ? std::string(outcome.status().message())
-                               : outcome->empty() ? "all instances take it now"
-                                                  : "given up: " + *outcome;
-      Print(fmt::format("{}: {}\n", Visible(name), Visible(text)));
-      const std::lock_guard lock(names->mutex);
-      names->conducted[name] = false;
-    });
-  }
-
-  const std::shared_ptr<Names> names_ = std::make_shared<Names>();
+  RolloutFlags rollout_;
+  const CLI::Option* format_flag_ = nullptr;
+  const CLI::Option* stages_flag_ = nullptr;
+  const CLI::Option* only_flag_ = nullptr;
+  std::vector<const CLI::Option*> stage_flags_;  // they need --stages
 };
 
 }  // namespace
 
 std::unique_ptr<Command> MakeConfigPublish() { return std::make_unique<Publish>(); }
-std::unique_ptr<Command> MakeConfigConduct() { return std::make_unique<ConductAll>(); }
 
 }  // namespace conclave::ctl

@@ -133,6 +133,17 @@ struct ConfigResult {
   std::vector<std::string> warnings = {};
 };
 
+// How ConfigStore::RunRollout works. The functions are called on the callback thread.
+struct ConfigRolloutOptions {
+  std::int64_t version = 0;  // whose rollout, even if that has ended; 0: the one in progress
+  bool force = false;        // from now on the stages advance without evidence from readers
+  // How long a stage may lack evidence before the call fails; nullopt: without a limit.
+  std::optional<std::chrono::milliseconds> wait = std::chrono::seconds(60);
+  std::function<void(const ConfigStage&, const std::vector<ConfigInstance>&)> progress = {};
+  // Gets the evidence that a stage is waiting for, and an empty string once it has arrived.
+  std::function<void(const std::string&)> waiting = {};
+};
+
 // Threads and common errors are described in client.h.
 class ConfigStore {
  public:
@@ -174,9 +185,14 @@ class ConfigStore {
 
   // Moves a roll-out from step to step until it has ended: the text says why it was given up, and
   // is empty if the version is in force now. Any number of processes may conduct one name: one of
-  // them does. `progress` is called on the callback thread.
+  // them does. `progress` is called on the callback thread. A stage advances only after readers of
+  // each changed document and layer have run the version for the bake time. FailedPrecondition:
+  // there is no rollout, or it has stopped because that evidence is missing. The message says what
+  // is missing, and another call resumes the rollout.
   using Progress = std::function<void(const ConfigStage&, const std::vector<ConfigInstance>&)>;
   Future<std::string> Conduct(std::string_view name, Progress progress = {}) const;
+  // Works as Conduct does, with more options.
+  Future<std::string> RunRollout(std::string_view name, ConfigRolloutOptions options) const;
 
  private:
   Client client_;

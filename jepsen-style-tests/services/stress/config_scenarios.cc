@@ -63,7 +63,7 @@ void ReadFlags(Actor& actor) {
   if (flags.ok() && flags->GetIntegerValue("a", 0) == 0) Fail("a flag is missing");
 }
 
-// Rolls a version out under a name of its own, which has no readers.
+// Rolls a version out under a name of its own, which has no readers and so needs force.
 void RollOut(Actor& actor) {
   const ConfigStore store(actor.client());
   const std::string name = fmt::format("rollout{}", actor.NextNumber());
@@ -72,10 +72,10 @@ void RollOut(Actor& actor) {
     if (!actor.Take({"ConfigStore::Publish"}, store.Publish({{name, text}}, change)).ok()) return;
     change.steps = ConfigSteps{.percent = {50}, .bake = std::chrono::seconds(0)};
   }
-  const Operation conduct{"ConfigStore::Conduct",
+  const Operation conduct{"ConfigStore::RunRollout",
                           Ends::kEventually,
                           {absl::StatusCode::kUnavailable, absl::StatusCode::kDeadlineExceeded}};
-  (void)actor.Take(conduct, store.Conduct(name));
+  (void)actor.Take(conduct, store.RunRollout(name, {.force = true}));
 }
 
 void UseConfiguration(Actor& actor) {

@@ -1,0 +1,217 @@
+#include "client/ctl/config/rollout.h"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "client/config/json_text.h"
+#include "client/config/keys.h"
+#include "client/config/records.h"
+#include "client/ctl/config/commands.h"
+#include "client/ctl/config/texts.h"
+#include "client/ctl/guard/signals.h"
+#include "client/ctl/terminal_text.h"
+#include "client/ctl/wait.h"
+
+namespace conclave::ctl {
+namespace {
+
+// Shows the progress of a rollout, and draws it again after each change.
+class RolloutTable {
+ public:
+  void Show(const ConfigStage& stage, const std::vector<ConfigInstance>& instances) {
+    std::map<std::string, std::size_t> states;
+    std::vector<std::string> lines(1);
+    for (const ConfigInstance& instance : instances) {
+      if (instance.version != stage.version.number) continue;
+      ++states[instance.state];
+      if (instance.reason.empty() || lines.size() > kTroublesMax) continue;
+      lines.push_back(Coloured(STDOUT_FILENO, Colour::kRed,
+                               fmt::format("  {} {}: {}", Visible(instance.name),
+                                           Visible(instance.state), Visible(instance.reason))));
+    }
+    lines[0] = fmt::format("{} % of version {}: {} of {} instances run it", stage.percent,
+                           stage.version.number, states["applied"], instances.size());
+    for (const auto& [state, count] : states) {
+      if (state != "applied") lines[0] += fmt::format(", {} {}", count, Visible(state));
+    }
+    if (std::exchange(lines_, lines) != lines) Draw();
+  }
+
+  void ShowWaiting(const std::string& reason) {
+    waiting_ = reason;
+    Draw();
+  }
+
+ private:
+  static constexpr std::size_t kTroublesMax = 5;
+
+  void Draw() {
+    std::vector<std::string> lines = lines_;
+    if (!waiting_.empty()) lines.push_back("  waiting: " + Visible(waiting_));
+    text_.Show(lines);
+  }
+
+  std::vector<std::string> lines_;
+  std::string waiting_;
+  LiveText text_{LiveText::Place::kInline};
+};
+
+class Resume : public Command {
+ public:
+  void AddFlags(Flags& flags) override { rollout_.Add(flags); }
+
+  int Run(Tool& tool, const Words& all) override {
+    const std::vector<std::string> words = all.All();
+    if (words.size() != 1) throw Failure(kBadArguments, "config resume takes a name");
+    WantsJson(tool);
+    ConfigRolloutOptions options = rollout_.Options();
+    const ConfigDetails details = ReadConfig(ConfigStore(tool.client()), words[0]);
+    if (!details.stage.has_value()) {
+      throw Failure(kError, fmt::format("no version of {} is being rolled out", words[0]));
+    }
+    options.version = details.stage->version.number;
+    return FollowRollout(tool, words[0], std::move(options));
+  }
+
+ private:
+  RolloutFlags rollout_;
+};
+
+// Runs every rollout whose name begins with the prefix, until a signal arrives.
+class ConductAll : public Command {
+ public:
+  int Run(Tool& tool, const Words& all) override {
+    const std::vector<std::string> words = all.All();
+    if (words.size() > 1) throw Failure(kBadArguments, "config conduct takes a prefix at most");
+    const bool wants_json = WantsJson(tool);
+    const std::string key = config::StageKey(words.empty() ? "" : words[0]);
+    const Signals signals;
+    const ConfigStore store(tool.client());
+    Watcher watcher = tool.client().Watch(Keys::Prefix(key));
+    bool single = words.empty();
+    while (true) {
+      std::optional<int> signal;
+      const auto changes = WaitOrSignal(watcher.Next(), signals, signal);
+      if (signal) return kDone;
+      if (absl::IsPermissionDenied(changes.status()) && !std::exchange(single, true)) {
+        Warn(fmt::format("no permission for the prefix {}: conducting only {}", key, words[0]));
+        watcher = tool.client().Watch(key);
+        continue;
+      }
+      if (!changes.ok()) FailConfig(changes.status());
+      for (const Event& event : changes->events) {
+        if (!event.deleted) Begin(store, event.pair, wants_json);
+      }
+    }
+  }
+
+ private:
+  struct Running {
+    std::mutex mutex;
+    std::set<std::pair<std::string, std::int64_t>> rollouts;  // names and versions
+  };
+
+  static void Log(bool json, const std::string& name, const std::string& text) {
+    const nlohmann::json event{{"name", name}, {"message", text}};
+    Print(json ? config::JsonText(event) + "\n"
+               : fmt::format("{}: {}\n", Visible(name), Visible(text)));
+  }
+
+  void Begin(const ConfigStore& store, const KeyValue& pair, bool json) {
+    const std::string name = pair.key.substr(config::StageKey("").size());
+    const absl::StatusOr<config::Stage> stage = config::ParseStage(pair.value);
+    if (!stage.ok()) return Log(json, name, std::string(stage.status().message()));
+    const std::pair rollout(name, stage->version.number);
+    {
+      const std::lock_guard lock(running_->mutex);
+      if (!running_->rollouts.insert(rollout).second) return;
+    }
+    Log(json, name, "conducting");
+    const auto waiting = [json, name](const std::string& reason) {
+      Log(json, name, reason.empty() ? "continuing" : "waiting: " + reason);
+    };
+    store.RunRollout(name, {.version = rollout.second, .wait = std::nullopt, .waiting = waiting})
+        .Then([running = running_, rollout, json](const absl::StatusOr<std::string>& outcome) {
+          Log(json, rollout.first,
+              !outcome.ok()      ? std::string(outcome.status().message())
+              : outcome->empty() ? "all instances take it now"
+                                 : "given up: " + *outcome);
+          const std::lock_guard lock(running->mutex);
+          running->rollouts.erase(rollout);
+        });
+  }
+
+  const std::shared_ptr<Running> running_ = std::make_shared<Running>();
+};
+
+}  // namespace
+
+CLI::Option* RolloutFlags::Add(Flags& flags) {
+  flags.Switch("--force", force_, "advance the stages without evidence from readers");
+  wait_flag_ = flags.Duration("--wait", wait_, "stop if a stage lacks evidence for this long");
+  return wait_flag_;
+}
+
+ConfigRolloutOptions RolloutFlags::Options() const {
+  if (wait_.count() <= 0) throw Failure(kBadArguments, "--wait takes a duration above 0");
+  if (force_ && wait_flag_->count() > 0) {
+    throw Failure(kBadArguments, "--wait has no effect with --force, which waits for no evidence");
+  }
+  return {.force = force_, .wait = std::chrono::ceil<std::chrono::milliseconds>(wait_)};
+}
+
+std::string RolloutAdvice(const std::string& name) {
+  return fmt::format(
+      "`config resume {0}` continues the rollout, `config resume {0} --force` does so without "
+      "evidence, and `config rollback {0}` abandons it.",
+      name);
+}
+
+int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options) {
+  const bool wants_json = WantsJson(tool);
+  const std::int64_t version = options.version;
+  const Signals signals;
+  if (!wants_json) {
+    // Only callbacks use the table, and they run one at a time.
+    const auto table = std::make_shared<RolloutTable>();
+    options.progress = [table](const ConfigStage& stage,
+                               const std::vector<ConfigInstance>& instances) {
+      table->Show(stage, instances);
+    };
+    options.waiting = [table](const std::string& reason) { table->ShowWaiting(reason); };
+  }
+  std::optional<int> signal;
+  const absl::StatusOr<std::string> outcome = WaitOrSignal(
+      ConfigStore(tool.client()).RunRollout(name, std::move(options)), signals, signal);
+  const bool interrupted = signal.has_value() && !outcome.ok();
+  const bool stopped = interrupted || absl::IsFailedPrecondition(outcome.status());
+  if (!outcome.ok() && !stopped) FailConfig(outcome.status());
+  const std::string reason = interrupted ? "interrupted"
+                             : stopped   ? std::string(outcome.status().message())
+                                         : *outcome;
+  if (wants_json) {
+    nlohmann::json result{{"name", name}, {"version", version}, {"changed", reason.empty()}};
+    result["rollout"] = stopped ? "stopped" : reason.empty() ? "completed" : "abandoned";
+    if (!reason.empty()) result["reason"] = reason;
+    PrintJson(nlohmann::json::array({result}));
+  }
+  if (stopped) {
+    throw Failure(interrupted ? kInterrupted : kError, Visible(reason),
+                  RolloutAdvice(Visible(name)));
+  }
+  if (!reason.empty()) throw Failure(kError, "given up: " + Visible(reason));
+  if (!wants_json) Print(fmt::format("{}: all instances take it now\n", Visible(name)));
+  return kDone;
+}
+
+std::unique_ptr<Command> MakeConfigResume() { return std::make_unique<Resume>(); }
+std::unique_ptr<Command> MakeConfigConduct() { return std::make_unique<ConductAll>(); }
+
+}  // namespace conclave::ctl

@@ -1,0 +1,36 @@
+// Runs a rollout for `config publish` and `config resume`, shows its progress and reports how it
+// ended. One thread.
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "client/ctl/options.h"
+#include "client/ctl/tool.h"
+#include "conclave/config_store.h"
+
+namespace conclave::ctl {
+
+// The flags --force and --wait.
+class RolloutFlags {
+ public:
+  // Returns --wait.
+  CLI::Option* Add(Flags& flags);
+  bool force() const { return force_; }
+  // Throws Failure for a value that would have no effect or makes no sense.
+  ConfigRolloutOptions Options() const;
+
+ private:
+  bool force_ = false;
+  std::chrono::nanoseconds wait_ = std::chrono::minutes(1);
+  CLI::Option* wait_flag_ = nullptr;
+};
+
+// Blocks until the version is in force. Throws Failure if the rollout is abandoned, stops or is
+// interrupted. JSON output is a list with one result, as for a publish without stages.
+int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options);
+
+// Returns the commands that continue or abandon a rollout.
+std::string RolloutAdvice(const std::string& name);
+
+}  // namespace conclave::ctl
