@@ -9,10 +9,10 @@
 #include "client/core/patience.h"
 #include "client/core/runtime.h"
 
-namespace conclave::internal {
+namespace conclave::config {
 
-using config::Reader;
 using core::Core;
+using internal::ConfigHandle;
 
 namespace {
 
@@ -23,12 +23,14 @@ std::string HostName() {
 
 }  // namespace
 
-Future<ConfigHandle> ConfigHandle::Open(const Client& client, ConfigRequest request) {
+Future<ConfigHandle> OpenWithConsumer(const Client& client, internal::ConfigRequest request,
+                                      std::shared_ptr<Consumer> consumer, Presence presence) {
   if (request.instance.empty()) request.instance = HostName();
   request.start_timeout = core::Bounded(request.start_timeout);
   return client.runtime()->Run<ConfigHandle>(
-      [request = std::move(request)](Core& core, PendingBase::Impl* pending) {
-        return Reader::Open(core, request, pending);
+      [request = std::move(request), consumer = std::move(consumer), presence](
+          Core& core, internal::PendingBase::Impl* pending) {
+        return Reader::Open(core, request, pending, consumer, presence);
       },
       [timeout = client.timeout()](
           const std::shared_ptr<core::Runtime>& runtime,
@@ -36,6 +38,17 @@ Future<ConfigHandle> ConfigHandle::Open(const Client& client, ConfigRequest requ
         if (!reader.ok()) return reader.status();
         return ConfigHandle(*std::move(reader), Client(runtime).WithTimeout(timeout));
       });
+}
+
+}  // namespace conclave::config
+
+namespace conclave::internal {
+
+using config::Reader;
+using core::Core;
+
+Future<ConfigHandle> ConfigHandle::Open(const Client& client, ConfigRequest request) {
+  return config::OpenWithConsumer(client, std::move(request), nullptr, config::Presence::kInstance);
 }
 
 ConfigHandle::ConfigHandle(std::shared_ptr<Reader> reader, Client client)

@@ -80,6 +80,12 @@ TEST_F(ConfigWithoutServersTest, TakesTheFileThenTheFallback) {
   EXPECT_EQ(file->state().version, 7);
 }
 
+TEST_F(ConfigWithoutServersTest, IgnoresTheFileOfAnotherNamespace) {
+  LeaveGoodVersion("[2]");
+  const Client other({.endpoints = {port_.endpoint()}}, Namespace("team-a/"));
+  EXPECT_TRUE(absl::IsUnavailable(Config<json>::Open(other, "checkout", Options()).status()));
+}
+
 TEST_F(ConfigWithoutServersTest, ManyComeAndGoAtOnce) {
   std::vector<std::thread> threads;
   for (int i = 0; i < 4; ++i) {

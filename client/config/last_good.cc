@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <openssl/sha.h>
 
+#include <algorithm>
 #include <cctype>
 #include <utility>
 
@@ -14,6 +15,8 @@ namespace {
 using nlohmann::json;
 
 constexpr int kFormat = 1;
+// The same content. Earlier releases reject this number, and would ignore "document_format".
+constexpr int kFormatWithDocumentFormat = 2;
 constexpr std::int64_t kDeathsMax = 2;
 
 std::string Sha256Of(const std::string& text) {
@@ -51,6 +54,14 @@ std::optional<SavedTexts> SavedOf(const json& object) {
                    .confirmed_ms = object.at("confirmed_ms")};
   if (object.contains("schema")) saved.texts.schema = object.at("schema").get<std::string>();
   return saved;
+}
+
+// Earlier releases read a document as YAML if its name says so, and otherwise as JSON.
+bool NeedsDocumentFormat(const std::optional<SavedTexts>& saved) {
+  if (!saved.has_value() || saved->texts.format.empty()) return false;
+  const std::string& name = saved->texts.name;
+  return saved->texts.format !=
+         (name.ends_with(".yaml") || name.ends_with(".yml") ? "yaml" : "json");
 }
 
 // A slash, and what shells and other systems' file names have a meaning for.
@@ -105,24 +116,41 @@ void Trials::Pass() {
   phase_ = Phase::kTrial;
 }
 
+void Trials::KeepOnly(const std::vector<std::string>& layers) {
+  const auto fits = [&](const std::optional<SavedTexts>& saved) {
+    return !saved.has_value() ||
+           std::equal(
+               layers.begin(), layers.end(), saved->texts.layers.begin(), saved->texts.layers.end(),
+               [](const std::string& name, const auto& layer) { return name == layer.first; });
+  };
+  if (fits(newest_) && fits(passed_)) return;
+  Trials kept;
+  if (fits(passed_)) kept.passed_ = passed_;
+  kept.newest_ = fits(newest_) ? newest_ : kept.passed_;
+  *this = std::move(kept);
+}
+
 std::string Trials::ToJson() const {
+  const int format = NeedsDocumentFormat(newest_) || NeedsDocumentFormat(passed_)
+                         ? kFormatWithDocumentFormat
+                         : kFormat;
   const json content{{"newest", JsonOf(newest_)},
                      {"passed", JsonOf(passed_)},
                      {"phase", static_cast<int>(phase_)},
                      {"deaths", deaths_},
                      {"running", running_}};
   return JsonText(
-      {{"format", kFormat}, {"sha256", Sha256Of(JsonText(content))}, {"content", content}},
+      {{"format", format}, {"sha256", Sha256Of(JsonText(content))}, {"content", content}},
       /*indent=*/1);
 }
 
 absl::StatusOr<Trials> Trials::Parse(std::string_view text) {
   try {
     const json file = json::parse(text);
-    if (file.at("format") != kFormat) {
+    if (file.at("format") != kFormat && file.at("format") != kFormatWithDocumentFormat) {
       return absl::FailedPreconditionError(
-          fmt::format("it has format {}, and this program reads format {}",
-                      JsonText(file.at("format")), kFormat));
+          fmt::format("it has format {}, and this program reads formats up to {}",
+                      JsonText(file.at("format")), kFormatWithDocumentFormat));
     }
     const json& content = file.at("content");
     if (file.at("sha256") != Sha256Of(JsonText(content))) {
@@ -145,10 +173,17 @@ absl::StatusOr<Trials> Trials::Parse(std::string_view text) {
 
 // ---- The file. ----
 
-LastGoodFile::LastGoodFile(FileSystem* files, std::string directory, std::string_view name)
-    : files_(files),
-      directory_(std::move(directory)),
-      path_(directory_.empty() ? "" : directory_ + "/" + FileNameOf(name) + ".json") {}
+LastGoodFile::LastGoodFile(FileSystem* files, std::string directory, std::string_view name,
+                           std::vector<std::string> layers, std::string_view key_namespace)
+    : files_(files), directory_(std::move(directory)), layers_(std::move(layers)) {
+  if (directory_.empty()) return;
+  const std::string stem = directory_ + "/" + FileNameOf(name);
+  if (key_namespace.empty()) path_ = shared_path_ = stem + ".json";
+  if (key_namespace.empty() && layers_.empty()) return;
+  std::string scope = FileNameOf(key_namespace);
+  for (const std::string& layer : layers_) scope += "," + FileNameOf(layer);
+  path_ = fmt::format("{}@{}.json", stem, Sha256Of(scope).substr(0, 16));
+}
 
 absl::Status LastGoodFile::Open() {
   if (path_.empty()) return absl::NotFoundError("no cache_dir is set");
@@ -160,14 +195,22 @@ absl::Status LastGoodFile::Open() {
     absl::StatusOr<std::unique_ptr<DirectoryLock>> lock = files_->Lock(claim);
     if (lock.ok()) lock_ = *std::move(lock);
   }
-  const absl::StatusOr<std::string> text = ReadFile(*files_, path_);
+  const bool shared =
+      !shared_path_.empty() &&
+      (path_ == shared_path_ || (!files_->Exists(path_) && files_->Exists(shared_path_)));
+  const std::string& path = shared ? shared_path_ : path_;
+  const absl::StatusOr<std::string> text = ReadFile(*files_, path);
   if (!text.ok()) return text.status();
   absl::StatusOr<Trials> trials = Trials::Parse(*text);
   if (!trials.ok()) {
-    return absl::DataLossError(fmt::format("{} is damaged and not used: {}", path_,
+    return absl::DataLossError(fmt::format("{} is damaged and not used: {}", path,
                                            std::string(trials.status().message())));
   }
   trials_ = *std::move(trials);
+  if (shared && !trials_.empty()) {
+    trials_.KeepOnly(layers_);
+    if (trials_.empty()) return absl::NotFoundError(path + " was saved with other layers");
+  }
   if (lock_ != nullptr) trials_.Start();
   return absl::OkStatus();
 }

@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -58,6 +59,9 @@ class Trials {
   // The store has the newest texts now.
   void Confirm(std::int64_t now_ms) { newest_->confirmed_ms = now_ms; }
 
+  // Forgets the versions that were not saved with exactly these layers, in this order.
+  void KeepOnly(const std::vector<std::string>& layers);
+
   bool empty() const { return !newest_.has_value(); }
   bool on_trial() const { return running_; }
   Phase phase() const { return phase_; }
@@ -79,9 +83,11 @@ class Trials {
 
 class LastGoodFile {
  public:
-  // DIRECTORY/NAME.json, with what a file's name cannot have written as %2F. An empty directory:
+  // The file is DIRECTORY/NAME.json, with characters such as '/' written as %2F. With layers or a
+  // key namespace it is NAME@HASH.json, so each combination has its own. An empty directory:
   // nothing is kept.
-  LastGoodFile(FileSystem* files, std::string directory, std::string_view name);
+  LastGoodFile(FileSystem* files, std::string directory, std::string_view name,
+               std::vector<std::string> layers = {}, std::string_view key_namespace = "");
 
   const std::string& path() const { return path_; }
   // Reads it and tries to lock it. NotFound if there is none; else what is wrong with the file,
@@ -94,7 +100,10 @@ class LastGoodFile {
  private:
   FileSystem* const files_;
   const std::string directory_;
-  const std::string path_;
+  const std::vector<std::string> layers_;
+  std::string path_;
+  // Earlier releases wrote NAME.json with any layers. Empty with a namespace, which they lacked.
+  std::string shared_path_;
   std::unique_ptr<DirectoryLock> lock_;
   Trials trials_;
 };

@@ -8,6 +8,7 @@
 
 #include "client/config/core_backend.h"
 #include "client/config/keys.h"
+#include "client/config/reader_state.h"
 #include "client/core/patience.h"
 #include "client/recipes/key_watch.h"
 #include "raft/base/seeded_bug.h"
@@ -20,12 +21,9 @@ namespace {
 
 // Before a staged text is tried again whose trial could not be reported.
 constexpr Duration kReportAgain = Seconds(10);
-
-// What came of the texts that the store has.
-struct Verdict {
-  std::string refusal;    // why they are not used; empty: they are
-  bool on_trial = false;  // the file is to be told when the process has run long enough
-};
+// The pause before a consumer is called again after a failure. It doubles each time.
+constexpr Duration kRetryFirst = Milliseconds(500);
+constexpr Duration kRetryMax = Seconds(30);
 
 std::vector<Keys> KeysOf(const internal::ConfigRequest& request) {
   std::vector<Keys> keys{DocumentKey(request.name), SchemaKey(request.name),
@@ -38,80 +36,6 @@ std::vector<Keys> KeysOf(const internal::ConfigRequest& request) {
 
 }  // namespace
 
-struct Reader::State {
-  State(Core& the_core, internal::ConfigRequest the_request)
-      : core(the_core),
-        request(std::move(the_request)),
-        instance{.name = request.instance, .labels = request.labels},
-        file(&core.environment().files(), request.cache_dir, request.name),
-        changed(&core.lane()),
-        settled(&core.lane()) {}
-
-  Core& core;
-  const internal::ConfigRequest request;
-  const Instance instance;
-
-  // ---- Beside the lane, one step at a time. ----
-
-  std::mutex aside;  // held by each step: two threads may run them
-  LastGoodFile file;
-  std::optional<Texts> used;   // what the value was made of
-  std::function<void()> tell;  // the listener, once the step is over: it may end the reader
-
-  template <typename Result>
-  Result Step(Result (State::*step)(const Texts&), const Texts& texts = {});
-  absl::Status OpenFile(const Texts&);
-  // What the store has.
-  Verdict Judge(const Texts& texts);
-  // Take what there is without a server, unless there is a value.
-  absl::Status UseFile(const Texts&);
-  absl::Status UseFallback(const Texts&);
-  absl::StatusOr<std::shared_ptr<const void>> Accept(const Texts& texts) const;
-  void Use(std::shared_ptr<const void> now, const ConfigState& from);
-  // The process has run for long enough, or ends in good order.
-  void EndTrial(void (Trials::*end)());
-  void Save();
-
-  // ---- Lane. ----
-
-  core::RunAside run_aside;
-  core::Signal changed;
-  core::Signal settled;  // Open may look again
-  bool answered = false;
-  std::unique_ptr<Reporter> reporter;
-  std::uint64_t follower = 0;
-  bool left = false;
-  std::optional<Texts> judged;
-  std::optional<Instant> trial_ends;
-
-  static Co<void> Follow(std::shared_ptr<State> state);
-  // False: there is a staged text that should be tried again later.
-  static Co<bool> Take(std::shared_ptr<State> state, Reading reading);
-  static Co<void> Use(std::shared_ptr<State> state, Texts texts);
-  static Co<void> WaitForChange(std::shared_ptr<State> state, const core::KeyWatch& watch,
-                                std::int64_t revision, Duration longest);
-  // Nothing changes the value or the file after it.
-  static Co<void> End(std::shared_ptr<State> state, core::RunAside run);
-  static Co<absl::Status> Leave(std::shared_ptr<State> state, core::RunAside run, Duration longest);
-  static Co<void> LeaveSoon(std::shared_ptr<State> state);
-  void Report(std::int64_t version, std::string_view what, std::string reason = "");
-  // Why these are not used; empty: they are.
-  void Refuse(const Texts& texts, std::string reason);
-
-  // ---- Any thread. ----
-
-  mutable std::mutex mutex;
-  std::shared_ptr<const void> value;
-  std::shared_ptr<const void> first_value;  // that Open gave
-  ConfigState shown;
-  std::string file_trouble;
-  bool in_touch = false;
-  std::int64_t confirmed_ms = 0;  // when the store last had what is shown, by the wall clock
-  internal::ConfigHandle::Changed listener;
-
-  void SetTouch(bool now_in_touch, std::string trouble);
-};
-
 // ---- Beside the lane. ----
 
 template <typename Result>
@@ -120,7 +44,7 @@ Result Reader::State::Step(Result (State::*step)(const Texts&), const Texts& tex
   std::optional<Result> result;
   {
     const std::lock_guard lock(aside);
-    result = (this->*step)(texts);
+    result = ended ? Result() : (this->*step)(texts);
     listener_call = std::exchange(tell, nullptr);
   }
   if (listener_call) listener_call();
@@ -146,8 +70,11 @@ void Reader::State::Save() {
 absl::StatusOr<std::shared_ptr<const void>> Reader::State::Accept(const Texts& texts) const {
   const Merged merged = Merge(texts);
   if (!merged.faults.empty()) return absl::InvalidArgumentError(TextOf(merged.faults));
-  absl::StatusOr<std::shared_ptr<const void>> accepted = request.accept(merged.value.dump());
-  if (accepted.ok()) return accepted;
+  absl::StatusOr<std::shared_ptr<const void>> accepted = consumer != nullptr
+                                                             ? consumer->Accept(texts, merged.value)
+                                                             : request.accept(merged.value.dump());
+  if (accepted.ok() || (consumer != nullptr && absl::IsCancelled(accepted.status())))
+    return accepted;
   return absl::InvalidArgumentError(
       fmt::format("{}: {}", texts.name, std::string(accepted.status().message())));
 }
@@ -170,7 +97,9 @@ Verdict Reader::State::Judge(const Texts& texts) {
   if (!accepted.ok()) {
     file.trials() = before;
     Save();
-    return {.refusal = std::string(accepted.status().message())};
+    return {.refusal = std::string(accepted.status().message()),
+            .on_trial = before.on_trial(),
+            .cancelled = absl::IsCancelled(accepted.status())};
   }
   used = chosen.texts;
   Use(*std::move(accepted), {.version = chosen.texts.version, .revision = chosen.texts.revision});
@@ -221,8 +150,15 @@ void Reader::State::Use(std::shared_ptr<const void> now, const ConfigState& from
   tell = [call = listener, before = std::move(before), now = std::move(now)] { call(before, now); };
 }
 
+Reader::State::Activation Reader::State::Activate(const Texts&) {
+  std::shared_ptr<const void> now = Value();
+  absl::Status status = consumer->Activate(now.get());
+  return {std::move(now), std::move(status)};
+}
+
 void Reader::State::EndTrial(void (Trials::*end)()) {
   const std::lock_guard lock(aside);
+  ended = ended || end == &Trials::End;
   if (file.trials().empty()) return;  // a damaged file stays as it is
   (file.trials().*end)();
   bool confirmed = false;
@@ -246,6 +182,7 @@ void Reader::State::SetTouch(bool now_in_touch, std::string trouble) {
 }
 
 void Reader::State::Report(std::int64_t version, std::string_view what, std::string reason) {
+  if (presence == Presence::kObserver) return;
   reporter->Report(ToJson(InstanceReport{{.version = version,
                                           .state = std::string(what),
                                           .reason = std::move(reason),
@@ -253,7 +190,26 @@ void Reader::State::Report(std::int64_t version, std::string_view what, std::str
                                          request.layers}));
 }
 
+void Reader::State::ReportOutcome() {
+  if (!judged.has_value() || trying) return;
+  if (!rejection.empty()) return Report(judged->version, "rejected", rejection);
+  if (consumer != nullptr && activation.value != Value()) return Report(judged->version, "trying");
+  if (activation.status.ok()) return Report(judged->version, "applied");
+  Report(judged->version, "failing", std::string(activation.status.message()));
+}
+
+void Reader::State::SetReadError(const absl::Status& error) {
+  SetTouch(error.ok(), std::string(error.message()));
+  if (std::exchange(read_error, error) == error || error.ok()) return;
+  if (consumer != nullptr) run_aside([call = consumer, error] { call->OnReadError(error); });
+  settled.Set();
+}
+
 void Reader::State::Refuse(const Texts& texts, std::string reason) {
+  if (consumer != nullptr && !reason.empty() && reason != told_rejection) {
+    run_aside([call = consumer, reason] { call->OnRejected(reason); });
+  }
+  told_rejection = reason;
   const std::lock_guard lock(mutex);
   if (reason.empty()) {
     shown.refused.reset();
@@ -269,19 +225,40 @@ Co<void> Reader::State::Use(std::shared_ptr<State> state, Texts texts) {
   Co<Verdict> judge = core::Aside<Verdict>(
       self.core, self.run_aside, [state, texts] { return state->Step(&State::Judge, texts); });
   const Verdict verdict = co_await judge;
+  if (verdict.cancelled) co_return;
   self.trial_ends.reset();
   if (verdict.on_trial) self.trial_ends = After(self.core.lane().Now(), kTrialTime);
-  if (verdict.refusal.empty()) {
-    self.Report(texts.version, "applied");
-  } else {
-    self.Report(texts.version, "rejected", verdict.refusal);
-  }
   self.Refuse(texts, verdict.refusal);
   self.judged = std::move(texts);
+  self.rejection = verdict.refusal;
+  self.trying = false;
+  self.ReportOutcome();
+  if (self.activation.value != self.Value()) self.new_value.Set();
+}
+
+Co<void> Reader::State::KeepActive(std::shared_ptr<State> state) {
+  State& self = *state;
+  Duration pause = kRetryFirst;
+  while (true) {
+    const bool failed = !self.activation.status.ok();
+    co_await self.new_value.Wait(failed ? pause : Duration::max());
+    const std::shared_ptr<const void> now = self.Value();
+    const bool same = now == self.activation.value;
+    if (now == self.request.fallback || (same && !failed)) continue;
+    pause = same ? std::min(2 * pause, kRetryMax) : kRetryFirst;
+    Co<Activation> activate =
+        core::Aside<Activation>(self.core, core::AsideAsCallback(self.core),
+                                [state] { return state->Step(&State::Activate); });
+    Activation done = co_await activate;
+    if (absl::IsCancelled(done.status)) co_return;
+    self.activation = std::move(done);
+    self.ReportOutcome();
+  }
 }
 
 Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
   State& self = *state;
+  if (self.presence == Presence::kObserver) reading.stage.reset();
   std::optional<Texts> texts = TextsFor(self.instance, self.request.layers, reading);
   bool reported = true;
   if (texts.has_value() && texts->staged &&
@@ -289,6 +266,7 @@ Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
     // The conductor must hear of it even if this text ends the process. Else the one in force it
     // is.
     self.Report(texts->version, "trying");
+    self.trying = true;
     Co<bool> report = self.reporter->Reported(core::kRepeatedCall);
     reported = co_await report;
     if (!reported) {
@@ -300,9 +278,12 @@ Co<bool> Reader::State::Take(std::shared_ptr<State> state, Reading reading) {
     self.judged.reset();
     self.Refuse({.revision = reading.revision},
                 fmt::format("{} is not in the store", DocumentKey(self.request.name)));
-  } else if (!self.judged.has_value() || !SameVersion(*self.judged, *texts)) {
+  } else if (!self.judged.has_value() || !SameVersion(*self.judged, *texts) ||
+             self.MayAcceptLater()) {
     Co<void> use = Use(state, *std::move(texts));
     co_await use;
+  } else if (std::exchange(self.trying, false)) {
+    self.ReportOutcome();
   }
   co_return reported;
 }
@@ -327,18 +308,18 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
   State& self = *state;
   std::unique_ptr<core::KeyWatch> watch;
   core::Backoff pause;
+  Duration retry = kRetryFirst;
   CoreBackend backend(&self.core, core::kRepeatedCall);
   Reading reading;
   while (true) {
     Co<absl::StatusOr<Reading>> read = Read(backend, self.request.name, self.request.layers);
     absl::StatusOr<Reading> next = co_await read;
+    self.SetReadError(next.status());
     if (!next.ok()) {
-      self.SetTouch(false, std::string(next.status().message()));
       co_await self.core.Sleep(pause.Next());
       continue;
     }
     pause.Reset();
-    self.SetTouch(true, "");
     if (SEEDED_BUG(kConfigReadInParts)) next->layers.swap(reading.layers);
     reading = *std::move(next);
     if (watch == nullptr || watch->over()) {
@@ -349,8 +330,10 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
     const bool reported = co_await take;
     self.answered = true;
     self.settled.Set();
-    Co<void> wait =
-        WaitForChange(state, *watch, reading.revision, reported ? Duration::max() : kReportAgain);
+    Duration longest = reported ? Duration::max() : kReportAgain;
+    if (self.MayAcceptLater()) longest = std::min(longest, retry);
+    retry = self.MayAcceptLater() ? std::min(2 * retry, kRetryMax) : kRetryFirst;
+    Co<void> wait = WaitForChange(state, *watch, reading.revision, longest);
     co_await wait;
   }
 }
@@ -359,9 +342,12 @@ Co<void> Reader::State::Follow(std::shared_ptr<State> state) {
 
 Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
                                                          internal::ConfigRequest request,
-                                                         internal::PendingBase::Impl* pending) {
+                                                         internal::PendingBase::Impl* pending,
+                                                         std::shared_ptr<Consumer> consumer,
+                                                         Presence presence) {
   if (absl::Status status = CheckName(request.name); !status.ok()) co_return status;
-  const auto state = std::make_shared<State>(core, std::move(request));
+  const auto state =
+      std::make_shared<State>(core, std::move(request), std::move(consumer), presence);
   state->run_aside = core::AsideFor(pending);
   state->reporter = std::make_unique<Reporter>(
       &core, ReportsPrefix(state->request.name, state->request.instance));
@@ -371,9 +357,11 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
       core, state->run_aside, [state] { return state->Step(&State::OpenFile); });
   absl::Status file = co_await open;
   state->follower = core.Start(State::Follow(state));
+  if (state->consumer != nullptr) state->activator = core.Start(State::KeepActive(state));
 
   const Instant end = After(core.lane().Now(), state->request.start_timeout);
-  while (!state->answered && core.lane().Now() < end) {
+  while (!state->answered && !absl::IsPermissionDenied(state->read_error) &&
+         core.lane().Now() < end) {
     co_await state->settled.Wait(end - core.lane().Now());
   }
   if (reader->value() == nullptr) {
@@ -381,6 +369,7 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
         core, state->run_aside, [state] { return state->Step(&State::UseFile); });
     const absl::Status used = co_await use;
     if (file.ok()) file = used;
+    state->new_value.Set();
   }
   if (reader->value() == nullptr) {
     Co<absl::Status> use = core::Aside<absl::Status>(
@@ -400,6 +389,7 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
   const std::string text =
       fmt::format("{} has no value. The store: {}. The last good file: {}. There is no fallback",
                   state->request.name, store, std::string(file.message()));
+  if (absl::IsPermissionDenied(state->read_error)) co_return absl::PermissionDeniedError(text);
   if (!state->answered) co_return absl::UnavailableError(text);
   co_return absl::FailedPreconditionError(text);
 }
@@ -407,6 +397,7 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
 Co<void> Reader::State::End(std::shared_ptr<State> state, core::RunAside run) {
   if (state->follower == 0) co_return;
   state->core.Stop(std::exchange(state->follower, 0));
+  state->core.Stop(std::exchange(state->activator, 0));
   Co<bool> end = core::Aside<bool>(state->core, std::move(run), [state] {
     state->EndTrial(&Trials::End);
     return true;
@@ -451,10 +442,7 @@ Co<absl::Status> Reader::Leave(internal::PendingBase::Impl* pending, Duration lo
 
 // ---- Any thread. ----
 
-std::shared_ptr<const void> Reader::value() const {
-  const std::lock_guard lock(state_->mutex);
-  return state_->value;
-}
+std::shared_ptr<const void> Reader::value() const { return state_->Value(); }
 
 ConfigState Reader::state() const {
   const std::lock_guard lock(state_->mutex);

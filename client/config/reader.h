@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/config/check/merged.h"
+#include "client/config/consumer.h"
 #include "client/config/last_good.h"
 #include "client/config/reporter.h"
 #include "client/config/store/reading.h"
@@ -24,9 +25,12 @@ namespace conclave::config {
 class Reader {
  public:
   // Lane. Ends when there is a value, or can be none. `pending` is the operation that it is for.
+  // `consumer` may be null.
   static Co<absl::StatusOr<std::shared_ptr<Reader>>> Open(core::Core& core,
                                                           internal::ConfigRequest request,
-                                                          internal::PendingBase::Impl* pending);
+                                                          internal::PendingBase::Impl* pending,
+                                                          std::shared_ptr<Consumer> consumer,
+                                                          Presence presence);
   // Any thread.
   ~Reader();
   Reader(const Reader&) = delete;

@@ -13,6 +13,8 @@ class KeyNamespace {
  public:
   explicit KeyNamespace(std::string prefix) : prefix_(std::move(prefix)) {}
 
+  const std::string& prefix() const { return prefix_; }
+
   void AddTo(wire::RangeRequest& request) const;
   void AddTo(wire::PutRequest& request) const;
   void AddTo(wire::DeleteRangeRequest& request) const;

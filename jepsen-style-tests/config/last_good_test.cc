@@ -89,6 +89,41 @@ TEST(TrialsTest, AFileIsReadAsItWasWrittenOrNotAtAll) {
   }
 }
 
+TEST(TrialsTest, EarlierReleasesRejectAFileWhoseDocumentTheyWouldMisread) {
+  const auto format_of = [](const std::string& name, const std::string& format) {
+    Trials trials;
+    trials.Choose({.texts = {.name = name, .document = "1", .format = format}});
+    const auto read = Trials::Parse(trials.ToJson());
+    EXPECT_TRUE(read.ok() && *read == trials) << read.status();
+    return json::parse(trials.ToJson()).at("format").get<int>();
+  };
+  EXPECT_EQ(format_of("app", ""), 1);
+  EXPECT_EQ(format_of("app", "json"), 1);
+  EXPECT_EQ(format_of("app.yml", "yaml"), 1);
+  EXPECT_EQ(format_of("app", "text"), 2);
+  EXPECT_EQ(format_of("app.yaml", "properties"), 2);
+}
+
+TEST(LastGoodFileTest, ReadersWithOtherLayersOrNamespacesEachWriteAFile) {
+  const std::vector<std::pair<std::vector<std::string>, std::string>> scopes{
+      {{}, ""},      {{"a"}, ""}, {{"a", "b"}, ""}, {{"b", "a"}, ""},
+      {{"a,b"}, ""}, {{}, "a"},   {{"a"}, "a"}};
+  MemoryFileSystem disk;
+  std::vector<config::LastGoodFile> running;
+  for (const auto& [layers, prefix] : scopes) {
+    config::LastGoodFile& file = running.emplace_back(&disk, kDirectory, kCheckout, layers, prefix);
+    EXPECT_TRUE(absl::IsNotFound(file.Open())) << file.path();
+    file.trials().Choose(Version(std::ssize(running)));
+    ASSERT_TRUE(file.Save().ok());
+  }
+  int64_t version = 0;
+  for (const auto& [layers, prefix] : scopes) {
+    config::LastGoodFile file(&disk, kDirectory, kCheckout, layers, prefix);
+    ASSERT_TRUE(file.Open().ok());
+    EXPECT_EQ(file.trials().Choose()->texts.version, ++version);
+  }
+}
+
 // ---- Processes. ----
 
 class LastGoodTest : public ConfigTest {
@@ -159,6 +194,36 @@ TEST_F(LastGoodTest, WithoutServersAServiceStartsFromTheFileAndSaysHowOldItIs) {
   Publish({{kCheckout, R"({"n": 2})"}});
   EXPECT_TRUE(Reaches(config(), {{"n", 2}}, Seconds(10)));
   EXPECT_EQ(config().state().source, ConfigSource::kStore);
+}
+
+TEST_F(LastGoodTest, AReaderNeverStartsWithTheValuesOfOtherLayers) {
+  Publish({{kCheckout, R"({"db": "base"})"},
+           {"checkout@eu", R"({"db": "eu"})"},
+           {"checkout@us", R"({"db": "us"})"}});
+  ASSERT_TRUE(Start({.layers = {"eu", "absent"}}).ok());
+  EndInOrder();
+  GoOffline();
+  for (const std::vector<std::string>& layers : {std::vector<std::string>{"us"}, {}}) {
+    EXPECT_TRUE(absl::IsUnavailable(Start({.layers = layers})));
+    Kill();
+  }
+  ASSERT_TRUE(Start({.layers = {"eu", "absent"}}).ok());
+  EXPECT_EQ(*config().Get(), json({{"db", "eu"}}));
+}
+
+TEST_F(LastGoodTest, AFileOfAnEarlierReleaseIsUsedOnlyWithItsLayers) {
+  Trials earlier;
+  earlier.Choose(
+      {.texts = {.name = kCheckout, .document = "{}", .layers = {{"eu", R"({"db": "eu"})"}}}});
+  ASSERT_TRUE(disk().CreateDirectory(kDirectory).ok());
+  ASSERT_TRUE(ReplaceFile(disk(), kFile, earlier.ToJson()).ok());
+  GoOffline();
+  for (const std::vector<std::string>& layers : {std::vector<std::string>{"us"}, {}}) {
+    EXPECT_THAT(std::string(Start({.layers = layers}).message()), HasSubstr("with other layers"));
+    Kill();
+  }
+  ASSERT_TRUE(Start({.layers = {"eu"}}).ok());
+  EXPECT_EQ(*config().Get(), json({{"db", "eu"}}));
 }
 
 TEST_F(LastGoodTest, ADamagedFileIsNamedAndNotUsed) {

@@ -1,0 +1,45 @@
+// A reader's counterpart for values that take effect outside the process, such as a file and the
+// service that reads it. It replaces ConfigRequest::accept.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/config/texts.h"
+#include "conclave/config.h"
+#include "nlohmann/json.hpp"
+
+namespace conclave::config {
+
+// The reader calls these functions one at a time, never on the I/O thread, so they may block. It
+// retries a failed Accept or Activate with backoff. Cancelled means that the process is about to
+// exit, and is not reported to the store.
+class Consumer {
+ public:
+  virtual ~Consumer() = default;
+
+  // Returns the reader's next value for valid texts, or the reason to report them as `rejected`.
+  virtual absl::StatusOr<std::shared_ptr<const void>> Accept(const Texts& texts,
+                                                             const nlohmann::json& value) = 0;
+  // Puts the reader's value into effect. The reader reports `trying` until this returns, then
+  // `applied` or `failing`.
+  virtual absl::Status Activate(const void* value) = 0;
+  // Called when the store's version is rejected, for any cause, or the reason changes.
+  virtual void OnRejected(const std::string& reason) = 0;
+  // Called when the store cannot be read, or the error changes.
+  virtual void OnReadError(const absl::Status& error) = 0;
+};
+
+enum class Presence {
+  kInstance,  // reports its state and takes part in rollouts
+  kObserver,  // writes nothing to the store, and takes only the version in force
+};
+
+// Works as ConfigHandle::Open does. Activate is not called for the fallback.
+Future<internal::ConfigHandle> OpenWithConsumer(const Client& client,
+                                                internal::ConfigRequest request,
+                                                std::shared_ptr<Consumer> consumer,
+                                                Presence presence);
+
+}  // namespace conclave::config

@@ -1,0 +1,129 @@
+// The state of a Reader, grouped by the thread that uses it. Only reader.cc includes this header,
+// and defines the functions.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/config/reader.h"
+#include "client/recipes/key_watch.h"
+
+namespace conclave::config {
+
+// What came of the texts that the store has.
+struct Verdict {
+  std::string refusal;     // why they are not used; empty: they are
+  bool on_trial = false;   // the file is to be told when the process has run long enough
+  bool cancelled = false;  // the consumer is about to exit, so there is no verdict
+};
+
+struct Reader::State {
+  State(core::Core& the_core, internal::ConfigRequest the_request,
+        std::shared_ptr<Consumer> the_consumer, Presence the_presence)
+      : core(the_core),
+        request(std::move(the_request)),
+        instance{.name = request.instance, .labels = request.labels},
+        consumer(std::move(the_consumer)),
+        presence(the_presence),
+        file(&core.environment().files(), request.cache_dir, request.name, request.layers,
+             core.key_namespace().prefix()),
+        changed(&core.lane()),
+        settled(&core.lane()),
+        new_value(&core.lane()) {}
+
+  core::Core& core;
+  const internal::ConfigRequest request;
+  const Instance instance;
+  const std::shared_ptr<Consumer> consumer;  // may be null
+  const Presence presence;
+
+  // ---- Beside the lane, one step at a time. ----
+
+  std::mutex aside;  // held by each step: two threads may run them
+  LastGoodFile file;
+  bool ended = false;          // steps that are still queued do nothing
+  std::optional<Texts> used;   // what the value was made of
+  std::function<void()> tell;  // the listener, once the step is over: it may end the reader
+
+  template <typename Result>
+  Result Step(Result (State::*step)(const Texts&), const Texts& texts = {});
+  absl::Status OpenFile(const Texts&);
+  // What the store has.
+  Verdict Judge(const Texts& texts);
+  // Take what there is without a server, unless there is a value.
+  absl::Status UseFile(const Texts&);
+  absl::Status UseFallback(const Texts&);
+  absl::StatusOr<std::shared_ptr<const void>> Accept(const Texts& texts) const;
+  void Use(std::shared_ptr<const void> now, const ConfigState& from);
+  // The process has run for long enough, or ends in good order.
+  void EndTrial(void (Trials::*end)());
+  void Save();
+  struct Activation {
+    std::shared_ptr<const void> value;
+    absl::Status status;
+  };
+  Activation Activate(const Texts&);
+
+  // ---- Lane. ----
+
+  core::RunAside run_aside;
+  core::Signal changed;
+  core::Signal settled;  // Open may look again
+  core::Signal new_value;
+  bool answered = false;
+  absl::Status read_error;  // of the last read
+  Activation activation;    // the last one
+  std::uint64_t activator = 0;
+  std::unique_ptr<Reporter> reporter;
+  std::uint64_t follower = 0;
+  bool left = false;
+  std::optional<Texts> judged;
+  std::string rejection;       // of `judged`; empty: it is used
+  std::string told_rejection;  // the last one that the consumer got
+  bool trying = false;         // other texts than `judged` are being tried
+  std::optional<Instant> trial_ends;
+
+  static Co<void> Follow(std::shared_ptr<State> state);
+  // Has the consumer put each new value into effect, also while no server answers.
+  static Co<void> KeepActive(std::shared_ptr<State> state);
+  // False: there is a staged text that should be tried again later.
+  static Co<bool> Take(std::shared_ptr<State> state, Reading reading);
+  static Co<void> Use(std::shared_ptr<State> state, Texts texts);
+  static Co<void> WaitForChange(std::shared_ptr<State> state, const core::KeyWatch& watch,
+                                std::int64_t revision, Duration longest);
+  // Nothing changes the value or the file after it.
+  static Co<void> End(std::shared_ptr<State> state, core::RunAside run);
+  static Co<absl::Status> Leave(std::shared_ptr<State> state, core::RunAside run, Duration longest);
+  static Co<void> LeaveSoon(std::shared_ptr<State> state);
+  void Report(std::int64_t version, std::string_view what, std::string reason = "");
+  // Reports what became of `judged`.
+  void ReportOutcome();
+  // A consumer can reject texts for a cause that passes, such as a full disk.
+  bool MayAcceptLater() const { return consumer != nullptr && judged && !rejection.empty(); }
+  void SetReadError(const absl::Status& error);
+  // Why these are not used; empty: they are.
+  void Refuse(const Texts& texts, std::string reason);
+
+  // ---- Any thread. ----
+
+  mutable std::mutex mutex;
+  std::shared_ptr<const void> value;
+  std::shared_ptr<const void> first_value;  // that Open gave
+  ConfigState shown;
+  std::string file_trouble;
+  bool in_touch = false;
+  std::int64_t confirmed_ms = 0;  // when the store last had what is shown, by the wall clock
+  internal::ConfigHandle::Changed listener;
+
+  std::shared_ptr<const void> Value() const {
+    const std::lock_guard lock(mutex);
+    return value;
+  }
+  void SetTouch(bool now_in_touch, std::string trouble);
+};
+
+}  // namespace conclave::config
