@@ -50,6 +50,7 @@ conclave_script_test(dynamic_config LABELS e2e COST 30
 conclave_script_test(config_commands LABELS e2e COMMAND config/commands_test.py ${server} ${ctl})
 conclave_script_test(config_schemas LABELS e2e COMMAND config/schemas_test.py ${server} ${ctl})
 conclave_script_test(config_rollouts LABELS e2e COMMAND config/rollouts_test.py ${server} ${ctl})
+conclave_script_test(config_render LABELS e2e COMMAND config/render_test.py ${server} ${ctl})
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
 
 # ---- tier 2 ----

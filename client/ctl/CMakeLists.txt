@@ -50,6 +50,12 @@ conclave_library(conclave_ctl_migrate
     migrate/migration_report.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_work)
 
+# The parts of `config render` and `config watch` that need no store.
+conclave_library(conclave_ctl_render
+  SOURCES render/content.cc render/run_command.cc render/target_file.cc render/template.cc
+  DEPS conclave_config_text conclave_ctl_guard absl::strings fmt::fmt nlohmann_json::nlohmann_json)
+conclave_test(ctl_render_test SOURCES render/content_test.cc DEPS conclave_ctl_render ONE_THREAD)
+
 conclave_library(conclave_ctl
   SOURCES
     auth_commands.cc check_commands.cc cluster_commands.cc completion_command.cc context_commands.cc hold_commands.cc key_commands.cc
@@ -61,6 +67,8 @@ conclave_library(conclave_ctl
     config/edit.cc
     config/publish.cc
     config/rollout.cc
+    config/reading_command.cc
+    config/render.cc
     config/schema.cc
     config/schema_file.cc
     config/set.cc
@@ -69,7 +77,7 @@ conclave_library(conclave_ctl
     config/watch.cc
     config_commands.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
-    CLI11::CLI11 absl::strings fmt::fmt
+    conclave_ctl_render CLI11::CLI11 absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)
 set_source_files_properties(run_tool.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)

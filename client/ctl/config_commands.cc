@@ -272,6 +272,8 @@ std::vector<CommandEntry> ConfigCommands() {
       {"config status", "<name>", "Tells which instances run which version", MakeConfigStatus},
       {"config watch", "<name> [-- command ...]", "Prints each new value, or runs a command",
        MakeConfigWatch},
+      {"config render", "<name> --to <file>", "Keeps a file up to date and reloads its service",
+       MakeConfigRender},
       {"config schema", "<name> [file]", "Prints or sets what documents must be like",
        MakeConfigSchema},
       {"config resume", "<name>", "Continues a rollout that has stopped", MakeConfigResume},

@@ -1,93 +1,56 @@
 // `config watch`: each new value, for programs that do not use the library.
-#include <fmt/format.h>
-#include <sys/wait.h>
-
-#include <cstdio>
 #include <optional>
 
-#include "absl/strings/str_split.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/reading_command.h"
 #include "client/ctl/config/texts.h"
-#include "client/ctl/guard/signals.h"
-#include "client/ctl/terminal_text.h"
-#include "client/ctl/wait.h"
+#include "client/ctl/render/run_command.h"
 
 namespace conclave::ctl {
 namespace {
 
-class Watch : public Command {
+class Watch : public ReadingCommand {
  public:
-  void AddFlags(Flags& flags) override {
-    flags.Text("--layers", layers_, "with these layers over it, later ones over earlier ones");
-  }
-
   int Run(Tool& tool, const Words& words) override {
     if (words.before.size() != 1 || (words.separated && words.after.empty())) {
       throw Failure(kBadArguments, "config watch takes a name, and perhaps -- and a command");
     }
-    const std::string& name = words.before[0];
-    const std::vector<std::string> layers = absl::StrSplit(layers_, ',', absl::SkipEmpty());
-    const Signals signals;
-    const ConfigStore store(tool.client());
-    // The document is put with each version, whatever else changes.
-    Watcher watcher = tool.client().Watch(Keys::Prefix("config/" + name));
-    std::optional<nlohmann::json> last;
-    while (true) {
-      std::optional<int> signal;
-      const auto changes = WaitOrSignal(watcher.Next(), signals, signal);
-      if (signal) return kDone;
-      if (!changes.ok()) FailConfig(changes.status());
-      const auto contents = store.Read(name).Wait();
-      if (!contents.ok()) {
-        PrintError("Warning: {}\n", std::string(contents.status().message()));
-        continue;
-      }
-      try {
-        nlohmann::json value = ValueOf(name, contents->documents, layers, contents->schema);
-        if (last == value) continue;
-        last = std::move(value);
-      } catch (const Failure& failure) {
-        PrintError("Warning: refused: {}\n", failure.what());
-        continue;
-      }
-      if (words.after.empty()) {
-        PrintJson(*last);
-      } else {
-        Feed(words.after, last->dump());
-      }
+    command_ = words.after;
+    if (command_.empty() && exec_timeout()) {
+      throw Failure(kBadArguments, "--exec-timeout needs a command after --");
     }
+    // A person who only looks at the values must not count as evidence for a rollout.
+    const Mode mode = command_.empty() && !HasIdentity() ? Mode::kObserver : Mode::kInstance;
+    const Signals signals;
+    return Follow(tool, words.before[0], mode, signals);
   }
 
  private:
-  // Runs the command with the value on its standard input, and waits for it.
-  static void Feed(const std::vector<std::string>& command, const std::string& text) {
-    std::vector<char*> arguments;
-    for (const std::string& word : command) arguments.push_back(const_cast<char*>(word.c_str()));
-    arguments.push_back(nullptr);
-    FILE* const input = std::tmpfile();
-    if (input == nullptr) throw Failure(kIo, "no temporary file can be made");
-    std::fwrite(text.data(), 1, text.size(), input);
-    std::fflush(input);
-    std::rewind(input);
-    const pid_t child = fork();
-    if (child == 0) {
-      dup2(fileno(input), STDIN_FILENO);
-      sigset_t none;
-      sigemptyset(&none);
-      sigprocmask(SIG_SETMASK, &none, nullptr);
-      execvp(arguments[0], arguments.data());
-      _exit(127);
-    }
-    std::fclose(input);
-    int status = 0;
-    if (child < 0 || waitpid(child, &status, 0) < 0)
-      throw Failure(kIo, "no process can be started");
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return;
-    PrintError("Warning: {} ended with status {}\n", command[0],
-               WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+  absl::StatusOr<std::string> Prepare(const config::Texts&, const nlohmann::json& value,
+                                      const Signals&) override {
+    return value.dump();
   }
 
-  std::string layers_;
+  absl::Status Apply(const std::string& value, const Signals& signals) override {
+    if (applied_ == value) return absl::OkStatus();
+    applied_.reset();  // a command that fails may still have changed something
+    if (command_.empty()) {
+      PrintJson(nlohmann::json::parse(value));
+    } else {
+      absl::Status status =
+          RunShortCommand({.name = command_[0],
+                           .arguments = command_,
+                           .input = value,
+                           .limit = exec_timeout().value_or(std::chrono::seconds(0))},
+                          signals);
+      if (!status.ok()) return status;
+    }
+    applied_ = value;
+    return absl::OkStatus();
+  }
+
+  std::vector<std::string> command_;
+  std::optional<std::string> applied_;
 };
 
 }  // namespace

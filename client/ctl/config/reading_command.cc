@@ -1,0 +1,192 @@
+#include "client/ctl/config/reading_command.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#include <array>
+#include <atomic>
+#include <mutex>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_split.h"
+#include "client/config/consumer.h"
+#include "client/ctl/config/texts.h"
+#include "client/ctl/render/descriptor.h"
+#include "client/ctl/render/run_command.h"
+#include "client/ctl/terminal_text.h"
+#include "client/ctl/wait.h"
+
+namespace conclave::ctl {
+namespace {
+
+// How long the command waits for a server before it starts from the cache.
+constexpr std::chrono::seconds kWaitBeforeCache{3};
+constexpr int kStatePollMs = 1000;
+
+ConfigLabels LabelsOfFlag(const std::string& flag) {
+  ConfigLabels labels;
+  const std::vector<std::string> words = absl::StrSplit(flag, ',', absl::SkipEmpty());
+  for (const std::string& word : words) {
+    const std::size_t equals = word.find('=');
+    if (equals == 0 || equals == std::string::npos ||
+        !labels.emplace(word.substr(0, equals), word.substr(equals + 1)).second) {
+      throw Failure(kBadArguments, "--labels takes distinct labels such as region=eu, not " + word);
+    }
+  }
+  return labels;
+}
+
+void WarnLines(std::string_view text) { PrintError("Warning: {}\n", VisibleLines(text)); }
+
+}  // namespace
+
+// Passes the reader's calls to the command. The reader may keep it after the command has returned.
+class ReadingCommand::Adapter : public config::Consumer {
+ public:
+  Adapter(ReadingCommand* command, const Signals* signals, bool once)
+      : command_(command), signals_(signals), once_(once) {}
+
+  absl::StatusOr<std::shared_ptr<const void>> Accept(const config::Texts& texts,
+                                                     const nlohmann::json& value) override {
+    const std::lock_guard lock(mutex_);
+    if (IsOver()) return absl::CancelledError("interrupted");
+    absl::StatusOr<std::string> prepared = command_->Prepare(texts, value, *signals_);
+    if (!prepared.ok()) return prepared.status();
+    return std::make_shared<const std::string>(*std::move(prepared));
+  }
+
+  absl::Status Activate(const void* value) override {
+    const std::lock_guard lock(mutex_);
+    if (once_ || IsOver()) return absl::CancelledError("interrupted");
+    try {
+      absl::Status status = command_->Apply(*static_cast<const std::string*>(value), *signals_);
+      if (!status.ok() && !absl::IsCancelled(status)) WarnLines(std::string(status.message()));
+      return status;
+    } catch (const Failure& failure) {
+      Fail(failure);
+      return absl::CancelledError(failure.what());
+    }
+  }
+
+  void OnRejected(const std::string& reason) override {
+    if (!once_) WarnLines("refused: " + reason);
+  }
+
+  void OnReadError(const absl::Status& error) override {
+    const std::lock_guard lock(mutex_);
+    // At the start these are mistakes in the command line. Later an operator may repair them.
+    const bool is_mistake = absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error) ||
+                            absl::IsUnauthenticated(error);
+    if (is_mistake && starting_) Fail(Failure(kError, std::string(error.message())));
+  }
+
+  // Returns a descriptor that is readable after a failure that ends the command.
+  int failed_fd() const { return failed_.get(); }
+  void EndStart() { starting_ = false; }
+  // Waits for a call in progress, and cancels later ones. Returns the failure, if there was one.
+  std::optional<Failure> Close() {
+    const std::lock_guard lock(mutex_);
+    command_ = nullptr;
+    return failure_;
+  }
+
+ private:
+  bool IsOver() const { return command_ == nullptr || failure_ || IsInterrupted(*signals_); }
+  void Fail(const Failure& failure) {
+    failure_ = failure;
+    eventfd_write(failed_.get(), 1);
+  }
+
+  std::mutex mutex_;
+  ReadingCommand* command_;
+  const Signals* const signals_;
+  const bool once_;
+  std::atomic<bool> starting_ = true;
+  std::optional<Failure> failure_;
+  const Descriptor failed_{eventfd(0, EFD_CLOEXEC)};
+};
+
+void ReadingCommand::AddFlags(Flags& flags) {
+  flags.Text("--layers", layers_, "with these layers over it, later ones over earlier ones");
+  flags.Text("--instance", instance_, "name in `config status` and rollouts; default: host name");
+  flags.Text("--labels", labels_, "labels for rollouts, such as region=eu,tier=web");
+  flags.Text("--cache-dir", cache_dir_,
+             "keep the last good version here, to start without servers");
+  flags.Seconds("--exec-timeout", exec_timeout_,
+                "time limit of each command that it runs; 0: none");
+}
+
+int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const Signals& signals) {
+  if (exec_timeout_ && exec_timeout_->count() < 0) {
+    throw Failure(kBadArguments, "--exec-timeout must not be negative");
+  }
+  const bool once = mode == Mode::kOnce;
+  auto timeout = std::chrono::ceil<std::chrono::milliseconds>(tool.options().command_timeout);
+  if (!once && timeout > kWaitBeforeCache) timeout = kWaitBeforeCache;
+  // With a fallback the reader stays open until there is a usable version.
+  internal::ConfigRequest request{.name = name,
+                                  .layers = absl::StrSplit(layers_, ',', absl::SkipEmpty()),
+                                  .instance = instance_,
+                                  .labels = LabelsOfFlag(labels_),
+                                  .cache_dir = cache_dir_,
+                                  .fallback = std::make_shared<const std::string>(),
+                                  .start_timeout = timeout};
+  const auto adapter = std::make_shared<Adapter>(this, &signals, once);
+  const absl::Cleanup close_adapter = [&] {
+    adapter->Close();
+    // The signal was left pending until now, so that running commands could see it.
+    while (signals.Take()) continue;
+  };
+  const auto presence =
+      mode == Mode::kInstance ? config::Presence::kInstance : config::Presence::kObserver;
+  Pollable opening(config::OpenWithConsumer(tool.client(), std::move(request), adapter, presence));
+  std::array<pollfd, 3> events{
+      {{signals.fd(), POLLIN, 0}, {adapter->failed_fd(), POLLIN, 0}, {opening.fd(), POLLIN, 0}}};
+  while (poll(events.data(), events.size(), -1) <= 0) continue;
+  std::optional<internal::ConfigHandle> reader;
+  if (events[2].revents != 0) {
+    absl::StatusOr<internal::ConfigHandle> opened = opening.Take();
+    if (!opened.ok()) FailConfig(opened.status());
+    reader.emplace(*std::move(opened));
+    adapter->EndStart();
+    const ConfigState state = reader->state();
+    if (state.source == ConfigSource::kFile) {
+      Warn(fmt::format("using version {} of {} from the cache", state.version, name));
+    }
+  }
+  for (std::string warned; reader && !once;) {
+    const std::string trouble = reader->state().trouble;
+    if (std::exchange(warned, trouble) != trouble && !trouble.empty()) WarnLines(trouble);
+    if (poll(events.data(), 2, kStatePollMs) > 0) break;
+  }
+  if (const std::optional<Failure> failure = adapter->Close()) throw Failure(*failure);
+  if (!once) return kDone;
+  if (!reader || IsInterrupted(signals)) throw Failure(kInterrupted, "interrupted");
+  return ApplyOnce(*reader, name, signals);
+}
+
+int ReadingCommand::ApplyOnce(const internal::ConfigHandle& reader, const std::string& name,
+                              const Signals& signals) {
+  const ConfigState state = reader.state();
+  if (state.source == ConfigSource::kFallback && !state.refused) {
+    throw Failure(
+        kBadConnection,
+        fmt::format("cannot read {}, and no cached version is usable: {}", name,
+                    state.trouble.empty() ? "no server answered in time" : state.trouble));
+  }
+  if (!state.trouble.empty()) WarnLines(state.trouble);
+  const absl::Status applied =
+      state.source == ConfigSource::kFallback
+          ? absl::OkStatus()
+          : Apply(*std::static_pointer_cast<const std::string>(reader.Get()), signals);
+  if (!applied.ok()) {
+    throw Failure(absl::IsCancelled(applied) ? kInterrupted : kError,
+                  std::string(applied.message()));
+  }
+  if (state.refused) throw Failure(kInvalidInput, state.refused->reason);
+  return kDone;
+}
+
+}  // namespace conclave::ctl

@@ -1,0 +1,57 @@
+// The base of `config render` and `config watch`, which follow a configuration with the library's
+// reader. Prepare and Apply run on the client's callback thread, one at a time.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/config/texts.h"
+#include "client/ctl/command.h"
+#include "client/ctl/guard/signals.h"
+#include "conclave/config.h"
+#include "nlohmann/json.hpp"
+
+namespace conclave::ctl {
+
+class ReadingCommand : public Command {
+ public:
+  void AddFlags(Flags& flags) override;
+
+ protected:
+  enum class Mode {
+    kInstance,  // reports its state and takes part in rollouts
+    kObserver,  // follows the version in force
+    kOnce,      // applies the version in force and returns
+  };
+
+  // Follows the configuration until a signal arrives, and returns the exit status. Throws Failure.
+  // `signals` must be older than the tool's client.
+  int Follow(Tool& tool, const std::string& name, Mode mode, const Signals& signals);
+
+  // Returns the argument for Apply, or the reason to reject the version.
+  virtual absl::StatusOr<std::string> Prepare(const config::Texts& texts,
+                                              const nlohmann::json& value,
+                                              const Signals& signals) = 0;
+  // Puts a prepared version into effect. It is retried after an error. A Failure ends the command.
+  virtual absl::Status Apply(const std::string& prepared, const Signals& signals) = 0;
+
+  // Returns true if --instance or --labels is given.
+  bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }
+  const std::optional<std::chrono::nanoseconds>& exec_timeout() const { return exec_timeout_; }
+
+ private:
+  class Adapter;
+
+  int ApplyOnce(const internal::ConfigHandle& reader, const std::string& name,
+                const Signals& signals);
+
+  std::string layers_;
+  std::string instance_;
+  std::string labels_;
+  std::string cache_dir_;
+  std::optional<std::chrono::nanoseconds> exec_timeout_;
+};
+
+}  // namespace conclave::ctl

@@ -1,0 +1,89 @@
+// The content of rendered files, with and without a template.
+#include "client/ctl/render/content.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "client/ctl/render/template.h"
+
+namespace conclave::ctl {
+namespace {
+
+using nlohmann::json;
+using testing::HasSubstr;
+
+std::string TextOrError(const absl::StatusOr<std::string>& result) {
+  return result.ok() ? *result : "error " + std::string(result.status().message());
+}
+
+std::string Rendered(const std::string& text) {
+  const json value = json::parse(R"({"s": "<a&b> $(x) {{s}}", "n": 8080, "f": 0.5, "on": true,
+      "off": false, "none": null, "empty": "", "list": [1, 2], "no": [], "a.b": {"c": 1},
+      "pools": {"x": {"port": 1, "tags": ["t"]}, "y": {"port": 2, "tags": []}}})");
+  const absl::StatusOr<Template> parsed = Template::Parse("t", text);
+  if (!parsed.ok()) return TextOrError(parsed.status());
+  return TextOrError(parsed->Render(value));
+}
+
+TEST(TemplateTest, PrintsValuesWithoutEscapes) {
+  EXPECT_EQ(Rendered("{{s}}|{{{s}}}"), "<a&b> $(x) {{s}}|<a&b> $(x) {{s}}");
+  EXPECT_EQ(Rendered("{{n}} {{f}} {{on}} {{off}} {{pools.x.port}} {{a.b.c}}"),
+            "8080 0.5 true false 1 1");
+  EXPECT_EQ(Rendered("{{list.@json}} {{empty.@json}} {{#a.b}}{{@json}}{{/a.b}}"),
+            R"([1,2] "" {"c":1})");
+  EXPECT_EQ(Rendered("{{=<% %>=}}\n{{<%n%>}}"), "{{8080}}");
+}
+
+TEST(TemplateTest, LoopsOverListsAndEntries) {
+  EXPECT_EQ(Rendered("{{#list}}{{.}}{{^@last}},{{/@last}}{{/list}}"), "1,2");
+  EXPECT_EQ(Rendered("{{#pools.@entries}}{{@key}}={{port}}/{{n}}{{#tags}} {{@key}}:{{.}}{{/tags}};"
+                     "{{/pools.@entries}}"),
+            "x=1/8080 x:t;y=2/8080;");
+  EXPECT_EQ(Rendered("{{#off}}a{{/off}}{{#gone}}b{{/gone}}{{^no}}c{{/no}}{{^on}}d{{/on}}"), "c");
+}
+
+TEST(TemplateTest, DropsLinesThatHoldOnlyASectionOrAComment) {
+  EXPECT_EQ(
+      Rendered(
+          "a\n  {{#list}}\n  {{.}}\n  {{/list}}\n{{! c }}\n{{#no}}\nx\n{{/no}}\n\n{{empty}}\nb\n"),
+      "a\n  1\n  2\n\n\nb\n");
+}
+
+TEST(TemplateTest, ReportsErrorsWithTheirLine) {
+  EXPECT_EQ(Rendered("\n{{prot}}"), "error t:2: {{prot}} is not in the configuration");
+  for (const char* text : {"{{none}}", "{{list}}", "{{pools}}", "{{pools.z}}", "{{>other}}", "{{}}",
+                           "{{#gone.@entries}}{{/gone.@entries}}", "{{#n.@entries}}{{/n.@entries}}",
+                           "{{#list}}", "{{/list}}", "{{n", "{{"}) {
+    EXPECT_THAT(Rendered(text), HasSubstr("error t:1: ")) << text;
+  }
+}
+
+TEST(TemplateTest, LimitsTheOutput) {
+  const json value{{"list", std::vector<int>(100)}, {"s", std::string(1 << 20, 'x')}};
+  EXPECT_THAT(TextOrError(Template::Parse("t", "{{#list}}{{s}}{{/list}}")->Render(value)),
+              HasSubstr("exceeds 64 MiB"));
+}
+
+TEST(ContentTest, SuitsTheTarget) {
+  const std::string as_json = "{\n  \"a\": 1\n}\n";
+  config::Texts texts{.name = "app", .document = "a = 1 # one\n", .format = "toml"};
+  const auto content = [&](const char* path) {
+    return TextOrError(ContentFor(path, texts, {{"a", 1}}));
+  };
+  for (const char* path : {"app.toml", "app", "app.conf", "a.json/b"}) {
+    EXPECT_EQ(content(path), texts.document) << path;
+  }
+  EXPECT_EQ(content("a@b/app.JSON"), as_json);
+  EXPECT_THAT(content(".env"), HasSubstr("error cannot write a toml document as env"));
+  texts.layers = {{"eu", ""}};
+  EXPECT_EQ(content("app.yaml"), as_json);
+  EXPECT_THAT(content("app.toml"), HasSubstr("error cannot write merged layers as toml"));
+  EXPECT_THAT(content("app"), HasSubstr("error cannot write merged layers as toml"));
+  texts.format = "";
+  EXPECT_EQ(content("app"), as_json);
+  texts.format = "text";
+  EXPECT_EQ(TextOrError(ContentFor("app.json", texts, "x\r\n")), "x\r\n");
+}
+
+}  // namespace
+}  // namespace conclave::ctl

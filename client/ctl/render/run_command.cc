@@ -1,0 +1,134 @@
+#include "client/ctl/render/run_command.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
+#include "client/ctl/render/descriptor.h"
+
+namespace conclave::ctl {
+namespace {
+
+using SteadyClock = std::chrono::steady_clock;
+
+// The end of the output is kept, because it usually has the error.
+constexpr std::size_t kOutputMax = 2000;
+constexpr std::chrono::seconds kTimeToTerminate{2};
+constexpr int kPollMs = 10;
+
+// Starts a process group. A negative `output` leaves the tool's own.
+absl::StatusOr<pid_t> SpawnGroup(std::vector<std::string> arguments, int input, int output,
+                                 const Signals& signals) {
+  std::vector<char*> pointers;
+  pointers.reserve(arguments.size() + 1);
+  for (std::string& argument : arguments) pointers.push_back(argument.data());
+  pointers.push_back(nullptr);
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+  if (output >= 0) {
+    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+  }
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
+  posix_spawnattr_setsigmask(&attributes, &signals.inherited().blocked);
+  pid_t pid = -1;
+  const int error = posix_spawnp(&pid, pointers[0], &files, &attributes, pointers.data(), environ);
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&files);
+  if (error != 0) return absl::ErrnoToStatus(error, "cannot start " + arguments[0]);
+  return pid;
+}
+
+// Does not reap the process, so no other process group can get its number.
+bool HasExited(pid_t pid) {
+  siginfo_t info{};
+  return waitid(P_PID, pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid != 0;
+}
+
+// Waits for output for `wait_ms`, and returns true if there was some. Closes the pipe at its end.
+bool ReadOutput(Descriptor& pipe, std::string& output, int wait_ms) {
+  pollfd event{pipe.get(), POLLIN, 0};
+  if (poll(&event, 1, wait_ms) <= 0) return false;
+  std::array<char, 65536> buffer{};
+  const ssize_t size = read(pipe.get(), buffer.data(), buffer.size());
+  if (size <= 0) {
+    pipe = Descriptor();
+    return false;
+  }
+  output.append(buffer.data(), static_cast<std::size_t>(size));
+  if (output.size() > kOutputMax) output = "..." + output.substr(output.size() - kOutputMax);
+  return true;
+}
+
+// Reads the rest of the output. A daemon that the command started may still hold the pipe, and must
+// not get SIGPIPE, even after the tool has exited. So `cat` copies its output to standard error.
+void FinishOutput(Descriptor& pipe, std::string& output, const Signals& signals) {
+  for (int reads = 0; reads < 16 && ReadOutput(pipe, output, 0);) ++reads;
+  if (!pipe.ok()) return;
+  const absl::StatusOr<pid_t> shell =
+      SpawnGroup({"/bin/sh", "-c", "exec 3<&0; cat <&3 >&2 &"}, pipe.get(), -1, signals);
+  if (shell.ok()) waitpid(*shell, nullptr, 0);
+}
+
+}  // namespace
+
+bool IsInterrupted(const Signals& signals) {
+  pollfd event{signals.fd(), POLLIN, 0};
+  return poll(&event, 1, 0) > 0;
+}
+
+absl::Status RunShortCommand(const ShortCommand& command, const Signals& signals) {
+  if (IsInterrupted(signals)) return absl::CancelledError("interrupted");
+  const Descriptor input(memfd_create("input", MFD_CLOEXEC));
+  std::array<int, 2> ends{-1, -1};
+  if (!input.ok() || !input.Write(command.input) ||
+      (command.capture && pipe2(ends.data(), O_CLOEXEC) != 0)) {
+    return absl::ErrnoToStatus(errno, "cannot start " + command.name);
+  }
+  Descriptor pipe(ends[0]);
+  const absl::StatusOr<pid_t> pid =
+      SpawnGroup(command.arguments, input.get(), Descriptor(ends[1]).get(), signals);
+  if (!pid.ok()) return pid.status();
+
+  std::string output;
+  const auto end = command.limit.count() == 0 ? SteadyClock::time_point::max()
+                                              : SteadyClock::now() + command.limit;
+  while (!HasExited(*pid) && !IsInterrupted(signals) && SteadyClock::now() < end) {
+    ReadOutput(pipe, output, kPollMs);
+  }
+  const bool terminated = !HasExited(*pid);
+  if (terminated) {
+    kill(-*pid, SIGTERM);
+    const auto kill_at = SteadyClock::now() + kTimeToTerminate;
+    while (!HasExited(*pid) && SteadyClock::now() < kill_at) ReadOutput(pipe, output, kPollMs);
+    kill(-*pid, SIGKILL);
+  }
+  int status = 0;
+  waitpid(*pid, &status, 0);
+  FinishOutput(pipe, output, signals);
+  if (!terminated && status == 0) return absl::OkStatus();
+  if (IsInterrupted(signals)) return absl::CancelledError("interrupted");
+
+  absl::StripAsciiWhitespace(&output);
+  const std::string cause =
+      terminated ? fmt::format("timed out after {} s",
+                               std::chrono::duration<double>(command.limit).count())
+                 : fmt::format("ended with status {}",
+                               WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+  return absl::UnknownError(
+      fmt::format("{} {}{}{}", command.name, cause, output.empty() ? "" : ": ", output));
+}
+
+}  // namespace conclave::ctl
