@@ -83,7 +83,7 @@ class CandidateMerger {
       return unmerged;
     }
     for (const std::string& name : names) work_ += candidate_.documents.at(name).size();
-    return MergeSources(sources, schema_, Checks::kSchemaAndFlags);
+    return MergeSources(sources, schema_, Checks::kSchemaAndFlags, &work_);
   }
 
  private:

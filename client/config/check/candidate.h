@@ -14,7 +14,8 @@ namespace conclave::config {
 
 // A list of errors or warnings ends after this many, with a note.
 inline constexpr std::size_t kFindingsMax = 50;
-// The limit on the work of validation: the bytes of the document count once for each layer.
+// The limit on the work of validation: the bytes of the document count once for each layer, and
+// each step of schema validation counts as a byte.
 inline constexpr std::size_t kMergedBytesMax = 100'000'000;
 
 struct Candidate {

@@ -107,7 +107,7 @@ std::optional<Schema> CompileSchema(const std::string& document, const std::stri
 }
 
 Merged MergeSources(const std::vector<const Source*>& sources, const std::optional<Schema>& schema,
-                    Checks checks) {
+                    Checks checks, std::size_t* steps) {
   Merged merged;
   merged.value = sources.front()->document.value;
   for (std::size_t i = 1; i < sources.size(); ++i) {
@@ -115,7 +115,7 @@ Merged MergeSources(const std::vector<const Source*>& sources, const std::option
   }
   if (checks == Checks::kSchemaAndFlags) CheckFlags(sources, merged);
   if (!schema.has_value() || SEEDED_BUG(kConfigSchemaIgnored)) return merged;
-  for (const SchemaFault& fault : schema->Check(merged.value)) {
+  for (const SchemaFault& fault : schema->Check(merged.value, steps)) {
     merged.faults.push_back(Locate(sources, fault));
   }
   return merged;

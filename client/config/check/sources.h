@@ -29,8 +29,9 @@ std::optional<Source> ParseSource(const std::string& name, const std::string& te
 std::optional<Schema> CompileSchema(const std::string& document, const std::string& text,
                                     std::vector<Fault>& faults);
 
-// Merges the layers into the document, which is the first source, and validates the value.
+// Merges the layers into the document, which is the first source, and validates the value. Adds
+// the steps of schema validation to `*steps`.
 Merged MergeSources(const std::vector<const Source*>& sources, const std::optional<Schema>& schema,
-                    Checks checks);
+                    Checks checks, std::size_t* steps = nullptr);
 
 }  // namespace conclave::config
