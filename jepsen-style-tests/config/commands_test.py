@@ -153,8 +153,8 @@ class FilesTest(StoreTest):
 
     def test_layers_are_named_after_their_files(self):
         self.config("publish", self.file("app.toml", "n = 1\n"), self.file("app@eu.toml", "n = 2\n"),
-                    self.file("web.json", {}), self.file("web@a.conf.json", {}))
-        self.assertEqual(self.listed(), {"app.toml": (1, ["eu"]), "web": (1, ["a.conf"])})
+                    self.file("web.json", {}), self.file("web@prod.env", {}), self.file("web@a.conf.json", {}))
+        self.assertEqual(self.listed(), {"app.toml": (1, ["eu"]), "web": (1, ["a.conf", "prod.env"])})
         self.assertEqual(self.config("get", "app.toml", "/n", "--layers", "eu"), "2\n")
 
     def test_edit_uses_the_recorded_format(self):
