@@ -51,6 +51,7 @@ conclave_script_test(config_commands LABELS e2e COMMAND config/commands_test.py 
 conclave_script_test(config_schemas LABELS e2e COMMAND config/schemas_test.py ${server} ${ctl})
 conclave_script_test(config_rollouts LABELS e2e COMMAND config/rollouts_test.py ${server} ${ctl})
 conclave_script_test(config_render LABELS e2e COMMAND config/render_test.py ${server} ${ctl})
+conclave_script_test(feature_flags LABELS e2e COMMAND config/flags_test.py ${server} ${ctl})
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
 
 # ---- tier 2 ----
@@ -95,6 +96,8 @@ conclave_script_test(console LABELS e2e full load COMMAND console/run.py ${serve
 foreach(client IN ITEMS jetcd etcd3)
   conclave_script_test(client_${client} LABELS e2e full COMMAND clients/run.py ${server} --client ${client})
 endforeach()
+conclave_script_test(ofrep_provider LABELS e2e full
+  COMMAND config/ofrep_provider_test.py ${server} ${ctl} --packages ${PROJECT_BINARY_DIR}/ofrep-provider)
 conclave_script_test(ctl_differential_newest LABELS e2e full COMMAND differential/tool_run.py --newest ${server} ${ctl})
 conclave_script_test(instructions LABELS e2e full load COMMAND bench/instructions.py ${server} ${bench})
 # Clients must see no difference where connections have threads of their own, which few test machines have cores for.

@@ -8,6 +8,7 @@ add_subdirectory(audit)
 add_subdirectory(http2)
 add_subdirectory(lanes)
 add_subdirectory(gateway)
+add_subdirectory(ofrep)
 add_subdirectory(console)
 add_subdirectory(peer)
 add_subdirectory(config)
@@ -28,7 +29,7 @@ conclave_program(conclave
   SOURCES allocator.cc join.cc main.cc security.cc server.cc telemetry.cc
   DEPS
     conclave_api conclave_audit conclave_auth conclave_bootstrap conclave_config conclave_console conclave_gateway conclave_http2 conclave_kvstore conclave_lanes conclave_limits conclave_logging conclave_metrics conclave_net
-    conclave_peer conclave_raft_core conclave_raft_transport conclave_raft_wal conclave_stages conclave_storage conclave_tls)
+    conclave_ofrep conclave_peer conclave_raft_core conclave_raft_transport conclave_raft_wal conclave_stages conclave_storage conclave_tls)
 
 conclave_test(conclave_join_test
   SOURCES join.cc join_test.cc

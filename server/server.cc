@@ -18,6 +18,7 @@
 #include "server/gateway/gateway.h"
 #include "server/logging/log.h"
 #include "server/net/address.h"
+#include "server/ofrep/ofrep_routes.h"
 #include "server/security.h"
 #include "server/stages/burst.h"
 
@@ -303,6 +304,7 @@ absl::Status Server::StartClients() {
   ServerContext metrics_only = shared;
   if (config_.enable_grpc_gateway) {
     for (HttpRoute& route : PageRoutes(config_.console)) shared.routes.push_back(std::move(route));
+    for (HttpRoute& route : OfrepRoutes()) shared.routes.push_back(std::move(route));
   }
   clients_ = std::make_unique<Http2Server>(shared);
   if (const size_t lanes = IoLanesOf(config_); lanes > 0) {

@@ -76,6 +76,7 @@ conclave_library(conclave_ctl
     config/texts.cc
     config/watch.cc
     config_commands.cc
+    flag_command.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
     conclave_ctl_render CLI11::CLI11 absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)

@@ -47,6 +47,7 @@ std::vector<CommandEntry> MigrateCommands();      // migrate_command.cc
 std::vector<CommandEntry> CheckCommands();        // check_commands.cc
 std::vector<CommandEntry> AuthCommands();         // auth_commands.cc
 std::vector<CommandEntry> ConfigCommands();       // config_commands.cc
+std::vector<CommandEntry> FlagCommands();         // flag_command.cc
 std::vector<CommandEntry> ContextCommands();      // context_commands.cc
 std::vector<CommandEntry> TopCommands();          // top_command.cc
 std::vector<CommandEntry> CompletionCommands();   // completion_command.cc

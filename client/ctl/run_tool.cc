@@ -31,9 +31,10 @@ std::vector<CommandEntry> AllCommands() {
   std::vector<CommandEntry> all;
   for (std::vector<CommandEntry> group :
        {KeyCommands(), TxnCommands(), WatchCommands(), LeaseCommands(), HoldCommands(),
-        ConfigCommands(), ClusterCommands(), MemberCommands(), MaintenanceCommands(),
-        SnapshotCommands(), AuthCommands(), MirrorCommands(), MigrateCommands(), CheckCommands(),
-        TopCommands(), ContextCommands(), CompletionCommands()}) {
+        ConfigCommands(), FlagCommands(), ClusterCommands(), MemberCommands(),
+        MaintenanceCommands(), SnapshotCommands(), AuthCommands(), MirrorCommands(),
+        MigrateCommands(), CheckCommands(), TopCommands(), ContextCommands(),
+        CompletionCommands()}) {
     all.insert(all.end(), group.begin(), group.end());
   }
   all.push_back({"version", "", "Prints the version of this program", Make<Version>});

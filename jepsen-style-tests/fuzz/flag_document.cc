@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/config/flags/flag_document.h"
 #include "client/config/flags/flag_set.h"
 #include "client/config/flags/place.h"
 #include "client/config/flags/rule_compiler.h"
@@ -34,6 +35,9 @@ void Run(std::string_view input) {
   const absl::StatusOr<FlagSet> set = FlagSet::Parse(document);
   CHECK(set.ok() || absl::IsInvalidArgument(set.status()));
   if (!set.ok()) return;
+  for (const flags::Warning& warning : flags::Warnings("flags", document)) {
+    CHECK(warning.pointer.starts_with('/'));
+  }
   CHECK(FlagSet::Changes(*set, *set).empty());
 
   EvaluationContext context;
@@ -65,6 +69,14 @@ std::vector<std::string> Seeds() {
                R"({"a":[1,[2.5,null]]})"),
       Document(booleans, R"({"==":[{"starts_with":[{"var":"$flagd.flagKey"},"f"]},{"var":"t"}]})",
                R"({"t":" 1 ","targetingKey":"k"})"),
+      Document(
+          booleans,
+          R"({"some":[{"map":[{"merge":[{"missing":["a","b"]},1]},{"substr":[{"var":""},-1,2]}]},1]})",
+          R"({"a":""})"),
+      Document(
+          booleans,
+          R"({"fractional":[[true,{"reduce":[{"var":"a"},{"+":[{"var":"current"},1]},0]}],[false]]})",
+          R"({"a":[1,"2x"],"targetingKey":"k"})"),
   };
 }
 

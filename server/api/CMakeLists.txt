@@ -6,6 +6,7 @@ conclave_library(conclave_api
     place_in_queue.cc probes.cc queues.cc range_budget.cc range_reply.cc
     reconfiguration_check.cc service.cc snapshot_service.cc snapshot_stream.cc txn_reply.cc watch_service.cc
   APART configuration_backend.cc configuration_service.cc  # their coroutines hold classes of their own
+    flag_cache.cc flag_service.cc
   DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc nlohmann_json::nlohmann_json
   OWN OpenSSL::Crypto)
 
@@ -19,7 +20,7 @@ conclave_test(conclave_api_test
     lease_service_test.cc maintenance_service_test.cc member_statuses_test.cc probes_test.cc range_budget_test.cc
     reconfiguration_check_test.cc watch_service_test.cc audited_call_test.cc auth_service_test.cc
   APART configuration_backend_test.cc downgrade_test.cc election_service_test.cc lock_service_test.cc member_keeper_test.cc range_reply_test.cc request_identity_test.cc snapshot_service_test.cc txn_reply_test.cc
-    stream_admission_test.cc
+    flag_cache_test.cc stream_admission_test.cc
   DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(api_seeded_bugs_test

@@ -19,6 +19,7 @@
 #include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/features.pb.h"
+#include "kvstore/proto/flag_evaluation.pb.h"
 #include "kvstore/proto/health.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/member_status.pb.h"
@@ -162,6 +163,11 @@ inline Policy PolicyOf(const conclavepb::ConfigurationPublishRequest&) {
   return {.access = Access::kUser};
 }
 inline Policy PolicyOf(const conclavepb::ConfigurationRollbackRequest&) {
+  return {.access = Access::kUser};
+}
+
+// ---- Feature flags: the KV service authorizes the read. ----
+inline Policy PolicyOf(const conclavepb::FlagsEvaluateRequest&) {
   return {.access = Access::kUser};
 }
 

@@ -147,6 +147,7 @@ std::vector<Question> ClusterMethods() {
       Of<etcdserverpb::MemberUpdateRequest>("Cluster/MemberUpdate", Needs::kRoot),
       Of<etcdserverpb::MemberPromoteRequest>("Cluster/MemberPromote", Needs::kRoot),
       Of<etcdserverpb::StatusRequest>("Maintenance/Status", Needs::kUser),
+      {"/conclavepb.Flags/Evaluate", Needs::kUser, ""},
       {"/conclavepb.Members/Status", Needs::kUser, ""},
       {"/conclavepb.Configuration/Check", Needs::kUser, ""},
       {"/conclavepb.Configuration/Get", Needs::kUser, ""},
@@ -317,8 +318,8 @@ class AdmissionTest : public testing::Test {
 TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
   const DispatchTable& table = api_.member(0).methods();
   size_t found = 0;
-  for (const char* file :
-       {"rpc", "lock", "election", "health", "features", "member_status", "config_check"}) {
+  for (const char* file : {"rpc", "lock", "election", "health", "features", "member_status",
+                           "config_check", "flag_evaluation"}) {
     const auto* const protos = google::protobuf::DescriptorPool::generated_pool()->FindFileByName(
         "kvstore/proto/" + std::string(file) + ".proto");
     ASSERT_NE(protos, nullptr) << file;

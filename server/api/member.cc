@@ -27,6 +27,7 @@ Member::Member(const MemberParts& parts, const MemberKeeperOptions& membership,
       peer_features_(parts.node, parts.peers),
       range_budget_(parts.options->ranges.budget, parts.node->lane()),
       config_checks_(kConfigChecks, parts.node->lane(), authentication.background),
+      flags_(parts.node->lane(), authentication.background),
       authentication_(std::move(authentication), parts.node),
       context_{.node = parts.node,
                .leader_guard = &leader_guard_,
@@ -55,6 +56,7 @@ Member::Member(const MemberParts& parts, const MemberKeeperOptions& membership,
   AddFeaturesService(methods_, context_);
   AddMembersService(methods_, context_);
   AddConfigurationService(methods_, context_);
+  flags_.AddTo(methods_, context_);
   AddLockService(methods_, context_);
   AddElectionService(methods_, context_);
   AddDowngrade(methods_, context_);

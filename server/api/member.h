@@ -7,6 +7,7 @@
 
 #include "raft/core/core.h"
 #include "server/api/authentication.h"
+#include "server/api/flag_service.h"
 #include "server/api/leader_guard.h"
 #include "server/api/lease_keeper.h"
 #include "server/api/member_keeper.h"
@@ -54,6 +55,7 @@ class Member {
   PeerFeatures peer_features_;
   RangeBudget range_budget_;
   WorkQueue config_checks_;
+  FlagService flags_;
   Authentication authentication_;
   Queues queues_;
   DispatchTable inner_methods_;

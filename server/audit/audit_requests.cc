@@ -8,6 +8,7 @@
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"
+#include "kvstore/proto/flag_evaluation.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "server/audit/audit_transaction.h"
@@ -104,6 +105,10 @@ void DescribeOne(const conclavepb::ConfigurationHistoryRequest& request, AuditRe
   DescribeConfiguration("get", request.name(), record);
 }
 void DescribeOne(const conclavepb::ConfigurationInstancesRequest& request, AuditRecord& record) {
+  DescribeConfiguration("get", request.name(), record);
+}
+// The context is left out, because it may hold personal data.
+void DescribeOne(const conclavepb::FlagsEvaluateRequest& request, AuditRecord& record) {
   DescribeConfiguration("get", request.name(), record);
 }
 void DescribeOne(const conclavepb::ConfigurationListRequest& request, AuditRecord& record) {
@@ -246,9 +251,9 @@ Describers AllDescribers() {
       AuthUserGetRequest, AuthUserDeleteRequest, AuthUserChangePasswordRequest,
       AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, AuthRoleAddRequest, AuthRoleGetRequest,
       AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest,
-      conclavepb::ConfigurationGetRequest, conclavepb::ConfigurationHistoryRequest,
-      conclavepb::ConfigurationInstancesRequest, conclavepb::ConfigurationListRequest,
-      conclavepb::ConfigurationRollbackRequest>();
+      conclavepb::FlagsEvaluateRequest, conclavepb::ConfigurationGetRequest,
+      conclavepb::ConfigurationHistoryRequest, conclavepb::ConfigurationInstancesRequest,
+      conclavepb::ConfigurationListRequest, conclavepb::ConfigurationRollbackRequest>();
 }
 
 }  // namespace

@@ -82,9 +82,15 @@ std::vector<std::pair<std::string, std::string>> HttpRouter::CommonHeaders(
   const bool any = Holds(options_.cors_origins, "*") ||
                    (options_.cors_origins.empty() && !origin.empty() && OnlyLooks(request));
   if (!any && !Holds(options_.cors_origins, origin)) return {};
-  return {{"Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE"},
-          {"Access-Control-Allow-Origin", any ? "*" : std::string(origin)},
-          {"Access-Control-Allow-Headers", "accept, content-type, authorization"}};
+  std::vector<std::pair<std::string, std::string>> headers{
+      {"Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE"},
+      {"Access-Control-Allow-Origin", any ? "*" : std::string(origin)},
+      {"Access-Control-Allow-Headers", "accept, content-type, authorization"}};
+  if (request.path.starts_with("/ofrep/")) {
+    headers.back().second += ", if-none-match, x-api-key, conclave-config, conclave-layers";
+    headers.emplace_back("Access-Control-Expose-Headers", "etag, retry-after");
+  }
+  return headers;
 }
 
 bool HttpRouter::HostAllowed(std::string_view host) const {

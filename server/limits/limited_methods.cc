@@ -8,6 +8,7 @@
 #include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/features.pb.h"
+#include "kvstore/proto/flag_evaluation.pb.h"
 #include "kvstore/proto/health.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/member_status.pb.h"
@@ -45,6 +46,7 @@ std::vector<KnownMethod> KnownMethods() {
         v3electionpb::CampaignRequest::descriptor()->file(),
         conclavepb::ConfigurationCheckRequest::descriptor()->file(),
         conclavepb::FeaturesRequest::descriptor()->file(),
+        conclavepb::FlagsEvaluateRequest::descriptor()->file(),
         conclavepb::MembersStatusRequest::descriptor()->file(),
         grpc::health::v1::HealthCheckRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {

@@ -6,6 +6,7 @@
 #include "client/config/flags/flag_value.h"
 #include "client/config/flags/place.h"
 #include "client/config/flags/rule_compiler.h"
+#include "client/config/text/document.h"
 
 namespace conclave::flags {
 
@@ -47,6 +48,18 @@ absl::StatusOr<EvaluationContext> ContextOf(const Json& json) {
     context.attributes.emplace(member.key(), *std::move(value));
   }
   return context;
+}
+
+absl::StatusOr<EvaluationContext> ContextOfRequest(std::string_view body) {
+  if (body.empty()) return EvaluationContext();
+  absl::StatusOr<config::Document> request = config::ParseDocument("request", body);
+  if (!request.ok()) {
+    return absl::InvalidArgumentError("cannot read the request: " +
+                                      std::string(request.status().message()));
+  }
+  if (!request->value.is_object())
+    return absl::InvalidArgumentError("the request must be a JSON object");
+  return ContextOf(request->value["context"]);
 }
 
 Json EvaluateOne(const FlagSet& set, std::string_view flag, const EvaluationContext& context,

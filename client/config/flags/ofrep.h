@@ -19,6 +19,10 @@ inline constexpr std::size_t kBulkStepsMax = 5 * kEvaluationStepsMax;
 // no object, or its "targetingKey" is no string.
 absl::StatusOr<EvaluationContext> ContextOf(const nlohmann::json& json);
 
+// Returns the context of a request body, {"context": {...}}, which may be empty. Fails like
+// ContextOf, and if the body is no JSON object.
+absl::StatusOr<EvaluationContext> ContextOfRequest(std::string_view body);
+
 // Returns {"key", "value", "variant", "reason", "metadata"}, without "value" if the caller's
 // default applies, or {"key", "errorCode", "errorDetails"}.
 nlohmann::json EvaluateOne(const FlagSet& set, std::string_view flag,
