@@ -45,6 +45,7 @@ conclave_script_test(differential LABELS e2e COST 60 COMMAND differential/run.py
 conclave_script_test(released LABELS e2e COMMAND released/run.py ${server})
 conclave_script_test(services LABELS e2e load COMMAND services/run.py ${server} ${driver})
 conclave_script_test(services_following LABELS e2e COMMAND services/following.py ${server} ${ctl} ${driver})
+conclave_script_test(config_formats LABELS e2e COST 3 COMMAND config/formats_test.py ${server} ${ctl})
 conclave_script_test(dynamic_config LABELS e2e COST 30
   COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
 conclave_script_test(config_commands LABELS e2e COMMAND config/commands_test.py ${server} ${ctl})
