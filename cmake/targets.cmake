@@ -30,7 +30,8 @@ function(conclave_library name)
   target_compile_definitions(${name}_sim PUBLIC CONCLAVE_SIMULATION=1)
   # Decided when the build files are written, for a dependency may be defined later than this.
   list(TRANSFORM ARG_DEPS REPLACE "^(.+)$" "$<IF:$<TARGET_EXISTS:\\1_sim>,\\1_sim,\\1>" OUTPUT_VARIABLE sim_deps)
-  target_link_libraries(${name}_sim PUBLIC ${sim_deps} PRIVATE ${ARG_OWN})
+  list(TRANSFORM ARG_OWN REPLACE "^(conclave_.+)$" "$<IF:$<TARGET_EXISTS:\\1_sim>,\\1_sim,\\1>" OUTPUT_VARIABLE sim_own)
+  target_link_libraries(${name}_sim PUBLIC ${sim_deps} PRIVATE ${sim_own})
   foreach(form IN ITEMS ${name} ${name}_sim)
     set_target_properties(${form} PROPERTIES LINKER_LANGUAGE CXX)  # all of its sources may be in ${name}_same
     conclave_join_sources(${form} 6)
