@@ -1,5 +1,7 @@
 #include "client/config/core_backend.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "client/core/key_calls.h"
@@ -21,6 +23,8 @@ Co<absl::Status> CoreBackend::RunInBackground(std::function<void()> work) {
     return absl::OkStatus();
   });
 }
+
+std::string CoreBackend::NewUpdateId() { return fmt::format("{:016x}", core_->random().Next()); }
 
 Co<std::string> CoreBackend::User() {
   const Duration limit = std::min(timeout_, kUserTimeout);

@@ -23,6 +23,7 @@ class CoreBackend : public Backend {
   Co<absl::Status> RunInBackground(std::function<void()> work) override;
   // Returns the login name, or asks the server. Returns an empty string if that fails.
   Co<std::string> User() override;
+  std::string NewUpdateId() override;
   std::int64_t WallMilliseconds() override { return core_->clock().WallMilliseconds(); }
 
  private:

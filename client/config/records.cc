@@ -60,6 +60,7 @@ std::string ToJson(const ConfigLogEntry& entry) {
   json object = JsonOf(entry);
   if (!entry.format.empty()) object["format"] = entry.format;
   if (!entry.user.empty()) object["user"] = entry.user;
+  if (!entry.id.empty()) object["id"] = entry.id;
   return JsonText(object);
 }
 
@@ -76,6 +77,7 @@ std::string ToJson(const Stage& stage) {
   if (!stage.user.empty()) object["user"] = stage.user;
   if (stage.force) object["force"] = true;
   if (!stage.include.empty()) object["include"] = stage.include;
+  if (!stage.id.empty()) object["id"] = stage.id;
   return JsonText(object);
 }
 
@@ -91,7 +93,8 @@ std::string ToJson(const ConfigInstance& instance) { return ToJson(InstanceRepor
 
 absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view text) {
   return Parse<ConfigLogEntry>("log entry", text, [](const json& object) {
-    return ConfigLogEntry{VersionOf(object), object.value("format", ""), object.value("user", "")};
+    return ConfigLogEntry{VersionOf(object), object.value("format", ""), object.value("user", ""),
+                          object.value("id", "")};
   });
 }
 
@@ -110,7 +113,7 @@ absl::StatusOr<Stage> ParseStage(std::string_view text) {
       stage.steps.push_back(RecordNumber<int>(step));
     }
     return Stage{std::move(stage), object.value("user", ""), object.value("force", false),
-                 object.value("include", std::set<std::string>())};
+                 object.value("include", std::set<std::string>()), object.value("id", "")};
   });
 }
 

@@ -19,6 +19,7 @@ struct Stage : ConfigStage {
   bool force = false;     // stages advance without evidence from readers
   // Instances that take part whatever their place is, if they have the labels in `only`.
   std::set<std::string> include = {};
+  std::string id = {};  // as in ConfigLogEntry
 
   friend bool operator==(const Stage&, const Stage&) = default;
 };

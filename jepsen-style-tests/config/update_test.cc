@@ -74,6 +74,36 @@ TEST_F(UpdateTest, ARollbackUndoesAChangeByHand) {
   EXPECT_EQ(RollBack(), "21");
 }
 
+TEST_F(UpdateTest, ARollbackUndoesAChangeOfTheFormat) {
+  PublishEach("12");
+  Apply({.formats = {{kCheckout, "text"}}});
+  EXPECT_EQ(RollBack(1), "2");
+  EXPECT_EQ(Details().format, "json");
+}
+
+TEST_F(UpdateTest, OnlyOneOfTwoEqualUpdatesSucceeds) {
+  PublishEach("1");
+  const ConfigUpdate update{.texts = {{kCheckout, "2"}},
+                            .based_on = {{kCheckout, Details().revision}}};
+  Waiting<std::vector<ConfigResult>> a(store().Apply(update));
+  Waiting<std::vector<ConfigResult>> b(store().Apply(update));
+  ASSERT_TRUE(RunUntil([&] { return a.done() && b.done(); }));
+  EXPECT_NE(a.result().ok(), b.result().ok());
+}
+
+TEST_F(UpdateTest, ATypoDoesNotTurnStoredJsonIntoText) {
+  PutByHand("config/limits.conf", R"({"port": 80})");
+  const auto typo = Await(store().Publish({{"limits.conf", "{port: 81}"}}, {}));
+  EXPECT_TRUE(absl::IsInvalidArgument(typo.status())) << typo.status();
+}
+
+TEST_F(UpdateTest, AnUpdateFailsIfTheSchemaThatItsAuthorSawHasChanged) {
+  Apply({.schemas = {{kCheckout, "{}"}}});
+  const auto late = Await(store().Apply(
+      {.schemas = {{kCheckout, "true"}}, .based_on_schemas = {{kCheckout, std::nullopt}}}));
+  EXPECT_TRUE(absl::IsAborted(late.status())) << late.status();
+}
+
 TEST_F(UpdateTest, AnUnchangedTextCreatesNoVersion) {
   PublishEach("1");
   const int64_t revision = Details().revision;
@@ -171,6 +201,9 @@ TEST_F(UpdateTest, ALargeUpdateConflictsOnlyWithItsOwnConfigurations) {
   EXPECT_EQ(race("2", {.texts = {{"service100b", "{}"}}}), absl::OkStatus());
   EXPECT_TRUE(absl::IsAborted(race("3", {.texts = {{"service100", "9"}}})));
   EXPECT_TRUE(absl::IsAborted(race("4", {.texts = {{"service100", std::nullopt}}})));
+  // An unchanged configuration conflicts too.
+  Apply({.texts = {{"service100", "5"}}});
+  EXPECT_TRUE(absl::IsAborted(race("5", {.texts = {{"service100", "9"}}})));
   EXPECT_EQ(Details("service139").documents.at("service139"), "2");
 }
 

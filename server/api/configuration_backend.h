@@ -27,6 +27,7 @@ class CallerBackend final : public config::Backend {
   Co<absl::Status> RunInBackground(std::function<void()> work) override;
   // Returns the principal that admission has set on the call.
   Co<std::string> User() override;
+  std::size_t UpdateBytesMax() const override { return std::size_t{8} << 20; }
   std::int64_t WallMilliseconds() override;
 
   // Returns the store's revision after the last transaction, or 0 before the first.

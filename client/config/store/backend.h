@@ -2,8 +2,10 @@
 // library implements it over the network, and a server for the calls of its own clients.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -29,6 +31,11 @@ class Backend {
   virtual Co<absl::Status> RunInBackground(std::function<void()> work) = 0;
   // Returns the authenticated user, or an empty string if there is none.
   virtual Co<std::string> User() = 0;
+  // Returns a new random ID, by which an update recognizes that an attempt without an answer was
+  // committed. A backend that never retries a transaction returns an empty string.
+  virtual std::string NewUpdateId() { return ""; }
+  // Returns how many bytes of stored and new texts one update may hold in memory.
+  virtual std::size_t UpdateBytesMax() const { return std::numeric_limits<std::size_t>::max(); }
   virtual std::int64_t WallMilliseconds() = 0;
 };
 

@@ -96,13 +96,17 @@ absl::StatusOr<std::string> FormatAfter(const Reading& reading, const ConfigUpda
     format = wanted->second;
   } else if (recorded.empty() && !staged && result.after.contains(name) &&
              result.after != result.before) {
-    const std::string_view inferred = InferFormat(name, result.after.at(name));
+    // A typo must not turn a stored JSON document into opaque text.
+    const bool readable =
+        reading.document.has_value() && ParseDocument(name, reading.document->value).ok();
+    const std::string_view inferred =
+        readable ? EffectiveFormat(name, "") : InferFormat(name, result.after.at(name));
     if (KeepMeaning(result, inferred)) format = inferred;
   }
   if (format == recorded) return format;
   if (!staged && !reading.format_denied) return format;
   // Without a record, the name says the same.
-  if (recorded.empty() && format == (IsYaml(name) ? kYamlFormat : kJsonFormat)) return recorded;
+  if (recorded.empty() && format == EffectiveFormat(name, "")) return recorded;
   if (staged) {
     return absl::InvalidArgumentError(fmt::format(
         "{}: a rollout cannot change the format; publish the new format without stages", name));
@@ -171,7 +175,8 @@ void AddEntries(const ConfigUpdate& update, const Origin& origin, Draft& draft) 
                                   .reason = change.reason,
                                   .restores = origin.restores},
                                  draft.result.format,
-                                 origin.user};
+                                 origin.user,
+                                 origin.id};
   draft.result.version = number;
   if (!change.steps.has_value()) return;
   draft.stage = Stage{{.version = *draft.version,
@@ -181,7 +186,9 @@ void AddEntries(const ConfigUpdate& update, const Origin& origin, Draft& draft) 
                        .fail_percent = change.steps->fail_percent,
                        .only = change.steps->only},
                       origin.user,
-                      update.force};
+                      update.force,
+                      {},
+                      origin.id};
 }
 
 }  // namespace
@@ -219,6 +226,14 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
           ? seen->second != LastChange(reading)
           : update.change.based_on != 0 && update.change.based_on != LastChange(reading);
   if (outdated) return Conflict(reading);
+  const auto seen_schema = update.based_on_schemas.find(name);
+  if (seen_schema != update.based_on_schemas.end() && seen_schema->second != SchemaOf(reading)) {
+    return absl::AbortedError(name + ": the schema has changed: look at it and publish again");
+  }
+  // A user who may not read the format key must still write the format that readers expect.
+  if (reading.format_denied && reading.last_entry.has_value()) {
+    reading.format = KeyValue{.value = EntryOf(*reading.last_entry).format};
+  }
   absl::StatusOr<ConfigTexts> after = TextsAfter(reading, update);
   if (!after.ok()) return after.status();
   Draft draft{.result = {.name = name,
@@ -232,7 +247,7 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
   result.changed = result.after != result.before ||
                    (result.after.contains(name) && result.format != FormatOf(reading));
   if (result.changed) result.restores = origin.restores;
-  if (reading.schema.has_value()) draft.schema = reading.schema->value;
+  draft.schema = SchemaOf(reading);
   if (const auto schema = update.schemas.find(name); schema != update.schemas.end()) {
     result.schema_changed = std::exchange(draft.schema, schema->second) != schema->second;
   }
@@ -250,10 +265,6 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
   if (absl::Status status = Validate(draft); !status.ok()) return status;
   AddEntries(update, origin, draft);
   return draft;
-}
-
-bool Writes(const Draft& draft) {
-  return draft.version.has_value() || draft.abandoned.has_value() || draft.result.schema_changed;
 }
 
 void AddWrites(const Draft& draft, Txn& txn) {

@@ -19,6 +19,7 @@ struct Origin {
   std::string user = {};
   std::string time = {};
   std::int64_t restores = 0;
+  std::string id = {};
 };
 
 struct Draft {
@@ -39,8 +40,7 @@ absl::Status CheckUpdate(const ConfigUpdate& update);
 // seconds. Fails as ConfigStore::Apply does.
 absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, const Origin& origin);
 
-// Returns true if the draft writes anything.
-bool Writes(const Draft& draft);
+// Adds the operations that commit the draft. An unchanged one has none.
 void AddWrites(const Draft& draft, Txn& txn);
 
 // Returns Aborted, with the change that an update conflicts with.

@@ -6,6 +6,8 @@
 #include "client/config/keys.h"
 #include "client/config/records.h"
 #include "client/config/store/background.h"
+#include "client/config/text/document.h"
+#include "client/config/text/format.h"
 
 namespace conclave::config {
 
@@ -58,29 +60,39 @@ Co<absl::StatusOr<std::vector<ConfigLogEntry>>> History(Backend& backend, std::s
   co_return entries;
 }
 
+std::string_view EffectiveFormat(std::string_view name, std::string_view format) {
+  if (!format.empty()) return format;
+  return IsYaml(name) ? kYamlFormat : kJsonFormat;
+}
+
 const ConfigLogEntry* PreviousVersion(const std::vector<ConfigLogEntry>& history,
-                                      const ConfigTexts& present) {
+                                      const ConfigLogEntry& present) {
+  // Returns a predicate for the entries with the content of `entry`, which has documents.
+  const auto like = [](const ConfigLogEntry& entry) {
+    return [&entry](const ConfigLogEntry* other) {
+      const std::string& name = entry.documents.begin()->first;
+      return other->documents == entry.documents &&
+             EffectiveFormat(name, other->format) == EffectiveFormat(name, entry.format);
+    };
+  };
   // Replays the log as an undo stack: a publish pushes, and a rollback pops to what it restored.
   std::vector<const ConfigLogEntry*> stack;
-  std::vector<const ConfigTexts*> removed;
+  std::vector<const ConfigLogEntry*> removed;
   for (auto entry = history.rbegin(); entry != history.rend(); ++entry) {
     if (!entry->abandoned.empty() || entry->documents.empty()) continue;
-    const auto same = [&](const ConfigLogEntry* other) {
-      return other->documents == entry->documents;
-    };
+    const auto same = like(*entry);
     if (entry->restores != 0 && std::ranges::any_of(stack, same)) {
-      for (; !same(stack.back()); stack.pop_back()) removed.push_back(&stack.back()->documents);
-    } else if (entry->restores != 0 && entry->restores < history.back().number) {
-      stack.clear();  // it went back past all that the log still has
-      stack.push_back(&*entry);
+      for (; !same(stack.back()); stack.pop_back()) removed.push_back(stack.back());
     } else {
+      // A rollback may have gone back past all that the log still has.
+      if (entry->restores != 0 && entry->restores < history.back().number) stack.clear();
       stack.push_back(&*entry);
     }
-    std::erase_if(removed, [&](const ConfigTexts* texts) { return *texts == entry->documents; });
+    std::erase_if(removed, same);
   }
+  removed.push_back(&present);
   for (auto entry = stack.rbegin(); entry != stack.rend(); ++entry) {
-    const auto same = [&](const ConfigTexts* texts) { return *texts == (*entry)->documents; };
-    if (!same(&present) && std::ranges::none_of(removed, same)) return *entry;
+    if (std::ranges::none_of(removed, like(**entry))) return *entry;
   }
   return nullptr;
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -31,10 +32,13 @@ Co<absl::StatusOr<LogPage>> ReadLogPage(Backend& backend, std::string name, std:
 Co<absl::StatusOr<std::vector<ConfigLogEntry>>> History(Backend& backend, std::string name,
                                                         std::int64_t limit);
 
-// Returns the entry that a rollback from the texts `present` restores, or null if there is none.
-// It skips abandoned rollouts, deletions, texts equal to `present`, and texts that an earlier
-// rollback removed. `history` has the newest entry first.
+// Returns the recorded `format`, or the one in which `name` is read without a record.
+std::string_view EffectiveFormat(std::string_view name, std::string_view format);
+
+// Returns the entry that a rollback from `present` restores, or null if there is none. It skips
+// abandoned rollouts, deletions, versions with the texts and format of `present`, and those that an
+// earlier rollback removed. `history` has the newest entry first.
 const ConfigLogEntry* PreviousVersion(const std::vector<ConfigLogEntry>& history,
-                                      const ConfigTexts& present);
+                                      const ConfigLogEntry& present);
 
 }  // namespace conclave::config

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "client/config/keys.h"
+#include "client/config/store/background.h"
 #include "client/config/store/draft.h"
 #include "client/config/store/history.h"
 #include "client/config/store/version_txn.h"
@@ -36,11 +37,19 @@ std::set<std::string> NamesOf(const ConfigUpdate& update) {
   return names;
 }
 
+std::size_t BytesOf(const Draft& draft) {
+  std::size_t bytes = draft.schema.has_value() ? draft.schema->size() : 0;
+  for (const auto& [name, text] : draft.result.before) bytes += name.size() + text.size();
+  for (const auto& [name, text] : draft.result.after) bytes += name.size() + text.size();
+  return bytes;
+}
+
 // Reads and validates every configuration of the update. Reports the validation errors of all.
 Co<absl::StatusOr<Drafts>> Prepare(Backend& backend, std::shared_ptr<const ConfigUpdate> update,
                                    Origin origin) {
   Drafts drafts;
   std::string invalid;
+  std::size_t bytes = 0;
   const std::set<std::string> names = NamesOf(*update);
   for (const std::string& name : names) {
     Co<absl::StatusOr<Reading>> read = ReadWhole(backend, name);
@@ -55,6 +64,12 @@ Co<absl::StatusOr<Drafts>> Prepare(Backend& backend, std::shared_ptr<const Confi
     if (!checked.ok()) co_return checked;
     if (draft->ok()) {
       drafts.push_back(**std::move(draft));
+      bytes += BytesOf(drafts.back());
+      if (bytes > backend.UpdateBytesMax()) {
+        co_return absl::InvalidArgumentError(fmt::format(
+            "the old and new texts have more than {} bytes; publish fewer configurations at a time",
+            backend.UpdateBytesMax()));
+      }
     } else if (absl::IsInvalidArgument(draft->status())) {
       invalid += (invalid.empty() ? "" : "\n") + std::string(draft->status().message());
     } else {
@@ -65,18 +80,19 @@ Co<absl::StatusOr<Drafts>> Prepare(Backend& backend, std::shared_ptr<const Confi
   co_return drafts;
 }
 
-// Returns the pair that only this update writes, if it creates a version. It shows whether an
-// attempt without an answer was committed.
-std::optional<KeyValue> Receipt(const Drafts& drafts) {
+// A key that an update writes, and the part of its value that no other update writes. It shows
+// whether an attempt without an answer was committed.
+struct Receipt {
+  std::string key;
+  std::string mark;
+};
+
+std::optional<Receipt> ReceiptOf(const Drafts& drafts) {
   for (const Draft& draft : drafts) {
+    if (!draft.version.has_value() || draft.version->id.empty()) continue;
     const std::string& name = draft.reading.name;
-    if (draft.stage.has_value()) {
-      return KeyValue{.key = StageKey(name), .value = ToJson(*draft.stage)};
-    }
-    if (draft.version.has_value()) {
-      return KeyValue{.key = LogEntryKey(name, draft.version->number),
-                      .value = ToJson(*draft.version)};
-    }
+    return Receipt{draft.stage ? StageKey(name) : LogEntryKey(name, draft.version->number),
+                   fmt::format(R"("id":"{}")", draft.version->id)};
   }
   return std::nullopt;
 }
@@ -85,21 +101,22 @@ absl::StatusOr<Txn> TxnOf(const Drafts& drafts) {
   Txn txn;
   std::vector<const Reading*> readings;
   for (const Draft& draft : drafts) {
-    if (Writes(draft)) readings.push_back(&draft.reading);
+    // An unchanged configuration is part of the update too: it must still be unchanged.
+    readings.push_back(&draft.reading);
     AddWrites(draft, txn);
   }
-  if (readings.size() > kExactConditionsMax) {
+  if (!ExactConditionsFit(readings.size(), txn.then_ops().size())) {
     AddRangeConditions(readings, txn);
   } else {
     for (const Reading* reading : readings) AddConditions(*reading, NextVersion(*reading), txn);
   }
-  if (const std::optional<KeyValue> receipt = Receipt(drafts)) txn.Else(GetOp(receipt->key));
+  if (const std::optional<Receipt> receipt = ReceiptOf(drafts)) txn.Else(GetOp(receipt->key));
   return FitTxn(std::move(txn));
 }
 
 // Returns false if a condition failed.
 Co<absl::StatusOr<bool>> CommitDrafts(Backend& backend, const Drafts& drafts, Txn txn) {
-  const std::optional<KeyValue> receipt = Receipt(drafts);
+  const std::optional<Receipt> receipt = ReceiptOf(drafts);
   Co<absl::StatusOr<TxnResult>> commit = backend.Commit(
       std::move(txn), receipt.has_value() ? Backend::Retry::kSafe : Backend::Retry::kExactlyOnce);
   const absl::StatusOr<TxnResult> result = co_await commit;
@@ -112,20 +129,20 @@ Co<absl::StatusOr<bool>> CommitDrafts(Backend& backend, const Drafts& drafts, Tx
   if (!result.ok()) co_return result.status();
   if (result->succeeded || !receipt.has_value()) co_return result->succeeded;
   const std::vector<KeyValue>& found = std::get<Listing>(result->results.front()).pairs;
-  co_return !found.empty() && found.front().value == receipt->value;
+  co_return !found.empty() && found.front().value.find(receipt->mark) != std::string::npos;
 }
 
 // Returns Aborted if the texts or the rollout of a draft have changed since it was read.
 Co<absl::Status> FindConflict(Backend& backend, const Drafts& drafts) {
   for (const Draft& draft : drafts) {
-    if (!Writes(draft)) continue;
     Co<absl::StatusOr<Reading>> read = ReadWhole(backend, draft.reading.name);
     const absl::StatusOr<Reading> now = co_await read;
     if (!now.ok()) co_return now.status();
     const auto began = [](const Reading& reading) {
       return reading.stage.has_value() ? reading.stage->create_revision : 0;
     };
-    if (LastChange(*now) != LastChange(draft.reading) || began(*now) != began(draft.reading)) {
+    // A rollout that was abandoned meanwhile is no conflict.
+    if (LastChange(*now) != LastChange(draft.reading) || began(*now) > began(draft.reading)) {
       co_return Conflict(*now);
     }
   }
@@ -168,17 +185,40 @@ Co<absl::StatusOr<ConfigResult>> AbandonRollout(Backend& backend, Reading readin
   co_return abandoned;
 }
 
-absl::StatusOr<const ConfigLogEntry*> RollbackTarget(const std::vector<ConfigLogEntry>& history,
-                                                     const Reading& reading, std::int64_t version) {
-  if (version == 0) {
-    const ConfigLogEntry* previous = PreviousVersion(history, TextsOf(reading));
-    if (previous != nullptr) return previous;
-    return absl::NotFoundError(fmt::format("{} has no earlier version", reading.name));
-  }
-  const auto found = std::ranges::find(history, version, &ConfigLogEntry::number);
-  if (found != history.end() && !found->documents.empty()) return &*found;
-  return absl::NotFoundError(fmt::format("{} has no version {}{}", reading.name, version,
-                                         found == history.end() ? "" : " with a document"));
+Co<absl::StatusOr<ConfigLogEntry>> NumberedTarget(Backend& backend, std::string name,
+                                                  std::int64_t version) {
+  Txn txn;
+  txn.Then(GetOp(LogEntryKey(name, version)));
+  Co<absl::StatusOr<TxnResult>> read = backend.Commit(std::move(txn), Backend::Retry::kSafe);
+  const absl::StatusOr<TxnResult> result = co_await read;
+  if (!result.ok()) co_return result.status();
+  const std::vector<KeyValue>& found = std::get<Listing>(result->results.front()).pairs;
+  ConfigLogEntry entry;
+  if (!found.empty()) entry = EntryOf(found.front());
+  if (!entry.documents.empty()) co_return entry;
+  co_return absl::NotFoundError(fmt::format("{} has no version {}{}", name, version,
+                                            found.empty() ? "" : " with a document"));
+}
+
+Co<absl::StatusOr<ConfigLogEntry>> PreviousTarget(Backend& backend, const Reading& reading) {
+  Co<absl::StatusOr<std::vector<ConfigLogEntry>>> log =
+      History(backend, reading.name, kVersionsKept);
+  absl::StatusOr<std::vector<ConfigLogEntry>> entries = co_await log;
+  if (!entries.ok()) co_return entries.status();
+  ConfigLogEntry present;
+  present.documents = TextsOf(reading);
+  present.format =
+      reading.format_denied && !entries->empty() ? entries->front().format : FormatOf(reading);
+  Co<absl::StatusOr<ConfigLogEntry>> search = InBackground<ConfigLogEntry>(
+      backend,
+      [history = *std::move(entries), present,
+       name = reading.name]() -> absl::StatusOr<ConfigLogEntry> {
+        const ConfigLogEntry* previous = PreviousVersion(history, present);
+        if (previous != nullptr) return *previous;
+        return absl::NotFoundError(fmt::format("{} has no earlier version", name));
+      });
+  absl::StatusOr<ConfigLogEntry> target = co_await search;
+  co_return target;
 }
 
 }  // namespace
@@ -190,6 +230,7 @@ Co<absl::StatusOr<std::vector<ConfigResult>>> Publish(Backend& backend, ConfigUp
   if (!update.dry_run) {
     Co<std::string> user = backend.User();
     origin.user = co_await user;
+    origin.id = backend.NewUpdateId();
   }
   if (update.change.author.empty()) update.change.author = origin.user;
   const auto shared = std::make_shared<const ConfigUpdate>(std::move(update));
@@ -229,19 +270,18 @@ Co<absl::StatusOr<ConfigResult>> Rollback(Backend& backend, std::string name, st
     absl::StatusOr<ConfigResult> abandoned = co_await abandon;
     co_return abandoned;
   }
-  Co<absl::StatusOr<std::vector<ConfigLogEntry>>> log = History(backend, name, kVersionsKept);
-  const absl::StatusOr<std::vector<ConfigLogEntry>> history = co_await log;
-  if (!history.ok()) co_return history.status();
-  const absl::StatusOr<const ConfigLogEntry*> target = RollbackTarget(*history, *reading, version);
+  Co<absl::StatusOr<ConfigLogEntry>> find =
+      version == 0 ? PreviousTarget(backend, *reading) : NumberedTarget(backend, name, version);
+  const absl::StatusOr<ConfigLogEntry> target = co_await find;
   if (!target.ok()) co_return target.status();
   ConfigUpdate update{
       .change = std::move(change), .dry_run = options.dry_run, .emergency = stage.has_value()};
   update.based_on[name] = LastChange(*reading);
-  update.formats[name] = (*target)->format;
+  update.formats[name] = target->format;
   for (const auto& [layer, pair] : reading->layers) update.texts[name + "@" + layer];
-  for (const auto& [document, text] : (*target)->documents) update.texts[document] = text;
+  for (const auto& [document, text] : target->documents) update.texts[document] = text;
   Co<absl::StatusOr<std::vector<ConfigResult>>> publish =
-      Publish(backend, std::move(update), (*target)->number);
+      Publish(backend, std::move(update), target->number);
   absl::StatusOr<std::vector<ConfigResult>> results = co_await publish;
   if (!results.ok()) co_return results.status();
   co_return std::move(results->front());

@@ -158,7 +158,7 @@ std::optional<Stage> StageUnderWay(const Reading& reading) {
 }
 
 ConfigLogEntry StagedEntry(const Reading& reading, const Stage& stage) {
-  return {stage.version, FormatOf(reading), stage.user};
+  return {stage.version, FormatOf(reading), stage.user, stage.id};
 }
 
 ConfigTexts TextsOf(const Reading& reading) {
@@ -168,6 +168,10 @@ ConfigTexts TextsOf(const Reading& reading) {
     texts.emplace(reading.name + "@" + layer, pair.value);
   }
   return texts;
+}
+
+std::optional<std::string> SchemaOf(const Reading& reading) {
+  return reading.schema.has_value() ? std::optional(reading.schema->value) : std::nullopt;
 }
 
 std::string FormatOf(const Reading& reading) {
@@ -182,7 +186,7 @@ absl::StatusOr<ConfigDetails> DetailsOf(const Reading& reading) {
                          .revision = LastChange(reading),
                          .documents = TextsOf(reading)},
                         FormatOf(reading)};
-  if (reading.schema.has_value()) details.schema = reading.schema->value;
+  details.schema = SchemaOf(reading);
   if (const std::optional<Stage> stage = StageUnderWay(reading)) details.stage = *stage;
   return details;
 }
@@ -213,7 +217,7 @@ std::optional<Texts> TextsFor(const Instance& instance, const std::vector<std::s
                               const Reading& reading) {
   if (!reading.document.has_value()) return std::nullopt;
   Texts texts{.name = reading.name, .format = FormatOf(reading)};
-  if (reading.schema.has_value()) texts.schema = reading.schema->value;
+  texts.schema = SchemaOf(reading);
   const std::optional<Stage> stage = StageUnderWay(reading);
   if (stage.has_value() && TakesPart(instance, reading.name, *stage)) {
     texts.version = stage->version.number;

@@ -53,6 +53,8 @@ std::optional<Stage> StageUnderWay(const Reading& reading);
 ConfigLogEntry StagedEntry(const Reading& reading, const Stage& stage);
 // Returns the document and its layers by their full names.
 ConfigTexts TextsOf(const Reading& reading);
+// Returns the text of the schema, if there is one.
+std::optional<std::string> SchemaOf(const Reading& reading);
 // Returns the recorded format, or an empty string.
 std::string FormatOf(const Reading& reading);
 // Returns what ConfigStore::ReadDetails does. NotFound: there is no document.

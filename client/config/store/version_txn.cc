@@ -46,6 +46,12 @@ void AddConditions(const Reading& reading, std::int64_t number, Txn& txn) {
   txn.If(Absent(LogEntryKey(name, number)));
 }
 
+bool ExactConditionsFit(std::size_t configurations, std::size_t operations) {
+  constexpr std::size_t kConditionsEach = 5;
+  constexpr std::size_t kFlatMax = 128;
+  return configurations * kConditionsEach <= (operations <= 2 * kGroupSize ? kFlatMax : kGroupSize);
+}
+
 void AddRangeConditions(const std::vector<const Reading*>& readings, Txn& txn) {
   if (SEEDED_BUG(kConfigPublishedBlindly)) return;
   std::int64_t revision = readings.front()->revision;

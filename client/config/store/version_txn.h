@@ -20,8 +20,8 @@ std::int64_t NextVersion(const Reading& reading);
 // exist. A layer that was deleted by hand is no conflict: it counts as deleted afterwards.
 void AddConditions(const Reading& reading, std::int64_t number, Txn& txn);
 
-// AddConditions fits into a transaction for this many configurations.
-inline constexpr std::size_t kExactConditionsMax = 12;
+// Returns true if AddConditions for that many configurations fits beside `operations`.
+bool ExactConditionsFit(std::size_t configurations, std::size_t operations);
 
 // Adds conditions for any number of configurations, which are sorted by name. They also fail if
 // another configuration between the first and the last has changed.

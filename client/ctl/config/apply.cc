@@ -201,6 +201,9 @@ class ConfigApply : public ChangingCommand {
       const std::string name = config::SplitLayer(document).name;
       if (!update.based_on.contains(name)) update.based_on[name] = LastChange(plan.Stored(name));
     }
+    for (const auto& [name, schema] : update.schemas) {
+      update.based_on_schemas[name] = SchemaOf(plan.Stored(name));
+    }
     return ShowAndPublish(tool, std::move(update), plan);
   }
 

@@ -42,6 +42,7 @@ struct ConfigVersion {
 struct ConfigLogEntry : ConfigVersion {
   std::string format = {};  // empty: none was recorded
   std::string user = {};    // the authenticated user; empty without authentication
+  std::string id = {};      // random, so that a publisher recognizes its own entry after a retry
 
   friend bool operator==(const ConfigLogEntry&, const ConfigLogEntry&) = default;
 };
@@ -107,12 +108,14 @@ struct ConfigUpdate {
   // New texts of documents and layers; nullopt deletes one. To delete a configuration, name its
   // document and all of its layers. Its history and schema stay.
   std::map<std::string, std::optional<std::string>> texts = {};
-  // The following three are by the name of the configuration.
+  // The following maps are by the name of the configuration.
   // Without an entry, the recorded format stays. A new document gets that of its extension.
   std::map<std::string, std::string> formats = {};
   std::map<std::string, std::optional<std::string>> schemas = {};  // nullopt deletes one
   // As ConfigChange::based_on, except that 0 means that the configuration must not exist.
   std::map<std::string, std::int64_t> based_on = {};
+  // The schemas that the author has seen; nullopt: none. The update fails if one has changed.
+  std::map<std::string, std::optional<std::string>> based_on_schemas = {};
   ConfigChange change = {};
   bool dry_run = false;    // validate and return the results, but write nothing
   bool emergency = false;  // abandon a rollout in progress, and change the version in force
