@@ -91,6 +91,12 @@ TEST_F(UpdateTest, OnlyOneOfTwoEqualUpdatesSucceeds) {
   EXPECT_NE(a.result().ok(), b.result().ok());
 }
 
+TEST_F(UpdateTest, AFormatIsRecordedOnlyIfStoredYamlKeepsItsMeaning) {
+  PutByHand("config/app.yaml", "spring: {profiles: dev}\nport: 80");
+  EXPECT_EQ(Apply({.texts = {{"app.yaml", "spring: {profiles: dev}\nport: 81"}}}).format, "");
+  EXPECT_EQ(Apply({.texts = {{"app.yaml", "port: 82"}}}).format, "yaml");
+}
+
 TEST_F(UpdateTest, ATypoDoesNotTurnStoredJsonIntoText) {
   PutByHand("config/limits.conf", R"({"port": 80})");
   const auto typo = Await(store().Publish({{"limits.conf", "{port: 81}"}}, {}));

@@ -73,12 +73,10 @@ absl::StatusOr<ConfigTexts> TextsAfter(const Reading& reading, const ConfigUpdat
   return absl::NotFoundError(fmt::format("there is no document {}", name));
 }
 
-// Returns true if the texts that an update keeps have the same values once `format` is recorded.
+// Returns true if no text gets another value, or becomes invalid, once `format` is recorded.
 bool KeepMeaning(const ConfigResult& result, std::string_view format) {
   return std::ranges::all_of(result.after, [&](const auto& each) {
     const auto& [document, text] = each;
-    const auto before = result.before.find(document);
-    if (before == result.before.end() || before->second != text) return true;
     const absl::StatusOr<Document> then = ParseDocument(document, text);
     const absl::StatusOr<Document> now = ParseDocument(document, text, format);
     return !then.ok() || (now.ok() && now->value == then->value);
@@ -101,7 +99,7 @@ absl::StatusOr<std::string> FormatAfter(const Reading& reading, const ConfigUpda
         reading.document.has_value() && ParseDocument(name, reading.document->value).ok();
     const std::string_view inferred =
         readable ? EffectiveFormat(name, "") : InferFormat(name, result.after.at(name));
-    if (KeepMeaning(result, inferred)) format = inferred;
+    if (!reading.document.has_value() || KeepMeaning(result, inferred)) format = inferred;
   }
   if (format == recorded) return format;
   if (!staged && !reading.format_denied) return format;
