@@ -74,11 +74,23 @@ def references_are_embedded(tool):
     assert "--ref needs" in tool.run("config", "schema", "app0", "--ref", port, status=128)
 
 
+def validate_and_apply_take_refs(tool):
+    (tool.folder / "git").mkdir()
+    schema = tool.file("git/pool.schema.yaml", "properties: {size: {$ref: 'urn:size'}}")
+    ref = ("--ref", "urn:size=" + tool.file("size.json", {"maximum": 9}))
+    for size, status in ((10, 3), (9, 0)):
+        document = tool.file("git/pool.json", {"size": size})
+        for words in (("validate", document, "--schema", schema), ("apply", str(tool.folder / "git"))):
+            assert ("must be at most 9" in tool.run("config", *words, *ref, status=status)) == (status != 0), words
+    assert "Nothing to change" in tool.run("config", "apply", str(tool.folder / "git"), *ref)
+    assert "--ref needs --schema" in tool.run("config", "validate", document, *ref, status=128)
+
+
 def main():
     server, program = sys.argv[1:]
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(server), size=1) as cluster:
         tool = Tool(program, cluster, pathlib.Path(folder))
-        for test in (guide, schema_before_its_document, files_are_converted, references_are_embedded):
+        for test in (guide, schema_before_its_document, files_are_converted, references_are_embedded, validate_and_apply_take_refs):
             test(tool)
 
 

@@ -37,7 +37,7 @@ class FolderPlan {
       : client_(client), prefix_(std::move(prefix)), update_(update) {}
 
   // Adds the documents, layers and schemas. Moves the files that it cannot use to `skipped`.
-  void AddFolder(FolderFiles& files) {
+  void AddFolder(FolderFiles& files, const std::vector<std::string>& refs) {
     // A document comes before its layers, so that they find its name.
     for (const bool layers : {false, true}) {
       for (const auto& [file, path] : files.paths) {
@@ -47,7 +47,7 @@ class FolderPlan {
     }
     for (const auto& [file, path] : files.paths) {
       const std::string stem = SchemaStem(file);
-      if (stem.empty() || AddSchema(prefix_ + stem, path)) continue;
+      if (stem.empty() || AddSchema(prefix_ + stem, path, refs)) continue;
       files.skipped[file] = "a schema without a document of its name";
     }
   }
@@ -126,7 +126,8 @@ class FolderPlan {
   }
 
   // values.schema.json is for the document `values`, or else for one such as values.yaml.
-  bool AddSchema(const std::string& stem, const std::string& path) {
+  bool AddSchema(const std::string& stem, const std::string& path,
+                 const std::vector<std::string>& refs) {
     std::vector<std::string> names;
     if (files_.contains(stem)) {
       names.push_back(stem);
@@ -143,7 +144,7 @@ class FolderPlan {
                                                "whole name before .schema",
                                                path, fmt::join(names, " or ")));
     }
-    if (!update_.schemas.emplace(names.front(), ReadSchemaFile(path)).second) {
+    if (!update_.schemas.emplace(names.front(), ReadSchemaFile(path, refs)).second) {
       throw Failure(kInvalidInput, fmt::format("{}: {} has two schemas", path, names.front()));
     }
     return true;
@@ -174,6 +175,7 @@ class ConfigApply : public ChangingCommand {
     ChangingCommand::AddFlags(flags);
     flags.Switch("--dry-run", dry_run_, "validate and show the differences, but publish nothing");
     flags.Switch("--prune", prune_, "delete the documents, layers and schemas that have no file");
+    flags.Texts("--ref", refs_, kRefHelp);
     prefix_flag_ = flags.Text("--prefix", prefix_, "publish as PREFIX/NAME, and prune only there");
   }
 
@@ -189,7 +191,9 @@ class ConfigApply : public ChangingCommand {
     FolderFiles files = ListFolder(words[0]);
     ConfigUpdate update = Update();
     FolderPlan plan(tool.client(), prefix_, update);
-    plan.AddFolder(files);
+    plan.AddFolder(files, refs_);
+    if (!refs_.empty() && update.schemas.empty())
+      Warn(words[0] + " has no schema that needs --ref");
     for (const auto& [file, reason] : files.skipped) {
       PrintNotice(fmt::format("Skipped {}: {}", file, reason));
     }
@@ -246,6 +250,7 @@ class ConfigApply : public ChangingCommand {
   bool dry_run_ = false;
   bool prune_ = false;
   std::string prefix_;
+  std::vector<std::string> refs_;
   CLI::Option* prefix_flag_ = nullptr;
 };
 

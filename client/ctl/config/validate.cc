@@ -40,6 +40,7 @@ class ConfigValidate : public Command {
   void AddFlags(Flags& flags) override {
     flags.Text("--schema", schema_file_,
                "check them with the schema in this file, without a server");
+    flags.Texts("--ref", refs_, kRefHelp);
     flags.Switch("--offline", offline_, "check only the files, without a server");
     flags.Text("--layers", layer_list_, "also check the document with these layers together");
     flags.Text("--format", format_, kFormatHelp);
@@ -51,7 +52,9 @@ class ConfigValidate : public Command {
     const bool wants_json = WantsJson(tool);
     const std::vector<std::string> layers = absl::StrSplit(layer_list_, ',', absl::SkipEmpty());
     layers_ = layers;
-    if (!schema_file_.empty()) schema_ = ReadSchemaFile(schema_file_);
+    if (schema_file_.empty() && !refs_.empty())
+      throw Failure(kBadArguments, "--ref needs --schema");
+    if (!schema_file_.empty()) schema_ = ReadSchemaFile(schema_file_, refs_);
     offline_ = offline_ || schema_.has_value();
     for (const std::vector<std::string>& group : GroupsOfWords(words)) {
       // A rollout in progress delays a publish, but does not make the files invalid.
@@ -154,6 +157,7 @@ class ConfigValidate : public Command {
   }
 
   std::string schema_file_;
+  std::vector<std::string> refs_;
   bool offline_ = false;
   std::string layer_list_;
   std::string format_;
