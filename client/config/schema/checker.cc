@@ -120,6 +120,8 @@ std::vector<SchemaFault> SchemaChecker::Check(const SchemaNode& schema, const js
 
 bool SchemaChecker::Refuse(const Part& part, const std::string& message) {
   part.faults->push_back({.pointer = PointerOf(part.path), .message = message});
+  // Every failed choice keeps its own copy of the pointer.
+  steps_.Spend((part.faults->back().pointer.size() + message.size()) / 8);
   return false;
 }
 
@@ -321,9 +323,9 @@ bool SchemaChecker::FitsObject(const Part& part) {
   const SchemaNode& schema = part.schema;
   const auto& object = part.value.get_ref<const json::object_t&>();
   bool fits = FitsSize(part, object.size(), schema.members_count, "key");
-  steps_.Spend(schema.required.size());
   for (const std::string* key : schema.required) {
     if (IsDecided(part, fits) || steps_.spent()) return false;
+    steps_.Spend(1 + key->size() / 64);
     if (object.contains(*key)) continue;
     fits = part.faults != nullptr && Refuse(part, fmt::format("lacks the key {}", Quoted(*key)));
   }
@@ -347,9 +349,9 @@ bool SchemaChecker::FitsDependencies(const Part& part) {
     if (IsDecided(part, fits) || steps_.spent()) return false;
     steps_.Spend(1 + dependency.key->size() / 64);
     if (!part.value.contains(*dependency.key)) continue;
-    steps_.Spend(dependency.required.size());
     for (const std::string* key : dependency.required) {
-      if (IsDecided(part, fits)) return false;
+      if (IsDecided(part, fits) || steps_.spent()) return false;
+      steps_.Spend(1 + key->size() / 64);
       if (part.value.contains(*key)) continue;
       fits = part.faults != nullptr &&
              Refuse(part, fmt::format("lacks the key {}, which {} needs", Quoted(*key),
@@ -399,7 +401,7 @@ bool SchemaChecker::FitsOtherMember(const Part& part, const SchemaNode* schema,
   if (part.faults == nullptr) return false;
   const std::vector<std::string_view> names =
       KnownKeys(part.schema, /*all=*/schema == part.schema.unevaluated_members);
-  steps_.Spend(names.size());
+  steps_.Spend(names.size() * (1 + std::min<std::size_t>(key.size(), 40)));  // edit distances
   Part unknown = part;
   unknown.path = &path;
   return Refuse(unknown, fmt::format("the key {} is not known here{}", Quoted(key),

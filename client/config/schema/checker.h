@@ -73,9 +73,8 @@ class SchemaChecker {
                   const Path& path);
   const SchemaNode* TargetOf(const Part& part, const DynamicReference& reference);
   // False, with the fault if somebody wants to know.
-  static bool Refuse(const Part& part, const std::string& message);
-  static bool FitsSize(const Part& part, std::size_t size, const SizeRange& range,
-                       const char* unit);
+  bool Refuse(const Part& part, const std::string& message);
+  bool FitsSize(const Part& part, std::size_t size, const SizeRange& range, const char* unit);
   // Whether the part must not be looked at further.
   static bool IsDecided(const Part& part, bool fits);
 

@@ -129,18 +129,20 @@ const DynamicAnchors* SchemaCompiler::AnchorsOf(const SchemaResource& resource) 
 }
 
 absl::StatusOr<const json*> SchemaCompiler::VocabulariesOf(const SchemaResource& resource) {
-  const auto [known, is_new] = vocabularies_.emplace(resource.dialect, nullptr);
-  if (!is_new || resource.dialect == nullptr) return known->second;
-  const SchemaResource* const metaschema = index_.Find(ResolveUri(resource.uri, *resource.dialect));
-  if (metaschema == nullptr) return known->second;
+  const SchemaResource* const metaschema =
+      resource.dialect == nullptr ? nullptr
+                                  : index_.Find(ResolveUri(resource.uri, *resource.dialect));
+  const auto [known, is_new] = vocabularies_.emplace(metaschema, nullptr);
+  if (!is_new || metaschema == nullptr) return known->second;
   const auto listed = metaschema->root.schema->find("$vocabulary");
   if (listed == metaschema->root.schema->end() || !listed->is_object()) return known->second;
   for (const auto& entry : listed->get_ref<const json::object_t&>()) {
+    if (entry.second != true) continue;
     const bool supported = std::ranges::any_of(KeywordRules(), [&](const KeywordRule& rule) {
       return entry.first == UriOfVocabulary(rule, kDraft2019) ||
              entry.first == UriOfVocabulary(rule, kDraft2020);
     });
-    if (supported || entry.second != true) continue;
+    if (supported) continue;
     return SchemaErrorAt(
         resource.root.path,
         fmt::format("requires the vocabulary {}, which is not supported", Quoted(entry.first)));

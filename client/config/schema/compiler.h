@@ -77,7 +77,7 @@ class SchemaCompiler {
   std::deque<Task> tasks_;
   std::unordered_map<const nlohmann::json*, const SchemaNode*> known_;
   std::unordered_map<const SchemaResource*, const DynamicAnchors*> anchors_;
-  std::unordered_map<const std::string*, const nlohmann::json*> vocabularies_;  // by $schema
+  std::unordered_map<const SchemaResource*, const nlohmann::json*> vocabularies_;  // by metaschema
   std::size_t patterns_size_ = 0;
   std::unordered_map<const SchemaNode*, int> references_;
   std::unordered_map<const SchemaNode*, const Path*> places_;

@@ -183,6 +183,9 @@ TEST(SchemaTest, ChecksTakeBoundedTime) {
   const std::string many = ": takes too many steps to be checked by this schema";
   const std::tuple<json, json, std::string> cases[] = {
       {doubling, 1, many},
+      {{{"additionalProperties", {{"anyOf", std::vector<bool>(5000, false)}}}},
+       {{std::string(500'000, 'k'), 1}},
+       many},
       {{{"uniqueItems", true}}, numbers, ""},
       {{{"items", {{"enum", numbers}}}}, numbers, ""},
       {{{"uniqueItems", true}}, long_texts, ""},
