@@ -180,6 +180,7 @@ TEST(FormatsTest, RecordedYamlAgreesWithUnrecordedYaml) {
                         {"a: b\u2028c", "\\u2028"},
                         {"%TAG ! a\n---\n1", "%TAG"},
                         {"a: &x 1\n---\nb: *x", "no anchor"},
+                        {"a: &x:y 1", "column 6: the name of an anchor"},
                         {Times(100'000, "["), "64 levels"},
                         {Times(100'000, "- "), "64 levels"}});
 }

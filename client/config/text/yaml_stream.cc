@@ -49,10 +49,22 @@ class StreamReader {
       const absl::Cleanup delete_event = [&] { yaml_event_delete(&event); };
       if (event.type == YAML_STREAM_END_EVENT) return std::move(nodes_);
       if (absl::Status status = Take(event); !status.ok()) return status;
+      if (absl::Status status = CheckLastAnchor(); !status.ok()) return status;
     }
   }
 
  private:
+  // YAML 1.2 reads "&a:b" as one name. libyaml would take ":b" for a part of the value.
+  absl::Status CheckLastAnchor() const {
+    if (nodes_.empty() || nodes_.back().anchor.empty()) return absl::OkStatus();
+    const YamlNode& node = nodes_.back();
+    const std::size_t after = node.at + 1 + node.anchor.size();
+    if (text_[node.at] != '&' || text_.substr(after, 1).find_first_of(":?") != 0) {
+      return absl::OkStatus();
+    }
+    return FaultAt(text_, after, "the name of an anchor may have only letters, digits, - and _");
+  }
+
   // libyaml counts characters, not bytes.
   std::size_t OffsetOf(const yaml_mark_t& mark) const {
     if (mark.line >= lines_.size()) return text_.size();
