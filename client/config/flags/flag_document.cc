@@ -66,8 +66,7 @@ void WarnOfUnknownKeys(const Json& object, const std::vector<std::string_view>& 
 
 void WarnOfMissingVariants(const ResultNames::Names& results, const Json& variants,
                            const Place& place, std::vector<Warning>& warnings) {
-  if (!variants.is_object()) return;
-  for (const std::string& result : results) {
+  for (const std::string_view result : results) {
     if (warnings.size() == kWarningsMax) return;
     if (variants.contains(result)) continue;
     std::vector<std::string_view> names;
@@ -119,12 +118,13 @@ std::vector<Warning> Warnings(std::string_view name, const Json& value) {
     WarnOfUnknownKeys(flag, {"state", "variants", "defaultVariant", "targeting", "metadata"}, place,
                       warnings);
     const Json& targeting = MemberOrNull(flag, "targeting");
-    if (!compiles || !targeting.is_object() || targeting.empty()) continue;
+    const Json& variants = MemberOrNull(flag, "variants");
+    if (!compiles || !targeting.is_object() || targeting.empty() || !variants.is_object()) continue;
     const Place at(place, "targeting");
     const absl::StatusOr<RulePtr> rule = compiler.Compile(targeting, at);
     compiles = rule.ok();
     if (!compiles) continue;
-    WarnOfMissingVariants(results.Of(*rule), MemberOrNull(flag, "variants"), at, warnings);
+    WarnOfMissingVariants(results.Of(*rule), variants, at, warnings);
   }
   return warnings;
 }

@@ -91,5 +91,19 @@ TEST(FlagDocumentTest, WarnsOfRulesThatCanReturnAMissingVariant) {
   EXPECT_THAT(WarningsOfRule(R"({"$ref": "absent"})"), testing::IsEmpty());
 }
 
+// With a copy of the name for each branch, this would take 7.5 GB.
+TEST(FlagDocumentTest, BranchesShareALongName) {
+  nlohmann::json document;
+  document["$evaluators"]["e"] = std::string(500'000, 'x');
+  nlohmann::json& flag = document["flags"]["f"];
+  flag["variants"]["on"] = true;
+  const auto branch = nlohmann::json::parse(R"({"if": [{"$ref": "e"}]})");
+  for (int i = 0; i < 15'000; ++i) {
+    flag["targeting"]["if"].push_back(1);
+    flag["targeting"]["if"].push_back(branch);
+  }
+  EXPECT_EQ(Warnings("flags", document).size(), 1U);
+}
+
 }  // namespace
 }  // namespace conclave::flags

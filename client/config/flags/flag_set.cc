@@ -176,7 +176,7 @@ absl::StatusOr<FlagSet::Flag> FlagSet::ParseFlag(const Json& json, const Place& 
   if (targeting->empty()) return flag;
   absl::StatusOr<RulePtr> rule = compiler->Compile(*targeting, at);
   if (!rule.ok()) return rule.status();
-  for (const std::string& name : results->Of(*rule)) {
+  for (const std::string_view name : results->Of(*rule)) {
     if (!flag.variants.contains(name)) return NoVariant(name, flag.variants, at);
   }
   flag.targeting = *std::move(rule);
