@@ -12,11 +12,11 @@ conclave_library(conclave_config_records
 # Reading, writing and rolling out configurations.
 conclave_library(conclave_client_config
   SOURCES
-    config.cc core_backend.cc reporter.cc tally.cc
+    config.cc conversion.cc core_backend.cc reporter.cc tally.cc
   APART conductor.cc config_store.cc reader.cc  # their coroutines hold classes of their own
   DEPS conclave_client_recipes conclave_config_check conclave_config_records conclave_config_store conclave_config_text nlohmann_json::nlohmann_json
   OWN fmt::fmt)
 
-conclave_test(client_config_test SOURCES config_test.cc DEPS conclave_client_config conclave_client_threads)
+conclave_test(client_config_test SOURCES config_test.cc conversion_test.cc DEPS conclave_client_config conclave_client_threads)
 
 add_subdirectory(flags)

@@ -15,6 +15,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <cstring>
 #include <exception>
 #include <functional>
 #include <map>
@@ -22,6 +23,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -73,7 +75,9 @@ struct ConfigOptions {
   // Where the last good texts are kept for a start without servers; empty: nowhere.
   std::string cache_dir = {};
   std::optional<T> fallback = {};
-  // From the JSON of document and layers; empty: as nlohmann/json converts to T.
+  // Converts the JSON of document and layers. Empty: nlohmann/json converts it to T, and a value
+  // that does not fit its member is rejected. That check needs to_json or operator== for T, and may
+  // call from_json several times for one version.
   std::function<absl::StatusOr<T>(const nlohmann::json&)> parse = {};
   std::function<absl::Status(const T&)> validate = {};
   // How long Open waits for a server.
@@ -95,6 +99,57 @@ struct ConfigRequest {
   std::function<absl::StatusOr<std::shared_ptr<const void>>(const std::string& json)> accept = {};
   std::chrono::milliseconds start_timeout{3000};
 };
+
+// The conversion of JSON to a program's type, and a way to compare two results if there is one.
+struct Conversion {
+  using Value = std::shared_ptr<const void>;
+
+  std::function<absl::StatusOr<Value>(const std::string& json)> convert = {};
+  std::function<std::string(const void* value)> to_json = {};  // empty text: it failed
+  std::function<bool(const void* a, const void* b)> equal = {};
+};
+
+// Converts `text`. InvalidArgument names the key of a value that does not fit its member.
+absl::StatusOr<Conversion::Value> ConvertChecked(const std::string& text, Conversion conversion);
+
+// Containers and tuples declare operator== even if their items have none.
+template <typename T>
+inline constexpr bool kHasOwnEquality = requires(const T& a) {
+  a == a ? 1 : 0;
+}
+&&!requires { typename T::value_type; }
+&&!requires { std::tuple_size<T>::value; };
+
+template <typename T>
+Conversion ConversionTo() {
+  Conversion conversion;
+  conversion.convert = [](const std::string& text) -> absl::StatusOr<Conversion::Value> {
+    try {
+      const nlohmann::json json = nlohmann::json::parse(text);
+      return std::make_shared<const T>(json.get<T>());
+    } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
+      return absl::InvalidArgumentError(error.what());
+    }
+  };
+  if constexpr (std::is_constructible_v<nlohmann::json, const T&>) {
+    conversion.to_json = [](const void* value) -> std::string {
+      try {
+        return nlohmann::json(*static_cast<const T*>(value)).dump();
+      } catch (const std::exception&) {  // tidy: allow(exceptions) nlohmann/json reports so
+        return "";
+      }
+    };
+  } else if constexpr (kHasOwnEquality<T>) {
+    conversion.equal = [](const void* a, const void* b) {
+      return static_cast<bool>(*static_cast<const T*>(a) == *static_cast<const T*>(b));
+    };
+  } else if constexpr (std::has_unique_object_representations_v<T>) {
+    conversion.equal = [](const void* a, const void* b) {
+      return std::memcmp(a, b, sizeof(T)) == 0;
+    };
+  }
+  return conversion;
+}
 
 class ConfigHandle {
  public:
@@ -127,6 +182,7 @@ class Config {
   // and `validate` run on this thread for the first value, and later on the callback thread.
   // Unavailable: no server answered, and there is neither a usable file nor a fallback.
   // FailedPrecondition: the document does not exist or was rejected.
+  // PermissionDenied: the user may not read a key, which the message names.
   static absl::StatusOr<Config> Open(const Client& client, std::string name,
                                      ConfigOptions<T> options = {}) {
     absl::StatusOr<internal::ConfigHandle> handle =
@@ -167,11 +223,11 @@ class Config {
     request.accept = [parse = std::move(options.parse), validate = std::move(options.validate)](
                          const std::string& text) -> absl::StatusOr<std::shared_ptr<const void>> {
       try {
-        absl::StatusOr<T> value = Parse(parse, nlohmann::json::parse(text));
-        if (!value.ok()) return value.status();
-        absl::Status valid = validate ? validate(*value) : absl::OkStatus();
+        absl::StatusOr<std::shared_ptr<const void>> value = Parse(parse, text);
+        if (!value.ok() || !validate) return value;
+        absl::Status valid = validate(*static_cast<const T*>(value->get()));
         if (!valid.ok()) return valid;
-        return std::make_shared<const T>(*std::move(value));
+        return value;
       } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
         return absl::InvalidArgumentError(error.what());
       }
@@ -180,12 +236,18 @@ class Config {
   }
 
  private:
-  static absl::StatusOr<T> Parse(
+  static absl::StatusOr<std::shared_ptr<const void>> Parse(
       const std::function<absl::StatusOr<T>(const nlohmann::json&)>& parse,
-      const nlohmann::json& json) {
-    if (parse) return parse(json);
-    if constexpr (requires { json.get<T>(); }) {
-      return json.get<T>();
+      const std::string& text) {
+    if (parse) {
+      absl::StatusOr<T> value = parse(nlohmann::json::parse(text));
+      if (!value.ok()) return value.status();
+      return std::make_shared<const T>(*std::move(value));
+    }
+    if constexpr (std::is_same_v<T, nlohmann::json>) {
+      return std::make_shared<const T>(nlohmann::json::parse(text));
+    } else if constexpr (requires(const nlohmann::json& json) { json.get<T>(); }) {
+      return internal::ConvertChecked(text, internal::ConversionTo<T>());
     } else {
       return absl::FailedPreconditionError(
           "nlohmann/json cannot convert to this type: set ConfigOptions::parse");
