@@ -147,6 +147,15 @@ TEST_F(ConfigurationBackendTest, AnOutdatedPublishConflicts) {
   EXPECT_EQ(Get().value().value(), R"({"n":2})");
 }
 
+TEST_F(ConfigurationBackendTest, OnlyOneOfTwoEqualPublishesSucceeds) {
+  const std::string request = Number(1, "based_on { key: 'app' value: 0 }").SerializeAsString();
+  const auto first = api_.Start(0, kPublish, request);
+  const auto second = api_.Start(0, kPublish, request);
+  api_.Run(Seconds(1));
+  EXPECT_EQ(first->status(), absl::OkStatus());
+  EXPECT_TRUE(absl::IsAborted(second->status().value()));
+}
+
 TEST_F(ConfigurationBackendTest, FieldsWithoutAnEffectAreRejected) {
   ASSERT_TRUE(Publish(Number(1)).ok());
   for (const char* more : {"based_on { key: 'other' value: 1 }", "delete_texts: 'app'",

@@ -129,6 +129,23 @@ absl::Status Malformed(std::string_view why) {
   return absl::InvalidArgumentError(fmt::format("proto: {}", why.substr(0, why.find('\n'))));
 }
 
+// Protobuf reads null in a map as an empty string, so a text that was meant to be deleted would be
+// published empty.
+absl::Status CheckNoNullTexts(std::string_view json) {
+  if (json.find("null") == std::string_view::npos) return absl::OkStatus();
+  const nlohmann::json request = nlohmann::json::parse(json, nullptr, /*allow_exceptions=*/false);
+  for (const char* field : {"texts", "schemas", "formats"}) {
+    const auto map = request.find(field);
+    if (map == request.end() || !map->is_object()) continue;
+    if (std::none_of(map->begin(), map->end(), [](const auto& text) { return text.is_null(); })) {
+      continue;
+    }
+    return absl::InvalidArgumentError(fmt::format(
+        "{} has null in place of a string; use delete_texts or delete_schemas to delete", field));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 size_t SizeOfJsonObject(std::string_view text) {
@@ -179,6 +196,9 @@ absl::StatusOr<std::string> MessageFromJson(const std::string& type, std::string
   const auto status =
       util::JsonToBinaryString(Types(), UrlOf(type), {json.data(), json.size()}, &message, options);
   if (!status.ok()) return Malformed({status.message().data(), status.message().size()});
+  if (type == "conclavepb.ConfigurationPublishRequest") {
+    if (absl::Status nulls = CheckNoNullTexts(json); !nulls.ok()) return nulls;
+  }
   return message;
 }
 

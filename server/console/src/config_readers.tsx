@@ -27,7 +27,8 @@ interface ReadersProps {
 }
 
 export function ReadersView({ name, stage, onGiveUp }: ReadersProps): JSX.Element {
-  const places = [`config.seen/${name}@`, `config.conductor/${name}/`].map((key) => ({ key: toBytes(key), isPrefix: true }));
+  const conductors = `config.conductor/${name.replaceAll("/", "@")}/`;
+  const places = [`config.seen/${name}@`, conductors].map((key) => ({ key: toBytes(key), isPrefix: true }));
   const [readers, error] = useFollowing(() => readReaders(name), places, [name]);
   return (
     <section aria-label="Instances">

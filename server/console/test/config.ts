@@ -203,6 +203,29 @@ async function makesAnEmergencyChange(page: Page): Promise<void> {
   await page.getByRole("link", { name: "← All configurations" }).click();
 }
 
+/** The extension or the author chooses the format, and a likely mistake gets a warning. */
+async function writesOtherFormats(page: Page): Promise<void> {
+  const samples = [
+    { name: "shop.toml", format: "", text: "[db]\nport = 80\n", pointer: "/db/port" },
+    { name: "shop-env", format: "env", text: "PORT=80\n", pointer: "/PORT" },
+    { name: "shop.yaml", format: "", text: "db:\n  port: 80\n", pointer: "/db/port" },
+  ];
+  for (const { name, format, text, pointer } of samples) {
+    await page.evaluate((hash) => (location.hash = hash), `#/config?name=${name}`);
+    await fill(page, `Text of ${name}`, text);
+    if (format) await page.getByLabel("Format").selectOption(format);
+    await see(page, "No faults");
+    await publish(page, "first");
+    await see(page, "Version 1 is in force");
+    assert.equal(await page.getByLabel("Format").inputValue(), format || name.split(".")[1]);
+    assert.match(await ctl("config", "get", name, pointer), /^"?80"?\n$/);
+  }
+  await fill(page, "Text of shop.yaml", "flags:\n  sale: {state: ENABLED, variants: {a: 1}, defaultVariant: a, targetting: {}}\n");
+  await see(page, "1 warning");
+  await screenshot(page, "warning");
+  await page.getByRole("link", { name: "← All configurations" }).click();
+}
+
 /** On a phone nothing is wider than the page. */
 async function fitsAPhone(page: Page): Promise<void> {
   await page.setViewportSize({ width: 360, height: 700 });
@@ -238,7 +261,7 @@ async function meetsAnotherRelease(page: Page): Promise<void> {
 export async function changesConfigurations(browser: Browser): Promise<void> {
   const page = await openPage(browser, 0, "#/config");
   try {
-    const changes = [writesOne, mendsAFault, rollsOut, rollsBack, addsALayer, makesAnEmergencyChange];
+    const changes = [writesOne, mendsAFault, rollsOut, rollsBack, addsALayer, makesAnEmergencyChange, writesOtherFormats];
     for (const step of [...changes, fitsAPhone, onlyLooks, meetsAnotherRelease]) await step(page);
   } finally {
     for (const child of children) child.kill("SIGKILL");
