@@ -164,8 +164,51 @@ TEST_F(ConfigurationBackendTest, FieldsWithoutAnEffectAreRejected) {
     EXPECT_TRUE(absl::IsInvalidArgument(Publish(Number(2, more)).status())) << more;
   }
   EXPECT_TRUE(absl::IsInvalidArgument(Get("layers: 'eu' skip_value: true").status()));
+  EXPECT_TRUE(absl::IsInvalidArgument(Get("layers: ['eu', 'eu']").status()));
   EXPECT_TRUE(absl::IsInvalidArgument(History("limit: 21").status()));
   EXPECT_TRUE(absl::IsInvalidArgument(Rollback("version: 1 abandon: 2").status()));
+}
+
+TEST_F(ConfigurationBackendTest, LongNamesAndManyTextsAreRejected) {
+  const std::string name(1025, 'n');
+  EXPECT_THAT(Publish(Number(1, "delete_texts: '" + name + "'")).status().message(),
+              HasSubstr("the limit is 1024"));
+  ConfigurationPublishRequest publish;
+  conclavepb::ConfigurationCheckRequest check;
+  check.set_skip_value(true);
+  for (int i = 0; i < 4097; ++i) {
+    publish.add_delete_texts("app@eu");
+    check.add_layers();
+  }
+  const char* const path = "/conclavepb.Configuration/Check";
+  EXPECT_THAT(Publish(publish).status().message(), HasSubstr("the limit is 4096"));
+  EXPECT_THAT(api_.StatusOf(path, check).message(), HasSubstr("the limit is 4096"));
+  check.set_name(name);
+  EXPECT_THAT(api_.StatusOf(path, check).message(), HasSubstr("the limit is 1024"));
+}
+
+TEST_F(ConfigurationBackendTest, DryRunsAndReadersLeaveThePlacesOfWriters) {
+  AddUser("root", "READ");
+  AddUser("reader", "READ");
+  AddUser("writer", "READWRITE");
+  Auth<etcdserverpb::AuthEnableRequest>("AuthEnable", "");
+  const auto start = [&](const char* user, const char* more) {
+    return api_.Start(0, kPublish, Number(1, more).SerializeAsString(),
+                      {{FakeCall::kCertificate, user}});
+  };
+  for (int i = 0; i < 16; ++i) {
+    start("reader", "");
+    start("writer", "dry_run: true");
+  }
+  EXPECT_FALSE(start("writer", "")->status().has_value());
+}
+
+TEST_F(ConfigurationBackendTest, ADryRunReturnsOnlyChangedTexts) {
+  ASSERT_TRUE(Publish(Number(1)).ok());
+  const auto result =
+      Publish(Number(1, "texts { key: 'app@eu' value: '{}' } dry_run: true")).value().results(0);
+  EXPECT_EQ(result.before_size(), 0);
+  EXPECT_EQ(result.after_size(), 1);
 }
 
 TEST_F(ConfigurationBackendTest, ADryRunWritesNothing) {

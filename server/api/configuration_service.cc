@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -42,6 +43,9 @@ using config::Backend;
 
 // A publish checks each layer alone, within a bound on its work. A merge has no such bound.
 constexpr int kMergedLayersMax = 100;
+constexpr int kTextsPerCallMax = 4096;
+// The name of a configuration is copied for each of its layers.
+constexpr size_t kNameBytesMax = 1024;
 // Calls in progress on one member. Each holds texts in memory.
 constexpr int kReadsMax = 64;
 constexpr int kWritesMax = 16;
@@ -50,6 +54,18 @@ absl::Status CheckLayerCount(int layers) {
   if (layers <= kMergedLayersMax) return absl::OkStatus();
   return absl::InvalidArgumentError(
       fmt::format("there are {} layers; at most {} are merged", layers, kMergedLayersMax));
+}
+
+absl::Status CheckNameSize(const std::string& name) {
+  if (name.size() <= kNameBytesMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("a name has {} bytes; the limit is {}", name.size(), kNameBytesMax));
+}
+
+absl::Status CheckTextCount(int texts) {
+  if (texts <= kTextsPerCallMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("the request has {} texts; the limit is {}", texts, kTextsPerCallMax));
 }
 
 // ---- Check. ----
@@ -99,7 +115,9 @@ Co<absl::StatusOr<ConfigurationCheckResponse>> Check(Backend& backend,
     co_return absl::InvalidArgumentError(
         fmt::format("the texts have {} bytes; at most {} are checked", size, kBytesMax));
   }
-  const absl::Status count = CheckLayerCount(request.skip_value() ? 0 : request.layers_size());
+  if (absl::Status status = CheckNameSize(request.name()); !status.ok()) co_return status;
+  const absl::Status count = request.skip_value() ? CheckTextCount(request.layers_size())
+                                                  : CheckLayerCount(request.layers_size());
   if (!count.ok()) co_return count;
   auto check = config::InBackground<ConfigurationCheckResponse>(
       backend, [texts = std::move(request)] { return CheckTexts(texts); });
@@ -126,6 +144,11 @@ Co<absl::StatusOr<ConfigurationGetResponse>> Get(Backend& backend,
                                                  ConfigurationGetRequest request) {
   if (absl::Status status = config::CheckName(request.name()); !status.ok()) co_return status;
   if (absl::Status status = CheckLayerCount(request.layers_size()); !status.ok()) co_return status;
+  if (absl::Status status = CheckNameSize(request.name()); !status.ok()) co_return status;
+  const std::set<std::string> distinct(request.layers().begin(), request.layers().end());
+  if (distinct.size() != static_cast<size_t>(request.layers_size())) {
+    co_return absl::InvalidArgumentError("layers names a layer twice");
+  }
   if (request.skip_value() && request.layers_size() > 0) {
     co_return absl::InvalidArgumentError("layers have no effect with skip_value");
   }
@@ -176,15 +199,34 @@ Co<absl::StatusOr<ConfigurationInstancesResponse>> Instances(
 
 // ---- Writing. ----
 
+// Removes the texts that are the same before and after.
+void KeepChangedTexts(ConfigResult& result) {
+  for (auto text = result.before.begin(); text != result.before.end();) {
+    const auto after = result.after.find(text->first);
+    if (after == result.after.end() || after->second != text->second) {
+      ++text;
+      continue;
+    }
+    result.after.erase(after);
+    text = result.before.erase(text);
+  }
+}
+
 Co<absl::StatusOr<ConfigurationPublishResponse>> Publish(Backend& backend,
                                                          ConfigurationPublishRequest request) {
+  const absl::Status count = CheckTextCount(request.texts_size() + request.delete_texts_size());
+  if (!count.ok()) co_return count;
   absl::StatusOr<ConfigUpdate> update = UpdateOf(request);
   if (!update.ok()) co_return update.status();
+  for (const auto& text : update->texts) {
+    if (absl::Status status = CheckNameSize(text.first); !status.ok()) co_return status;
+  }
   auto publish = config::Publish(backend, *std::move(update));
-  const absl::StatusOr<std::vector<ConfigResult>> results = co_await publish;
+  absl::StatusOr<std::vector<ConfigResult>> results = co_await publish;
   if (!results.ok()) co_return results.status();
   ConfigurationPublishResponse response;
-  for (const ConfigResult& result : *results) {
+  for (ConfigResult& result : *results) {
+    KeepChangedTexts(result);
     conclavepb::ConfigurationResult& added = *response.add_results();
     added = ToMessage(result, request.dry_run());
     if (!request.has_rollout() || !result.changed) continue;
@@ -238,23 +280,40 @@ Co<void> Respond(Node* node, CallRef call, CallerBackend& backend, std::shared_p
   call->Reply(*response);
 }
 
-// `free` counts the calls that may still start. Further calls get ErrTooManyRequests.
+// Returns true if the request is to change a document that its caller may write. It only chooses
+// the place of the call: the transaction is authorized later.
+template <typename Request>
+bool CountsAsWrite(const ApiContext& context, Call& call, const Request& request) {
+  std::string document;
+  if constexpr (std::is_same_v<Request, ConfigurationRollbackRequest>) {
+    if (!request.dry_run()) document = request.name();
+  } else if constexpr (std::is_same_v<Request, ConfigurationPublishRequest>) {
+    if (!request.dry_run() && !request.texts().empty()) document = request.texts().begin()->first;
+  }
+  if (document.empty()) return false;
+  etcdserverpb::PutRequest put;
+  put.set_key(config::DocumentKey(document));
+  return JudgeRequest(context, call, put).ok();
+}
+
+// `reads` and `writes` count the calls that may still start. Further calls get ErrTooManyRequests.
 template <typename Request, typename Response>
 void AddMethod(DispatchTable& table, const ApiContext& api, const std::string& name,
                Co<absl::StatusOr<Response>> (*method)(Backend&, Request),
-               const std::shared_ptr<int>& free) {
-  AddUnary<Request>(table, "/conclavepb.Configuration/" + name, api,
-                    [method, free](const ApiContext& context, const CallRef& call, Request& request,
-                                   std::string_view) {
-                      if (*free == 0) return call->Finish(kv::ErrTooManyRequests());
-                      RunWithConfigBackend(
-                          context, call,
-                          [node = context.node, call, method, free,
-                           request = std::move(request)](CallerBackend& backend) mutable {
-                            return Respond<Response>(node, call, backend, free,
-                                                     method(backend, std::move(request)));
-                          });
-                    });
+               const std::shared_ptr<int>& reads, const std::shared_ptr<int>& writes) {
+  AddUnary<Request>(
+      table, "/conclavepb.Configuration/" + name, api,
+      [method, reads, writes](const ApiContext& context, const CallRef& call, Request& request,
+                              std::string_view) {
+        const std::shared_ptr<int> free = CountsAsWrite(context, *call, request) ? writes : reads;
+        if (*free == 0) return call->Finish(kv::ErrTooManyRequests());
+        RunWithConfigBackend(context, call,
+                             [node = context.node, call, method, free,
+                              request = std::move(request)](CallerBackend& backend) mutable {
+                               return Respond<Response>(node, call, backend, free,
+                                                        method(backend, std::move(request)));
+                             });
+      });
 }
 
 }  // namespace
@@ -263,13 +322,13 @@ void AddConfigurationService(DispatchTable& table, const ApiContext& context) {
   // Counted apart, so that many reads leave places for an emergency change.
   const auto reads = std::make_shared<int>(kReadsMax);
   const auto writes = std::make_shared<int>(kWritesMax);
-  AddMethod(table, context, "Check", Check, reads);
-  AddMethod(table, context, "Get", Get, reads);
-  AddMethod(table, context, "List", List, reads);
-  AddMethod(table, context, "History", History, reads);
-  AddMethod(table, context, "Instances", Instances, reads);
-  AddMethod(table, context, "Publish", Publish, writes);
-  AddMethod(table, context, "Rollback", Rollback, writes);
+  AddMethod(table, context, "Check", Check, reads, writes);
+  AddMethod(table, context, "Get", Get, reads, writes);
+  AddMethod(table, context, "List", List, reads, writes);
+  AddMethod(table, context, "History", History, reads, writes);
+  AddMethod(table, context, "Instances", Instances, reads, writes);
+  AddMethod(table, context, "Publish", Publish, reads, writes);
+  AddMethod(table, context, "Rollback", Rollback, reads, writes);
 }
 
 }  // namespace conclave::server
