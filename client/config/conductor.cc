@@ -34,6 +34,10 @@ constexpr Duration kTtl = Seconds(2);
 // worth a message.
 constexpr Duration kReportTime = Seconds(2);
 
+// After this many instances have exited with the staged version, a stage gets no replacements. A
+// version that makes its readers exit would otherwise reach all of them, one after the other.
+constexpr std::size_t kExitsMax = 3;
+
 // Returns true for an error that a retry will not fix.
 bool IsFinal(const absl::Status& status) {
   return absl::IsPermissionDenied(status) || absl::IsInvalidArgument(status);
@@ -103,7 +107,8 @@ class Conductor {
   bool under_way_ = false;
   ChangedTexts changed_texts_;
 
-  int percent_ = -1;  // of the stage that began at `begun_`
+  int percent_ = -1;     // of the current stage
+  bool baking_ = false;  // all instances of that stage had answered at `begun_`
   Instant begun_;
   std::optional<Instant> missing_since_;
   std::pair<std::int64_t, std::int64_t> notified_;  // the revisions of the reading and the tally
@@ -233,26 +238,32 @@ Decision Conductor::Decide() {
   }
   const Instant now = core_->lane().Now();
   if (std::exchange(percent_, stage_.percent) != stage_.percent) {
-    begun_ = now;
+    baking_ = false;
     missing_since_.reset();
   }
   Evidence evidence = tally_.EvidenceFor(stage_, changed_texts_);
   // A reader may have started or left since the stage began.
-  if (stage_.percent != 0 && !evidence.missing.empty()) {
+  if (stage_.percent != 0 && !evidence.missing.empty() && tally_.left() < kExitsMax) {
     Stage stage = stage_;
     if (tally_.AddReaders(stage, changed_texts_)) return {.write = Store(stage)};
   }
-  if (stage_.force || SEEDED_BUG(kStageWithoutEvidence)) evidence = {.since = begun_};
+  if (stage_.force || SEEDED_BUG(kStageWithoutEvidence)) evidence = {};
   if (!evidence.missing.empty()) return WaitForEvidence(std::move(evidence.missing));
   missing_since_.reset();
+  if (!std::exchange(baking_, true)) begun_ = now;
   const Duration bake = Seconds(std::max(stage_.bake_s, 0));
   const Instant baked = After(std::max(begun_, evidence.since), bake);
   if (stage_.percent == 0 || now >= baked) return {.write = Advance(), .needs_all_reports = true};
   // Readers that keep restarting would otherwise delay the stage without a message.
   const Instant late = After(After(begun_, bake), kReportTime);
   if (now < late) return {.until = std::min(baked, late)};
-  return {.waiting = "a changed text has no reader that has run it for the whole bake time",
-          .until = baked};
+  const std::string missing =
+      "a changed text has no reader that has run it for the whole bake time";
+  // A replacement reader gets the time for a whole bake of its own.
+  const Instant limit =
+      options_->wait ? After(After(late, bake), core::Bounded(*options_->wait)) : kNever;
+  if (now >= limit) return {.needs_all_reports = true, .stop = missing};
+  return {.waiting = missing, .until = std::min(baked, limit)};
 }
 
 Condition Conductor::NoNewerReports() const {

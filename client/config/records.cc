@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "client/config/json_text.h"
+#include "client/config/keys.h"
 
 namespace conclave::config {
 namespace {
@@ -126,6 +127,18 @@ absl::StatusOr<InstanceReport> ParseInstance(std::string_view text) {
     if (object.contains("layers")) report.layers = object["layers"].get<std::vector<std::string>>();
     return report;
   });
+}
+
+InstanceReport ReportOf(std::string_view name, const KeyValue& pair) {
+  absl::StatusOr<InstanceReport> parsed = ParseInstance(pair.value);
+  InstanceReport report;
+  if (parsed.ok()) {
+    report = *std::move(parsed);
+  } else {
+    report.reason = std::string(parsed.status().message());
+  }
+  report.name = InstanceOfReport(name, pair.key);
+  return report;
 }
 
 }  // namespace conclave::config

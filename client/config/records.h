@@ -45,4 +45,8 @@ absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view json);
 absl::StatusOr<Stage> ParseStage(std::string_view json);
 absl::StatusOr<InstanceReport> ParseInstance(std::string_view json);
 
+// Returns the report under a key of ReportsPrefix. If it is unreadable, it has no state and its
+// reason is the error.
+InstanceReport ReportOf(std::string_view name, const KeyValue& pair);
+
 }  // namespace conclave::config

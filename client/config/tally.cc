@@ -46,18 +46,6 @@ ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after)
   return changed;
 }
 
-InstanceReport ReportOf(std::string_view name, const KeyValue& pair) {
-  absl::StatusOr<InstanceReport> parsed = ParseInstance(pair.value);
-  InstanceReport report;
-  if (parsed.ok()) {
-    report = *std::move(parsed);
-  } else {
-    report.reason = std::string(parsed.status().message());
-  }
-  report.name = InstanceOfReport(name, pair.key);
-  return report;
-}
-
 std::string ShortList(const std::set<std::string>& items) {
   std::string text;
   std::size_t listed = 0;
@@ -105,6 +93,7 @@ void Tally::Put(const KeyValue& pair, Instant now) {
   if (!staged) return;
   std::set<std::string>& layers = tried_[report.name];
   if (report.layers.has_value()) layers.insert(report.layers->begin(), report.layers->end());
+  if (report.state == "left") left_.insert(report.name);
   if (report.state == "rejected" || report.state == "failing") {
     failed_.emplace(report.name, fmt::format("{}: {}", report.state, report.reason));
   }

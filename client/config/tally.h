@@ -24,10 +24,6 @@ using ChangedTexts = std::set<std::string>;
 // Returns the texts that differ, or the document if none does.
 ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after);
 
-// Returns the report under a key of ReportsPrefix. If it is unreadable, it has no state and its
-// reason is the error.
-InstanceReport ReportOf(std::string_view name, const KeyValue& pair);
-
 // Returns the first few items separated by commas, and the number of the others.
 std::string ShortList(const std::set<std::string>& items);
 
@@ -50,6 +46,8 @@ class Tally {
   // Returns the revision up to which the reports are known, and the number of keys at that time.
   std::int64_t revision() const { return revision_; }
   std::size_t keys() const { return reports_.size(); }
+  // Returns how many instances have exited normally while they had the staged version.
+  std::size_t left() const { return left_.size(); }
   // Returns the instances that are running, sorted by name.
   std::vector<ConfigInstance> Present() const;
 
@@ -87,9 +85,10 @@ class Tally {
   std::int64_t version_;
   std::int64_t revision_ = 0;
   std::map<std::string, Entry> reports_;  // by key
-  // The following two are by instance name, and keep instances that have gone.
+  // The following three are by instance name, and keep instances that have gone.
   std::map<std::string, std::set<std::string>> tried_;  // with the layers of each
   std::map<std::string, std::string> failed_;           // with the first reason of each
+  std::set<std::string> left_;
 };
 
 }  // namespace conclave::config

@@ -249,6 +249,55 @@ TEST_F(RollOutTest, AReplacementReaderJoinsTheStageAndBakesInFull) {
   EXPECT_EQ(conducting.result().value_or("error"), "");
 }
 
+TEST_F(RollOutTest, AVersionThatMakesReadersExitDoesNotReachThemAll) {
+  readers_.clear();
+  const auto name = [](int i) { return "quitter" + std::to_string(i); };
+  for (int i = 0; i < 10; ++i) {
+    ReportByHand(name(i), {{"version", 1}, {"state", "applied"}, {"layers", json::array()}});
+  }
+  Stage({.percent = {1}, .bake = std::chrono::seconds(30)});
+  Waiting<std::string> conducting = Conduct("conductor");
+  std::set<int> exited;
+  for (int round = 0; round < 12; ++round) {
+    Run(Seconds(2));
+    const auto stored = Await(client("somebody").Get("config.stage/checkout"));
+    const config::Stage stage = config::ParseStage(stored.value().value().value).value();
+    for (int i = 0; i < 10; ++i) {
+      if (!config::TakesPart({.name = name(i), .labels = {}}, kCheckout, stage)) continue;
+      if (exited.insert(i).second) ReportByHand(name(i), {{"version", 2}, {"state", "left"}});
+    }
+  }
+  EXPECT_EQ(exited.size(), 3u);
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(100)));
+  EXPECT_TRUE(absl::IsFailedPrecondition(conducting.result().status()));
+}
+
+TEST_F(RollOutTest, TheBakeTimeBeginsWhenTheLastInstanceHasAnswered) {
+  ReportByHand("slow", {{"version", 1}, {"state", "applied"}});
+  Stage({.percent = {100}, .bake = std::chrono::seconds(20)});
+  Waiting<std::string> conducting = Conduct("conductor");
+  Run(Seconds(30));
+  ReportByHand("slow", {{"version", 2}, {"state", "applied"}});
+  Run(Seconds(19));
+  EXPECT_FALSE(conducting.done());
+  ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(5)));
+  EXPECT_EQ(conducting.result().value_or("error"), "");
+}
+
+TEST_F(RollOutTest, ItStopsIfItsOnlyReaderKeepsRestarting) {
+  readers_.clear();
+  ReportByHand("only", {{"version", 1}, {"state", "applied"}});
+  Stage({.percent = {100}, .bake = std::chrono::seconds(20)});
+  Waiting<std::string> conducting = Conduct("conductor");
+  for (int restart = 0; restart < 15 && !conducting.done(); ++restart) {
+    ReportByHand("only", {{"version", 2}, {"state", "left"}});
+    ReportByHand("only", {{"version", 2}, {"state", "applied"}});
+    Run(Seconds(10));
+  }
+  ASSERT_TRUE(conducting.done());
+  EXPECT_THAT(conducting.result().status().ToString(), HasSubstr("for the whole bake time"));
+}
+
 TEST_F(RollOutTest, AReaderOfAnEarlierReleaseIsEvidenceForTheDocumentOnly) {
   readers_.clear();
   ReportByHand("old", {{"version", 2}, {"state", "applied"}});

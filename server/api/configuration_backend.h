@@ -21,9 +21,8 @@ class CallerBackend final : public config::Backend {
       : context_(context), call_(std::move(call)) {}
 
   // Makes an inner call of KV/Txn (inner_call.h), so permissions, the quota and alarms apply, but
-  // rate limits and the audit log see only the outer call.
+  // rate limits and the audit log see only the outer call. Does not retry.
   Co<absl::StatusOr<TxnResult>> Commit(Txn txn, Retry retry) override;
-  bool Retries() const override { return false; }
   // Uses the queue `config_checks`. Returns ErrTooManyRequests if that is full.
   Co<absl::Status> RunInBackground(std::function<void()> work) override;
   // Returns the principal that admission has set on the call.

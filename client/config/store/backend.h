@@ -26,8 +26,6 @@ class Backend {
 
   // Runs a transaction with the caller's permissions.
   virtual Co<absl::StatusOr<TxnResult>> Commit(Txn txn, Retry retry) = 0;
-  // Returns false if Commit runs each transaction at most once, whatever `retry` allows.
-  virtual bool Retries() const { return true; }
   // Runs slow work on another thread. `work` must own what it uses, because it runs to its end even
   // if the coroutine is destroyed. Fails if the work was not run.
   virtual Co<absl::Status> RunInBackground(std::function<void()> work) = 0;

@@ -127,8 +127,7 @@ Co<absl::StatusOr<bool>> CommitDrafts(Backend& backend, const Drafts& drafts, Tx
         std::string(result.status().message())));
   }
   if (!result.ok()) co_return result.status();
-  // Without a retry, an equal receipt is that of another publisher with the same change.
-  if (result->succeeded || !receipt.has_value() || !backend.Retries()) co_return result->succeeded;
+  if (result->succeeded || !receipt.has_value()) co_return result->succeeded;
   const std::vector<KeyValue>& found = std::get<Listing>(result->results.front()).pairs;
   co_return !found.empty() && found.front().value.find(receipt->mark) != std::string::npos;
 }

@@ -32,18 +32,6 @@ std::string ReportsOfNames(std::string_view prefix) {
   return key;
 }
 
-InstanceReport ReportOf(std::string_view name, const KeyValue& pair) {
-  absl::StatusOr<InstanceReport> parsed = ParseInstance(pair.value);
-  InstanceReport report;
-  if (parsed.ok()) {
-    report = *std::move(parsed);
-  } else {
-    report.reason = std::string(parsed.status().message());
-  }
-  report.name = InstanceOfReport(name, pair.key);
-  return report;
-}
-
 // Reads what tells the version and the rollout of each name, without the texts in force.
 Co<absl::StatusOr<std::vector<Reading>>> ReadOutlines(Backend& backend,
                                                       std::vector<std::string> names) {
