@@ -4,6 +4,7 @@
 
 #include "client/config/check/merged.h"
 #include "fmt/format.h"
+#include "kvstore/errors.h"
 
 namespace conclave::server {
 
@@ -41,12 +42,17 @@ absl::StatusOr<std::shared_ptr<CachedFlags>> FlagCache::Find(
         fmt::format("the document, its layers and its schema have {} bytes; the limit is {}",
                     entry.bytes, kBytesMax));
   }
+  evicted_.remove_if([](const auto& each) { return each.first.expired(); });
+  size_t held = 0;
+  for (const auto& [flags, bytes] : evicted_) held += bytes;
+  if (held > 4 * kBytesMax) return kv::ErrTooManyRequests();
   reading.stage.reset();
   entry.flags = std::make_shared<CachedFlags>(*config::TextsFor({}, layers, reading));
   bytes_ += entry.bytes;
   entries_.push_front(std::move(entry));
   while (entries_.size() > kEntriesMax || bytes_ > kBytesMax) {
     bytes_ -= entries_.back().bytes;
+    evicted_.emplace_back(entries_.back().flags, entries_.back().bytes);
     entries_.pop_back();
   }
   return entries_.front().flags;

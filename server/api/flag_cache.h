@@ -38,7 +38,8 @@ class FlagCache {
   static constexpr size_t kBytesMax = 4 << 20;
 
   // Returns the entry for the version in force, never a staged one. NotFound: there is no document.
-  // InvalidArgument: the texts are larger than the cache.
+  // InvalidArgument: the texts are larger than the cache. ErrTooManyRequests: waiting requests
+  // hold too many evicted entries.
   absl::StatusOr<std::shared_ptr<CachedFlags>> Find(config::Reading reading,
                                                     const std::vector<std::string>& layers);
 
@@ -53,6 +54,7 @@ class FlagCache {
 
   std::list<Entry> entries_;  // the most recently used first
   size_t bytes_ = 0;
+  std::list<std::pair<std::weak_ptr<CachedFlags>, size_t>> evicted_;  // with their bytes
 };
 
 }  // namespace conclave::server

@@ -59,5 +59,17 @@ TEST(FlagCacheTest, EvictsTheLeastRecentlyUsedEntries) {
       absl::IsInvalidArgument(FlagCache().Find(FlagsAt(1, FlagCache::kBytesMax), {}).status()));
 }
 
+TEST(FlagCacheTest, LimitsTheEvictedEntriesThatRequestsHold) {
+  FlagCache cache;
+  std::vector<std::shared_ptr<CachedFlags>> held;
+  const auto find = [&](int revision) {
+    return cache.Find(FlagsAt(revision, FlagCache::kBytesMax / 2), {});
+  };
+  for (int i = 1; i <= 9; ++i) held.push_back(find(i).value());
+  EXPECT_TRUE(absl::IsResourceExhausted(find(10).status()));
+  held.clear();
+  EXPECT_TRUE(find(10).ok());
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -93,7 +93,10 @@ void QueueEvaluation(FlagService::State& state, const CallRef& call, FlagsEvalua
   if (absl::IsNotFound(cached.status())) {
     return call->Reply(Failure(request, "FLAG_NOT_FOUND", MessageOf(cached.status())));
   }
-  if (!cached.ok()) return call->Reply(BrokenDocument(request, cached.status()));
+  if (absl::IsInvalidArgument(cached.status())) {
+    return call->Reply(BrokenDocument(request, cached.status()));
+  }
+  if (!cached.ok()) return call->Finish(cached.status());
   const auto response = std::make_shared<FlagsEvaluateResponse>();
   state.evaluations.Run(
       call->peer().address,
