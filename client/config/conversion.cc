@@ -12,7 +12,6 @@
 #include <limits>
 #include <set>
 
-#include "absl/strings/ascii.h"
 #include "client/config/text/fault.h"
 #include "conclave/config.h"
 
@@ -63,9 +62,7 @@ class ConversionProbe {
       if (original_.text.empty()) return "";
       Collect(json::parse(original_.text), "");
     }
-    std::string loss = Visit(document_, json::json_pointer(), "", &ConversionProbe::CheckNumber);
-    if (!loss.empty() || !conversion_.to_json) return loss;
-    return Visit(document_, json::json_pointer(), "", &ConversionProbe::CheckEnum);
+    return Visit(document_, json::json_pointer(), "");
   }
 
   // Returns the JSON pointer to the cause of an error of the conversion, if it can be found.
@@ -78,7 +75,6 @@ class ConversionProbe {
     absl::StatusOr<Conversion::Value> value = absl::ResourceExhaustedError("not converted");
     std::string text = {};  // from to_json
   };
-  using Check = std::string (ConversionProbe::*)(json& node, const std::string& place);
 
   // Converts the document with `replacement` in the place of `node`.
   Outcome With(json& node, json replacement) {
@@ -123,16 +119,15 @@ class ConversionProbe {
     return !conversion_.to_json || IsWritten(place, value);
   }
 
-  std::string Visit(json& node, const json::json_pointer& pointer, const std::string& place,
-                    Check check) {
+  std::string Visit(json& node, const json::json_pointer& pointer, const std::string& place) {
     if (!node.is_structured()) {
-      const std::string cause = IsWritten(place, node) ? "" : (this->*check)(node, place);
+      const std::string cause = IsWritten(place, node) ? "" : CheckNumber(node, place);
       if (cause.empty() || pointer.empty()) return cause;
       return config::Escaped(pointer.to_string()) + ": " + cause;
     }
     for (const auto& item : node.items()) {
       std::string loss = Visit(item.value(), pointer / item.key(),
-                               place + "/" + (node.is_object() ? item.key() : ""), check);
+                               place + "/" + (node.is_object() ? item.key() : ""));
       if (!loss.empty()) return loss;
     }
     return "";
@@ -157,11 +152,19 @@ class ConversionProbe {
     // A cast gives one result from the whole number to just below the next. Rounding, a clamp and
     // the precision of a float do not.
     const double sign = std::copysign(1.0, number);
-    const bool is_cut = std::trunc(number) != number && MayHold(place, whole) &&
-                        Keeps(node, whole) && Keeps(node, std::trunc(number) + sign * 0.99) &&
-                        Changes(node, std::trunc(number) + sign) &&
-                        (whole == 0 || Changes(node, std::trunc(number) - sign * 0.01));
+    const bool is_cut =
+        std::trunc(number) != number && MayHold(place, whole) && Keeps(node, whole) &&
+        Keeps(node, std::trunc(number) + sign * 0.99) && Changes(node, std::trunc(number) + sign) &&
+        (whole == 0 || Changes(node, std::trunc(number) - sign * 0.01)) && IsReadAsInteger(node);
     return is_cut ? "must be a whole number, but is " + node.dump() : "";
+  }
+
+  // A program may keep the fraction of a number although its to_json drops it. It then reads a
+  // floating-point number, which cannot tell 2^53 from the next integer.
+  bool IsReadAsInteger(json& node) {
+    const Outcome even = With(node, std::int64_t{1} << 53);
+    const Outcome odd = With(node, (std::int64_t{1} << 53) + 1);
+    return probes_left_ > 0 && (even.value.ok() || odd.value.ok()) && !Same(even, odd);
   }
 
   std::string CheckWrap(json& node, const json& whole, const std::string& place) {
@@ -213,18 +216,6 @@ class ConversionProbe {
       }
     }
     return "";
-  }
-
-  // NLOHMANN_JSON_SERIALIZE_ENUM reads anything that it does not know as its first entry.
-  std::string CheckEnum(json& node, const std::string& place) {
-    const auto written = written_.find(place);
-    if (!node.is_string() || written == written_.end()) return "";
-    const std::string name = node.get<std::string>();
-    if (!name.empty() && !absl::ascii_isalpha(static_cast<unsigned char>(name[0]))) return "";
-    if (!Keeps(node, json::object()) || !Keeps(node, "\x01")) return "";
-    const std::string first = written->second.size() == 1 ? *written->second.begin() : "";
-    return fmt::format("{} is not a known name{}", config::Quoted(name),
-                       first.empty() ? "" : "; it would become " + first);
   }
 
   std::string ErrorWith(json& node, json replacement) {

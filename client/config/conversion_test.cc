@@ -15,7 +15,9 @@ using nlohmann::json;
 using testing::StartsWith;
 
 enum class Mode { kPlain, kFast };
-NLOHMANN_JSON_SERIALIZE_ENUM(Mode, {{Mode::kPlain, "plain"}, {Mode::kFast, "fast"}})
+NLOHMANN_JSON_SERIALIZE_ENUM(Mode, {{Mode::kPlain, "plain"},
+                                    {Mode::kPlain, "simple"},
+                                    {Mode::kFast, "fast"}})
 
 struct Pool {
   int size = 0;
@@ -59,6 +61,21 @@ void to_json(json& to, const Normalised& from) {
         {"rounded", from.rounded},
         {"timeout", std::to_string(from.timeout_ms) + "ms"},
         {"level", from.level}};
+}
+
+// It reads `cert` only if `tls` is set, and writes its timeout with less precision than it keeps.
+struct Listener {
+  bool tls = false;
+  std::string cert = {};
+  std::int64_t timeout_ms = 0;
+};
+void from_json(const json& from, Listener& to) {
+  to.tls = from.value("tls", false);
+  if (to.tls) from.at("cert").get_to(to.cert);
+  to.timeout_ms = std::llround(1000 * from.value("timeout", 0.0));
+}
+void to_json(json& to, const Listener& from) {
+  to = {{"tls", from.tls}, {"cert", from.cert}, {"timeout", from.timeout_ms / 1000}};
 }
 
 // These have no to_json.
@@ -105,7 +122,7 @@ TEST(ConversionTest, RejectsValuesThatDoNotFit) {
       {R"({"size": -1})", "/size: -1 is out of range"},
       {R"({"f": 1e300})", "/f: 1e+300 is out of range for a float"},
       {R"({"f": -1e-60})", "/f: -1e-60 is out of range for a float"},
-      {R"({"mode": "fsat"})", R"(/mode: "fsat" is not a known name; it would become "plain")"},
+      {R"({"wide": 2.5})", "/wide: must be a whole number"},
       {R"({"pools": [{"size": 1, "host": ""}, {"size": 1.5, "host": ""}]})", "/pools/1/size: must"},
       {R"({"ports": {"a/b": 70000}})", "/ports/a~1b: 70000 is out of range"},
       {R"({"ids": [4294967297, 7, 3]})", "/ids/0: 4294967297 is out of range"}};
@@ -131,6 +148,12 @@ TEST(ConversionTest, AcceptsConversionsThatNormalise) {
     EXPECT_EQ(ErrorOf<Normalised>(text), "") << text;
   }
   EXPECT_EQ(ErrorOf<int>("2.5", {.parse = [](const json& value) { return value.get<int>(); }}), "");
+}
+
+TEST(ConversionTest, AcceptsValuesThatToJsonDoesNotWriteBack) {
+  EXPECT_EQ(ErrorOf<Members>(R"({"mode": "simple"})"), "");
+  EXPECT_EQ(ErrorOf<Listener>(R"({"tls": false, "cert": "server.pem"})"), "");
+  EXPECT_EQ(ErrorOf<Listener>(R"({"timeout": 2.5})"), "");
 }
 
 TEST(ConversionTest, ChecksTypesWithoutToJson) {
