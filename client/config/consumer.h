@@ -27,8 +27,9 @@ class Consumer {
   virtual absl::Status Activate(const void* value) = 0;
   // Called when the store's version is rejected, for any cause, or the reason changes.
   virtual void OnRejected(const std::string& reason) = 0;
-  // Called when the store cannot be read, or the error changes.
-  virtual void OnReadError(const absl::Status& error) = 0;
+  // Called when the store cannot be read, or the error changes. `was_read` is true if an earlier
+  // read has succeeded.
+  virtual void OnReadError(const absl::Status& error, bool was_read) = 0;
 };
 
 enum class Presence {
@@ -36,7 +37,7 @@ enum class Presence {
   kObserver,  // writes nothing to the store, and takes only the version in force
 };
 
-// Works as ConfigHandle::Open does. Activate is not called for the fallback.
+// Works as ConfigHandle::Open does. Activate is also called for the fallback.
 Future<internal::ConfigHandle> OpenWithConsumer(const Client& client,
                                                 internal::ConfigRequest request,
                                                 std::shared_ptr<Consumer> consumer,

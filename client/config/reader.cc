@@ -190,9 +190,18 @@ void Reader::State::Report(std::int64_t version, std::string_view what, std::str
                                          request.layers}));
 }
 
+bool Reader::State::IsInUse(const Failing& report) const {
+  const std::lock_guard lock(mutex);
+  // Documents that were put by hand all have version 0.
+  return report.version == shown.version &&
+         (report.version != 0 || report.revision == shown.revision);
+}
+
 void Reader::State::ReportOutcome() {
+  if (failing.has_value() && !IsInUse(*failing)) failing.reset();
   if (!judged.has_value() || trying) return;
   if (!rejection.empty()) return Report(judged->version, "rejected", rejection);
+  if (failing.has_value()) return Report(judged->version, "failing", failing->reason);
   if (consumer != nullptr && activation.value != Value()) return Report(judged->version, "trying");
   if (activation.status.ok()) return Report(judged->version, "applied");
   Report(judged->version, "failing", std::string(activation.status.message()));
@@ -201,7 +210,10 @@ void Reader::State::ReportOutcome() {
 void Reader::State::SetReadError(const absl::Status& error) {
   SetTouch(error.ok(), std::string(error.message()));
   if (std::exchange(read_error, error) == error || error.ok()) return;
-  if (consumer != nullptr) run_aside([call = consumer, error] { call->OnReadError(error); });
+  if (consumer != nullptr) {
+    run_aside(
+        [call = consumer, error, was_read = answered] { call->OnReadError(error, was_read); });
+  }
   settled.Set();
 }
 
@@ -244,7 +256,7 @@ Co<void> Reader::State::KeepActive(std::shared_ptr<State> state) {
     co_await self.new_value.Wait(failed ? pause : Duration::max());
     const std::shared_ptr<const void> now = self.Value();
     const bool same = now == self.activation.value;
-    if (now == self.request.fallback || (same && !failed)) continue;
+    if (same && !failed) continue;
     pause = same ? std::min(2 * pause, kRetryMax) : kRetryFirst;
     Co<Activation> activate =
         core::Aside<Activation>(self.core, core::AsideAsCallback(self.core),
@@ -369,13 +381,13 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
         core, state->run_aside, [state] { return state->Step(&State::UseFile); });
     const absl::Status used = co_await use;
     if (file.ok()) file = used;
-    state->new_value.Set();
   }
   if (reader->value() == nullptr) {
     Co<absl::Status> use = core::Aside<absl::Status>(
         core, state->run_aside, [state] { return state->Step(&State::UseFallback); });
     co_await use;
   }
+  state->new_value.Set();
   state->run_aside = core::AsideAsCallback(core);
   state->first_value = reader->value();
   if (state->first_value != nullptr) co_return reader;
@@ -459,8 +471,13 @@ ConfigState Reader::state() const {
 }
 
 void Reader::ReportFailing(std::string_view reason) {
-  state_->core.Post([state = state_, version = this->state().version,
-                     reason = std::string(reason)] { state->Report(version, "failing", reason); });
+  const ConfigState now = state();
+  State::Failing report{now.version, now.revision, std::string(reason)};
+  state_->core.Post([state = state_, report = std::move(report)] {
+    if (state->left || !state->IsInUse(report)) return;
+    state->failing = report;
+    state->Report(report.version, "failing", report.reason);
+  });
 }
 
 void Reader::OnChange(const internal::ConfigHandle::Changed& changed) {

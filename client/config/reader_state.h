@@ -86,6 +86,12 @@ struct Reader::State {
   std::string told_rejection;  // the last one that the consumer got
   bool trying = false;         // other texts than `judged` are being tried
   std::optional<Instant> trial_ends;
+  struct Failing {
+    std::int64_t version = 0;
+    std::int64_t revision = 0;
+    std::string reason;
+  };
+  std::optional<Failing> failing;  // from ReportFailing, until another version is in use
 
   static Co<void> Follow(std::shared_ptr<State> state);
   // Has the consumer put each new value into effect, also while no server answers.
@@ -100,6 +106,7 @@ struct Reader::State {
   static Co<absl::Status> Leave(std::shared_ptr<State> state, core::RunAside run, Duration longest);
   static Co<void> LeaveSoon(std::shared_ptr<State> state);
   void Report(std::int64_t version, std::string_view what, std::string reason = "");
+  bool IsInUse(const Failing& report) const;
   // Reports what became of `judged`.
   void ReportOutcome();
   // A consumer can reject texts for a cause that passes, such as a full disk.

@@ -132,6 +132,27 @@ TEST_F(ReadingTest, ReadersTellWhatTheyRunWith) {
   EXPECT_TRUE(RunUntil([&] { return StateOf("a") == "gone"; }, Seconds(5)));
 }
 
+TEST_F(ReadingTest, AFailureReportedInOnChangeLastsWhileItsVersionIsInUse) {
+  Publish({{kCheckout, R"({"n": 1})"}});
+  const JsonConfig config = Open("a");
+  config.OnChange([&](const json&, const json& now) {
+    if (now.at("n") == 2) config.ReportFailing("no connection to the bank");
+  });
+  for (const bool by_hand : {false, true}) {
+    for (const int n : {2, 3}) {
+      const json value{{"n", n}};
+      if (by_hand) {
+        PutByHand("config/checkout", value.dump());
+      } else {
+        Publish({{kCheckout, value.dump()}});
+      }
+      ASSERT_TRUE(Reaches(config, value));
+      Run(Seconds(2));
+      EXPECT_EQ(StateOf("a"), n == 2 ? "failing" : "applied");
+    }
+  }
+}
+
 TEST_F(ReadingTest, AReaderCatchesUpAfterServersWereGone) {
   Publish({{kCheckout, R"({"n": 1})"}});
   const JsonConfig config = Open("a");

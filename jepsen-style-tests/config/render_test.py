@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import threading
@@ -127,6 +128,28 @@ class Files(ReaderTest):
         self.assertIn("cannot read the key config/app", self.once("--user", "web:web", status=1))
         self.assertIn("cannot read the key config/app", self.tool.run("config", "watch", "app", "--user", "web:web", status=1))
 
+    def test_exits_if_access_is_denied_after_a_start_from_the_cache(self):
+        self.publish("1")
+        self.once("--cache-dir", "cache")
+        for command in ("user add root:root", "user grant-role root root", "auth enable"):
+            self.tool.run(*command.split())
+        self.cluster.kill()
+        watch = self.start("watch", "app", "--cache-dir", "cache", "--command-timeout", "100ms")
+        watch.expect("from the cache")
+        self.cluster.members[0].start()
+        self.assertEqual(watch.wait(HANG_LIMIT_S), 1, watch.output())
+
+    def test_only_warns_if_the_folder_cannot_be_synced(self):
+        self.publish("1")
+        os.mkdir("unreadable", 0o300)
+        self.addCleanup(os.chmod, "unreadable", 0o700)
+        obey_modes = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+        done = subprocess.run([*obey_modes, OPTIONS.ctl, "config", "render", "app", "--once", "--to", "unreadable/out"],
+                              env=self.tool.environment, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("cannot sync its folder", done.stderr)
+        self.assertEqual((self.folder / "unreadable/out").read_text(), "1")
+
 
 class Commands(ReaderTest):
     def test_reports_a_failed_check_and_retries_it(self):
@@ -153,7 +176,20 @@ class Commands(ReaderTest):
         second.expect("the reload ended with status 1")
         self.tool.file("ready", "")
         self.wait_state("applied", 1)
-        second.expect("reloaded version 1")
+        second.expect("reloaded ")
+
+    def test_runs_a_pending_reload_without_servers_or_cache(self):
+        self.publish("1")
+        self.once("--reload", "false", status=1)
+        self.cluster.kill()
+        offline = ("--command-timeout", "100ms", "--reload", "cat ready")
+        self.assertIn("the reload ended with status 1", self.once(*offline, status=1))
+        render = self.start("render", "app", "--to", "out", *offline)
+        render.expect("the reload ended with status 1")
+        self.tool.file("ready", "")
+        render.expect("reloaded out")
+        self.stop(render)
+        self.assertEqual(sorted(os.listdir()), ["app.json", "out", "ready"])
 
     def test_is_not_applied_during_the_reload_and_exits_on_sigterm(self):
         self.publish("1")

@@ -5,7 +5,6 @@
 #include <sys/eventfd.h>
 
 #include <array>
-#include <atomic>
 #include <mutex>
 #include <utility>
 
@@ -74,17 +73,16 @@ class ReadingCommand::Adapter : public config::Consumer {
     if (!once_) WarnLines("refused: " + reason);
   }
 
-  void OnReadError(const absl::Status& error) override {
+  void OnReadError(const absl::Status& error, bool was_read) override {
     const std::lock_guard lock(mutex_);
-    // At the start these are mistakes in the command line. Later an operator may repair them.
+    // Before the first read these are mistakes in the command line. Later ones may be repaired.
     const bool is_mistake = absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error) ||
                             absl::IsUnauthenticated(error);
-    if (is_mistake && starting_) Fail(Failure(kError, std::string(error.message())));
+    if (is_mistake && !was_read) Fail(Failure(kError, std::string(error.message())));
   }
 
   // Returns a descriptor that is readable after a failure that ends the command.
   int failed_fd() const { return failed_.get(); }
-  void EndStart() { starting_ = false; }
   // Waits for a call in progress, and cancels later ones. Returns the failure, if there was one.
   std::optional<Failure> Close() {
     const std::lock_guard lock(mutex_);
@@ -103,7 +101,6 @@ class ReadingCommand::Adapter : public config::Consumer {
   ReadingCommand* command_;
   const Signals* const signals_;
   const bool once_;
-  std::atomic<bool> starting_ = true;
   std::optional<Failure> failure_;
   const Descriptor failed_{eventfd(0, EFD_CLOEXEC)};
 };
@@ -150,7 +147,6 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
     absl::StatusOr<internal::ConfigHandle> opened = opening.Take();
     if (!opened.ok()) FailConfig(opened.status());
     reader.emplace(*std::move(opened));
-    adapter->EndStart();
     const ConfigState state = reader->state();
     if (state.source == ConfigSource::kFile) {
       Warn(fmt::format("using version {} of {} from the cache", state.version, name));
@@ -170,20 +166,19 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
 int ReadingCommand::ApplyOnce(const internal::ConfigHandle& reader, const std::string& name,
                               const Signals& signals) {
   const ConfigState state = reader.state();
-  if (state.source == ConfigSource::kFallback && !state.refused) {
+  const bool unreachable = state.source == ConfigSource::kFallback && !state.refused;
+  if (!unreachable && !state.trouble.empty()) WarnLines(state.trouble);
+  const absl::Status applied =
+      Apply(*std::static_pointer_cast<const std::string>(reader.Get()), signals);
+  if (!applied.ok()) {
+    throw Failure(absl::IsCancelled(applied) ? kInterrupted : kError,
+                  std::string(applied.message()));
+  }
+  if (unreachable) {
     throw Failure(
         kBadConnection,
         fmt::format("cannot read {}, and no cached version is usable: {}", name,
                     state.trouble.empty() ? "no server answered in time" : state.trouble));
-  }
-  if (!state.trouble.empty()) WarnLines(state.trouble);
-  const absl::Status applied =
-      state.source == ConfigSource::kFallback
-          ? absl::OkStatus()
-          : Apply(*std::static_pointer_cast<const std::string>(reader.Get()), signals);
-  if (!applied.ok()) {
-    throw Failure(absl::IsCancelled(applied) ? kInterrupted : kError,
-                  std::string(applied.message()));
   }
   if (state.refused) throw Failure(kInvalidInput, state.refused->reason);
   return kDone;

@@ -35,6 +35,7 @@ class ReadingCommand : public Command {
                                               const nlohmann::json& value,
                                               const Signals& signals) = 0;
   // Puts a prepared version into effect. It is retried after an error. A Failure ends the command.
+  // `prepared` is empty if the command starts without a usable version.
   virtual absl::Status Apply(const std::string& prepared, const Signals& signals) = 0;
 
   // Returns true if --instance or --labels is given.

@@ -54,7 +54,8 @@ class Render : public ReadingCommand {
     auto target =
         TargetFile::Open({.path = to_,
                           .mode = mode_.empty() ? std::nullopt : std::optional(ModeOf(mode_)),
-                          .needs_reload = !reload_.empty()});
+                          .needs_reload = !reload_.empty(),
+                          .warn = Warn});
     if (!target.ok()) throw Failure(kIo, std::string(target.status().message()));
     target_ = *std::move(target);
     return Follow(tool, words[0], once_ ? Mode::kOnce : Mode::kInstance, signals);
@@ -111,7 +112,7 @@ class Render : public ReadingCommand {
     if (absl::Status status = Shell("the reload", reload_, to_, signals); !status.ok())
       return status;
     absl::Status recorded = target_->SetReloadPending(false);
-    if (recorded.ok()) PrintNotice("reloaded " + version);
+    if (recorded.ok()) PrintNotice("reloaded " + (version.empty() ? to_ : version));
     return recorded;
   }
 

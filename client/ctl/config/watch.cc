@@ -32,7 +32,7 @@ class Watch : public ReadingCommand {
   }
 
   absl::Status Apply(const std::string& value, const Signals& signals) override {
-    if (applied_ == value) return absl::OkStatus();
+    if (value.empty() || applied_ == value) return absl::OkStatus();
     applied_.reset();  // a command that fails may still have changed something
     if (command_.empty()) {
       PrintJson(nlohmann::json::parse(value));

@@ -129,8 +129,13 @@ absl::StatusOr<bool> TargetFile::Replace(const std::string& content, const Check
   // This comes before the rename, so that a crash between the two cannot lose the reload.
   if (status.ok() && options_.needs_reload) status = SetReloadPending(true);
   if (!status.ok()) return status;
-  if (rename(candidate.c_str(), target->c_str()) != 0 || !SyncFolderOf(*target)) {
+  if (rename(candidate.c_str(), target->c_str()) != 0) {
     return absl::ErrnoToStatus(errno, "cannot replace " + target->string());
+  }
+  if (!SyncFolderOf(*target)) {
+    const absl::Status error = absl::ErrnoToStatus(errno, "cannot sync its folder");
+    options_.warn("a power failure may undo the change of " + target->string() + ": " +
+                  std::string(error.message()));
   }
   return true;
 }

@@ -20,6 +20,7 @@ class TargetFile {
     std::string path;            // symbolic links are followed
     std::optional<mode_t> mode;  // none: the mode of the old file, or 0666 less the umask
     bool needs_reload = false;   // after each replacement
+    std::function<void(const std::string&)> warn;
   };
   // Locks the file. Fails if it is locked, is not a regular file, or its folder is not writable.
   static absl::StatusOr<std::unique_ptr<TargetFile>> Open(Options options);
@@ -29,7 +30,7 @@ class TargetFile {
   TargetFile& operator=(const TargetFile&) = delete;
 
   // Writes a candidate file, calls `check` with its path, and renames it to the target. Returns
-  // false if the target already has this content. After an error the target is whole, old or new.
+  // false if the target already has this content. After an error the target is unchanged.
   using Check = std::function<absl::Status(const std::string& candidate)>;
   absl::StatusOr<bool> Replace(const std::string& content, const Check& check);
 
