@@ -190,6 +190,14 @@ void Reader::State::Report(std::int64_t version, std::string_view what, std::str
                                          request.layers}));
 }
 
+std::unique_ptr<Reporter> Reader::State::MakeReporter() {
+  return std::make_unique<Reporter>(
+      &core, ReportsPrefix(request.name, request.instance), [this](const absl::Status& sent) {
+        const std::lock_guard lock(mutex);
+        report_denied = consumer != nullptr && absl::IsPermissionDenied(sent);
+      });
+}
+
 bool Reader::State::IsInUse(const Failing& report) const {
   const std::lock_guard lock(mutex);
   // Documents that were put by hand all have version 0.
@@ -361,8 +369,7 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
   const auto state =
       std::make_shared<State>(core, std::move(request), std::move(consumer), presence);
   state->run_aside = core::AsideFor(pending);
-  state->reporter = std::make_unique<Reporter>(
-      &core, ReportsPrefix(state->request.name, state->request.instance));
+  state->reporter = state->MakeReporter();
   // From here on, whoever gives up ends what runs.
   std::shared_ptr<Reader> reader(new Reader(state));
   Co<absl::Status> open = core::Aside<absl::Status>(
@@ -466,6 +473,12 @@ ConfigState Reader::state() const {
   if (!state_->file_trouble.empty()) {
     if (!now.trouble.empty()) now.trouble += "; ";
     now.trouble += state_->file_trouble;
+  }
+  if (state_->report_denied) {
+    if (!now.trouble.empty()) now.trouble += "; ";
+    now.trouble += fmt::format(
+        "no permission to write under {}, so this instance is missing from status and rollouts",
+        ReportsPrefix(state_->request.name, state_->request.instance));
   }
   return now;
 }

@@ -111,6 +111,7 @@ struct Reader::State {
   void ReportOutcome();
   // A consumer can reject texts for a cause that passes, such as a full disk.
   bool MayAcceptLater() const { return consumer != nullptr && judged && !rejection.empty(); }
+  std::unique_ptr<Reporter> MakeReporter();
   void SetReadError(const absl::Status& error);
   // Why these are not used; empty: they are.
   void Refuse(const Texts& texts, std::string reason);
@@ -122,6 +123,7 @@ struct Reader::State {
   std::shared_ptr<const void> first_value;  // that Open gave
   ConfigState shown;
   std::string file_trouble;
+  bool report_denied = false;  // only set for a consumer
   bool in_touch = false;
   std::int64_t confirmed_ms = 0;  // when the store last had what is shown, by the wall clock
   internal::ConfigHandle::Changed listener;

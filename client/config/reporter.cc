@@ -19,9 +19,10 @@ constexpr Duration kTtl = Seconds(10);
 
 }  // namespace
 
-Reporter::Reporter(Core* core, std::string prefix)
+Reporter::Reporter(Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent)
     : core_(core), alive_(core->weak_from_this()), state_(std::make_shared<State>(core)) {
   state_->prefix = std::move(prefix);
+  state_->on_sent = std::move(on_sent);
   run_ = core->Start(Run(*core, state_));
 }
 
@@ -72,6 +73,7 @@ Co<void> Reporter::Run(Core& core, std::shared_ptr<State> state) {
     }
     Co<absl::Status> send = Send(core, *state);
     const absl::Status sent = co_await send;
+    state->on_sent(sent);
     if (sent.ok()) {
       pause.Reset();
     } else {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -15,8 +16,8 @@ namespace conclave::config {
 
 class Reporter {
  public:
-  // The key is `prefix` and the lease's id.
-  Reporter(core::Core* core, std::string prefix);
+  // The key is `prefix` and the lease's id. `on_sent` gets the result of each attempt to write it.
+  Reporter(core::Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent);
   // The key goes with the lease, which is revoked.
   ~Reporter();
   Reporter(const Reporter&) = delete;
@@ -34,6 +35,7 @@ class Reporter {
     explicit State(core::Core* core) : changed(&core->lane()), sent(&core->lane()) {}
 
     std::string prefix;
+    std::function<void(const absl::Status&)> on_sent;
     std::string text;
     std::int64_t number = 0;  // of reports
     std::int64_t stored = 0;  // the last one that the store has

@@ -128,6 +128,14 @@ class Files(ReaderTest):
         self.assertIn("cannot read the key config/app", self.once("--user", "web:web", status=1))
         self.assertIn("cannot read the key config/app", self.tool.run("config", "watch", "app", "--user", "web:web", status=1))
 
+    def test_warns_if_it_may_not_report(self):
+        self.publish("1")
+        for command in ("user add root:root", "user grant-role root root", "user add web:web", "role add web",
+                        "role grant-permission web --prefix read config", "user grant-role web web", "auth enable"):
+            self.tool.run(*command.split())
+        self.start("render", "app", "--to", "out", "--user", "web:web").expect("missing from status and rollouts")
+        self.wait_text("1")
+
     def test_exits_if_access_is_denied_after_a_start_from_the_cache(self):
         self.publish("1")
         self.once("--cache-dir", "cache")
