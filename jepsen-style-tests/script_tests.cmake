@@ -49,6 +49,7 @@ conclave_script_test(config_formats LABELS e2e COST 3 COMMAND config/formats_tes
 conclave_script_test(dynamic_config LABELS e2e COST 30
   COMMAND config/run.py ${server} ${ctl} --readers $<TARGET_FILE:conclave-config-readers> --examples $<TARGET_FILE_DIR:snippets>)
 conclave_script_test(config_commands LABELS e2e COMMAND config/commands_test.py ${server} ${ctl})
+conclave_script_test(config_guides LABELS e2e COMMAND config/guides_test.py ${server} ${ctl})
 conclave_script_test(config_schemas LABELS e2e COMMAND config/schemas_test.py ${server} ${ctl})
 conclave_script_test(config_rollouts LABELS e2e COMMAND config/rollouts_test.py ${server} ${ctl})
 conclave_script_test(config_render LABELS e2e COMMAND config/render_test.py ${server} ${ctl})

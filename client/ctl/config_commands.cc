@@ -213,9 +213,11 @@ class History : public Command {
                       {"abandoned", version.abandoned},
                       {"deleted", IsDeletion(version)},
                       {"by_hand", version.by_hand}});
-      const bool oldest = i + 1 == history->size();
+      // The format before the last row is unknown, unless that is the first version.
+      std::string format_before = version.number == 1 ? "" : version.format;
+      if (i + 1 < history->size()) format_before = (*history)[i + 1].format;
       rows.push_back({std::to_string(version.number), version.time, version.author, version.user,
-                      ReasonOf(version, oldest ? "" : (*history)[i + 1].format)});
+                      ReasonOf(version, format_before)});
       users = users || !version.user.empty();
     }
     for (std::vector<std::string>& row : rows) {
@@ -225,6 +227,9 @@ class History : public Command {
       PrintJson(list);
     } else {
       PrintLines(TableOf(rows));
+      if (limit_ != 0 && std::ssize(*history) == limit_ && history->back().number > 1) {
+        PrintNotice("--limit 0 shows the older versions too.");
+      }
     }
     return kDone;
   }

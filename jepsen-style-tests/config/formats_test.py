@@ -49,6 +49,26 @@ def set_rejects_with_a_remedy(tool):
     assert "also affect /b/0" in tool.run("config", "set", "b.yaml", "/a/0", "2", status=4)
 
 
+def set_warns_about_a_respelled_number(tool):
+    tool.run("config", "publish", tool.file("image.yaml", "tag: 1.10\n"))
+    assert "1.20 is stored as the number 1.2;" in tool.run("config", "set", "image.yaml", "/tag", "1.20")
+    assert "Warning" not in tool.run("config", "set", "image.yaml", "/tag", "1.30", "--type", "string")
+
+
+def concurrent_sets_all_succeed(tool):
+    """Each conflict means that another command has succeeded, so ten commands need at most ten attempts."""
+    tool.run("config", "publish", tool.file("busy.json", {}))
+    commands = [tool.start("config", "set", "busy", f"/k{n}", str(n), f"--command-timeout={HANG_LIMIT_S}s") for n in range(10)]
+    outputs = [command.communicate(timeout=HANG_LIMIT_S)[0] for command in commands]
+    assert [command.returncode for command in commands] == [0] * 10, outputs
+    assert value(tool, "busy") == {f"k{n}": n for n in range(10)}
+
+
+def a_name_that_is_not_stored_gets_a_warning(tool):
+    assert "validates nothing" in tool.run("config", "schema", "values", tool.file("values.schema.json", {}))
+    assert "NAME=FILE" in tool.run("config", "validate", tool.file("values.yaml", "a: 1\n"))
+
+
 def set_keeps_the_meaning_of_unrecorded_yaml(tool):
     tool.run("put", "config/old.yaml", "a: 1\nfooter: 'bye\n\n\n  '\n")
     before = value(tool, "old.yaml", "/footer")
@@ -73,6 +93,9 @@ def main():
         guide_works_on_an_empty_store(tool)
         set_keeps_comments_and_types(tool)
         set_rejects_with_a_remedy(tool)
+        set_warns_about_a_respelled_number(tool)
+        concurrent_sets_all_succeed(tool)
+        a_name_that_is_not_stored_gets_a_warning(tool)
         set_keeps_the_meaning_of_unrecorded_yaml(tool)
         files_keep_their_meaning(tool)
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
-"""`conclavectl config schema` with schema files as people have them. The arguments are the server and conclavectl."""
+"""`conclavectl config schema` with schema files as people have them."""
 
+import argparse
 import json
 import os
 import pathlib
@@ -87,9 +88,12 @@ def validate_and_apply_take_refs(tool):
 
 
 def main():
-    server, program = sys.argv[1:]
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(server), size=1) as cluster:
-        tool = Tool(program, cluster, pathlib.Path(folder))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--ctl", required=True)
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=1) as cluster:
+        tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
         for test in (guide, schema_before_its_document, files_are_converted, references_are_embedded, validate_and_apply_take_refs):
             test(tool)
 

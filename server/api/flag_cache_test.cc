@@ -6,6 +6,8 @@
 
 #include "gtest/gtest.h"
 
+#include "kvstore/errors.h"
+
 namespace conclave::server {
 namespace {
 
@@ -66,7 +68,7 @@ TEST(FlagCacheTest, LimitsTheEvictedEntriesThatRequestsHold) {
     return cache.Find(FlagsAt(revision, FlagCache::kBytesMax / 2), {});
   };
   for (int i = 1; i <= 9; ++i) held.push_back(find(i).value());
-  EXPECT_TRUE(absl::IsResourceExhausted(find(10).status()));
+  EXPECT_EQ(find(10).status(), kv::ErrTooManyRequests());
   held.clear();
   EXPECT_TRUE(find(10).ok());
 }

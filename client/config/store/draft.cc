@@ -129,7 +129,12 @@ absl::Status Validate(Draft& draft) {
                       .stored = result.restores != 0 ? result.after : result.before,
                       .format = result.format,
                       .schema = draft.schema});
-  if (!findings.faults.empty()) return absl::InvalidArgumentError(TextOf(findings.faults));
+  if (!findings.faults.empty()) {
+    const bool by_schema = result.restores != 0 && draft.schema.has_value();
+    return absl::InvalidArgumentError(
+        TextOf(findings.faults) +
+        (by_schema ? "\na rollback keeps the current schema: change that first" : ""));
+  }
   for (const Fault& warning : findings.warnings) result.warnings.push_back(TextOf(warning));
   return absl::OkStatus();
 }
@@ -153,9 +158,7 @@ void AddEntries(const ConfigUpdate& update, const Origin& origin, Draft& draft) 
   std::int64_t number = NextVersion(reading);
   if (const std::optional<Stage> stage = StageUnderWay(reading); stage && update.emergency) {
     draft.abandoned = Abandoned(
-        reading, *stage,
-        fmt::format("{} by {}: {}", origin.restores != 0 ? "rolled back" : "emergency change",
-                    change.author, change.reason));
+        reading, *stage, Signed(origin.restores != 0 ? "rolled back" : "emergency change", change));
     draft.result.abandoned_version = stage->version.number;
   }
   // Readers may have reported the number of any stage, also of one that a change by hand ended.
@@ -293,17 +296,26 @@ absl::Status Conflict(const Reading& reading) {
         "{}: {} is being rolled out: wait for its end, roll it back, or make an emergency change",
         reading.name, Describe(stage->version)));
   }
-  if (reading.last_entry.has_value()) {
-    const ConfigLogEntry last = EntryOf(*reading.last_entry);
-    const bool deleted = last.documents.empty() && !reading.document.has_value();
-    if (deleted || last.number == VersionInForce(reading)) {
-      return absl::AbortedError(fmt::format("{}: {} was faster: look at it and publish again",
-                                            reading.name, Describe(last)));
-    }
+  if (!reading.document.has_value()) {
+    return absl::AbortedError(reading.name + " has been deleted: look at it and publish again");
+  }
+  if (const std::int64_t number = VersionInForce(reading); number != 0) {
+    // The last entry may be that of a later version, or of an abandoned rollout.
+    const bool known = reading.last_entry && VersionOfLogKey(reading.last_entry->key) == number;
+    const ConfigVersion version =
+        known ? EntryOf(*reading.last_entry) : ConfigLogEntry{{.number = number}};
+    return absl::AbortedError(fmt::format("{}: {} was faster: look at it and publish again",
+                                          reading.name, Describe(version)));
   }
   return absl::AbortedError(fmt::format(
       "{}: somebody has changed it by hand, at revision {}: look at it and publish again",
       reading.name, LastChange(reading)));
+}
+
+std::string Signed(std::string action, const ConfigChange& change) {
+  if (!change.author.empty()) action += " by " + change.author;
+  if (!change.reason.empty()) action += ": " + change.reason;
+  return action;
 }
 
 ConfigLogEntry Abandoned(const Reading& reading, const Stage& stage, std::string reason) {

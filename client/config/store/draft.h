@@ -46,6 +46,9 @@ void AddWrites(const Draft& draft, Txn& txn);
 // Returns Aborted, with the change that an update conflicts with.
 absl::Status Conflict(const Reading& reading);
 
+// Returns "ACTION by AUTHOR: REASON", without the parts that are empty.
+std::string Signed(std::string action, const ConfigChange& change);
+
 // Returns the log entry for a rollout that ends before it is in force.
 ConfigLogEntry Abandoned(const Reading& reading, const Stage& stage, std::string reason);
 

@@ -169,7 +169,7 @@ Co<absl::StatusOr<ConfigResult>> AbandonRollout(Backend& backend, Reading readin
     Co<std::string> user = backend.User();
     change.author = co_await user;
   }
-  const std::string reason = fmt::format("rolled back by {}: {}", change.author, change.reason);
+  const std::string reason = Signed("rolled back", change);
   Txn txn;
   txn.If(Compare(StageKey(reading.name), Field::kCreateRevision, Relation::kEqual,
                  reading.stage->create_revision));

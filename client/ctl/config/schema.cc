@@ -4,6 +4,7 @@
 #include "client/config/keys.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/schema_file.h"
+#include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
 
 namespace conclave::ctl {
@@ -40,6 +41,12 @@ class SchemaCommand : public Command {
     const absl::Status set =
         ConfigStore(tool.client()).SetSchema(words[0], std::move(schema)).Wait();
     if (!set.ok()) FailConfig(set);
+    if (!delete_ && !ReadStored(tool.client(), words[0]).document.has_value()) {
+      Warn(
+          fmt::format("there is no document {} yet, so the schema validates nothing; "
+                      "`conclavectl config list` shows the names",
+                      words[0]));
+    }
     return kDone;
   }
 

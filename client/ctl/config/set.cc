@@ -1,6 +1,10 @@
 // `config set`: changes one value of a document or layer.
 #include <fmt/format.h>
 
+#include <chrono>
+#include <random>
+#include <thread>
+
 #include "client/config/text/edit/set_value.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
@@ -23,10 +27,41 @@ class Set : public ChangingCommand {
       throw Failure(kBadArguments, "config set takes a name, a /POINTER and a value");
     }
     WantsJson(tool);
+    const ConfigStore store(tool.client());
+    std::minstd_rand random(std::random_device{}());
+    // Setting one value does not depend on the others, so it is repeated after a conflict.
+    for (int attempt = 1;; ++attempt) {
+      const ConfigDetails details = ReadConfig(store, words[0].substr(0, words[0].find('@')));
+      const ConfigUpdate update = UpdateOf(details, words);
+      const auto results = store.Apply(update).Wait();
+      if (results.ok()) {
+        PrintWarnings(tool, update, *results);
+        WarnIfRespelled(words[2], *update.texts.at(words[0]));
+        return Report(tool, results->front());
+      }
+      if (!absl::IsAborted(results.status()) || details.stage || attempt == kAttemptsMax) {
+        FailConfig(results.status());
+      }
+      std::this_thread::sleep_for(
+          std::chrono::milliseconds(random() % (20U * static_cast<unsigned>(attempt))));
+    }
+  }
+
+ private:
+  static constexpr int kAttemptsMax = 30;
+
+  // A version such as 1.10 is easily mistaken for a number.
+  static void WarnIfRespelled(const std::string& word, const std::string& text) {
+    const auto number = nlohmann::json::parse(word, nullptr, /*allow_exceptions=*/false);
+    if (!number.is_number_float() || text.find(word) != std::string::npos) return;
+    Warn(fmt::format("{} is stored as the number {}; to keep it as typed, add --type string", word,
+                     number.dump()));
+  }
+
+  ConfigUpdate UpdateOf(const ConfigDetails& details, const std::vector<std::string>& words) const {
     const std::string& document = words[0];
     const std::string& pointer = words[1];
     const std::string name = document.substr(0, document.find('@'));
-    const ConfigDetails details = ReadConfig(ConfigStore(tool.client()), name);
     absl::StatusOr<std::string> text = config::SetWord(details.documents, {.document = document,
                                                                            .format = details.format,
                                                                            .pointer = pointer,
@@ -44,10 +79,9 @@ class Set : public ChangingCommand {
     // The edit was verified in this format. Recording another one could change other values.
     update.formats[name] = details.format;
     update.texts[document] = *std::move(text);
-    return Report(tool, Apply(tool, std::move(update)).front());
+    return update;
   }
 
- private:
   std::string type_;
 };
 

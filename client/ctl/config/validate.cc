@@ -139,6 +139,12 @@ class ConfigValidate : public Command {
       Warn(fmt::format("{}: version {} is being rolled out, so a publish has to wait", name,
                        result.abandoned_version));
     }
+    if (!offline_ && !schema.has_value() && result.before.empty()) {
+      Warn(
+          fmt::format("{0} is not in the store, so only its syntax is checked; if it is stored "
+                      "under another name, write NAME=FILE",
+                      name));
+    }
     const std::size_t count = result.after.size() - 1;
     std::string checked = result.format.empty() ? "syntax" : result.format + " syntax";
     checked += !schema.has_value() ? ", no schema"
