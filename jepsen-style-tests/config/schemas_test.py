@@ -31,7 +31,8 @@ def guide(tool):
 def schema_before_its_document(tool):
     assert "early has no schema" in tool.run("config", "schema", "early", status=1)
     text = '{ "type":"object",\n  "$schema": "http://json-schema.org/draft-07/schema#" }\n'
-    assert tool.run("config", "schema", "early", tool.file("s.json", text)) == ""
+    [warning] = tool.run("config", "schema", "early", tool.file("s.json", text)).splitlines()
+    assert "there is no document early yet" in warning, warning
     assert tool.run("config", "schema", "early") == text
     tool.run("config", "schema", "early", "--delete")
     tool.run("config", "schema", "early", status=1)
@@ -63,8 +64,8 @@ def references_are_embedded(tool):
     assert "my parts.yaml: /port/$ref: " in said and f"--ref {uri}=FILE" in said, said
     for number, ref in enumerate([f"{uri}={port}", f"https://example.test={vendor}", port, vendor]):
         name = f"app{number}"
-        assert tool.run("config", "schema", "--ref", ref, name, main) == "", ref
         tool.run("config", "publish", f"{name}={tool.file('value.json', {'port': 8})}")
+        assert tool.run("config", "schema", "--ref", ref, name, main) == "", ref
         assert "must be below 9" in tool.run("config", "publish", f"{name}={tool.file('value.json', {'port': 9})}", status=3), ref
     # The stored text does not depend on the folder.
     shutil.copytree(tool.folder / "one", tool.folder / "two")
