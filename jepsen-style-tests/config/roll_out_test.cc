@@ -329,6 +329,8 @@ TEST_F(RollOutTest, AStandbyControllerAlsoLearnsOfAnInstanceThatNeverAnswers) {
   EXPECT_THAT(WhyItStops(), HasSubstr("stopped at 100 %: no result for version 2 from silent"));
   EXPECT_FALSE(elected.done());
   ReportByHand("silent", {{"version", 2}, {"state", "applied"}});
+  Run(Seconds(4));
+  EXPECT_FALSE(elected.done()) << "the bake time begins with the last answer";
   ASSERT_TRUE(RunUntil([&] { return elected.done(); }, Seconds(5)));
   EXPECT_EQ(elected.result().value_or("error"), "");
 }
