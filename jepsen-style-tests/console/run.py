@@ -10,12 +10,14 @@ packages or Chromium are not to be had.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -47,41 +49,37 @@ def node(*arguments: str) -> None:
         sys.exit(f"console: node {' '.join(arguments)} has failed")
 
 
-def obey(test: "subprocess.Popen[str]", cluster: Cluster) -> None:
+def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
+    """Prints the test's output and carries out its orders: "new" replaces the cluster, the others are methods of Faults."""
     assert test.stdin is not None and test.stdout is not None
-    for line in test.stdout:
-        if not line.startswith("@"):
-            print(line, end="", flush=True)
-            continue
-        order, number = line[1:].split()
-        member = cluster.members[int(number)]
-        if order == "kill":
-            member.kill()
-        else:
-            member.start()
-        print("done", file=test.stdin, flush=True)
+    with contextlib.ExitStack() as running:
+        for line in test.stdout:
+            if not line.startswith("@"):
+                print(line, end="", flush=True)
+                continue
+            order, _, arguments = line[1:].strip().partition(" ")
+            if order == "new":
+                running.close()
+                cluster = running.enter_context(Cluster(binary, **json.loads(arguments)))
+            else:
+                getattr(cluster.faults, order)(*(cluster.members[int(number)] for number in arguments.split()))
+            members = [f"http://{address}" for address in cluster.endpoints]
+            print(json.dumps({"folder": cluster.directory, "members": members}), file=test.stdin, flush=True)
 
 
-def use(cluster: Cluster, programs: str, chromium: str, screenshots: str, task: str) -> int:
-    """Runs test/run.ts, and does to the members what it orders."""
-    settings = {
-        "chromium": chromium,
-        "programs": programs,
-        "folder": cluster.directory,
-        "members": [f"http://{address}" for address in cluster.endpoints],
-        "screenshots": screenshots,
-        "task": task,
-    }
-    program = os.path.join(cluster.directory, "run.cjs")
-    node("build.mjs", "--test", program)
-    command = ["node", program, json.dumps(settings)]
-    environment = {**os.environ, "NODE_PATH": os.path.join(SOURCES, "node_modules")}
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment) as test:
-        try:
-            obey(test, cluster)
-        except BaseException:
-            test.kill()
-            raise
+def use(binary: Binary, settings: dict[str, str]) -> int:
+    """Runs test/run.ts with the settings that test/browser.ts describes."""
+    with tempfile.TemporaryDirectory(prefix="conclave-test-console-") as folder:
+        program = os.path.join(folder, "run.cjs")
+        node("build.mjs", "--test", program)
+        command = ["node", program, json.dumps(settings)]
+        environment = {**os.environ, "NODE_PATH": os.path.join(SOURCES, "node_modules")}
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment) as test:
+            try:
+                obey(test, binary)
+            except BaseException:
+                test.kill()
+                raise
     return test.returncode
 
 
@@ -89,22 +87,28 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="Uses the web console of a real cluster in Chromium.")
     parser.add_argument("--server", required=True, help="server program under test")
     parser.add_argument("--screenshots", default="", help="folder to take those of docs/console.md into")
-    parser.add_argument("--task", default="", help="the only one to do: a function of server/console/test/run.ts")
+    parser.add_argument("--task", default="", help="the only one to do: a function of server/console/test/run.ts or tasks.ts")
+    parser.add_argument("--from-disk", action="store_true",
+                        help="build server/console/site and use its script and styles instead of the server's copies")
     options = parser.parse_args()
     measures = options.task == "figures"
-    signal.alarm(900 if measures else 320)
+    signal.alarm(900 if measures else 600)
     for tool in ("node", "npm"):
         if shutil.which(tool) is None:
             skip(f"{tool} is not installed; run scripts/install-deps --full")
     install_packages()
     node("node_modules/typescript/bin/tsc")
-    node("build.mjs", "--check")
+    node("build.mjs", *(() if options.from_disk else ("--check",)))
     chromium = shutil.which("chromium") or shutil.which("google-chrome")
     if chromium is None:
         skip("chromium is not installed; run scripts/install-deps --full")
-    with Cluster(Binary.of(options.server), size=1 if measures else 3) as cluster:
-        screenshots = options.screenshots and os.path.abspath(options.screenshots)
-        status = use(cluster, os.path.dirname(os.path.abspath(options.server)), str(chromium), screenshots, options.task)
+    status = use(Binary.of(options.server), {
+        "chromium": str(chromium),
+        "programs": os.path.dirname(os.path.abspath(options.server)),
+        "screenshots": options.screenshots and os.path.abspath(options.screenshots),
+        "task": options.task,
+        "site": os.path.join(SOURCES, "site") if options.from_disk else "",
+    })
     if status == 0 and not measures:
         print("console: people can work with it")
     return status

@@ -1,4 +1,4 @@
-// A browser, and a cluster that jepsen-style-tests/console/run.py has started. Orders to that one are lines that begin with @, each
+// A browser, and a cluster that jepsen-style-tests/console/run.py runs. Orders to that script are lines that begin with @, each
 // answered by a line.
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
@@ -14,8 +14,10 @@ export interface Settings {
   members: string[];
   /** Where screenshots go; empty: none are taken. */
   screenshots: string;
-  /** The only task to do, as run.ts names it; empty: all. */
+  /** The only task to do, as run.ts or tasks.ts names it; empty: all. */
   task: string;
+  /** The folder from which pages get the script and the styles; empty: from the server. */
+  site: string;
 }
 
 export const settings = JSON.parse(process.argv[2] ?? "{}") as Settings;
@@ -24,10 +26,16 @@ const lines = createInterface({ input: process.stdin });
 lines.on("close", () => process.exit(1)); // whoever has started this is gone
 const answers = lines[Symbol.asyncIterator]();
 
-/** "kill 0" and "start 0" are done once this returns. */
+/** Done once this returns: "kill 0", "start 0", "pause 0", "resume 0", "cut 0 1" (the link between two members), "heal". */
 export async function order(text: string): Promise<void> {
   console.log(`@${text}`);
   await answers.next();
+}
+
+/** Replaces the cluster with an empty one, and updates `settings`. `flags` are for every member. */
+export async function newCluster({ size = 3, links = true, flags = [] as string[] } = {}): Promise<void> {
+  console.log(`@new ${JSON.stringify({ size, links, flags })}`);
+  Object.assign(settings, JSON.parse((await answers.next()).value as string));
 }
 
 /** A call of the gateway, as a program that is no browser makes it. */
@@ -79,6 +87,9 @@ export async function openPage(browser: Browser, member: number, hash: string, l
     reducedMotion: "reduce",
     locale: "en-GB",
   });
+  for (const name of settings.site ? ["console.js", "console.css"] : []) {
+    await context.route(`**/${name}*`, (route) => route.fulfill({ path: `${settings.site}/${name}` }));
+  }
   const page = await context.newPage();
   page.setDefaultTimeout(30_000); // other tests may take the processors
   page.on("pageerror", (error) => faults.push(String(error)));

@@ -13,22 +13,23 @@ const HTML = "<img src=x onerror=alert(1)>";
 const NAME = "limits";
 const SCHEMA = '{\n  "properties": {\n    "per_second": {"type": "integer", "maximum": 500}\n  }\n}';
 
-const environment = { ...process.env, ETCDCTL_ENDPOINTS: settings.members.map((url) => url.replace("http://", "")).join(",") };
+const endpoints = (): string => settings.members.map((url) => url.replace("http://", "")).join(",");
+const environment = (): NodeJS.ProcessEnv => ({ ...process.env, ETCDCTL_ENDPOINTS: endpoints() });
 const children: ChildProcess[] = [];
 
 async function ctl(...words: string[]): Promise<string> {
-  const done = await promisify(execFile)(`${settings.programs}/conclavectl`, words, { env: environment });
+  const done = await promisify(execFile)(`${settings.programs}/conclavectl`, words, { env: environment() });
   return done.stdout;
 }
 
 function start(program: string, ...words: string[]): ChildProcess {
-  const child = spawn(`${settings.programs}/${program}`, words, { env: environment, stdio: "ignore" });
+  const child = spawn(`${settings.programs}/${program}`, words, { env: environment(), stdio: "ignore" });
   children.push(child);
   return child;
 }
 
 const startReader = (instance: string): ChildProcess =>
-  start("examples/limits", environment.ETCDCTL_ENDPOINTS, instance, `${settings.folder}/cache-${instance}`);
+  start("examples/limits", endpoints(), instance, `${settings.folder}/cache-${instance}`);
 
 interface Entry {
   version: number;

@@ -1,10 +1,11 @@
 // Does by hand, so to speak, what the console is for. Started by jepsen-style-tests/console/run.py.
 import assert from "node:assert/strict";
 import type { Browser } from "playwright-core";
-import { base64, faults, firstView, openBrowser, openPage, order, post, put, settings, STRANGE_NAME } from "./browser";
+import { base64, faults, firstView, newCluster, openBrowser, openPage, order, post, put, settings, STRANGE_NAME } from "./browser";
 import { changesConfigurations } from "./config";
 import { fill, press, retried, screenshot, see } from "./doing";
 import { takeFigures } from "./figures";
+import * as tasks from "./tasks";
 import { checkUnits } from "./units";
 
 const HTML = "html/<img src=x onerror=alert(1)>";
@@ -195,26 +196,49 @@ async function takesPictures(browser: Browser): Promise<void> {
   await screenshot(phone, "phone");
 }
 
-async function timed(task: (browser: Browser) => Promise<void>, browser: Browser): Promise<void> {
+type Task = (browser: Browser) => Promise<void>;
+
+async function timed(task: Task, browser: Browser): Promise<void> {
   const begun = performance.now();
   await task(browser);
   console.log(`console: ${task.name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
+}
+
+const isWanted = (task: Task): boolean => settings.task === "" || settings.task === task.name;
+
+/** These share a cluster. The tasks of a group run at the same time; the last two change what the others need. */
+const SHARING: Task[][] = [
+  [looksAtTheCluster, editsAKey, findsKeys, seesWhoHolds],
+  [changesConfigurations],
+  [outlivesItsMember],
+  [asksForUsers],
+];
+
+async function runTasks(browser: Browser): Promise<void> {
+  const separate = Object.values<Task>(tasks).filter(isWanted);
+  if (SHARING.flat().some(isWanted)) {
+    await newCluster({ links: false });
+    await fillStore();
+    await takesPictures(browser);
+    for (const group of SHARING) await Promise.all(group.filter(isWanted).map((task) => timed(task, browser)));
+  } else {
+    assert.notEqual(separate.length, 0, `there is no task ${settings.task}`);
+  }
+  for (const task of separate) {
+    for (const context of browser.contexts()) await context.close();
+    await newCluster();
+    await timed(task, browser);
+  }
+  assert.deepEqual(faults, []);
 }
 
 async function main(): Promise<void> {
   checkUnits();
   const browser = await openBrowser();
   try {
-    if (settings.task === "figures") return await takeFigures(browser);
-    await fillStore();
-    await takesPictures(browser);
-    // The last two change what the others need.
-    const together = [looksAtTheCluster, editsAKey, findsKeys, seesWhoHolds];
-    for (const tasks of [together, [changesConfigurations], [outlivesItsMember], [asksForUsers]]) {
-      const wanted = tasks.filter((task) => settings.task === "" || settings.task === task.name);
-      await Promise.all(wanted.map((task) => timed(task, browser)));
-    }
-    assert.deepEqual(faults, []);
+    if (settings.task !== "figures") return await runTasks(browser);
+    await newCluster({ size: 1, links: false });
+    await takeFigures(browser);
   } finally {
     await browser.close();
   }

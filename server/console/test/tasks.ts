@@ -1,0 +1,3 @@
+// The tasks that each get a new cluster of three members with links. Register one with a line like
+// `export { listsLeases } from "./leases";`. A task is an async function that takes the Browser.
+export {};
