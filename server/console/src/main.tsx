@@ -7,8 +7,10 @@ import { cluster, consoleOf, nameOf, refreshCluster } from "./cluster";
 import { ClusterScreen } from "./cluster_screen";
 import { ConfigScreen } from "./config_screen";
 import { KeysScreen } from "./keys_screen";
+import { permissions, refreshPermissions } from "./permissions";
 import { QueuesScreen } from "./queues_screen";
 import { linkTo, route } from "./route";
+import { isScreenOffered, ScreenAccess } from "./screen_access";
 import { loadSettings, readOnly, settingsKnown } from "./settings";
 import { SignIn } from "./sign_in";
 import { usePolling, useStore } from "./store";
@@ -33,12 +35,16 @@ function Frame(): JSX.Element {
   const wanted = useStore(signInWanted);
   const isSilent = useStore(silentSince) !== 0;
   const caller = useStore(user);
+  const may = useStore(permissions);
   useStore(readOnly);
+  usePolling(refreshPermissions, ASK_EVERY_MS, [isSilent, caller]);
   usePolling(refreshCluster, isSilent ? ASK_SILENT_EVERY_MS : ASK_EVERY_MS, [isSilent, caller]);
   useEffect(() => {
     if (!isSilent && !settingsKnown.value) void loadSettings().catch(() => undefined);
   }, [isSilent]);
-  const shown = SCREENS[screen] ?? SCREENS["cluster"]!;
+  const shownName = Object.hasOwn(SCREENS, screen) ? screen : "cluster";
+  const shown = SCREENS[shownName]!;
+  const offered = Object.entries(SCREENS).filter(([name]) => isScreenOffered(name, may));
   useEffect(() => {
     document.title = `${shown.title} · Conclave`;
   }, [shown]);
@@ -50,7 +56,7 @@ function Frame(): JSX.Element {
           Conclave
         </a>
         <nav aria-label="Screens">
-          {Object.entries(SCREENS).map(([name, each]) => (
+          {offered.map(([name, each]) => (
             <a key={name} href={linkTo(name)} {...(each === shown ? { "aria-current": "page" } : {})}>
               {each.title}
             </a>
@@ -59,7 +65,9 @@ function Frame(): JSX.Element {
         <Caller />
       </header>
       {isSilent && <SilentMember />}
-      <main class={shown === SCREENS["keys"] && !wanted ? "whole" : ""}>{wanted ? <SignIn /> : shown.show()}</main>
+      <main class={shownName === "keys" && !wanted && isScreenOffered("keys", may) ? "whole" : ""}>
+        {wanted ? <SignIn /> : <ScreenAccess screen={shownName}>{shown.show()}</ScreenAccess>}
+      </main>
     </>
   );
 }
@@ -113,6 +121,6 @@ function SilentMember(): JSX.Element {
 }
 
 // To paint a frame without them takes longer than the first answers do, unless the member is far away or busy.
-const answers = Promise.allSettled([refreshCluster(), loadSettings()]);
+const answers = Promise.allSettled([refreshCluster(), refreshPermissions(), loadSettings()]);
 const patience = new Promise((done) => window.setTimeout(done, ANSWERS_MS));
 void Promise.race([answers, patience]).then(() => render(<Frame />, document.body));

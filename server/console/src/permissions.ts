@@ -1,0 +1,93 @@
+// The permissions of the signed-in user, so that screens offer only the actions that can succeed. The member still authorizes every call.
+import { call, Refused, user } from "./api";
+import type { User } from "./api";
+import { fromBase64 } from "./bytes";
+import type { KeyRange } from "./key_ranges";
+import { ALL_KEYS, covers, intersect, merge, singleKey } from "./key_ranges";
+import type { Permission } from "./messages";
+import { readOnly } from "./settings";
+import { Store, useStore } from "./store";
+
+export class Permissions {
+  constructor(
+    /** True if the user has the role root, or authentication is disabled. */
+    readonly isRoot: boolean,
+    readonly readable: KeyRange[],
+    readonly writable: KeyRange[],
+  ) {}
+
+  /** True if the console may change members, alarms, users and roles: the user is root, and the console is not read-only. */
+  get canAdminister(): boolean {
+    return this.isRoot && !readOnly.value;
+  }
+
+  canRead(range: KeyRange): boolean {
+    return covers(this.readable, range);
+  }
+
+  /** Always returns false in a read-only console. */
+  canWrite(range: KeyRange): boolean {
+    return !readOnly.value && covers(this.writable, range);
+  }
+
+  /** Returns the parts of the range that the user may read, in order. The member rejects a request that includes any other key. */
+  readableIn(range: KeyRange): KeyRange[] {
+    return intersect(this.readable, range);
+  }
+
+  /** Returns the parts of the range that the user may write, in order. There are none in a read-only console. */
+  writableIn(range: KeyRange): KeyRange[] {
+    return readOnly.value ? [] : intersect(this.writable, range);
+  }
+}
+
+const EVERYTHING = new Permissions(true, [ALL_KEYS], [ALL_KEYS]);
+const NOTHING = new Permissions(false, [], []);
+
+/** null until they have been read for the current user. The object is replaced only when users or roles change. */
+export const permissions = new Store<Permissions | null>(null);
+
+/** The revision of the auth store that `permissions` was read at. */
+let authRevision = "";
+
+user.subscribe(() => {
+  authRevision = "";
+  permissions.set(null);
+});
+
+/** Returns the current permissions, and renders the component again when they change. Nothing is permitted until they are known. */
+export function usePermissions(): Permissions {
+  useStore(readOnly);
+  return useStore(permissions) ?? NOTHING;
+}
+
+export function rangeOfPermission({ key, range_end }: Permission): KeyRange {
+  return range_end ? { from: fromBase64(key) || "\0", end: fromBase64(range_end) } : singleKey(fromBase64(key));
+}
+
+async function readPermissions({ name }: User): Promise<Permissions> {
+  const { roles = [] } = await call<{ roles?: string[] }>("auth/user/get", { name });
+  if (roles.includes("root")) return EVERYTHING;
+  const answers = await Promise.all(roles.map((role) => call<{ perm?: Permission[] }>("auth/role/get", { role })));
+  const granted = answers.flatMap((answer) => answer.perm ?? []);
+  const readable = granted.filter(({ permType }) => permType !== "WRITE").map(rangeOfPermission);
+  const writable = granted.filter(({ permType }) => permType !== undefined).map(rangeOfPermission);
+  return new Permissions(false, merge(readable), merge(writable));
+}
+
+/** Reads the permissions again if users or roles have changed. The member answers from its own state, so this needs no quorum. */
+export async function refreshPermissions(): Promise<void> {
+  const caller = user.value;
+  try {
+    const status = await call<{ enabled?: boolean; authRevision?: string }>("auth/status");
+    const revision = `${status.enabled} ${status.authRevision}`;
+    if (revision === authRevision) return;
+    const now = !status.enabled ? EVERYTHING : caller === null ? NOTHING : await readPermissions(caller);
+    if (user.value !== caller) return;
+    authRevision = revision;
+    if (JSON.stringify(now) !== JSON.stringify(permissions.value)) permissions.set(now);
+  } catch (error) {
+    // Learners and quarantined members reject these calls. Offer everything there, and show the member's errors.
+    if (error instanceof Refused && user.value === caller && permissions.value === null) permissions.set(EVERYTHING);
+  }
+}
