@@ -86,6 +86,7 @@ conclave_script_test(cluster_faults LABELS e2e ci
 conclave_script_test(bench_smoke LABELS e2e ci load
   COMMAND cluster/old_kernel.py ${CONCLAVE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke.py ${server} ${bench})
 conclave_script_test(chaos LABELS e2e ci load COMMAND chaos/whole_test.py --programs $<TARGET_FILE_DIR:conclave>)
+conclave_script_test(chaos_server_flags LABELS e2e ci COMMAND chaos/server_flags_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_clients LABELS e2e ci load
   COMMAND chaos/clients/run_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)
 conclave_scenario_test(damage LABELS ci SCENARIO damage --alone)

@@ -62,6 +62,8 @@ def parser() -> argparse.ArgumentParser:
                              "options of their own: --scenario NAME --help")
         command.add_argument("--recovery-max", metavar="TIME", help="how long service may take to return (default: 2s)")
     run.add_argument("--endpoints", help="a cluster that runs on this machine, instead of --server; it gets load, no faults")
+    run.add_argument("--flag", dest="flags", action="append", metavar="FLAG",
+                     help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated")
     run.add_argument("--workload", help="what clients do, by comma (default: everything; beside programs of yours: nothing)")
     run.add_argument("--rate", type=int, help="operations a second of all clients (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="faults of a file, or as text, instead of a seed's")
@@ -170,6 +172,9 @@ def main(words: Sequence[str] | None = None) -> int:
     """Returns the exit status."""
     try:
         return do(sys.argv[1:] if words is None else words)
+    except MemberFailed as error:  # its text ends with lines of the server's log
+        print("conclave-chaos: " + "\n  ".join(map(plain, str(error).splitlines())), file=sys.stderr)
+        return TROUBLE
     except EXPECTED as error:
         print(f"conclave-chaos: {plain(str(error))}", file=sys.stderr)
         return TROUBLE

@@ -40,6 +40,7 @@ class Plan:
     scenario: Scenario | None = None
     keep: bool = False
     upgrade_to: Binary | None = None
+    flags: tuple[str, ...] = ()  # for every server
 
     @property
     def versions(self) -> tuple[Binary, ...]:
@@ -53,7 +54,7 @@ class Plan:
     def target(self) -> contextlib.AbstractContextManager[Target]:
         if self.server is None:
             return running(self.endpoints)
-        return started(self.server, self.members, self.keep)
+        return started(self.server, self.members, self.keep, self.flags)
 
 
 def processor_waits_s() -> float:

@@ -48,7 +48,7 @@ class Scenario:
         return max((wanted.within for wanted in self.properties), default=0.0)
 
 
-SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max")
+SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags")
 
 
 def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...]) -> dict[str, Any]:

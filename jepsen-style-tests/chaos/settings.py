@@ -19,6 +19,7 @@ from chaos.kinds import KINDS, Kind
 from chaos.run import Plan
 from chaos.scenario import Scenario, load
 from chaos.schedule import LEAD_IN_S, SHORTEST_S, Schedule, draw
+from chaos.server_flags import server_flags
 from chaos.target import Refused
 from chaos.times import seconds_of, text_of
 
@@ -54,6 +55,9 @@ class Settings:
         self.seed = int(self._get("seed", random.SystemRandom().randrange(1, 1_000_000)))
         self.recovery_max_s = seconds_of(self._get("recovery-max", "2s"))
         self.rate = int(self._get("rate", 1000))
+        self.flags = server_flags(self._get("flags", []))
+        if self.server is None and self.flags:
+            raise Refused("cannot pass server flags with --endpoints: that cluster is already running")
         if not 1 <= self.members <= MEMBERS_MAX:
             raise Refused(f"--members {self.members} (expected 1 to {MEMBERS_MAX})")
         if self.server is None and arguments.server:
@@ -152,7 +156,8 @@ class Settings:
         who = f"{self.members} members of {self.server.kind}" if self.server is not None else f"the cluster at {endpoints[0]}"
         what = f"{self.scenario.title}: " if self.scenario is not None else ""
         return Plan(what + who, self.server, tuple(endpoints), self.members, clients, tuple(workloads),
-                    self.seed, self.rate, self.recovery_max_s, self.scenario, self._arguments.keep, self.upgrade_to)
+                    self.seed, self.rate, self.recovery_max_s, self.scenario, self._arguments.keep, self.upgrade_to,
+                    flags=self.flags)
 
     def command(self, plan: Plan, schedule: Schedule | None = None) -> str:
         """Repeats the run: by its seed, or with this schedule."""
@@ -161,6 +166,7 @@ class Settings:
         if self.server is not None:
             words += ["--members", str(self.members)]
         words += ["--upgrade-to", self._arguments.upgrade_to] if self.upgrade_to is not None else []
+        words += [f"--flag={flag}" for flag in self.flags]
         words += ["--scenario", self.scenario.path] if self.scenario is not None else []
         if schedule is not None:
             words += ["--schedule", schedule.to_text()]

@@ -58,10 +58,10 @@ def lift_alarms(addresses: Sequence[str]) -> None:
 
 
 @contextlib.contextmanager
-def started(binary: Binary, size: int, keep: bool) -> Iterator[Target]:
+def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = ()) -> Iterator[Target]:
     """Members of our own, all of whose links can be broken; they are gone afterwards."""
     failure: BaseException | None = None
-    with Cluster(binary, size, keep=keep, links=True) as cluster:
+    with Cluster(binary, size, keep=keep, flags=flags, links=True) as cluster:
         target = Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
                         cluster.directory, cluster.environment, cluster.members, cluster.faults)
         try:
