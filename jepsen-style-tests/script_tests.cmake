@@ -37,7 +37,7 @@ foreach(topic IN ITEMS normalise duplicate_keys random_replies)
 endforeach()
 conclave_script_test(crash_gaps_test LABELS unit COMMAND crash/gaps_test.py)
 conclave_script_test(bench_judge_test LABELS unit COMMAND bench/judge_test.py)
-foreach(topic IN ITEMS schedule nemesis judging run trial report)
+foreach(topic IN ITEMS schedule nemesis judging run trial report overload)
   conclave_script_test(chaos_${topic}_test LABELS unit COMMAND chaos/${topic}_test.py)
 endforeach()
 

@@ -230,7 +230,7 @@ def run(trial: Trial) -> None:
               f"p99 {ratio:.2f} times as long")
     if asked.strict:
         wrong += [] if ratio <= RATIO_MAX else [f"p99 is {ratio:.2f} times the quiet one: expected at most {RATIO_MAX}"]
-        trial.check(f"p99 is at most {RATIO_MAX} times the quiet one", ratio <= RATIO_MAX, f"{ratio:.2f} times", during["puts"], "puts")
+        trial.check(f"p99 is at most {RATIO_MAX} times the quiet one", ratio <= RATIO_MAX, f"{ratio:.2f} times", during["puts"], "puts", latency=True)
     if asked.json:
         print(json.dumps(dataclasses.asdict(transfer) | {
             "before": before, "during": during, "load": load, "wrong": wrong, "well": trial.is_well()}))

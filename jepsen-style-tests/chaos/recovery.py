@@ -3,6 +3,8 @@
 import dataclasses
 from typing import Any, Sequence
 
+from chaos.overload import AMPLE_S
+
 
 @dataclasses.dataclass
 class _Heal:
@@ -47,7 +49,7 @@ class Recoveries:
 
     def property(self) -> dict[str, Any]:
         """The verdict. A calm that was too short to tell does not count."""
-        late, judged, worst_s = [], 0, 0.0
+        late, misses, judged, worst_s, is_outage = [], [], 0, 0.0, False
         for heal in self._heals:
             for workload in self._workloads:
                 served_s = heal.served.get(workload)
@@ -59,7 +61,10 @@ class Recoveries:
                 if took_s > self._within_s or served_s is None:
                     what = f"after {took_s:.2f} s" if served_s is not None else f"not within {took_s:.2f} s"
                     late.append(f"{workload}: {what}, healed at {heal.at_s:.1f} s")
-        explanation = "; ".join(late) if late else f"{worst_s:.2f} s at most" if judged else "no heal was followed by enough calm"
+                    misses.append({"from_s": round(heal.at_s, 3), "to_s": round(heal.at_s + took_s, 3)})
+                    is_outage |= served_s is None and took_s >= AMPLE_S
+        explanation = "; ".join(late) if late else f"{worst_s:.2f} s at most" if judged else f"no heal was followed by {self._within_s:g} s without faults"
+        missed = {"at_s": round(misses[0]["from_s"] + self._within_s, 3), "misses": misses, "latency": not is_outage} if misses else {}
         return {"name": f"service returns within {self._within_s:g} s of the last heal",
                 "verdict": "FAIL" if late else "PASS" if judged else "UNKNOWN",
-                "explanation": explanation, "checked": judged, "unit": "returns of a workload"}
+                "explanation": explanation, "checked": judged, "unit": "recoveries", **missed}

@@ -12,6 +12,7 @@ from chaos.load import LOOK_EVERY_S, Load, compared
 from chaos.display import Display
 from chaos.leaders import LeaderWatch
 from chaos.nemesis import Nemesis
+from chaos.overload import Overload
 from chaos.recovery import Recoveries
 from chaos.scenario import Scenario
 from chaos.schedule import Schedule
@@ -20,7 +21,6 @@ from chaos.target import Target, lift_alarms, running, started
 from chaos.times import text_of
 
 ENDS = "members end only by faults"
-BUSY_SHARE = 0.8
 WORST_FIRST = ("FAIL", "INVALID", "UNKNOWN", "PASS")
 
 
@@ -57,15 +57,6 @@ class Plan:
         return started(self.server, self.members, self.keep, self.flags)
 
 
-def processor_waits_s() -> float:
-    """For how long, since the machine started, some process has waited for a processor; 0 where the kernel does not tell."""
-    try:
-        with open("/proc/pressure/cpu", encoding="utf-8") as pressure:
-            return int(pressure.readline().rpartition("total=")[2]) / 1e6
-    except (OSError, ValueError):
-        return 0.0
-
-
 def last_words(member: Member) -> str:
     """How a member ended, and the end of its log."""
     return f"{member.name} ended with status {member.exit_status}: {member.log_tail()[-1000:]}"
@@ -84,7 +75,7 @@ class Run:
         self._schedule = schedule
         self._display = display
         self._began = time.monotonic()
-        self._waits_before_s = processor_waits_s()
+        self._overload = Overload()
         self._load: Load | None = None
         self._recoveries = Recoveries(plan.workloads, plan.recovery_max_s)
         self._calms: list[list[float]] = []
@@ -102,7 +93,8 @@ class Run:
             if self._plan.workloads:
                 self._load = stack.enter_context(Load(self._plan.clients, self._target.endpoints, self._plan.workloads, self._plan.seed,
                                                       self._plan.rate, self._recoveries))
-            self._began, self._waits_before_s = time.monotonic(), processor_waits_s()
+            self._began = time.monotonic()
+            stack.enter_context(self._overload.recording(self._clock))
             if self._load is not None:
                 self._load.began = self._began
             self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock))
@@ -121,6 +113,7 @@ class Run:
             if len(self._target.addresses) > 1:
                 properties.append(compared(self._plan.clients, dict(zip(self._target.addresses, self._target.endpoints, strict=True))))
             leaders = self._leaders.spans()
+        properties = [self._overload.applied(one) for one in properties]
         verdict = worst([one["verdict"] for one in (*verdicts, *properties)])
         judged = {one["workload"] for one in verdicts}
         if verdict == "PASS" and (judged < set(self._plan.workloads) or bool(self._schedule.faults) > bool(self._nemesis.records)):
@@ -131,7 +124,7 @@ class Run:
             "server": {"kind": self._plan.server.kind if self._plan.server else "running", "version": version},
             "members": list(self._target.addresses), "verdict": verdict, "clients": self._load.seconds if self._load is not None else [], "leaders": leaders,
             "faults": self._nemesis.records, "recoveries": self._recoveries.records(), "verdicts": verdicts,
-            "properties": properties, "reduced": None,
+            "properties": properties, "reduced": None, "cpu_waits": self._overload.samples,
         }
 
     # ---- What the nemesis tells. ----
@@ -174,8 +167,10 @@ class Run:
         """Until the last heal can be judged."""
         if not self._calms:
             return
-        latest_s = self._calms[-1][0] + self._plan.rest_s - 1.0 + LOOK_EVERY_S
-        while self._clock() < latest_s and (self._recoveries.waits or not self._service.is_settled(self._calms[-1][0])):
+        healed_s = self._calms[-1][0]
+        latest_s = healed_s + self._plan.rest_s - 1.0 + LOOK_EVERY_S
+        while ((self._clock() < latest_s or self._overload.extends_wait(healed_s, self._clock()))
+               and (self._recoveries.waits or not self._service.is_settled(healed_s))):
             self._until(self._clock() + 0.05)
 
     def _judge_load(self) -> list[dict[str, Any]]:
@@ -213,11 +208,7 @@ class Run:
         found = []
         self._recoveries.broken(seconds)
         if self._calms and self._plan.workloads:
-            returns = self._recoveries.property()
-            share = (processor_waits_s() - self._waits_before_s) / seconds
-            if returns["verdict"] == "FAIL" and share > BUSY_SHARE:
-                returns["explanation"] += f"; the machine was busy: something waited for a processor {share:.0%} of the time"
-            found.append(returns)
+            found.append(self._recoveries.property())
         if self._target.members:
             found.append({"name": ENDS, "verdict": "FAIL" if self._ended else "PASS",
                           "explanation": "\n".join(self._ended.values()), "checked": len(self._target.members), "unit": "members"})

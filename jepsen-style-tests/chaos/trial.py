@@ -24,6 +24,7 @@ from chaos.kinds import KINDS
 from chaos.leaders import LeaderWatch
 from chaos.load import LOOK_EVERY_S, Load, compared
 from chaos.nemesis import Nemesis
+from chaos.overload import Overload
 from chaos.programs import Program
 from chaos.recovery import Recoveries
 from chaos.run import ENDS, last_words, worst
@@ -61,6 +62,7 @@ class Trial:
         self._copies: list[Program] = []  # of its programs
         self._calms: list[list[float]] = []  # from a heal to the next fault, while there is a service
         self._recoveries = Recoveries((), 0)
+        self._overload = Overload()
         self._members: dict[str, None] = {}  # the names of all that there were, in order
         self._version = "unknown"
         self._leaders: list[dict[str, Any]] = []
@@ -87,7 +89,7 @@ class Trial:
     @contextlib.contextmanager
     def watched(self, cluster: AnyCluster) -> Iterator[AnyCluster]:
         """The same for a cluster of another kind."""
-        with cluster:
+        with cluster, self._overload.recording(self.clock):
             addresses = {member.name: member.client_address for member in cluster.members}
             self._meet(addresses)
             leaders = LeaderWatch(addresses, self.clock)
@@ -126,8 +128,8 @@ class Trial:
             self._load = load
             try:
                 yield
-                deadline = time.monotonic() + returns_within_s
-                while self._recoveries.waits and time.monotonic() < deadline:
+                latest_s = self.clock() + returns_within_s
+                while self._recoveries.waits and self._may_wait(latest_s):
                     load.hear(LOOK_EVERY_S)
                 self._recoveries.broken(self.clock())
                 load.finish()
@@ -184,7 +186,7 @@ class Trial:
             try:
                 yield
                 latest_s = self._calms[-1][0] + max((one.within for one in wanted), default=0.0) if self._calms else 0.0
-                while self.clock() < latest_s and not service.is_settled(self._calms[-1][0]):
+                while self._may_wait(latest_s) and not service.is_settled(self._calms[-1][0]):
                     self.wait(LOOK_EVERY_S)
             finally:
                 self._service = None
@@ -205,10 +207,13 @@ class Trial:
 
     # ---- Verdicts. ----
 
-    def check(self, name: str, held: bool, explanation: str = "", checked: int = 1, unit: str = "times") -> bool:
-        """A promise, whether it was kept, and how much was looked at: after nothing, nobody knows. Returns `held`."""
+    def check(self, name: str, held: bool, explanation: str = "", checked: int = 1, unit: str = "times", *,
+              latency: bool = False, at_s: float | None = None) -> bool:
+        """Records a verdict, and returns `held`. A check that covered nothing (`checked` is 0) is UNKNOWN. With `latency` the check is
+        a time limit, and a miss on an overloaded machine is UNKNOWN too. `at_s` is the time of the violation, from `clock()`."""
         verdict = "FAIL" if not held else "PASS" if checked > 0 else "UNKNOWN"
-        self._checks.append({"name": name, "verdict": verdict, "explanation": explanation, "checked": checked, "unit": unit})
+        self._checks.append({"name": name, "verdict": verdict, "explanation": explanation, "checked": checked, "unit": unit,
+                             **({"latency": True} if latency and not held else {}), **({} if at_s is None else {"at_s": at_s})})
         return held
 
     def compare(self, members: Mapping[str, str]) -> None:
@@ -225,7 +230,7 @@ class Trial:
         return self._verdict() == "PASS"
 
     def _verdict(self) -> str:
-        return worst([one["verdict"] for one in (*self._verdicts, *self._checks)])
+        return worst([one["verdict"] for one in (*self._verdicts, *map(self._overload.applied, self._checks))])
 
     def failed(self, failure: BaseException) -> None:
         """Something did not come about, which ended the scenario."""
@@ -238,7 +243,8 @@ class Trial:
             "seed": self.seed, "command": "", "server": {"kind": self.server.kind, "version": self._version}, "members": list(self._members),
             "verdict": self._verdict(), "clients": self._seconds, "leaders": self._leaders,
             "faults": sorted(self._faults, key=lambda fault: float(fault["from_s"])), "recoveries": self._returns,
-            "verdicts": self._verdicts, "properties": self._checks, "reduced": None,
+            "verdicts": self._verdicts, "properties": list(map(self._overload.applied, self._checks)), "reduced": None,
+            "cpu_waits": self._overload.samples,
         }
 
     def clock(self) -> float:
@@ -263,6 +269,10 @@ class Trial:
         self._recoveries.healed(self.clock())
         if self._load is not None:
             self._load.healed()
+
+    def _may_wait(self, latest_s: float) -> bool:
+        """Returns true while a service still has time to recover from the last heal."""
+        return self.clock() < latest_s or (bool(self._calms) and self._overload.extends_wait(self._calms[-1][0], self.clock()))
 
     def _end_calm(self) -> None:
         if self._calms and self._calms[-1][1] == float("inf"):

@@ -265,7 +265,7 @@ def frozen(trial: Trial, cluster: VolumeCluster, test: DiskTest) -> None:
     print(f"frozen: gap median {statistics.median(gaps) * 1000:.0f} ms, worst {max(gaps) * 1000:.0f} ms "
           f"over {rounds} rounds; {lease.lost or 'the lease lives'}")
     trial.check(f"writes go on within {GAP_MAX_S} s beside a leader with a frozen disk", max(gaps) <= GAP_MAX_S, f"{max(gaps):.2f} s at most",
-                rounds, "frozen disks")
+                rounds, "frozen disks", latency=True)
     trial.check("a lease that is kept alive never ends", not lease.lost, lease.lost, rounds, "frozen disks")
 
 

@@ -29,4 +29,4 @@ def run(trial: Trial) -> None:
             assert old is not None
             with trial.fault(kind, old):
                 took_s.append(seconds_without(cluster, old))
-    trial.check("there is soon another leader", max(took_s) < trial.options.within, f"{max(took_s):.2f} s at most", len(took_s), "faults")
+    trial.check("there is soon another leader", max(took_s) < trial.options.within, f"{max(took_s):.2f} s at most", len(took_s), "faults", latency=True)
