@@ -20,7 +20,7 @@ FOLLOWERS = tuple(f"follower{number}" for number in range(1, 10))
 @dataclasses.dataclass(frozen=True)
 class Hit:
     """A fault as it happens: the members it hits and everybody else, and the kit's switches for them; or programs of the
-    user's, which need none."""
+    user's."""
 
     faults: Faults | None
     targets: Sequence[Any]
@@ -103,6 +103,20 @@ def _programs(method: str) -> Action:
     return act
 
 
+def _program_links(switch: str, begins: bool) -> Action:
+    """Returns the action that begins or ends a fault between the targets, which are programs, and all members."""
+    def act(hit: Hit) -> None:
+        for target in hit.targets:
+            _switch(hit, switch, target, begins)
+    return act
+
+
+def _program_link_kind(name: str, does: str, tells: str) -> Kind:
+    switch = name.replace("-", "_")
+    return Kind(name, does, lambda hit: tells.format(hit.names), _program_links(switch, True), _program_links(switch, False),
+                needs=switch, hits="program")
+
+
 def _cut(hit: Hit) -> None:
     first, second = hit.targets
     _switch(hit, "cut", first, second, one_way=hit.one_way)
@@ -158,6 +172,10 @@ KINDS = {kind.name: kind for kind in (
          _each("cut_clients"), needs="cut_clients"),
     Kind("delay-clients", "clients reach a member late", lambda hit: f"clients reach {hit.names} {hit.amount:g} ms late",
          _each_by("delay_clients"), needs="delay_clients", amounts=(10, 50, 200)),
+    Kind("reset", "a member's connections with peers and clients are reset, once", lambda hit: f"connections of {hit.names} reset",
+         _each("reset"), needs="reset"),
+    Kind("lose-answers", "a member executes requests, but its answers are lost", lambda hit: f"answers of {hit.names} lost",
+         _each("lose_answers"), needs="lose_answers"),
     Kind("slow-disk", "syncs of a member take long", lambda hit: f"disk of {hit.names} {hit.amount:g} ms late",
          _each_by("slow_disk"), needs="slow_disk", amounts=(20, 100, 500)),
     Kind("full-disk", "a member's disk has no space", lambda hit: f"disk of {hit.names} full",
@@ -174,4 +192,8 @@ KINDS = {kind.name: kind for kind in (
          _programs("kill"), _programs("start"), hits="program"),
     Kind("pause-program", "one of your programs stands still", lambda hit: f"{hit.names} paused",
          _programs("pause"), _programs("resume"), hits="program"),
+    _program_link_kind("cut-program", "one of your programs is cut off from all members", "{} cut off from the store"),
+    _program_link_kind("disconnect-program", "the connections of one of your programs are reset, new ones too", "{} disconnected"),
+    _program_link_kind("lose-program-answers", "requests of one of your programs are executed, but the answers are lost",
+                       "answers to {} lost"),
 )}

@@ -152,9 +152,10 @@ class Nemesis:
             self._close(number)
 
     def _close(self, number: int) -> None:
-        record = self._in_force.pop(number).record
-        record["to_s"] = round(self._clock(), 3)
-        self._down.difference_update(record["members"])
+        happening = self._in_force.pop(number)
+        happening.record["to_s"] = round(self._clock(), 3)
+        if happening.kind.name in _NEED_RUNNING:
+            self._down.difference_update(happening.record["members"])
 
     def _heal_all(self) -> None:
         for happening in self._in_force.values():

@@ -28,6 +28,7 @@ class Program:
         self._clock = clock
         self._process: subprocess.Popen[str] | None = None
         self._reader: threading.Thread | None = None
+        self.on_start: Callable[[int], None] | None = None  # see cluster.links.ClientProgram
         self.lines: collections.deque[tuple[float, str]] = collections.deque(maxlen=LINES_MAX)
 
     @property
@@ -42,10 +43,14 @@ class Program:
         if self.is_running():
             return
         self._finish_reading()
+        if self.on_start is not None:
+            self.on_start(0)
         with open(self._log_path, "ab") as log:
             self._process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "--", *self._command], env=os.environ | self._environment, text=True,
                 errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
+        if self.on_start is not None:
+            self.on_start(self.pid)
         self._reader = threading.Thread(target=self._read, args=(self._process,), daemon=True)
         self._reader.start()
 

@@ -87,7 +87,9 @@ class Settings:
     def _why_not(self, kind: Kind) -> str | None:
         """The reason why this run cannot have faults of the kind; None if it can."""
         if kind.hits == "program":
-            return None if self.program_names else "there are no programs of yours"
+            if not self.program_names:
+                return "there are no programs of yours"
+            return "others run this cluster, so no relay stands before it" if kind.needs and self.server is None else None
         if self.server is None:
             return "others run this cluster, so its members are left alone"
         if self.members < kind.members_min:
@@ -113,7 +115,7 @@ class Settings:
                 usable.append(name)
             elif asked is not None:
                 raise Refused(f"no {name}: {reason}")
-            elif KINDS[name].hits != "program" and not KINDS[name].needs_version:
+            elif (KINDS[name].hits != "program" or self.program_names) and not KINDS[name].needs_version:
                 left_out.setdefault(reason, []).append(name)
         for reason, without in left_out.items():
             print(f"without {', '.join(without)}: {reason}", file=sys.stderr)

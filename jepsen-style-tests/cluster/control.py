@@ -79,6 +79,8 @@ COMMANDS = {
                         Field("permille", int, "SHARE", parse_permille)),
     "cut_clients": _about_member("clients do not reach the member, nor it them", Faults.cut_clients),
     "delay_clients": _about_member("requests and answers take that much longer, each", Faults.delay_clients, MS),
+    "reset": _about_member("resets its connections with peers and clients, once", Faults.reset),
+    "lose_answers": _about_member("it executes requests, but answers are lost and connections then reset", Faults.lose_answers),
     "slow_disk": _about_member("each sync of its disk takes that much longer", Faults.slow_disk, MS),
     "full_disk": _about_member("its disk has no byte left", Faults.full_disk),
     "fail_disk": _about_member("each write and sync fails", Faults.fail_disk),

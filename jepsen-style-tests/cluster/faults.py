@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from cluster import interceptor
 from cluster.binary import Binary
-from cluster.links import CLIENTS, RELAY, Links
+from cluster.links import CLIENTS, RELAY, ClientProgram, Links
 from cluster.member import Member
 from cluster.preload import LIBRARY, Preload
 from cluster.programs import find_beside
@@ -16,7 +16,8 @@ from cluster.waiting import HANG_LIMIT_S, wait_until
 
 ENDS_WITHIN_S = 0.5  # after an error of its disk
 
-LINK_FAULTS = ("cut", "delay", "slow", "lose", "cut_clients", "delay_clients")
+LINK_FAULTS = ("cut", "delay", "slow", "lose", "cut_clients", "delay_clients", "reset", "lose_answers",
+               "cut_program", "disconnect_program", "lose_program_answers")
 DISK_FAULTS = ("slow_disk", "full_disk", "fail_disk")
 CLOCK_FAULTS = ("set_clock",)
 RATES = (0.1, 10.0)
@@ -123,11 +124,41 @@ class Faults:
         """Requests and answers take that much longer, each."""
         self._change("delay_clients", CLIENTS, member.name, False, f"takes {ms} ms", delay_ms=ms)
 
-    def _change(self, fault: str, a: str, b: str, one_way: bool, how: str, **faults: int | bool) -> None:
+    def reset(self, member: Member) -> None:
+        """Resets the member's present connections with peers and clients, once. New connections succeed."""
+        self._relay("reset").reset(member.name)
+
+    def lose_answers(self, member: Member) -> None:
+        """The member executes the requests of clients, but each answer is discarded and its connection is then reset."""
+        self._change("lose_answers", member.name, CLIENTS, True, "loses answers", loses_answers=True)
+
+    def cut_program(self, program: ClientProgram, begins: bool = True) -> None:
+        """Cuts the program off from all members. Its connections stay open and silent, and deliver their data when the fault ends.
+        Like the other faults of programs, it outlasts restarts of the program, and `begins=False` ends it."""
+        self._change_program("cut_program", program, begins, "is cut off", "cut")
+
+    def disconnect_program(self, program: ClientProgram, begins: bool = True) -> None:
+        """Resets the program's connections, and each new one."""
+        self._change_program("disconnect_program", program, begins, "is disconnected", "disconnected")
+
+    def lose_program_answers(self, program: ClientProgram, begins: bool = True) -> None:
+        """Members execute the program's requests, but each answer is discarded and its connection is then reset."""
+        self._change_program("lose_program_answers", program, begins, "gets no answers", "loses_answers")
+
+    def _change_program(self, fault: str, program: ClientProgram, begins: bool, how: str, switch: str) -> None:
+        if self._relay(fault).change_program(program, switch, begins):
+            self._in_force[fault, program.name] = f"{program.name} {how}"
+        else:
+            self._in_force.pop((fault, program.name), None)
+
+    def _relay(self, fault: str) -> Links:
         self._must_have(fault)
         assert self._links is not None, "the cluster does not run"
+        return self._links
+
+    def _change(self, fault: str, a: str, b: str, one_way: bool, how: str, **faults: int | bool) -> None:
         for source, target in ((a, b),) if one_way else ((a, b), (b, a)):
-            self._links.change(source, target, **faults)
+            self._relay(fault).change(source, target, **faults)
             self._in_force[*faults, source, target] = f"{source} -> {target} {how}"
 
     # ---- Disks and clocks. They stay as they are when the member is killed and started again. ----

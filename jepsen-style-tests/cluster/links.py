@@ -1,9 +1,12 @@
 """The links of a cluster: the program conclave-links stands between its members, and between them and their clients."""
 
+import collections
 import functools
 import json
 import subprocess
 import threading
+from collections.abc import Callable
+from typing import Protocol
 
 from cluster.member import Member
 
@@ -11,11 +14,24 @@ RELAY = "conclave-links"
 CLIENTS = "clients"  # the other end of links to client ports
 
 
+class ClientProgram(Protocol):
+    """A client that leads a session, whose processes all count as the program. At each start it calls `on_start`, if that is set:
+    with 0 before the process exists, and then with its pid."""
+
+    name: str
+    on_start: Callable[[int], None] | None
+
+    @property
+    def pid(self) -> int:
+        """The pid of its latest process."""
+
+
 class Links:
     """The running relay. It ends with this process, however that ends. Any thread may change links."""
 
     def __init__(self, program: str, log_path: str):
         self._turn = threading.Lock()  # of one command and its answer
+        self._program_faults: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
         with open(log_path, "ab") as log:
             self._process = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "--", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
@@ -49,11 +65,29 @@ class Links:
         self._tell({"do": "process", "member": member, "pid": pid})
 
     def change(self, source: str, target: str, **faults: int | bool) -> None:
-        """Of the way from one end to the other: cut, delay_ms, bytes_per_s, lost_permille. The rest stays as it is."""
+        """Of the way from one end to the other: cut, delay_ms, bytes_per_s, lost_permille, loses_answers. The rest stays as it is."""
         self._tell({"do": "link", "from": source, "to": target} | faults)
 
+    def change_program(self, program: ClientProgram, fault: str, begins: bool) -> bool:
+        """Begins or ends a fault of a program: cut, disconnected or loses_answers. Faults that overlap are counted. Returns true if
+        the fault is in force afterwards."""
+        faults = self._program_faults[program.name]
+        faults[fault] = max(0, faults[fault] + (1 if begins else -1))
+        program.on_start = functools.partial(self._set_session, program.name)
+        self._set_session(program.name, program.pid)
+        return faults[fault] > 0
+
+    def _set_session(self, program: str, session: int) -> None:
+        faults = {fault: count > 0 for fault, count in self._program_faults[program].items()}
+        self._tell({"do": "program", "name": program, "session": session} | faults)
+
+    def reset(self, member: str) -> None:
+        """Resets the member's present connections."""
+        self._tell({"do": "reset", "member": member})
+
     def heal(self) -> None:
-        """Makes all links whole."""
+        """Makes all links whole, and ends the faults of programs."""
+        self._program_faults.clear()
         self._tell({"do": "heal"})
 
     def close(self) -> None:

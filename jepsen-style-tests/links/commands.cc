@@ -35,6 +35,7 @@ absl::Status Change(const json& command, Relay* relay) {
   faults.cut = command.value("cut", faults.cut);
   faults.bytes_per_s = command.value("bytes_per_s", faults.bytes_per_s);
   faults.lost_permille = command.value("lost_permille", faults.lost_permille);
+  faults.loses_answers = command.value("loses_answers", faults.loses_answers);
   if (delay_ms < 0 || delay_ms > kDelayMsMax) {
     return absl::InvalidArgumentError(fmt::format("a delay has 0 to {} ms", kDelayMsMax));
   }
@@ -49,6 +50,13 @@ absl::Status Run(const json& command, Relay* relay) {
   if (what == "link") return Change(command, relay);
   if (what == "process") {
     relay->SetProcess(command.at("member"), command.at("pid"));
+  } else if (what == "program") {
+    relay->SetProgram(command.at("name"), command.at("session"),
+                      {.cut = command.value("cut", false),
+                       .disconnected = command.value("disconnected", false),
+                       .loses_answers = command.value("loses_answers", false)});
+  } else if (what == "reset") {
+    relay->Reset(command.at("member"));
   } else if (what == "heal") {
     relay->Heal();
   } else {

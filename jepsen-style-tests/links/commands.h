@@ -6,7 +6,11 @@
 // {"do":"process","member":"m0","pid":12}
 //     that is the member from now on
 // {"do":"link","from":"m0","to":"m1","cut":true}
-//     also "delay_ms", "bytes_per_s" and "lost_permille"; what is left out stays as it is
+//     also "delay_ms", "bytes_per_s", "lost_permille" and, towards "clients", "loses_answers";
+//     what is left out stays as it is
+// {"do":"program","name":"worker-1","session":34,"cut":true}
+//     also "disconnected" and "loses_answers"; what is left out is false. See Relay::SetProgram
+// {"do":"reset","member":"m0"}
 // {"do":"heal"}
 #pragma once
 

@@ -4,19 +4,24 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 namespace conclave::links {
 
-Flow::Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* random)
-    : loop_(loop), source_(source), sink_(sink), link_(link), random_(random) {}
+Flow::Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* random, Filter filter)
+    : loop_(loop),
+      source_(source),
+      sink_(sink),
+      link_(link),
+      random_(random),
+      filter_(std::move(filter)) {}
 
 bool Flow::WantsInput() const {
-  return !over_ && !input_ended_ && !link_->faults().cut &&
-         buffered_bytes_ < link_->BufferedBytesMax();
+  return !over_ && !input_ended_ && !IsCut() && buffered_bytes_ < link_->BufferedBytesMax();
 }
 
 Instant Flow::NextArrival() const {
-  const bool waits = over_ || blocked_ || pieces_.empty() || link_->faults().cut;
+  const bool waits = over_ || blocked_ || pieces_.empty() || IsCut();
   return waits ? kNever : pieces_.front().arrival;
 }
 
@@ -27,11 +32,12 @@ void Flow::Read() {
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (got <= 0) {
     input_ended_ = true;
-    was_reset_ = got < 0;
+    was_reset_ = was_reset_ || got < 0;
     Add("");
     return Deliver();
   }
-  std::string_view bytes(buffer, static_cast<size_t>(got));
+  std::string_view bytes = filter_(std::string_view(buffer, static_cast<size_t>(got)));
+  if (bytes.empty()) return;
   // The usual case, and the cheap one: nothing is kept here.
   if (pieces_.empty() && link_->IsWhole()) bytes.remove_prefix(Send(bytes));
   if (!bytes.empty() && !over_) Add(bytes);
@@ -51,8 +57,7 @@ void Flow::StopWaiting() {
 
 void Flow::Deliver() {
   blocked_ = false;
-  while (!over_ && !link_->faults().cut && !pieces_.empty() &&
-         pieces_.front().arrival <= loop_->Now()) {
+  while (!over_ && !IsCut() && !pieces_.empty() && pieces_.front().arrival <= loop_->Now()) {
     const std::string_view bytes = pieces_.front().bytes;
     if (bytes.empty()) {
       over_ = true;

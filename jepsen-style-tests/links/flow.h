@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/functional/any_invocable.h"
 #include "jepsen-style-tests/links/link.h"
 #include "raft/base/random.h"
 #include "raft/base/time.h"
@@ -17,8 +18,16 @@ namespace conclave::links {
 
 class Flow {
  public:
+  // Gets all input, and returns the part to pass on.
+  using Filter = absl::AnyInvocable<std::string_view(std::string_view)>;
+
   // The sockets are nonblocking; both, the link and `random` must outlive the flow.
-  Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* random);
+  Flow(server::EventLoop* loop, int source, int sink, Link* link, Random* random, Filter filter);
+
+  // Cuts this flow alone, whatever the state of its link.
+  void SetCut(bool cut) { cut_ = cut; }
+  // Passes the end of the input on as a reset.
+  void EndWithReset() { was_reset_ = true; }
 
   // To be called when the source is readable, and only while WantsInput().
   void Read();
@@ -30,7 +39,7 @@ class Flow {
   // A link that is cut takes nothing: the sender's kernel keeps it, as if it had no answer.
   bool WantsInput() const;
   // Whether the sink must take bytes before anything else can happen.
-  bool WantsOutput() const { return blocked_ && !over_ && !link_->faults().cut; }
+  bool WantsOutput() const { return blocked_ && !over_ && !IsCut(); }
   // When Deliver() is to be called next; kNever if something else must happen first.
   Instant NextArrival() const;
 
@@ -45,6 +54,7 @@ class Flow {
     std::string bytes;  // empty: the end of the input
   };
 
+  bool IsCut() const { return cut_ || link_->faults().cut; }
   void Add(std::string_view bytes);
   // How much of it the sink has taken.
   size_t Send(std::string_view bytes);
@@ -54,6 +64,8 @@ class Flow {
   const int sink_;
   Link* const link_;
   Random* const random_;
+  Filter filter_;
+  bool cut_ = false;
   std::deque<Piece> pieces_;
   size_t buffered_bytes_ = 0;
   size_t sent_ = 0;  // of the first piece

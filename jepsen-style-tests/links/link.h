@@ -16,8 +16,18 @@ struct LinkFaults {
   Duration delay{0};
   uint64_t bytes_per_s = 0;  // 0: as many as the machine can
   uint64_t lost_permille = 0;
+  bool loses_answers = false;  // only on a link from a member to the clients
 
   friend bool operator==(const LinkFaults&, const LinkFaults&) = default;
+};
+
+// The faults of one client program. They apply to its connections to all members.
+struct ProgramFaults {
+  bool cut = false;
+  bool disconnected = false;
+  bool loses_answers = false;
+
+  friend bool operator==(const ProgramFaults&, const ProgramFaults&) = default;
 };
 
 class Link {

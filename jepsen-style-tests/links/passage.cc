@@ -9,6 +9,14 @@
 
 namespace conclave::links {
 
+namespace {
+
+// The first discarded bytes may be no answer but an acknowledgement or a session ticket, so the
+// member gets this long to execute the request before the connection is reset.
+constexpr Duration kResetAfterLoss = Milliseconds(300);
+
+}  // namespace
+
 void ResetOnClose(int socket) {
   const linger at_once{.l_onoff = 1, .l_linger = 0};
   ::setsockopt(socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
@@ -52,8 +60,10 @@ Passage::Passage(server::EventLoop* loop, server::ScopedFd dialling, server::Sco
     : loop_(loop),
       links_(links),
       ended_(std::move(ended)),
-      there_(loop, dialling.get(), wanted.get(), links.there, random),
-      back_(loop, wanted.get(), dialling.get(), links.back, random),
+      there_(loop, dialling.get(), wanted.get(), links.there, random,
+             [this](std::string_view bytes) { return FilterRequests(bytes); }),
+      back_(loop, wanted.get(), dialling.get(), links.back, random,
+            [this](std::string_view bytes) { return FilterAnswers(bytes); }),
       dialling_(this, std::move(dialling), &there_, &back_),
       wanted_(this, std::move(wanted), &back_, &there_) {
   Update();
@@ -65,7 +75,41 @@ Passage::~Passage() {
   if (back_.was_reset()) ResetOnClose(dialling_.fd());
 }
 
-void Passage::OnLinksChanged() {
+void Passage::ResetBothOnClose() {
+  ResetOnClose(dialling_.fd());
+  ResetOnClose(wanted_.fd());
+}
+
+std::string_view Passage::FilterRequests(std::string_view bytes) {
+  has_traffic_ = true;
+  if (handshake_.has_value()) handshake_->OnClientBytes(bytes);
+  return bytes;
+}
+
+std::string_view Passage::FilterAnswers(std::string_view bytes) {
+  has_traffic_ = true;
+  // A stream with a gap must never continue.
+  if (reset_at_ != kNever) return {};
+  if (!loses_answers_) return bytes;
+  const size_t passed = handshake_.has_value() ? handshake_->OnMemberBytes(bytes) : 0;
+  if (passed < bytes.size()) {
+    reset_at_ = loop_->Now() + kResetAfterLoss;
+    back_.EndWithReset();
+  }
+  return bytes.substr(0, passed);
+}
+
+void Passage::OnFaultsChanged(const ProgramFaults& program) {
+  there_.SetCut(program.cut);
+  back_.SetCut(program.cut);
+  cut_ = program.cut || links_.IsCut();
+  loses_answers_ = program.loses_answers || links_.back->faults().loses_answers;
+  if (!loses_answers_) {
+    handshake_.reset();
+    if (reset_at_ != kNever) reset_at_ = loop_->Now();
+  } else if (!has_traffic_) {
+    handshake_.emplace();
+  }
   if (links_.there->IsWhole()) there_.StopWaiting();
   if (links_.back->IsWhole()) back_.StopWaiting();
   there_.Deliver();
@@ -76,9 +120,15 @@ void Passage::OnLinksChanged() {
 void Passage::Update() {
   dialling_.UpdateWatch();
   wanted_.UpdateWatch();
-  const bool over = (there_.over() && back_.over()) || there_.was_reset() || back_.was_reset();
+  // A cut connection is silent, so the reset waits for the heal.
+  const Instant reset_at = cut_ ? kNever : reset_at_;
+  const bool resets = reset_at <= loop_->Now();
+  if (resets) ResetBothOnClose();
+  const bool over =
+      resets || (there_.over() && back_.over()) || there_.was_reset() || back_.was_reset();
   if (over && ended_ != nullptr) std::exchange(ended_, nullptr)();
-  const Instant next = over ? kNever : std::min(there_.NextArrival(), back_.NextArrival());
+  const Instant next =
+      over ? kNever : std::min({there_.NextArrival(), back_.NextArrival(), reset_at});
   if (next == timer_at_) return;
   if (timer_ != 0) loop_->CancelTimer(std::exchange(timer_, 0));
   timer_at_ = next;

@@ -2,8 +2,12 @@
 // flows between them both ways. Tests only; on its loop's lane.
 #pragma once
 
+#include <optional>
+#include <string_view>
+
 #include "absl/functional/any_invocable.h"
 #include "jepsen-style-tests/links/flow.h"
+#include "jepsen-style-tests/links/handshake.h"
 #include "jepsen-style-tests/links/link.h"
 #include "raft/base/executor.h"
 #include "raft/base/random.h"
@@ -23,8 +27,10 @@ class Passage {
           LinkPair links, Random* random, absl::AnyInvocable<void()> ended);
   ~Passage();
 
-  // The links are not what they were.
-  void OnLinksChanged();
+  // Applies the present faults of the links, and those of the program that dialled.
+  void OnFaultsChanged(const ProgramFaults& program);
+  // Makes the destructor reset both sockets.
+  void ResetBothOnClose();
 
  private:
   // A socket is watched only while its readiness is of use: epoll reports a hang-up for as long as
@@ -47,6 +53,8 @@ class Passage {
     bool writable_ = false;
   };
 
+  std::string_view FilterRequests(std::string_view bytes);
+  std::string_view FilterAnswers(std::string_view bytes);
   // After anything has happened: watches, waits for, and ends what is to be.
   void Update();
 
@@ -59,6 +67,11 @@ class Passage {
   End wanted_;
   TimerId timer_ = 0;
   Instant timer_at_ = kNever;
+  bool cut_ = false;
+  bool has_traffic_ = false;
+  bool loses_answers_ = false;
+  std::optional<Handshake> handshake_;  // only if answers are lost from the first byte on
+  Instant reset_at_ = kNever;           // set when the first bytes are discarded
 };
 
 }  // namespace conclave::links

@@ -45,23 +45,38 @@ class Relay {
 
   LinkFaults FaultsOf(const std::string& from, const std::string& to);
   void SetFaults(const std::string& from, const std::string& to, const LinkFaults& faults);
-  // Makes every link whole.
+  // Sets the faults of a client program, which consists of all processes of `session`. A session of
+  // 0 announces a restart: new client connections wait until the new session is set.
+  void SetProgram(const std::string& name, pid_t session, const ProgramFaults& faults);
+  // Resets the member's present connections, with clients and with peers.
+  void Reset(const std::string& member);
+  // Makes every link whole, and ends the faults of all programs.
   void Heal();
 
  private:
   class Connection;
   enum class PortKind { kForClients, kForPeers };
+  struct Program {
+    pid_t session = 0;
+    ProgramFaults faults;
+  };
 
   absl::StatusOr<uint16_t> AddPort(PortKind kind, const std::string& member, uint16_t port,
                                    uint16_t listens_at);
   void Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
               server::ScopedFd dialling);
   LinkPair LinksBetween(const std::string& from, const std::string& to);
+  // Finds the programs of the client connections that wait for it, or of all that have none, and
+  // lets the waiting ones proceed.
+  void FindPrograms(bool of_all);
   void TellConnections();
 
   server::EventLoop* const loop_;
   Random random_;
   std::map<std::string, pid_t> processes_;
+  // Only those with faults, so that connections cost no search while there is none.
+  std::map<std::string, Program> programs_;
+  bool search_posted_ = false;
   std::map<std::pair<std::string, std::string>, Link> links_;  // from and to
   std::vector<std::unique_ptr<server::Listener>> listeners_;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "jepsen-style-tests/links/commands.h"
+#include "jepsen-style-tests/links/handshake.h"
 #include "raft/base/random.h"
 #include "server/net/test_loop.h"
 
@@ -186,6 +187,69 @@ TEST_F(RelayTest, LinksBelongToWhoDials) {
   relay_.SetProcess("m2", ::getpid());
   Dial(peer_port_);
   EXPECT_FALSE(accepted_.valid()) << "another member's";
+}
+
+TEST_F(RelayTest, ResetEndsOnlyThePresentConnectionsOfTheMember) {
+  for (const char* member : {"m0", "m1"}) {
+    accepted_.Reset();
+    Connect();
+    relay_.Reset("m2");
+    Send(dialled_, "ping");
+    EXPECT_TRUE(Receives(accepted_, "ping"));
+    relay_.Reset(member);
+    EXPECT_TRUE(Receives(dialled_, kReset));
+    EXPECT_TRUE(Receives(accepted_, kReset));
+  }
+}
+
+TEST_F(RelayTest, LostAnswerIsFollowedByAReset) {
+  dialled_ = Dial(*relay_.AddClientPort("m0", 0, m0_->address().port()));
+  ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+  relay_.SetFaults("m0", kClients, {.loses_answers = true});
+  Send(dialled_, "PRI * HTTP/2.0");
+  EXPECT_TRUE(Receives(accepted_, "PRI * HTTP/2.0"));
+  const std::string settings("\0\0\0\4\0\0\0\0\0", 9);
+  Send(accepted_, settings + "acknowledgement");
+  EXPECT_TRUE(Receives(dialled_, settings));
+  Send(dialled_, "request");
+  EXPECT_TRUE(Receives(accepted_, "request"));
+  Send(accepted_, "answer");
+  loop_.Skip(Seconds(1));
+  EXPECT_TRUE(Receives(dialled_, kReset));
+}
+
+TEST_F(RelayTest, NewClientsWaitWhileAProgramWithFaultsRestarts) {
+  relay_.SetProgram("worker", 0, {.cut = true});
+  dialled_ = Dial(*relay_.AddClientPort("m0", 0, m0_->address().port()));
+  EXPECT_FALSE(accepted_.valid());
+  relay_.Heal();
+  EXPECT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+}
+
+std::string TlsRecord(char type, const std::string& content) {
+  return std::string{type, 3, 3, 0, static_cast<char>(content.size())} + content;
+}
+
+TEST(HandshakeTest, Http1HasNone) {
+  Handshake handshake;
+  handshake.OnClientBytes("POST /v3/kv/put HTTP/1.1\r\n");
+  EXPECT_EQ(handshake.OnMemberBytes("HTTP/1.1 200 OK\r\n"), 0u);
+}
+
+TEST(HandshakeTest, OverTlsOnlyGrpcClientsGetTheSettings) {
+  const std::string flight = TlsRecord(22, "hello") + TlsRecord(23, "finished");
+  const std::string greeting = TlsRecord(23, std::string(200, 't')) + TlsRecord(23, "settings");
+  for (const bool grpc : {true, false}) {
+    Handshake handshake;
+    handshake.OnClientBytes(TlsRecord(22, grpc ? "\002h2" : "\002h2\010http/1.1"));
+    EXPECT_EQ(handshake.OnMemberBytes(flight), flight.size());
+    handshake.OnClientBytes(TlsRecord(23, "finished"));
+    size_t passed = 0;
+    for (const char byte : greeting + TlsRecord(23, "answer")) {
+      passed += handshake.OnMemberBytes(std::string(1, byte));
+    }
+    EXPECT_EQ(passed, grpc ? greeting.size() : 0u);
+  }
 }
 
 TEST_F(RelayTest, ObeysLines) {

@@ -6,14 +6,17 @@
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
+#include <string_view>
 #include <system_error>
 
+#include "absl/strings/numbers.h"
 #include "server/net/scoped_fd.h"
 
 namespace conclave::links {
@@ -79,6 +82,24 @@ uint64_t FindInTable(const Ends& ends) {
   return 0;
 }
 
+// Returns the inodes of the sockets that a process has open.
+std::set<uint64_t> SocketsOf(pid_t pid) {
+  constexpr std::string_view kPrefix = "socket:[";
+  std::set<uint64_t> inodes;
+  std::error_code error;
+  std::filesystem::directory_iterator it(fmt::format("/proc/{}/fd", pid), error);
+  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
+    std::error_code closed_meanwhile;
+    const std::string link = std::filesystem::read_symlink(it->path(), closed_meanwhile).native();
+    uint64_t inode = 0;
+    if (link.starts_with(kPrefix) &&
+        absl::SimpleAtoi(link.substr(kPrefix.size(), link.size() - kPrefix.size() - 1), &inode)) {
+      inodes.insert(inode);
+    }
+  }
+  return inodes;
+}
+
 }  // namespace
 
 uint64_t InodeOfOtherEnd(int socket) {
@@ -99,17 +120,24 @@ uint64_t InodeOfOtherEnd(int socket) {
 
 std::optional<std::string> OwnerOf(uint64_t inode, const std::map<std::string, pid_t>& processes) {
   if (inode == 0) return std::nullopt;
-  const std::string link = fmt::format("socket:[{}]", inode);
   for (const auto& [name, pid] : processes) {
-    std::error_code error;
-    std::filesystem::directory_iterator it(fmt::format("/proc/{}/fd", pid), error);
-    while (!error && it != std::filesystem::directory_iterator()) {
-      std::error_code closed_meanwhile;
-      if (std::filesystem::read_symlink(it->path(), closed_meanwhile) == link) return name;
-      it.increment(error);
-    }
+    if (SocketsOf(pid).contains(inode)) return name;
   }
   return std::nullopt;
+}
+
+std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions) {
+  std::map<uint64_t, pid_t> sockets;
+  std::error_code error;
+  std::filesystem::directory_iterator it("/proc", error);
+  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
+    pid_t pid = 0;
+    if (!absl::SimpleAtoi(it->path().filename().native(), &pid)) continue;
+    const pid_t session = ::getsid(pid);
+    if (session <= 0 || !sessions.contains(session)) continue;
+    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = session;
+  }
+  return sockets;
 }
 
 }  // namespace conclave::links

@@ -1,4 +1,4 @@
-// Finds out which member dialled: all members know one address of each other, so only the kernel
+// Finds out which process dialled: all members know one address of each other, so only the kernel
 // can tell who is at the other end of a connection. Tests only. Reads /proc, for processes of the
 // same user; any lane.
 #pragma once
@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 namespace conclave::links {
@@ -18,5 +19,8 @@ uint64_t InodeOfOtherEnd(int socket);
 
 // The name of the process that has this socket open, if it is one of these.
 std::optional<std::string> OwnerOf(uint64_t inode, const std::map<std::string, pid_t>& processes);
+
+// Returns the sockets that the processes of these sessions have open: the session by the inode.
+std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions);
 
 }  // namespace conclave::links
