@@ -1,7 +1,16 @@
 """What a run says while it goes on: one line a second at most, and the verdict at the end."""
 
+import bisect
 import sys
 from typing import Any, TextIO
+
+from chaos.headline import counted
+
+LINES_BEFORE, LINES_AFTER = 6, 3  # of the programs' output, around a violation
+ROWS_MAX = 8  # of a violation's events
+TERMS_MAX = 3
+TEXT_MAX = 200
+INDENT = " " * 9
 
 
 def plain(text: str) -> str:
@@ -38,20 +47,62 @@ class Display:
         self._open = not stays
 
 
+def _timed(at_s: float | None, text: str) -> str:
+    shown = plain(text[:TEXT_MAX]) + ("..." if len(text) > TEXT_MAX else "")
+    return f"{INDENT}{'' if at_s is None else f'{at_s:.3f} s':>11}  {shown}"
+
+
+def _leaders_before(service: dict[str, Any], at_s: float) -> list[str]:
+    """Returns a line for each of the last terms that began until then."""
+    terms = sorted((term for term in service["terms"] if term["from_s"] <= at_s), key=lambda term: float(term["from_s"]))
+    return [_timed(term["from_s"], f"{term['copy'] or 'an unknown copy'} wrote {term['key']} with token {term['token']}"
+                   + ("" if term["to_s"] is None else f" until {term['to_s']:.3f} s")) for term in terms[-TERMS_MAX:]]
+
+
+def _output_around(service: dict[str, Any], at_s: float, copies: list[str]) -> list[str]:
+    """Returns the lines just before and after that time: those of `copies` if they printed any, or else those of all."""
+    lines = [line for line in service["output"] if line["copy"] in copies] or service["output"]
+    lines = sorted(lines, key=lambda line: float(line["at_s"]))
+    middle = bisect.bisect_right(lines, at_s, key=lambda line: float(line["at_s"]))
+    shown = [_timed(line["at_s"], f"{line['copy']}{' (stderr)' if line['stream'] == 'stderr' else ''}: {line['text']}")
+             for line in lines[max(0, middle - LINES_BEFORE):middle + LINES_AFTER]]
+    if shown:
+        shown.insert(min(middle, LINES_BEFORE), _timed(at_s, "--- violation ---"))
+    return shown
+
+
+def _evidence(check: dict[str, Any], service: dict[str, Any] | None) -> list[str]:
+    """Returns the lines below a failed check."""
+    lines = [f"{INDENT}{operation['called_s']:9.3f} s  {plain(operation['process'])}: {plain(operation['text'])}"
+             f"  {plain(operation['outcome'])}" for operation in check.get("operations", ())]
+    lines += [_timed(event.get("at_s"), event["text"]) for event in (check.get("events") or [])[:ROWS_MAX]]
+    at_s = check.get("at_s")
+    if service and at_s is not None:
+        for title, part in (("latest leaders", _leaders_before(service, at_s)), ("program output", _output_around(service, at_s, check.get("copies") or []))):
+            lines += [f"{INDENT}{title}:", *part] if part else []
+    return lines
+
+
 def summary(result: dict[str, Any]) -> list[str]:
-    """What was checked, a line each, and the verdict."""
+    """Returns a line for each check, the evidence of violations, the reasons why checks are undecided, and the verdict."""
     rows = [(f"{verdict['workload']}: {verdict['checker']}", verdict) for verdict in result["verdicts"]]
     rows += [(one["name"], one) for one in result["properties"]]
     width = max((len(plain(name)) for name, _ in rows), default=0)
-    lines = []
+    lines, undecided = [], []
     for name, one in rows:
-        why = " ".join(filter(None, (one.get("anomaly", ""), one["explanation"])))
-        lines.append(f"{one['verdict']:7}  {plain(name):{width}}  {one['checked']:,} {one['unit']}"
-                     + (f"  {plain(why)}" if why else ""))
+        why, *more = map(plain, " ".join(filter(None, (one.get("anomaly", ""), one["explanation"]))).rstrip("\n").split("\n"))
+        more = [f"{INDENT}{line}" for line in more]
+        if why and one["verdict"] in ("UNKNOWN", "INVALID"):
+            undecided += [f"{one['verdict']:7}  {plain(name)}: {why}", *more]
+            why, more = "", []
+        row = (f"{one['verdict']:7}", f"{plain(name):{width}}", f"{one['checked']:,} {plain(one['unit'])}", why,
+               "(carried over from the run)" if one.get("carried_over") else "")
+        lines += ["  ".join(filter(None, row)), *more]
         if one["verdict"] == "FAIL":
-            lines += [f"{'':9}{operation['called_s']:9.3f} s  {plain(operation['process'])}: {plain(operation['text'])}"
-                      f"  {plain(operation['outcome'])}" for operation in one.get("operations", ())]
+            lines += _evidence(one, result.get("service"))
+    if undecided:
+        lines += ["", "These checks could not be decided:", *undecided, ""]
     operations = sum(second["ok"] for second in result["clients"])
     answered = f", {operations:,} operations answered" if operations > 0 else ""
-    lines.append(f"{result['verdict']}: {plain(result['title'])}, {len(result['faults'])} faults{answered}")
+    lines.append(f"{result['verdict']}: {plain(result['title'])}, {counted(len(result['faults']), 'fault')}{answered}")
     return lines

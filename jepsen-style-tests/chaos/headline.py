@@ -2,9 +2,12 @@
 
 import collections
 import dataclasses
+import itertools
+import statistics
 from typing import Any
 
 NAMES_MAX = 3
+STEADY_LOAD_MIN = 20  # operations a second; under a lighter load, a second without any is no outage
 
 
 @dataclasses.dataclass(frozen=True)
@@ -36,18 +39,44 @@ def operations(result: dict[str, Any], *outcomes: str) -> int:
     return int(sum(second[outcome] for second in result["clients"] for outcome in outcomes))
 
 
-def silent_seconds(result: dict[str, Any]) -> int:
-    """In which no workload had an operation acknowledged. Workloads end their seconds at about the same time."""
+def load_rows(result: dict[str, Any]) -> list[dict[str, Any]]:
+    """Returns the clients' seconds under load. The clients keep reporting while they wind down and read the final state."""
+    end_s = result["seconds"] + 0.5 if result["seconds"] else float("inf")
+    return [row for row in result["clients"] if row["at_s"] <= end_s and not row["after_load"]]
+
+
+def silent_seconds(result: dict[str, Any]) -> int | None:
+    """Returns the seconds under load in which no operation succeeded, or None if the load was too light to tell."""
+    rows = load_rows(result)
     answered: collections.Counter[int] = collections.Counter()
-    for second in result["clients"]:
-        answered[round(second["at_s"] - result["clients"][0]["at_s"])] += second["ok"]
-    return sum(not acknowledged for acknowledged in answered.values())
+    for row in rows:
+        answered[round(row["at_s"] - rows[0]["at_s"])] += row["ok"]  # all workloads end their seconds at about the same time
+    served = [number for number in answered.values() if number]
+    if not rows or (served and statistics.median(served) < STEADY_LOAD_MIN):
+        return None
+    return len(answered) - len(served)
 
 
 def slowest_recovery(result: dict[str, Any]) -> float | None:
-    """In seconds; infinite where service did not return after a heal."""
-    return max((float("inf") if one["served_s"] is None else one["served_s"] - one["healed_s"] for one in result["recoveries"]),
-               default=None)
+    """Returns seconds, or infinity if service did not return after a heal. Skips heals that a fault followed too soon to tell."""
+    return max((float("inf") if one["served_s"] is None else one["served_s"] - one["healed_s"]
+                for one in result["recoveries"] if not one["interrupted"]), default=None)
+
+
+def leader_spans(result: dict[str, Any]) -> list[dict[str, Any]]:
+    """Returns the store's leaders until the end of the run. They are also recorded while the history is checked."""
+    end_s = result["seconds"] or float("inf")
+    return [span | {"to_s": span["to_s"] and min(span["to_s"], end_s)} for span in result["leaders"] if span["from_s"] <= end_s]
+
+
+def _service_facts(service: dict[str, Any]) -> list[Fact]:
+    found = [Fact("service copies", f"{len(service['copies']):,}", counted(len(service["exits"]), "unexpected exit"))]
+    if service["terms"]:
+        keys = {term["key"] for term in service["terms"]}
+        found.append(Fact("leader changes", f"{len(service['terms']) - len(keys):,}", "of the service"))
+    if service["writes"]:
+        found.append(Fact("service writes", f"{int(sum(sum(one['counts']) for one in service['writes'])):,}"))
+    return found
 
 
 def headline(result: dict[str, Any]) -> str:
@@ -56,14 +85,14 @@ def headline(result: dict[str, Any]) -> str:
     if failed := with_verdict["FAIL"]:
         return f"{counted(len(failed), 'violation')} found in {counted(len(judged), 'check')}: {_listed(failed)}"
     if not judged:
-        return "Nothing was judged"
+        return "Nothing was checked"
     doubts = []
     if unknown := with_verdict["UNKNOWN"]:
-        doubts.append(f"{counted(len(unknown), 'check')} could not decide: {_listed(unknown)}")
+        doubts.append(f"{counted(len(unknown), 'check')} could not be decided: {_listed(unknown)}")
     if invalid := with_verdict["INVALID"]:
-        doubts.append(f"{counted(len(invalid), 'check')} saw too little to judge: {_listed(invalid)}")
+        doubts.append(f"{counted(len(invalid), 'check')} had too little data: {_listed(invalid)}")
     if not doubts and result["verdict"] != "PASS":
-        doubts.append("the run does not count as passed" if result["faults"] else "nothing broke either, so the run proves little")
+        doubts.append("the run does not count as passed" if result["faults"] else "no fault was injected, so the run proves little")
     if doubts:
         return f"No violation found, but {'; '.join(doubts)}"
     faults = f"under {counted(len(result['faults']), 'fault')}" if result["faults"] else "without faults"
@@ -75,18 +104,22 @@ def facts(result: dict[str, Any]) -> list[Fact]:
     judged = [one["verdict"] for _, one in checks(result)]
     kinds = {fault["kind"] for fault in result["faults"]}
     found = [Fact("checks passed", f"{judged.count('PASS')} of {len(judged)}")] if judged else []
+    if result["service"] is not None:
+        found += _service_facts(result["service"])
     if result["clients"]:
         found.append(Fact("operations", f"{operations(result, 'ok', 'fail', 'info'):,}",
                           f"{operations(result, 'fail'):,} failed, {operations(result, 'info'):,} unknown"))
-        found.append(Fact("without service", f"{silent_seconds(result):,} s"))
+    if (silent := silent_seconds(result)) is not None:
+        found.append(Fact("without service", f"{silent:,} s"))
     found.append(Fact("faults", str(len(result["faults"])), f"of {counted(len(kinds), 'kind')}" if kinds else ""))
     slowest = slowest_recovery(result)
     if slowest is not None:
         found.append(Fact("slowest recovery", "never" if slowest == float("inf") else f"{slowest:.3f} s",
                           f"after {counted(len(result['recoveries']), 'heal')}"))
-    if result["leaders"]:
-        found.append(Fact("changes of leader", str(len(result["leaders"]) - 1)))
-    found.append(Fact("length", f"{result['seconds']:,.0f} s"))
+    if leaders := leader_spans(result):
+        changes = sum(before["member"] != after["member"] for before, after in itertools.pairwise(leaders))
+        found.append(Fact("leader changes", f"{changes:,}", "of the cluster"))
+    found.append(Fact("duration", f"{result['seconds']:,.0f} s"))
     return found
 
 
@@ -98,4 +131,4 @@ def origin(result: dict[str, Any]) -> str:
         " ".join(filter(None, (kind, server["version"]))),
         counted(len(result["members"]), "member") if result["members"] else "",
         f"seed {result['seed']}" if result["seed"] else "",
-        f"began {result['began'].replace('T', ' ').replace('Z', ' UTC')}" if result["began"] else "")))
+        f"started {result['began'].replace('T', ' ').replace('Z', ' UTC')}" if result["began"] else "")))

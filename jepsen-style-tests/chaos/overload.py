@@ -6,6 +6,7 @@ bound), or else the seconds around its `at_s`, or else the whole run. All other 
 
 import bisect
 import contextlib
+import itertools
 import threading
 from typing import Any, Callable, Iterator, Sequence
 
@@ -28,7 +29,7 @@ class Overload:
     """The CPU pressure over a run. `samples` are pairs of a time and the seconds waited until then, in order."""
 
     def __init__(self, samples: Sequence[Sequence[float]] = ()):
-        self.samples = [(at_s, waited_s) for at_s, waited_s in samples]
+        self.samples = [[at_s, waited_s] for at_s, waited_s in samples]
 
     @contextlib.contextmanager
     def recording(self, clock: Callable[[], float]) -> Iterator[None]:
@@ -36,7 +37,7 @@ class Overload:
         stop = threading.Event()
 
         def sample() -> None:
-            self.samples.append((round(clock(), 3), round(processor_waits_s(), 3)))
+            self.samples.append([round(clock(), 3), round(processor_waits_s(), 3)])
 
         def sample_until_stopped() -> None:
             while not stop.wait(SAMPLE_EVERY_S):
@@ -59,6 +60,15 @@ class Overload:
         first = self.samples[max(0, bisect.bisect_right(self.samples, from_s, key=lambda sample: sample[0]) - 1)]
         last = self.samples[min(len(self.samples) - 1, bisect.bisect_left(self.samples, to_s, key=lambda sample: sample[0]))]
         return min(1.0, (last[1] - first[1]) / (last[0] - first[0])) if last[0] > first[0] else 0.0
+
+    def spans(self, end_s: float) -> list[dict[str, float]]:
+        """Returns the intervals until `end_s` in which the machine was overloaded."""
+        found: list[dict[str, float]] = []
+        for (from_s, _), (to_s, _) in itertools.pairwise(self.samples):
+            if from_s < end_s and self.share(from_s, to_s) > BUSY_SHARE:
+                began_s = found.pop()["from_s"] if found and found[-1]["to_s"] == from_s else from_s
+                found.append({"from_s": began_s, "to_s": min(to_s, end_s)})
+        return found
 
     def extends_wait(self, healed_s: float, now_s: float) -> bool:
         """Returns true while a service that is not back since the heal should get more time, to tell a delay from an outage."""

@@ -16,6 +16,7 @@ from chaos import overload, run_test  # noqa: E402
 from chaos.display import Display  # noqa: E402
 from chaos.overload import AMPLE_S, Overload  # noqa: E402
 from chaos.recovery import Recoveries  # noqa: E402
+from chaos.report_data import read_result  # noqa: E402
 from chaos.run import Run  # noqa: E402
 from chaos.schedule import Fault, Schedule  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
@@ -83,6 +84,7 @@ class WholeRunTest(unittest.TestCase):
                 plan = run_test.FakePlan("a test", None, (), 3, clients, ("PASS",), 1, 100, 0.01)
                 result = Run(plan, Schedule(0.3, (Fault("kill", 0.1, 0.1, ("m0",)),)), Display(io.StringIO())).go()
             self.assertEqual(result["verdict"], verdict, result["properties"])
+            self.assertEqual(read_result(result)["cpu_waits"], result["cpu_waits"])
 
     def test_a_python_scenario(self):
         for pressure, verdict in self.PRESSURES:

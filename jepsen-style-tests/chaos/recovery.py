@@ -38,14 +38,19 @@ class Recoveries:
         """Whether a workload has not been served since the last heal."""
         return bool(self._heals) and len(self._heals[-1].served) < len(self._workloads)
 
-    def records(self) -> list[dict[str, float | None]]:
+    def records(self) -> list[dict[str, Any]]:
         """As the result has them; `served_s` is None if some workload was not served before the next fault. Without workloads
         nobody looks."""
         if not self._workloads:
             return []
         return [{"healed_s": round(heal.at_s, 3),
-                 "served_s": round(max(heal.served.values()), 3) if len(heal.served) == len(self._workloads) else None}
+                 "served_s": round(max(heal.served.values()), 3) if len(heal.served) == len(self._workloads) else None,
+                 **({"interrupted": True} if self._is_interrupted(heal) else {})}
                 for heal in self._heals]
+
+    def _is_interrupted(self, heal: _Heal) -> bool:
+        """Returns true if the next fault came before both the recovery and its time limit."""
+        return len(heal.served) < len(self._workloads) and (heal.until_s or heal.at_s) - heal.at_s < self._within_s
 
     def property(self) -> dict[str, Any]:
         """The verdict. A calm that was too short to tell does not count."""

@@ -14,11 +14,12 @@ from typing import Any
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from chaos.headline import facts, headline, origin  # noqa: E402
+from chaos.headline import facts, headline, leader_spans, load_rows, origin  # noqa: E402
+from chaos.overload import Overload  # noqa: E402
 from chaos.report_data import UnreadableResult, read_result  # noqa: E402
 from chaos.report_page import chip, escaped, facts_list, write_page  # noqa: E402
 
-SCRIPTS = ("elements.js", "numbers.js", "series.js", "lanes.js", "timeline.js", "violation.js", "tables.js", "report.js")
+SCRIPTS = ("elements.js", "numbers.js", "series.js", "lanes.js", "service.js", "timeline.js", "violation.js", "tables.js", "report.js")
 
 
 def write_report(result: dict[str, Any], path: str) -> None:
@@ -28,7 +29,9 @@ def write_report(result: dict[str, Any], path: str) -> None:
             f'<h1>{chip(shown["verdict"])} {escaped(headline(shown))}</h1>\n{facts_list(facts(shown))}\n'
             f'<p class="quiet">{escaped(origin(shown))}</p>\n</header>\n'
             '<div id="report"><noscript><p>The plots and tables need JavaScript.</p></noscript></div>')
-    write_page(path, f"{shown['verdict']}: {shown['title']}", shown["verdict"], body, SCRIPTS, shown)
+    overloaded = Overload(shown.pop("cpu_waits")).spans(shown["seconds"])
+    data = shown | {"clients": load_rows(shown), "leaders": leader_spans(shown), "overloaded": overloaded}
+    write_page(path, f"{shown['verdict']}: {shown['title']}", shown["verdict"], body, SCRIPTS, data)
 
 
 def main() -> int:

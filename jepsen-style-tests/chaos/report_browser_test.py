@@ -37,6 +37,18 @@ def spoilt() -> dict[str, Any]:
     return result
 
 
+def spoilt_service() -> dict[str, Any]:
+    """The same for a service."""
+    result = report_sample.service()
+    service = result["service"]
+    service["terms"][0] |= {"key": EVIL, "copy": EVIL, "token": EVIL}
+    service["output"][-1] |= {"copy": EVIL, "text": EVIL}
+    service["writes"][EVIL] = [1]
+    result["properties"][0] |= {"copies": [EVIL], "events": [{"at_s": 1, "text": EVIL}]}
+    result["properties"][1]["explanation"] = EVIL
+    return result
+
+
 class ReportTest(unittest.TestCase):
     browser: Browser
     timing = False
@@ -84,10 +96,44 @@ class ReportTest(unittest.TestCase):
         self.assert_seen(".lane.violation .bar", 1)
         self.assertGreater(self.browser.run("document.querySelector('.lane.violation .bar').offsetWidth"), 50)  # closer than before
 
+    def texts(self, selector: str) -> list[str]:
+        return list(self.browser.run(f"[...document.querySelectorAll('{selector}')].map(one => one.textContent)"))
+
+    def test_draws_a_service(self):
+        self.open(report_sample.service())
+        self.assertEqual(self.texts(".lane.copy .name"), ["worker-1", "worker-2", "worker-3"])
+        for selector, number in ((".copy .term", 3), (".copy .overlap", 1), (".copy .hit", 2), (".copy .sign", 1), (".moment", 1),
+                                 (".lane.fault .bar", 1), (".rate .area", 1), (".latency, .recovery, .lane.fail", 0)):
+            self.assert_seen(selector, number)
+        self.assertIn("lease not found22.100 sViolation", self.text("section.violation .log"))
+        self.assertIn("worker/count was never written", self.text("section.undecided"))
+        self.browser.run("document.querySelector('section.violation button').click()")
+        self.assertIn("service leader worker-1 and worker-2", self.text(".readout"))
+        self.assertIn("lease not found22.100 sCursor", self.text("section.output .log"))
+
+    def test_draws_an_hour_of_thirty_copies(self):
+        self.open(report_sample.service(3600, 30))
+        self.assert_seen(".copy .term", 180)
+        if self.timing:
+            self.assertLess(self.browser.processor_time_s(), 2)
+
+    def test_idle_copies_share_a_lane(self):
+        self.open(report_sample.service(60, 30))
+        self.assertEqual(self.texts(".lane.copy .name"), ["worker-1", "worker-2", "worker-3", "27 other copies"])
+
+    def test_text_of_a_service_stays_text(self):
+        self.open(spoilt_service())
+        self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
+        self.assertIn(r"<img src=x onerror=alert(1)>\u202e\x07", self.text("section.violation .log"))
+
+    def test_the_axis_of_a_short_run_repeats_no_label(self):
+        self.open(report_sample.passed(6))
+        self.assertEqual(self.texts(".tick")[:3], ["0 s", "0.5 s", "1 s"])
+
     def test_fits_the_screen(self):
         for width in WIDTHS:
             self.browser.resize(width)
-            for result in (report_sample.passed(60), report_sample.violated(), spoilt()):
+            for result in (report_sample.passed(60), report_sample.violated(), spoilt(), spoilt_service()):
                 self.open(result)
                 self.browser.run("document.querySelectorAll('details').forEach(one => one.open = true)")
                 self.assertEqual(self.browser.run(TOO_WIDE), 0, f"at {width} pixels")

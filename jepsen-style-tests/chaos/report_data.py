@@ -59,8 +59,12 @@ def _moment(value: Any, place: str) -> float:
     return _number(value, place) or 0
 
 
-def _seed(value: Any, place: str) -> str:
-    """As text: pages would round the large ones."""
+def _flag(value: Any, _: str) -> bool:
+    return bool(value)
+
+
+def _digits(value: Any, place: str) -> str:
+    """Reads an integer as text, because JavaScript rounds large numbers."""
     return str(_name(str(value) if isinstance(value, int) else value, place))
 
 
@@ -86,22 +90,44 @@ def _optional(record: Reader) -> Reader:
     return lambda value, place: None if value is None else record(value, place)
 
 
+def _writes(value: Any, place: str) -> list[dict[str, Any]]:
+    """Reads the writes a second by key. The page gets a list, so that users' keys never become names of properties."""
+    if not isinstance(value, dict | None):
+        raise UnreadableResult(f"{place} is no object")
+    return [{"key": readable(key), "counts": _list(_count)(counts, f"{place}[{readable(key)!r}]")} for key, counts in (value or {}).items()]
+
+
+def _sample(value: Any, place: str) -> list[float]:
+    pair: list[float] = _list(_moment)(value, place)
+    if len(pair) != 2:
+        raise UnreadableResult(f"{place} is no pair of numbers")
+    return pair
+
+
+SERVICE = _record(
+    copies=_list(_name), writes=_writes,
+    terms=_list(_record(key=_text(), copy=_name, token=_digits, from_s=_moment, to_s=_number, writes=_count)),
+    output=_list(_record(at_s=_moment, copy=_name, stream=_name, text=_text())),
+    exits=_list(_record(at_s=_moment, copy=_name, status=_digits)),
+)
 FAULTS = _list(_record(from_s=_moment, to_s=_number, kind=_name, members=_list(_name), text=_text()))
 JUDGED = {
     "verdict": _name, "anomaly": _name, "explanation": _text(EXPLANATION_MAX), "checked": _count, "unit": _name,
     "operations": _list(_record(process=_name, called_s=_moment, returned_s=_number, outcome=_name, text=_text())),
+    "at_s": _number, "copies": _list(_name), "events": _list(_record(at_s=_number, text=_text())), "carried_over": _flag,
 }
 RESULT = _record(
-    title=_text(), began=_text(), seconds=_count, seed=_seed, command=_text(COMMAND_MAX),
+    title=_text(), began=_text(), seconds=_count, seed=_digits, command=_text(COMMAND_MAX),
     server=_optional(_record(kind=_name, version=_name)), members=_list(_name), verdict=_name,
     clients=_list(_record(at_s=_moment, workload=_name, ok=_count, fail=_count, info=_count,
-                          p50_us=_number, p99_us=_number, max_us=_number)),
+                          p50_us=_number, p99_us=_number, max_us=_number, after_load=_flag)),
     leaders=_list(_record(from_s=_moment, to_s=_number, member=_name)),
     faults=FAULTS,
-    recoveries=_list(_record(healed_s=_moment, served_s=_number)),
+    recoveries=_list(_record(healed_s=_moment, served_s=_number, interrupted=_flag)),
     verdicts=_list(_record(workload=_name, checker=_name, **JUDGED)),
     properties=_list(_record(name=_text(), **JUDGED)),
     reduced=_optional(_record(command=_text(COMMAND_MAX), faults=FAULTS)),
+    service=_optional(SERVICE), cpu_waits=_list(_sample),
 )
 
 

@@ -10,7 +10,7 @@ from chaos.report_page import chip, escaped, facts_list, write_page
 
 WORST_FIRST = ("FAIL", "INVALID", "UNKNOWN", "PASS")
 BAR_PIXELS = 120
-COLUMNS = ("verdict", "run", "what happened", "faults#", "operations#", "slowest recovery#", "")
+COLUMNS = ("verdict", "run", "result", "faults#", "operations#", "slowest recovery#", "")
 
 
 def _rank(result: dict[str, Any]) -> int:
@@ -34,7 +34,7 @@ def _facts(runs: Sequence[dict[str, Any]]) -> list[Fact]:
         Fact("operations", f"{sum(operations(run, 'ok', 'fail', 'info') for run in runs):,}"),
         Fact("faults", f"{sum(len(run['faults']) for run in runs):,}"),
         *([Fact("slowest recovery", _length(max(slowest)))] if slowest else []),
-        Fact("length of all", f"{sum(run['seconds'] for run in runs):,.0f} s"),
+        Fact("total duration", f"{sum(run['seconds'] for run in runs):,.0f} s"),
     ]
 
 

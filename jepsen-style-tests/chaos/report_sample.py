@@ -60,3 +60,27 @@ def violated(seconds: int = 120) -> dict[str, Any]:
     result["properties"][0] |= {"verdict": "FAIL", "explanation": "billing-1 and billing-2 both led with token 17 from 52.1 s to 52.6 s."}
     result["reduced"] = {"command": "conclave-chaos run --schedule shortest.json", "faults": result["faults"][2:3]}
     return result
+
+
+def service(seconds: int = 60, copies: int = 3) -> dict[str, Any]:
+    """A service without workloads. Its leader is paused every 20 s, and the first one keeps writing after it lost its lease."""
+    names = [f"worker-{number}" for number in range(1, copies + 1)]
+    starts = range(0, seconds, 20)
+    terms = [{"key": "worker/done", "copy": names[number % copies], "token": 100 + number, "from_s": from_s + 0.5,
+              "to_s": from_s + 12.0 if number else 24.5, "writes": 115} for number, from_s in enumerate(starts)]
+    pauses = [{"from_s": from_s + 12.0, "to_s": from_s + 22.0, "kind": "pause-program", "members": [names[number % copies]],
+               "text": f"{names[number % copies]} paused"} for number, from_s in enumerate(starts[:-1])]
+    output = [{"at_s": tenth / 10, "copy": names[tenth // 2 % copies], "stream": "stdout", "text": f"job {tenth} done"} for tenth in range(0, 600, 2)]
+    output.append({"at_s": 22.05, "copy": names[0], "stream": "stderr", "text": "keepalive failed: \x1b[31mlease not found"})
+    result = passed(seconds, ())
+    return result | {
+        "title": f"a worker with one leader: {result['title']}", "verdict": "FAIL", "recoveries": [], "faults": result["faults"][1::2] + pauses,
+        "service": {"copies": names, "terms": terms, "output": output, "exits": [{"at_s": 35.0, "copy": names[2], "status": 1}],
+                    "writes": {"worker/done": [10 if second % 20 < 12 else 0 for second in range(seconds)]}},
+        "properties": [
+            {"name": "one leader at a time: worker/done", "verdict": "FAIL", "checked": 345, "unit": "writes", "at_s": 22.1, "copies": names[:2],
+             "explanation": "worker-1 wrote with token 100 after worker-2 had written with token 101",
+             "events": [{"at_s": 22.0, "text": "revision 140: '131 by 101'"}, {"at_s": 22.1, "text": "revision 141: '116 by 100'"}]},
+            {"name": "no lost update: worker/count", "verdict": "UNKNOWN", "checked": 0, "unit": "updates",
+             "explanation": "worker/count was never written"}],
+    }

@@ -14,7 +14,9 @@ from typing import Any
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from chaos import report_sample  # noqa: E402
+from chaos.display import summary  # noqa: E402
 from chaos.headline import facts, headline  # noqa: E402
+from chaos.recovery import Recoveries  # noqa: E402
 from chaos.report import write_report  # noqa: E402
 from chaos.report_index import write_index  # noqa: E402
 from chaos.report_data import UnreadableResult, read_result, readable  # noqa: E402
@@ -87,7 +89,7 @@ class DataTest(unittest.TestCase):
     def test_the_page_gets_the_result(self):
         result = report_sample.violated(20)
         shown = page_of(result).result()
-        self.assertEqual(shown["clients"], result["clients"])
+        self.assertEqual(shown["clients"], [row | {"after_load": False} for row in result["clients"]])
         self.assertEqual(shown["reduced"], result["reduced"])
         self.assertEqual(shown["seed"], str(result["seed"]))  # which JavaScript would round
 
@@ -130,8 +132,8 @@ class HeadlineTest(unittest.TestCase):
         self.assertEqual(self.headline_of(), "No violation found in 3 checks, under 1 fault")
         self.assertEqual(self.headline_of(faults=[]), "No violation found in 3 checks, without faults")
         self.assertEqual(self.headline_of(verdict="INVALID", faults=[]),
-                         "No violation found, but nothing broke either, so the run proves little")
-        self.assertEqual(self.headline_of(verdicts=[], properties=[]), "Nothing was judged")
+                         "No violation found, but no fault was injected, so the run proves little")
+        self.assertEqual(self.headline_of(verdicts=[], properties=[]), "Nothing was checked")
 
     def test_names_violations_before_doubts(self):
         def judged(*verdicts: str) -> list[dict[str, Any]]:
@@ -140,17 +142,82 @@ class HeadlineTest(unittest.TestCase):
         self.assertEqual(self.headline_of(verdicts=judged(*["FAIL"] * 5)),
                          "5 violations found in 6 checks: w0 (c), w1 (c), w2 (c) and 2 more")
         self.assertEqual(self.headline_of(verdict="INVALID", verdicts=judged("UNKNOWN", "INVALID", "INVALID")),
-                         "No violation found, but 1 check could not decide: w0 (c); 2 checks saw too little to judge: w1 (c) and w2 (c)")
+                         "No violation found, but 1 check could not be decided: w0 (c); 2 checks had too little data: w1 (c) and w2 (c)")
 
     def test_counts_the_seconds_in_which_nothing_was_acknowledged(self):
         rows = [{"at_s": at_s, "workload": workload, "ok": ok} for workload, at_s, ok in (
-            ("a", 1.0, 5), ("b", 1.01, 0), ("a", 2.02, 0), ("b", 1.99, 0), ("a", 3.0, 0), ("b", 3.0, 1))]
+            ("a", 1.0, 50), ("b", 1.01, 0), ("a", 2.02, 0), ("b", 1.99, 0), ("a", 3.0, 0), ("b", 3.0, 1))]
         result = read_result({"format": 1, "clients": rows})
         self.assertIn(("without service", "1 s"), [(fact.name, fact.value) for fact in facts(result)])
 
     def test_service_that_never_returned_is_the_slowest(self):
         result = read_result(report_sample.passed(40) | {"recoveries": [{"healed_s": 3, "served_s": None}, {"healed_s": 1, "served_s": 2}]})
         self.assertIn(("slowest recovery", "never"), [(fact.name, fact.value) for fact in facts(result)])
+
+
+class FiguresTest(unittest.TestCase):
+    def facts_of(self, **result: Any) -> dict[str, str]:
+        return {fact.name: fact.value for fact in facts(read_result({"format": 1, **result}))}
+
+    def rows(self, *answered: int) -> list[dict[str, Any]]:
+        return [{"at_s": second + 1.002, "workload": "a", "ok": ok} for second, ok in enumerate(answered)]
+
+    def test_the_time_after_the_load_is_no_outage(self):
+        rows = self.rows(90, 0, 90, 7, 0, 0)
+        self.assertEqual(self.facts_of(seconds=3, clients=rows)["without service"], "1 s")
+        self.assertEqual(self.facts_of(seconds=3, clients=rows)["operations"], "187")
+        marked = rows[:3] + [row | {"after_load": True} for row in rows[3:]]
+        self.assertEqual(self.facts_of(seconds=9, clients=marked)["without service"], "1 s")
+
+    def test_the_plots_end_with_the_run(self):
+        leaders = [{"from_s": 0, "to_s": 4, "member": "m0"}, {"from_s": 5, "to_s": 6, "member": "m1"}]
+        shown = page_of({"format": 1, "seconds": 3, "clients": self.rows(90, 90, 90, 0, 0, 0), "leaders": leaders}).result()
+        self.assertEqual((len(shown["clients"]), shown["leaders"]), (3, [{"from_s": 0, "to_s": 3, "member": "m0"}]))
+
+    def test_pauses_of_a_light_load_are_no_outage(self):
+        self.assertNotIn("without service", self.facts_of(seconds=5, clients=self.rows(4, 0, 0, 0, 1)))
+        self.assertEqual(self.facts_of(seconds=2, clients=self.rows(0, 0))["without service"], "2 s")
+
+    def test_a_gap_in_one_leaders_term_is_no_change(self):
+        leaders = [{"from_s": 2 * number, "to_s": 2 * number + 1, "member": member} for number, member in enumerate(("m0", "m0", "m1"))]
+        self.assertEqual(self.facts_of(seconds=9, leaders=leaders)["leader changes"], "1")
+
+    def test_a_heal_that_the_next_fault_interrupts_is_no_outage(self):
+        recoveries = Recoveries(["a"], within_s=2)
+        recoveries.healed(1)
+        recoveries.broken(1.1)
+        recoveries.healed(5)
+        recoveries.served("a", 5.25)
+        self.assertEqual(self.facts_of(recoveries=recoveries.records())["slowest recovery"], "0.250 s")
+
+    def test_a_service_without_workloads_has_only_its_own_figures(self):
+        found = self.facts_of(**report_sample.service() | {"leaders": []})
+        self.assertEqual(found, {"checks passed": "0 of 2", "service copies": "3", "leader changes": "2", "service writes": "360",
+                                 "faults": "3", "duration": "60 s"})
+
+    def test_the_page_gets_the_times_of_overload(self):
+        shown = page_of({"format": 1, "seconds": 5, "cpu_waits": [[0, 7], [1, 7], [2, 8], [3, 9], [4, 9], [6, 11], [7, 12]]}).result()
+        self.assertEqual(shown["overloaded"], [{"from_s": 1, "to_s": 3}, {"from_s": 4, "to_s": 5}])
+
+
+class SummaryTest(unittest.TestCase):
+    def test_shows_leaders_and_output_around_a_violation(self):
+        text = "\n".join(summary(report_sample.service()))
+        self.assertIn("22.100 s  revision 141: '116 by 100'", text)
+        self.assertIn("20.500 s  worker-2 wrote worker/done with token 101 until 32.000 s", text)
+        self.assertRegex(text, r"worker-1 \(stderr\): keepalive failed: \\x1b\[31mlease not found\n.*--- violation ---\n.*worker-1: job 222")
+        self.assertNotIn("worker-3", text)
+        self.assertEqual(text.count(" done\n"), 8)
+
+    def test_long_lines_are_cut(self):
+        result = report_sample.service()
+        result["service"]["output"][-1]["text"] = "\r" + "k" * 100_000
+        self.assertLess(max(map(len, summary(result))), 300)
+        self.assertTrue(all(line.isprintable() for line in summary(result)))
+
+    def test_ends_with_what_was_missing(self):
+        self.assertEqual(summary(report_sample.service())[-4:-2],
+                         ["These checks could not be decided:", "UNKNOWN  no lost update: worker/count: worker/count was never written"])
 
 
 class IndexTest(unittest.TestCase):

@@ -88,7 +88,7 @@ class RunTest(unittest.TestCase):
         self.assertEqual([fault["text"] for fault in result["faults"]], ["m0 killed"])
         self.assertEqual(len(result["recoveries"]), 1)
         self.assertLess(result["clients"][0]["at_s"], time.monotonic() - began + 0.001, "times count from the start of the run")
-        self.assertTrue(summary(result)[-1].startswith("PASS: a test, 0.3s, 1 faults, 9 operations"))
+        self.assertTrue(summary(result)[-1].startswith("PASS: a test, 0.3s, 1 fault, 9 operations"))
 
     def test_the_worst_verdict_counts(self):
         self.assertEqual(self.run_with("PASS", "UNKNOWN")["verdict"], "UNKNOWN")

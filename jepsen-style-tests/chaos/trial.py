@@ -125,20 +125,20 @@ class Trial:
         self._recoveries = Recoveries(workloads, returns_within_s)
         with Load(program, cluster.client_endpoints, workloads, self.seed, rate, self._recoveries) as load:
             load.began = self._began
-            self._load = load
+            self._load, ended_s = load, float("inf")
             try:
                 yield
                 latest_s = self.clock() + returns_within_s
                 while self._recoveries.waits and self._may_wait(latest_s):
                     load.hear(LOOK_EVERY_S)
-                self._recoveries.broken(self.clock())
+                self._recoveries.broken(ended_s := self.clock())
                 load.finish()
             finally:
                 self._load = None
-                self._seconds += load.seconds
+                self._seconds += [row | {"after_load": True} if row["at_s"] > ended_s + 0.5 else row for row in load.seconds]
                 self._verdicts += load.verdicts
                 self._returns += self._recoveries.records()
-        if self._returns:
+        if self._recoveries.records():
             self._checks.append(self._recoveries.property())
         if cluster.size > 1:
             self.compare(dict(zip((member.name for member in cluster.members), cluster.client_endpoints, strict=True)))

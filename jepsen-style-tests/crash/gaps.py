@@ -11,9 +11,10 @@ def seconds_of(times_us: Sequence[int], took_us: Sequence[int]) -> list[dict[str
     of_second: dict[int, list[int]] = collections.defaultdict(list)
     for time_us, one_took_us in zip(times_us, took_us, strict=True):
         of_second[time_us // 1_000_000].append(one_took_us)
-    return [{"at_s": second + 1, "workload": "writes", "ok": len(took), "fail": 0, "info": 0,
+    seconds = range(min(of_second), max(of_second) + 1) if of_second else ()  # also those without an acknowledgement
+    return [{"at_s": second + 1, "workload": "writes", "ok": len(of_second[second]), "fail": 0, "info": 0,
              "p50_us": took[len(took) // 2], "p99_us": took[len(took) * 99 // 100], "max_us": took[-1]}
-            for second, took in ((second, sorted(took)) for second, took in sorted(of_second.items()))]
+            for second, took in ((second, sorted(of_second[second]) or [0]) for second in seconds)]
 
 
 class JournalTail:

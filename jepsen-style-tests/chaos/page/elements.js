@@ -63,6 +63,20 @@ function bar(className, left, right, text = "") {
 }
 
 /**
+ * Returns a marker at a moment, or nothing if the moment is out of view.
+ * @param {string} className
+ * @param {number} at_s
+ * @param {View} view
+ * @param {string} [text]
+ */
+function mark(className, at_s, view, text = "") {
+  if (at_s < view.from || at_s > view.to) return [];
+  const made = element("div", className, text);
+  made.style.left = percent(view.place(at_s));
+  return [made];
+}
+
+/**
  * Gives each span the first row in which none overlaps it: `row`, from 0.
  * @template {{from_s: number, to_s: number}} Span
  * @param {Span[]} spans

@@ -67,6 +67,16 @@ function spanLane(name, className, spans, whole, now = (span) => span.text) {
 }
 
 /**
+ * Shows when a check failed.
+ * @param {any} check
+ */
+function violationLane(check) {
+  const name = check.workload ?? check.name;
+  if (check.operations.length) return spanLane(name, "violation", [{ ...spanOf(check.operations), text: check.anomaly }], check.anomaly);
+  return new Lane(name, "violation", (view) => mark("sign", check.at_s, view, "▼"), () => `at ${seconds(check.at_s)}`);
+}
+
+/**
  * Acknowledged operations a second of one workload, on a scale of its own.
  * @param {Series} series
  */
@@ -74,7 +84,7 @@ function rateLane(series) {
   const most = series.highest("ok") || 1;
   return new Lane(series.name, "rate",
     (view) => [drawing({ className: "area", path: series.outline("ok", view, (value) => 100 - 94 * value / most, true) })],
-    (at_s) => at_s === null ? `mean ${count(series.rate())}/s` : `${count(series.at(at_s)?.ok ?? 0)}/s`);
+    (at_s) => at_s === null ? `mean ${perSecond(series.rate())}` : perSecond(series.at(at_s)?.ok));
 }
 
 /**
@@ -87,7 +97,7 @@ function outcomeLane(name, field, chosen) {
   return new Lane(name, field, (view) => {
     const most = chosen().highest(field) || 1;
     return [drawing({ className: "area", path: chosen().outline(field, view, (value) => 100 - 94 * value / most, true) })];
-  }, (at_s) => at_s === null ? `${count(chosen().sum(field))} in all` : `${count(chosen().at(at_s)?.[field] ?? 0)}/s`);
+  }, (at_s) => at_s === null ? `${count(chosen().sum(field))} under load` : perSecond(chosen().at(at_s)?.[field]));
 }
 
 /**
@@ -125,10 +135,10 @@ function latencyLane(chosen) {
  */
 function recoveryLane(recoveries) {
   const took = (/** @type {typeof recoveries[0]} */ one) => one.served_s === null ? Infinity : one.served_s - one.healed_s;
-  const say = (/** @type {number} */ length) => length === Infinity ? "not back" : seconds(length, 3);
+  const say = (/** @type {number} */ length) => length === Infinity ? "no recovery" : seconds(length, 3);
   const slowest = recoveries.reduce((most, one) => Math.max(most, took(one)), 0);
   const scale = recoveries.reduce((most, one) => Number.isFinite(took(one)) ? Math.max(most, took(one)) : most, 1e-9);
-  return new Lane("service back", "recovery", (view) => recoveries
+  return new Lane("recovery time", "recovery", (view) => recoveries
     .filter((one) => one.healed_s >= view.from && one.healed_s <= view.to)
     .map((one) => {
       const stem = element("div", Number.isFinite(took(one)) ? "stem" : "stem never");
@@ -136,7 +146,7 @@ function recoveryLane(recoveries) {
       stem.style.height = percent(Math.max(0.1, Math.min(1, took(one) / scale)));
       return stem;
     }), (at_s) => {
-    if (at_s === null) return slowest === Infinity ? "not always" : `≤ ${say(slowest)}`;
+    if (at_s === null) return slowest === Infinity ? "no recovery" : `≤ ${say(slowest)}`;
     const last = recoveries.filter((one) => one.healed_s <= at_s).at(-1);
     return last === undefined ? "" : `after ${say(took(last))}`;
   });

@@ -6,6 +6,12 @@ const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const count = (value) => grouped.format(value);
 
 /**
+ * A rate. There is none before the load began and after it ended.
+ * @param {number | undefined} value
+ */
+const perSecond = (value) => value === undefined ? "–" : `${value < 10 ? Number(value.toPrecision(2)) : count(value)}/s`;
+
+/**
  * A moment of the run, or a length of time.
  * @param {number} value in seconds
  * @param {number} [digits]

@@ -11,16 +11,16 @@ function repetition(result) {
       result.reduced.faults.length ? faultsTable(result.reduced.faults) : element("p", "", "It fails without any fault."));
     if (result.reduced.command) parts.push(command(result.reduced.command));
   }
-  if (result.command) parts.push(element("h2", "", "The same schedule again"), command(result.command));
+  if (result.command) parts.push(element("h2", "", "Repeat this run"), command(result.command));
   return parts.length ? [element("section", "", ...parts)] : [];
 }
 
 {
   const result = JSON.parse(document.getElementById("result")?.textContent ?? "");
   const timeline = new Timeline(result);
-  const failed = result.verdicts.concat(result.properties).filter((/** @type {any} */ check) => check.verdict === "FAIL");
-  document.getElementById("report")?.replaceChildren(...failed.map((/** @type {any} */ check) => violation(check, timeline)),
-    ...(failed.length ? repetition(result) : []), timeline.element, verdicts(result), ...numbers(result, timeline),
-    ...(failed.length ? [] : repetition(result)));
+  const failed = failures(result);
+  document.getElementById("report")?.replaceChildren(...failed.map((check) => violation(check, timeline)), ...undecided(result),
+    timeline.element, ...timeline.service?.outputSection(timeline) ?? [], ...(failed.length ? repetition(result) : []), verdicts(result),
+    ...numbers(result, timeline), ...(failed.length ? [] : repetition(result)));
   timeline.draw();
 }

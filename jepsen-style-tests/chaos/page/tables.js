@@ -5,6 +5,9 @@ const SIGNS = { PASS: "✓", FAIL: "✗", UNKNOWN: "?", INVALID: "!" };
 /** @param {string} verdict */
 const chip = (verdict) => element("span", `chip ${verdict}`, `${SIGNS[/** @type {keyof SIGNS} */ (verdict)] ?? "·"} ${verdict}`);
 
+/** @param {any} check */
+const nameOf = (check) => check.workload ? `${check.workload} (${check.checker})` : check.name;
+
 /**
  * A table that scrolls by itself where the page is too narrow for it.
  * @param {string} caption
@@ -34,13 +37,15 @@ function verdicts(result) {
   const checks = result.verdicts.concat(result.properties).sort((/** @type {any} */ one, /** @type {any} */ other) =>
     order.indexOf(one.verdict) - order.indexOf(other.verdict));
   /** @type {string[]} */
-  const reasons = checks.map((/** @type {any} */ check) => check.verdict === "FAIL" ? `${check.anomaly || "does not hold"}, see above` : check.explanation);
-  const columns = ["verdict", "what", "checked#", ...(reasons.some(Boolean) ? ["remarks"] : [])];
+  const reasons = checks.map((/** @type {any} */ check) => check.verdict === "FAIL" ? `${check.anomaly || "violated"}, see above`
+    : check.verdict === "PASS" || !check.explanation ? check.explanation : "see above").map((/** @type {string} */ reason, /** @type {number} */ index) =>
+    checks[index].carried_over ? `${reason} (carried over from the run)`.trim() : reason);
+  const columns = ["verdict", "check", "checked#", ...(reasons.some(Boolean) ? ["details"] : [])];
   return element("section", "verdicts", element("h2", "", "Verdicts"), checks.length
-    ? table("All that was judged, and how much of it was checked", columns, checks.map((/** @type {any} */ check, /** @type {number} */ index) => [
-      chip(check.verdict), check.workload ? `${check.workload} (${check.checker})` : check.name, `${count(check.checked)} ${check.unit}`,
+    ? table("All checks, the worst result first", columns, checks.map((/** @type {any} */ check, /** @type {number} */ index) => [
+      chip(check.verdict), nameOf(check), `${count(check.checked)} ${check.unit}`,
       element("span", "explanation", reasons[index])].slice(0, columns.length)))
-    : element("p", "quiet", "Nothing was judged."));
+    : element("p", "quiet", "Nothing was checked."));
 }
 
 /**
@@ -55,7 +60,7 @@ function folded(title, make) {
 }
 
 /** @param {Span[] | any[]} faults */
-const faultsTable = (faults) => table("Faults", ["from#", "to#", "kind", "members", "what"], faults.map((fault) => [
+const faultsTable = (faults) => table("Faults", ["from#", "to#", "kind", "targets", "description"], faults.map((fault) => [
   seconds(fault.from_s, 3), fault.to_s === null ? "the end" : seconds(fault.to_s, 3), fault.kind, fault.members.join(", "), fault.text]));
 
 /**
@@ -71,12 +76,13 @@ function numbers(result, timeline) {
   if (result.recoveries.length) {
     parts.unshift(folded("Recoveries", () => table("From each heal to the first operation that succeeds", ["healed#", "served#", "took#"],
       result.recoveries.map((/** @type {any} */ one) => [seconds(one.healed_s, 3), one.served_s === null ? "–" : seconds(one.served_s, 3),
-        one.served_s === null ? "not back" : seconds(one.served_s - one.healed_s, 3)]))));
+        one.served_s === null ? (one.interrupted ? "the next fault came first" : "no recovery") : seconds(one.served_s - one.healed_s, 3)]))));
   }
   if (result.leaders.length) {
-    parts.unshift(folded("Leaders", () => table("Leaders", ["from#", "to#", "member"], timeline.leaders.map((span) => [
+    parts.unshift(folded("Cluster leaders", () => table("Cluster leaders", ["from#", "to#", "member"], timeline.leaders.map((span) => [
       seconds(span.from_s, 3), seconds(span.to_s, 3), span.text]))));
   }
   if (result.faults.length) parts.unshift(folded("Faults", () => faultsTable(result.faults)));
-  return parts.length ? [element("section", "numbers", element("h2", "", "Numbers"), ...parts)] : [];
+  parts.unshift(...timeline.service?.tables() ?? []);
+  return parts.length ? [element("section", "numbers", element("h2", "", "Data"), ...parts)] : [];
 }

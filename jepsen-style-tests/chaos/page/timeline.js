@@ -2,8 +2,22 @@
 
 const ZOOM = 2;
 const DRAG_PIXELS = 5;  // a shorter movement is a click
+const SHADES_MAX = 100;  // more faults in view than this would shade the plots with stripes
 const TICK_PIXELS = 70;
 const TICKS_S = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200];
+
+/**
+ * Returns the checks that failed.
+ * @param {any} result
+ * @returns {any[]}
+ */
+const failures = (result) => result.verdicts.concat(result.properties).filter((/** @type {any} */ check) => check.verdict === "FAIL");
+
+/**
+ * Returns when a check failed, or null if the result does not say.
+ * @param {any} check
+ */
+const timeOf = (check) => check.operations.length ? spanOf(check.operations) : check.at_s === null ? null : { from_s: check.at_s, to_s: check.at_s };
 
 /**
  * The last moment of which the result tells something.
@@ -12,7 +26,8 @@ const TICKS_S = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 
  */
 function endOf(result) {
   const moments = [result.clients.map((/** @type {any} */ row) => row.at_s), result.leaders.map((/** @type {any} */ one) => one.to_s),
-    result.faults.map((/** @type {any} */ one) => one.to_s), result.faults.map((/** @type {any} */ one) => one.from_s)].flat();
+    result.faults.map((/** @type {any} */ one) => one.to_s), result.faults.map((/** @type {any} */ one) => one.from_s),
+    failures(result).map((check) => timeOf(check)?.to_s)].flat();
   return moments.reduce((last, moment) => Math.max(last, moment ?? 0), result.seconds) || 1;
 }
 
@@ -65,6 +80,10 @@ class Timeline {
     this.pinned = null;  // where it was clicked, or where keys have moved the cursor
     this.faults = withText(result.faults, this.end, (fault) => fault.text || fault.kind);
     this.leaders = withText(result.leaders, this.end, (span) => span.member);
+    this.service = result.service === null ? null : new Service(result, this.end);
+    this.violations = failures(result).filter(timeOf);
+    /** @type {(at_s: number | null) => void} */
+    this.onPin = () => {};
     this.all = Series.together("all workloads", result.clients);
     this.chosen = this.all;
     this.series = [...groups(result.clients, (row) => row.workload)].map(([name, rows]) => new Series(name, rows));
@@ -89,24 +108,28 @@ class Timeline {
 
   /** @param {any} result */
   addLanes(result) {
-    const failed = result.verdicts.concat(result.properties).filter((/** @type {any} */ one) => one.verdict === "FAIL" && one.operations.length);
-    this.add("Violations", ...failed.map((/** @type {any} */ one) =>
-      spanLane(one.workload ?? one.name, "violation", [{ ...spanOf(one.operations), text: one.anomaly }], one.anomaly)));
+    this.add("Violations", ...this.violations.map(violationLane));
+    this.add("Service: leader (green), two leaders (red), faults (yellow), unexpected exits (✗)", ...this.service?.copyLanes() ?? []);
+    this.add("Service: writes per second", ...this.service?.writeLanes() ?? []);
 
-    const kinds = groups(result.faults, (fault) => fault.kind);
+    const kinds = groups(result.faults.filter((/** @type {any} */ fault) => !this.service?.showsAllOf(fault)), (fault) => fault.kind);
+    const recoveries = result.recoveries.filter((/** @type {any} */ one) => !one.interrupted);
     this.add("Faults", ...[...kinds].map(([kind, faults]) => spanLane(kind, "fault",
       withText(faults, this.end, (fault) => fault.members.join(" ") || fault.text), `${faults.length}, for ${lengthOf(faults, this.end)}`)),
-    ...(result.recoveries.length ? [recoveryLane(result.recoveries)] : []));
+    ...(recoveries.length ? [recoveryLane(recoveries)] : []));
+
+    const overloaded = withText(result.overloaded, this.end, () => "overloaded");
+    if (overloaded.length) this.add("Test machine", spanLane("CPU overloaded", "overload", overloaded, `for ${lengthOf(overloaded, this.end)}`));
 
     const led = groups(this.leaders, (span) => span.text);
     const members = new Set([...(led.size ? result.members : []), ...led.keys()]);
-    this.add("Leader", ...[...members].map((member) => {
+    this.add("Cluster leader", ...[...members].map((member) => {
       const spans = led.get(member) ?? [];
       return spanLane(member, "leader", spans, `led ${lengthOf(spans, this.end)}`, () => "leads");
     }));
 
     if (!this.series.length) return;
-    this.add("Acknowledged operations a second", ...this.series.map(rateLane));
+    this.add("Acknowledged operations per second", ...this.series.map(rateLane));
     const chosen = () => this.chosen;
     this.add(this.chooser(), latencyLane(chosen), outcomeLane("failed", "fail", chosen), outcomeLane("unknown", "info", chosen));
   }
@@ -149,7 +172,7 @@ class Timeline {
 
   /** @param {number} at_s */
   tick(at_s) {
-    const digits = this.to - this.from < 0.1 ? 3 : this.to - this.from < 5 ? 2 : 0;
+    const digits = this.to - this.from < 0.1 ? 3 : this.to - this.from < 5 ? 2 : Number.isInteger(at_s) ? 0 : 1;
     const made = element("span", "tick", seconds(at_s, digits));
     made.style.left = percent(this.place(at_s));
     return made;
@@ -163,8 +186,9 @@ class Timeline {
       return line;
     });
     const broken = joined(this.faults).filter((span) => span.to_s >= this.from && span.from_s <= this.to);
-    this.backdrop.replaceChildren(...broken.map((span) =>
-      bar("broken", Math.max(0, this.place(span.from_s)), Math.min(1, this.place(span.to_s)))), ...lines);
+    this.backdrop.replaceChildren(...(broken.length > SHADES_MAX ? [] : broken).map((span) =>
+      bar("broken", Math.max(0, this.place(span.from_s)), Math.min(1, this.place(span.to_s)))), ...lines,
+    ...this.violations.filter((check) => check.at_s !== null).flatMap((check) => mark("moment", check.at_s, this)));
     this.show();
   }
 
@@ -172,12 +196,13 @@ class Timeline {
   show() {
     const at_s = this.pointed ?? this.pinned;
     for (const lane of this.lanes) lane.show(at_s);
+    this.onPin(this.pinned);
     this.whole.toggleAttribute("disabled", this.from === 0 && this.to === this.end && this.pinned === null);
     this.cursor.hidden = at_s === null;
     this.cursor.style.left = percent(this.place(at_s ?? this.from));
     const said = at_s === null ? "" : this.tell(at_s);
     this.readout.replaceChildren(...(at_s === null
-      ? [element("b", "", `Whole run, ${seconds(this.end, 0)}. `), element("span", "hint", "Point at a moment to read it, drag to look closer. Arrow keys work too.")]
+      ? [element("b", "", `Whole run, ${seconds(this.end, 0)}. `), element("span", "hint", "Hover or use the arrow keys to read values. Drag to zoom.")]
       : [element("b", "", `At ${this.moment(at_s)}: `), said]));
     this.track.setAttribute("aria-valuenow", (at_s ?? this.from).toFixed(2));
     this.track.setAttribute("aria-valuetext", at_s === null ? "the whole run" : `${this.moment(at_s)}: ${said}`);
@@ -196,7 +221,8 @@ class Timeline {
     const leader = spansAt(this.leaders, at_s).map((span) => span.text).join(" and ");
     const second = this.all.at(at_s);
     return [
-      ...(this.leaders.length ? [`leader ${leader || "none"}`] : []),
+      ...this.service?.tell(at_s) ?? [],
+      ...(this.leaders.length ? [`${this.service ? "cluster " : ""}leader ${leader || "none"}`] : []),
       ...spansAt(this.faults, at_s).map((fault) => fault.text),
       ...(second ? [`${count(second.ok)} operations/s, p99 ${latency(second.p99_us)}`] : []),
     ].join(" · ");
@@ -212,6 +238,16 @@ class Timeline {
     this.from = Math.max(0, Math.min(from_s, this.end - length));
     this.to = this.from + length;
     this.draw();
+  }
+
+  /**
+   * Zooms in on an interval, puts the cursor at its end and scrolls to the timeline.
+   * @param {{from_s: number, to_s: number}} span
+   */
+  reveal({ from_s, to_s }) {
+    this.pinned = to_s;
+    this.zoom(from_s - AROUND_S, to_s + AROUND_S);
+    this.element.scrollIntoView({ behavior: "smooth" });
   }
 
   reset() {

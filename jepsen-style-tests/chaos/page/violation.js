@@ -102,34 +102,56 @@ function diagram(operations) {
 
 /** @param {Operation[]} operations */
 function operationsTable(operations) {
-  return table("The operations that prove it", ["#", "process", "operation", "outcome", "called#", "took#"],
+  return table("Evidence", ["#", "process", "operation", "outcome", "called#", "took#"],
     operations.map((operation, number) => [String(number + 1), operation.process, element("code", "", operation.text),
       SAID[/** @type {keyof SAID} */ (operation.outcome)] ?? operation.outcome, seconds(operation.called_s, 4),
       operation.returned_s === null ? "no answer" : latency(1e6 * (operation.returned_s - operation.called_s))]));
 }
 
 /**
- * One check that failed, with its proof.
+ * Lists the faults in force during an interval, or else the last one before it.
+ * @param {Span[]} faults
+ * @param {{from_s: number, to_s: number}} span
+ */
+function faultsDuring(faults, { from_s, to_s }) {
+  const say = (/** @type {Span} */ fault) => `${fault.text} (${seconds(fault.from_s)} to ${seconds(fault.to_s)})`;
+  const active = faults.filter((fault) => fault.from_s <= to_s && fault.to_s >= from_s);
+  if (active.length) return `Faults at that time: ${active.map(say).join("; ")}. `;
+  const last = faults.filter((fault) => fault.to_s < from_s).sort((one, other) => one.to_s - other.to_s).at(-1);
+  return `No fault was active at that time. ${last ? `The last one before it: ${say(last)}. ` : ""}`;
+}
+
+/**
+ * One check that failed, with its evidence.
  * @param {any} check
  * @param {Timeline} timeline
  */
 function violation(check, timeline) {
-  const title = check.workload ? `${check.workload} breaks ${check.checker}` : `Does not hold: ${check.name}`;
+  const title = check.workload ? `${check.workload} violates ${check.checker}` : `Violated: ${check.name}`;
   const made = element("section", "violation", element("h2", "", title, ...(check.anomaly ? [element("em", "", check.anomaly)] : [])));
   const explanation = element("p", "explanation", check.explanation);
   const isLong = check.operations.length > 0 && check.explanation.length > EXPLANATION_SHORT;
   if (check.explanation && !isLong) made.append(explanation);
-  if (!check.operations.length) return made;
   const operations = [...check.operations].sort((one, other) => one.called_s - other.called_s);
-  const { from_s, to_s } = spanOf(operations);
-  const meanwhile = timeline.faults.filter((fault) => fault.from_s <= to_s && fault.to_s >= from_s);
-  made.append(diagram(operations), operationsTable(operations), element("p", "",
-    meanwhile.length ? `Faults at that time: ${meanwhile.map((fault) => `${fault.text} (${seconds(fault.from_s)} to ${seconds(fault.to_s)})`).join("; ")}. `
-      : "No fault was in force at that time. ",
-    button("Show in the timeline", () => {
-      timeline.zoom(from_s - AROUND_S, to_s + AROUND_S);
-      timeline.element.scrollIntoView({ behavior: "smooth" });
-    })));
-  if (isLong) made.append(folded("All that the checker says", () => explanation));
+  if (operations.length) made.append(diagram(operations), operationsTable(operations));
+  if (check.events.length) {
+    made.append(table("Evidence", ["time#", "event"], check.events.map((/** @type {any} */ event) =>
+      [event.at_s === null ? "" : seconds(event.at_s, 3), element("code", "", event.text)])));
+  }
+  const span = timeOf(check);
+  if (span !== null) made.append(element("p", "", faultsDuring(timeline.faults, span), button("Show in the timeline", () => timeline.reveal(span))));
+  if (check.at_s !== null) made.append(...timeline.service?.outputAround(check) ?? []);
+  if (isLong) made.append(folded("The checker's full output", () => explanation));
   return made;
+}
+
+/**
+ * The checks that neither passed nor failed, each with the reason.
+ * @param {any} result
+ */
+function undecided(result) {
+  const checks = result.verdicts.concat(result.properties).filter((/** @type {any} */ check) => !["PASS", "FAIL"].includes(check.verdict));
+  return checks.length ? [element("section", "undecided", element("h2", "", "Checks that could not be decided"),
+    ...checks.flatMap((/** @type {any} */ check) => [element("h3", "", chip(check.verdict), " ", nameOf(check)),
+      element("p", "explanation", check.explanation || "Nothing was checked.")]))] : [];
 }
