@@ -54,6 +54,7 @@ conclave_script_test(config_schemas LABELS e2e COMMAND config/schemas_test.py ${
 conclave_script_test(config_rollouts LABELS e2e COMMAND config/rollouts_test.py ${server} ${ctl})
 conclave_script_test(config_render LABELS e2e COMMAND config/render_test.py ${server} ${ctl})
 conclave_script_test(feature_flags LABELS e2e COMMAND config/flags_test.py ${server} ${ctl})
+conclave_script_test(console_server LABELS e2e COMMAND console/server_test.py ${server})
 conclave_script_test(config_http LABELS e2e COMMAND config/http_test.py ${server} ${ctl})
 conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> --retry-within 60)
 

@@ -9,6 +9,7 @@
 #include "raft/base/text.h"
 #include "server/config/check_tls.h"
 #include "server/logging/log.h"
+#include "server/tls/certificates.h"
 #include "server/tls/self_signed.h"
 
 namespace conclave::server {
@@ -101,6 +102,16 @@ absl::Status SignIfWanted(const ServerConfig& config, bool wanted, const std::st
   return absl::OkStatus();
 }
 
+// Returns no names if the file cannot be read. CheckFiles reports that where the file is needed.
+std::vector<std::string> DnsNamesIn(const std::string& cert_file, FileSystem& files) {
+  if (cert_file.empty()) return {};
+  const absl::StatusOr<std::string> pem = ReadFile(files, cert_file);
+  if (!pem.ok()) return {};
+  const absl::StatusOr<std::vector<CertificatePtr>> chain = ParseCertificates(*pem);
+  if (!chain.ok()) return {};
+  return NamesOf(chain->front().get()).dns_names;
+}
+
 void LogWarning(std::string_view line) { Log(LogLevel::kWarn, line); }
 
 }  // namespace
@@ -128,8 +139,10 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
         SignIfWanted(config, config.peer_auto_tls, "peer", config.listen_peer_urls, files, peers);
   }
   if (!status.ok()) return status;
+  std::vector<std::string> client_names = DnsNamesIn(clients.cert_file, files);
   std::unique_ptr<ServerSecurity> security(
       new ServerSecurity(std::move(clients), std::move(peers), clock, files));
+  security->client_names_ = std::move(client_names);
   if (HasTls(client_urls)) status = security->clients_.CheckFiles(TlsEnd::kAcceptor);
   if (HasTls(config.listen_peer_urls))
     status.Update(security->peers_.CheckFiles(TlsEnd::kAcceptor));

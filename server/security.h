@@ -4,6 +4,8 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "raft/base/clock.h"
@@ -29,6 +31,8 @@ class ServerSecurity {
   TransportSecurity* metrics() { return &metrics_; }
   // Of members; also dials https URLs where this one has none itself.
   TransportSecurity* peers() { return &peers_; }
+  // Returns the DNS names that the certificate for clients had at start-up.
+  const std::vector<std::string>& client_names() const { return client_names_; }
 
  private:
   ServerSecurity(TlsSettings clients, TlsSettings peers, const Clock* clock, FileSystem& files);
@@ -40,6 +44,7 @@ class ServerSecurity {
   TlsSecurity http_only_;
   TlsSecurity metrics_;
   TlsSecurity peers_;
+  std::vector<std::string> client_names_;
 };
 
 }  // namespace conclave::server

@@ -8,12 +8,14 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "raft/base/text.h"
 #include "server/api/http_routes.h"
 #include "server/api/probes.h"
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
 #include "server/config/validate.h"
+#include "server/config/version.h"
 #include "server/console/console.h"
 #include "server/gateway/gateway.h"
 #include "server/logging/log.h"
@@ -94,7 +96,28 @@ HttpOptions HttpOptionsOf(const ServerConfig& config, const Http2Options& http2)
   options.body_bytes_max = http2.receive_message_bytes_max / 2 * 3;
   options.cors_origins = config.cors;
   options.host_whitelist = config.host_whitelist;
+  options.rejects_grpc_of_own_pages = config.enable_grpc_gateway && config.console == "read-only";
   return options;
+}
+
+// Returns the host names that the console works under, besides addresses and localhost.
+std::vector<std::string> OwnNamesOf(const ServerConfig& config, const ServerSecurity& security) {
+  std::vector<std::string> names = security.client_names();
+  names.insert(names.end(), config.console_hosts.begin(), config.console_hosts.end());
+  for (const Url& url : config.advertise_client_urls) {
+    if (!url.host.empty()) names.push_back(url.host);
+  }
+  for (std::string& name : names) absl::AsciiStrToLower(&name);
+  return names;
+}
+
+void LogConsoleAddress(const ServerConfig& config) {
+  if (!config.enable_grpc_gateway || config.console == "off") return;
+  for (const Url& url : config.advertise_client_urls) {
+    if (url.IsUnix()) continue;
+    const std::string address = url.ToString() + "/console/";
+    Log(LogLevel::kInfo, "serving the web console", {{"url", address}});
+  }
 }
 
 // The API as JSON, and the console, which calls it.
@@ -102,7 +125,8 @@ std::vector<HttpRoute> PageRoutes(const std::string& console) {
   if (console == "off") return GatewayRoutes();
   const bool read_only = console == "read-only";
   std::vector<HttpRoute> routes = read_only ? WithReadOnlyPages(GatewayRoutes()) : GatewayRoutes();
-  for (HttpRoute& route : ConsoleRoutes(read_only)) routes.push_back(std::move(route));
+  for (HttpRoute& route : ConsoleRoutes(read_only, ConclaveVersion()))
+    routes.push_back(std::move(route));
   return routes;
 }
 
@@ -188,6 +212,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config
   if (absl::Status status = server->StartPeers(seed); !status.ok()) return status;
   if (absl::Status status = server->StartNode(seed); !status.ok()) return status;
   if (absl::Status status = server->StartClients(); !status.ok()) return status;
+  LogConsoleAddress(config);
   server->node_->Start();
   return server;
 }
@@ -301,6 +326,7 @@ absl::Status Server::StartClients() {
   shared.may_serve = &may_serve_;
   shared.beside = lanes_.reads.front();
   shared.http = HttpOptionsOf(config_, shared.http2);
+  shared.http.own_names = OwnNamesOf(config_, *security_);
   ServerContext metrics_only = shared;
   if (config_.enable_grpc_gateway) {
     for (HttpRoute& route : PageRoutes(config_.console)) shared.routes.push_back(std::move(route));

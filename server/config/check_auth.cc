@@ -17,6 +17,10 @@ void CheckAuth(ServerConfig& config, std::vector<std::string>& warnings) {
   if (std::find(config.cors.begin(), config.cors.end(), "*") != config.cors.end()) {
     warnings.push_back("--cors=*: a page of any web site may write here for whoever looks at it");
   }
+  if (!config.console_hosts.empty() && (config.console == "off" || !config.enable_grpc_gateway)) {
+    warnings.push_back("--console-hosts: ignored, because the console is off");
+    config.console_hosts.clear();
+  }
   if (config.audit_log_values && config.audit_log.empty()) {
     warnings.push_back("--audit-log-values: ignored, for --audit-log is not given");
   }

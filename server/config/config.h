@@ -124,6 +124,7 @@ struct ServerConfig {
   std::string reported_version = "3.6.14";    // ours: the version of etcd that clients are told
   bool enable_grpc_gateway = true;            // the API as JSON over plain HTTP
   std::string console = "on";                 // ours: off or read-only; it needs the gateway
+  std::vector<std::string> console_hosts;     // ours: more names that the console is opened under
 
   // ---- Unsafe. ----
   bool unsafe_no_fsync = false;

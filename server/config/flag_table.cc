@@ -419,6 +419,12 @@ constexpr Flag kFlags[] = {
      .help = "The web console below /console/: on, off or read-only. It needs the gateway.",
      .differs = kNotInEtcd,
      .choices = "on|off|read-only"},
+    {.name = "console-hosts",
+     .group = G::kFeatures,
+     .target = &C::console_hosts,
+     .help =
+         "More host names that the console is opened under, such as a proxy's; comma-separated.",
+     .differs = kNotInEtcd},
     {.name = "corrupt-check-time",
      .group = G::kFeatures,
      .target = AlwaysDone{kDuration, "0s", kStatesCompared},

@@ -177,6 +177,13 @@ absl::Status CompleteConfig(ServerConfig& config) {
   }
   if (config.log_format == "console") config.log_format = "human";
   if (absl::Status status = CheckAllUrls(config); !status.ok()) return status;
+  for (const std::string& host : config.console_hosts) {
+    if (host.empty() || host.find_first_of(":/* ") != std::string::npos) {
+      return Error(
+          "--console-hosts: expected a host name without scheme, port or wildcard, not \"{}\"",
+          host);
+    }
+  }
   if (config.IsGiven("listen-client-urls") && !config.IsGiven("advertise-client-urls")) {
     return Error(
         "--advertise-client-urls: expected to be set when --listen-client-urls is, to where "

@@ -2,14 +2,16 @@
 // are read by browsers, which then call the JSON gateway like everybody else. Immutable, any lane.
 #pragma once
 
+#include <string_view>
 #include <vector>
 
 #include "server/http2/http_route.h"
 
 namespace conclave::server {
 
-// For ServerContext. `read_only` is what the pages are told, so that they offer no changes.
-std::vector<HttpRoute> ConsoleRoutes(bool read_only);
+// Returns the routes for ServerContext, including the redirect of browsers from "/". The page reads
+// `read_only`, so that it offers no changes, and shows `version`.
+std::vector<HttpRoute> ConsoleRoutes(bool read_only, std::string_view version);
 
 // The gateway's routes, but what changes something is refused to pages of this member, which are
 // the console's. Browsers tell whose page asks; other programs do not say that they are one

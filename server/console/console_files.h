@@ -1,5 +1,5 @@
-// The console's files as they are in server/console/site, compressed when the program was built
-// (embed.cmake). Immutable, any lane.
+// The console's files as they are in server/console/site, and compressed when the program was
+// built (embed.cmake). Immutable, any lane.
 #pragma once
 
 #include <span>
@@ -10,6 +10,7 @@ namespace conclave::server {
 struct ConsoleFile {
   std::string_view name;  // "console.js"
   std::string_view hash;  // of its content, in hex
+  std::string_view plain;
   std::string_view gzip;
 };
 

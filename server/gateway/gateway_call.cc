@@ -313,9 +313,12 @@ void GatewayCall::WriteLine(std::string_view message) {
 
 void GatewayCall::Write(std::string_view text) {
   if (std::exchange(started_, true)) return response_->Write(text);
-  response_->Start({.content_type = "application/json",
-                    .body = std::string(text),
-                    .headers = {{"Grpc-Metadata-Content-Type", "application/grpc"}}});
+  HttpResponse beginning{.content_type = "application/json",
+                         .body = std::string(text),
+                         .headers = {{"Grpc-Metadata-Content-Type", "application/grpc"}}};
+  // Without this header, nginx holds back the messages of a stream until its buffer is full.
+  if (is_stream()) beginning.headers.emplace_back("X-Accel-Buffering", "no");
+  response_->Start(beginning);
 }
 
 void GatewayCall::CountSent(size_t bytes) {

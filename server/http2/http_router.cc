@@ -104,15 +104,27 @@ bool HttpRouter::HostAllowed(std::string_view host) const {
 bool HttpRouter::PageMayAsk(const HttpRequest& request) const {
   const std::string_view origin = request.Header("origin");
   return origin.empty() || OnlyLooks(request) || Holds(options_.cors_origins, "*") ||
-         Holds(options_.cors_origins, origin) || IsSameSite(origin, request.Header("host"));
+         Holds(options_.cors_origins, origin) || IsOwnPage(request);
 }
 
-bool HttpRouter::IsSameSite(std::string_view origin, std::string_view host) const {
+bool HttpRouter::IsOwnPage(const HttpRequest& request) const {
+  const std::string_view origin = request.Header("origin");
   const size_t scheme_end = origin.find("://");
-  if (scheme_end == std::string_view::npos || origin.substr(scheme_end + 3) != host) return false;
-  // Nobody can make an address mean another machine, nor a name that was vouched for.
-  const std::string_view name = HostName(host);
-  return IsAddress(name) || name == "localhost" || Holds(options_.host_whitelist, name);
+  if (scheme_end == std::string_view::npos) return false;
+  const std::string_view host = origin.substr(scheme_end + 3);
+  const bool is_https = origin.starts_with("https://");
+  const bool is_own_name = IsOwnName(HostName(host), is_https);
+  // DNS rebinding fails over https, because the browser checks the certificate for the name.
+  if (!request.Header(kSameOriginHeader).empty()) return is_own_name || is_https;
+  return is_own_name && host == request.Header("host");
+}
+
+bool HttpRouter::IsOwnName(std::string_view name, bool is_https) const {
+  if (IsAddress(name) || name == "localhost") return true;
+  if (Holds(options_.host_whitelist, name) || Holds(options_.own_names, name)) return true;
+  const size_t dot = name.find('.');
+  return is_https && dot != std::string_view::npos &&
+         Holds(options_.own_names, fmt::format("*{}", name.substr(dot)));
 }
 
 std::string_view HttpReason(int code) {

@@ -13,6 +13,11 @@
 
 namespace conclave::server {
 
+// The console sends this header with its calls. A browser lets a page of another origin send it
+// only after a CORS preflight, and the router never allows it there. So it proves that the page
+// has the origin that it calls, even if a reverse proxy has rewritten Host.
+inline constexpr std::string_view kSameOriginHeader = "conclave-console";
+
 class HttpRouter {
  public:
   // Both must outlive the router.
@@ -33,7 +38,9 @@ class HttpRouter {
   bool HostAllowed(std::string_view host) const;
   // Whether a browser may send this for the page that it shows.
   bool PageMayAsk(const HttpRequest& request) const;
-  bool IsSameSite(std::string_view origin, std::string_view host) const;
+  // Returns true if the page was loaded from this member, under a name that cannot be rebound.
+  bool IsOwnPage(const HttpRequest& request) const;
+  bool IsOwnName(std::string_view name, bool is_https) const;
 
   const std::vector<HttpRoute>& routes_;
   const HttpOptions& options_;

@@ -52,6 +52,16 @@ class HttpRouterTest : public ::testing::Test {
     request.headers = {{"host", std::string(host)}, {"origin", std::string(origin)}};
     return Ask(request).code;
   }
+  // Returns the code that the console at `origin` gets through a proxy that rewrites Host.
+  int AskThroughProxy(std::string_view origin) {
+    HttpRequest request;
+    request.method = "POST";
+    request.path = "/both";
+    request.headers = {{"host", "upstream"},
+                       {"origin", std::string(origin)},
+                       {std::string(kSameOriginHeader), "1"}};
+    return Ask(request).code;
+  }
   std::vector<HttpRoute> routes_;
   HttpOptions options_;
   HttpRouter router_{&routes_, &options_};
@@ -147,6 +157,40 @@ TEST_F(HttpRouterTest, OwnPagesAndThoseThatAreNamedMay) {
   EXPECT_EQ(AskFrom("http://ui.example", "db.example"), 200);
   options_ = {.cors_origins = {"*"}};
   EXPECT_EQ(AskFrom("http://evil.example", "db.example"), 200);
+}
+
+TEST_F(HttpRouterTest, OwnNamesAllowPagesAndRestrictNoHost) {
+  options_.own_names = {"db.example", "*.pods.example"};
+  EXPECT_EQ(AskFrom("http://db.example:2379", "db.example:2379"), 200);
+  EXPECT_EQ(AskFrom("http://db.example:8080", "db.example:2379"), 403) << "another port";
+  EXPECT_EQ(AskFrom("https://a.pods.example", "a.pods.example"), 200);
+  EXPECT_EQ(AskFrom("http://a.pods.example", "a.pods.example"), 403) << "a wildcard without TLS";
+  EXPECT_EQ(AskFrom("https://a.b.pods.example", "a.b.pods.example"), 403);
+  EXPECT_EQ(AskFrom("http://other.example", "other.example"), 403);
+  EXPECT_EQ(Ask("GET", "/health", "10.0.0.1:2379").code, 200);
+}
+
+TEST_F(HttpRouterTest, PagesBehindAProxyNeedANameThatCannotBeRebound) {
+  options_.own_names = {"db.example"};
+  EXPECT_EQ(AskThroughProxy("http://10.0.0.1:8080"), 200);
+  EXPECT_EQ(AskThroughProxy("http://db.example"), 200);
+  EXPECT_EQ(AskThroughProxy("https://other.example"), 200);
+  EXPECT_EQ(AskThroughProxy("http://other.example"), 403);
+  EXPECT_EQ(AskThroughProxy("null"), 403);
+  EXPECT_EQ(AskFrom("http://db.example", "upstream"), 403) << "without the header";
+  EXPECT_EQ(AskFrom("https://other.example", "other.example"), 403) << "without the header";
+}
+
+TEST_F(HttpRouterTest, NoPreflightAllowsTheSameOriginHeader) {
+  HttpRequest request;
+  request.method = "OPTIONS";
+  request.headers = {{"origin", "https://ui.example"},
+                     {"access-control-request-headers", std::string(kSameOriginHeader)}};
+  EXPECT_THAT(router_.CommonHeaders(request), IsEmpty());
+  options_.cors_origins = {"*"};
+  EXPECT_THAT(
+      router_.CommonHeaders(request),
+      Contains(Pair("Access-Control-Allow-Headers", "accept, content-type, authorization")));
 }
 
 }  // namespace

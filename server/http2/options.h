@@ -58,6 +58,11 @@ struct HttpOptions {
   std::vector<std::string> cors_origins = {};
   // Host headers served, without port; "*", or none, allows all. Others get 421.
   std::vector<std::string> host_whitelist = {"*"};
+  // Host names that belong to this member, in lower case. Its pages may call it under these names.
+  // A wildcard ("*.example.org") counts for https pages only.
+  std::vector<std::string> own_names = {};
+  // Rejects gRPC calls of scripts on the member's own origin, unless cors_origins has that origin.
+  bool rejects_grpc_of_own_pages = false;
 };
 
 }  // namespace conclave::server

@@ -42,6 +42,10 @@ void RequestHeaders::Add(std::string_view name, std::string_view value) {
     Keep(kGatewayAccept, value);
   } else if (name == kv::kRequestIdMetadata) {
     Keep(kRequestId, value);
+  } else if (name == "origin") {
+    Keep(kOrigin, value);
+  } else if (name == "sec-fetch-site") {
+    is_cross_origin_ = value == "cross-site" || value == "same-site";
   }
 }
 

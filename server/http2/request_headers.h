@@ -49,7 +49,12 @@ class RequestHeaders {
   // Returns true if the request is for an HTTP route: it has neither gRPC's content type nor the
   // path of a method.
   bool is_plain_http() const { return !is_grpc_ && method_ == nullptr; }
-  // Returns such a request as an HTTP/1.1 request without a body.
+  // Returns the Origin of a call that a script made on the origin that it calls. Returns nullopt
+  // for a program, and for a page that the browser reports to be of another origin.
+  std::optional<std::string_view> SameOriginPage() const {
+    return is_cross_origin_ ? std::nullopt : Get(kOrigin);
+  }
+  // Returns a plain HTTP request as an HTTP/1.1 request without a body.
   std::string AsHttp1Head() const;
 
   // Why the call cannot be served, with the HTTP status that says so to clients that are not gRPC's
@@ -75,6 +80,7 @@ class RequestHeaders {
     kClientApiVersion,
     kGatewayAccept,
     kRequestId,
+    kOrigin,
     kPath,         // only an unknown one
     kContentType,  // only one that is not gRPC's
     kVerb,         // only if it is not POST
@@ -92,6 +98,7 @@ class RequestHeaders {
   std::optional<Duration> timeout_;
   bool is_grpc_ = false;
   bool is_post_ = false;
+  bool is_cross_origin_ = false;
   size_t list_bytes_ = 0;
   FieldVerdict verdict_;
   std::array<Slot, kKeptCount> slots_;

@@ -1,5 +1,6 @@
 #include "server/http2/stream_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "fmt/format.h"
@@ -46,6 +47,18 @@ void StreamCall::Start() {
   }
   if (const auto refusal = headers_.Check()) {
     return Refuse(refusal->http_status, refusal->status);
+  }
+  if (const HttpOptions& http = session_->context().http; http.rejects_grpc_of_own_pages) {
+    const std::optional<std::string_view> page = headers_.SameOriginPage();
+    const auto names_page = [&page](const std::string& origin) {
+      return origin == "*" || origin == *page;
+    };
+    if (page && std::none_of(http.cors_origins.begin(), http.cors_origins.end(), names_page)) {
+      return Refuse(kHttpStatusOk,
+                    absl::PermissionDeniedError(
+                        "gRPC calls from a web page are rejected with --console=read-only; "
+                        "to use a gRPC-Web proxy, add the page's origin to --cors"));
+    }
   }
   if (const auto* may_serve = session_->context().may_serve; may_serve != nullptr && !*may_serve) {
     return Refuse(kHttpStatusOk, absl::UnavailableError("this member does not serve clients yet"));
