@@ -4,7 +4,7 @@
     run.py --server build/release/bin/conclave [--screenshots docs/console]
     run.py --server build/release/bin/conclave --task figures     what it costs with a million keys, in five minutes
 
-Beside the server it needs conclavectl, and the example `limits`, which reads a configuration. It also checks the console's
+Beside the server it needs conclavectl, conclave-snapshot, nginx, and the example `limits`, which reads a configuration. It also checks the console's
 types, and that the files which the server carries are those that its sources give. Ends with status 77 where Node.js, npm, its
 packages or Chromium are not to be had.
 """
@@ -21,7 +21,8 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Cluster  # noqa: E402
+from cluster import Authority, Binary, Cluster, Tls  # noqa: E402
+from console.nginx import nginx_before  # noqa: E402
 
 SKIPPED = 77
 SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "server", "console")
@@ -49,8 +50,18 @@ def node(*arguments: str) -> None:
         sys.exit(f"console: node {' '.join(arguments)} has failed")
 
 
+def new_cluster(running: contextlib.ExitStack, binary: Binary, size: int, links: bool, flags: list[str], tls_name: str) -> Cluster:
+    tls = None
+    if tls_name:
+        authority = Authority(os.path.join(running.enter_context(tempfile.TemporaryDirectory()), "ca"))
+        pair = authority.issue(sans=f"IP:127.0.0.1,DNS:{tls_name}")
+        tls = Tls(authority.cert, pair, pair, peers=False)
+        flags = [*flags, "--client-cert-auth=false", "--trusted-ca-file="]  # the browser has no certificate
+    return running.enter_context(Cluster(binary, size, flags=tuple(flags), links=links, tls=tls))
+
+
 def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
-    """Prints the test's output and carries out its orders: "new" replaces the cluster, the others are methods of Faults."""
+    """Prints the test's output and carries out its orders: "new" replaces the cluster, "nginx" starts a proxy, the others are methods of Faults."""
     assert test.stdin is not None and test.stdout is not None
     with contextlib.ExitStack() as running:
         for line in test.stdout:
@@ -60,10 +71,14 @@ def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
             order, _, arguments = line[1:].strip().partition(" ")
             if order == "new":
                 running.close()
-                cluster = running.enter_context(Cluster(binary, **json.loads(arguments)))
+                cluster = new_cluster(running, binary, **json.loads(arguments))
+            elif order == "nginx":
+                port = running.enter_context(nginx_before(cluster.members[0].client_url))
+                print(f"http://127.0.0.1:{port}", file=test.stdin, flush=True)
+                continue
             else:
                 getattr(cluster.faults, order)(*(cluster.members[int(number)] for number in arguments.split()))
-            members = [f"http://{address}" for address in cluster.endpoints]
+            members = [member.client_url for member in cluster.members]
             print(json.dumps({"folder": cluster.directory, "members": members}), file=test.stdin, flush=True)
 
 

@@ -5,10 +5,13 @@ import { toBase64 } from "./bytes";
 import { Store } from "./store";
 
 const PATIENCE_MS = 8_000;
-const STRANGER =
-  "This member does not serve its console under this name. " +
-  `Open it by its address, or start the member with --host-whitelist=${location.hostname}.`;
-const OTHER_RELEASE = "This member is of another release than this page, and does not know what the page asks for. Load the page again.";
+const UNKNOWN_NAME = /^(localhost|[\d.]+|\[.*\])$/.test(location.hostname) || location.protocol === "https:"
+  ? "The member cannot tell that this page is its own. Make the reverse proxy forward the Conclave-Console header."
+  : `The member does not know the host name ${location.hostname}, and rejects it to prevent DNS rebinding. ` +
+    `Start the member with --console-hosts=${location.hostname} or open the console by IP address.`;
+/** A reverse proxy answers with these when it cannot reach the member. The member's own errors are JSON. */
+const PROXY_FAILURES = [502, 503, 504];
+const OTHER_RELEASE = "The member does not know this call. It may run another release than this page. Reload the page.";
 const TOKEN = "conclave-token";
 const USER = "conclave-user";
 
@@ -77,33 +80,48 @@ export async function call<R>(method: string, request: object = {}, signal?: Abo
   }
 }
 
-async function post<R>(method: string, request: object, caller: User | null, signal?: AbortSignal): Promise<R> {
-  const headers: Record<string, string> = { "Content-Type": "application/json" };
+/** Returns the address of a path on the member. It is relative to the page, which a reverse proxy may serve under a sub-path. */
+export function memberUrl(path: string): string {
+  return new URL(`../${path}`, location.href).href;
+}
+
+export function send(method: string, body: string, caller: User | null, signal: AbortSignal): Promise<Response> {
+  // Pages of other origins cannot send Conclave-Console, so it identifies the console when a proxy has rewritten Host.
+  const headers: Record<string, string> = { "Content-Type": "application/json", "Conclave-Console": "1" };
   if (caller !== null) headers["Authorization"] = caller.token;
+  return fetch(memberUrl(`v3/${method}`), { method: "POST", body, headers, signal });
+}
+
+async function post<R>(method: string, request: object, caller: User | null, signal?: AbortSignal): Promise<R> {
   const late = AbortSignal.timeout(PATIENCE_MS);
   let response: Response;
   let text: string;
+  let result: R | undefined;
   try {
-    response = await fetch(`/v3/${method}`, { method: "POST", body: JSON.stringify(request), headers, signal: late });
+    response = await send(method, JSON.stringify(request), caller, late);
     text = await response.text();
+    if (PROXY_FAILURES.includes(response.status) && !text.startsWith("{")) throw new Unreachable();
+    if (response.ok) result = JSON.parse(text) as R; // throws for a truncated response, or a proxy's login page
   } catch {
     if (!signal?.aborted && silentSince.value === 0) silentSince.set(Date.now());
     throw new Unreachable(late.aborted ? "The member has not answered in time." : "The member cannot be reached.");
   }
   silentSince.set(0);
-  if (response.ok) return JSON.parse(text) as R;
+  if (result !== undefined) return result;
   throw refusalOf(response.status, text);
 }
 
-function refusalOf(status: number, text: string): Refused {
+export function refusalOf(status: number, text: string): Refused {
   try {
-    const { message, code } = JSON.parse(text) as { message: string; code: number };
+    // Streaming calls wrap the error.
+    const body = JSON.parse(text) as { message: string; code: number; error?: { message: string; code: number } };
+    const { message, code } = typeof body.error === "object" ? body.error : body;
     return new Refused(inWords(message), code);
   } catch {
-    // The router, which does not speak JSON, lets no page in that was loaded under a name that it does not know.
-    const isStranger = status === 403 && text.includes("--cors");
+    // The member's router answers in plain text, and a proxy in HTML.
+    if (status === 403 && text.includes("--cors")) return new Refused(UNKNOWN_NAME, 2);
     if (status === 404) return new Refused(OTHER_RELEASE, 12);
-    return new Refused(isStranger ? STRANGER : text.trim() || `Status ${status}.`, 2);
+    return new Refused(/^\s*(<|$)/.test(text) ? `The request failed with HTTP status ${status}.` : text.trim(), 2);
   }
 }
 
@@ -112,7 +130,7 @@ export function inWords(message: string): string {
   const words = message.replace(/^etcdserver: /, "");
   if (words === "permission denied") return "You have no permission for this.";
   if (/authentication failed/.test(words)) return "The name or the password is wrong.";
-  if (words === "no leader") return "The cluster has no leader now, so nothing can be changed.";
+  if (words === "no leader") return "This member has no leader, so it cannot serve this request. The Cluster screen has the details.";
   return words.charAt(0).toUpperCase() + words.slice(1) + (/[.!?]$/.test(words) ? "" : ".");
 }
 

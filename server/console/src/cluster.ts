@@ -1,25 +1,31 @@
 // What the console knows of the cluster, and what it advises.
 import { call, Refused, signInWanted } from "./api";
+import type { Cluster } from "./health";
+import { isThere, lacksQuorum, nameOf, problemOf, quorumOf } from "./health";
 import type { Member, MembersStatusResponse, MemberStatus, Status } from "./messages";
 import { Store } from "./store";
 import type { Mood } from "./ui";
 import { compareNames, plural, showId, showSize } from "./words";
 
-export interface Cluster {
-  /** The member that the page comes from. */
-  own: MemberStatus | undefined;
-  members: MemberStatus[];
-  /** "0": nobody leads, as far as the own member knows. */
-  leader: string;
-  revision: number;
-}
+/** A member counts as lagging if it lacks a revision that another member had this long ago. */
+const LAG_MS = 1_500;
 
 /** null until the member has answered for the first time. */
 export const cluster = new Store<Cluster | null>(null);
 /** Why the member has refused to tell. */
 export const refusal = new Store("");
 
+/** The highest revision in each recent response. The first is the newest one that is at least LAG_MS old. */
+const newest = [{ at: -Infinity, revision: 0 }];
+
+function noteRevisions(members: MemberStatus[], askedAt: number): number {
+  newest.push({ at: performance.now(), revision: Math.max(0, ...members.map((of) => Number(of.status?.header.revision ?? 0))) });
+  while (newest[1] !== undefined && newest[1].at <= askedAt - LAG_MS) newest.shift();
+  return newest[0]!.revision;
+}
+
 export async function refreshCluster(signal?: AbortSignal): Promise<void> {
+  const askedAt = performance.now();
   let response: MembersStatusResponse;
   try {
     response = await call<MembersStatusResponse>("cluster/member/status", {}, signal);
@@ -32,30 +38,14 @@ export async function refreshCluster(signal?: AbortSignal): Promise<void> {
   const members = response.members ?? [];
   members.sort((a, b) => compareNames(nameOf(a.member), nameOf(b.member)));
   const own = members.find((of) => of.member.ID === response.header.member_id);
-  cluster.set({ own, members, leader: own?.status?.leader ?? "0", revision: Number(response.header.revision ?? 0) });
-}
-
-export function nameOf(member: Member): string {
-  return member.name || `${showId(member.ID)} (not started yet)`;
+  const revision = Number(response.header.revision ?? 0);
+  cluster.set({ own, members, leader: own?.status?.leader ?? "0", revision, earlierRevision: noteRevisions(members, askedAt) });
 }
 
 /** The address of the member's own console; nothing if it has none that a browser could open. */
 export function consoleOf(member: Member): string | undefined {
   const url = member.clientURLs?.find((text) => /^https?:\/\//.test(text));
   return url && URL.canParse(url) ? new URL("/console/", url).href : undefined;
-}
-
-export function isVoter(of: MemberStatus): boolean {
-  return !of.member.isLearner;
-}
-
-/** Whether the member runs and can be reached. One of an earlier release does not know the question, and answers that. */
-export function isThere(of: MemberStatus): boolean {
-  return of.status !== undefined || /no such call between members/.test(of.error ?? "");
-}
-
-export function quorumOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
 }
 
 /** Log entries that the cluster has agreed on and this member has not applied. */
@@ -74,22 +64,24 @@ export interface Advice {
 
 const LAG_MAX = 10_000; // entries; beyond some thousands a member may need a snapshot
 
-/** What is wrong or will be, the worst first. Empty: all is well. */
+/** Returns the warnings about alarms, other members and the quota, the worst first. problemOf covers the own member. */
 export function adviceOn(now: Cluster): Advice[] {
-  const advice = [...adviceOnLeader(now), ...adviceOnAlarms(now)];
-  for (const of of now.members) {
+  const advice = adviceOnAlarms(now);
+  // Without a quorum, a member cannot be replaced, and advice about single members would distract.
+  for (const of of lacksQuorum(problemOf(now)) ? [] : now.members) {
     const name = nameOf(of.member);
     if (of.status === undefined && isThere(of)) {
-      advice.push({ mood: "info", title: `${name} runs an earlier release`, text: "It cannot tell the others how it is." });
+      advice.push({ mood: "info", title: `${name} runs an earlier release`, text: "It cannot report its status to other members." });
     } else if (of.status === undefined) {
+      const replace = now.leader === "0" ? "" : " If it is permanently lost, remove it and add a new member.";
       advice.push({
         mood: "warn",
         title: `${name} does not answer`,
         text: of.member.name
-          ? "Is its process running, and can this member reach it? If it is gone for good, remove it and add a new one."
+          ? `Check that its process is running and that this member can reach its peer URL.${replace}`
           : "It has been added but not started yet.",
       });
-    } else if (lagOf(of.status, now.members) > LAG_MAX) {
+    } else if (of !== now.own && lagOf(of.status, now.members) > LAG_MAX) {
       advice.push({ mood: "warn", title: `${name} is behind`, text: "It is catching up, or its disk or network is too slow." });
     }
   }
@@ -97,32 +89,15 @@ export function adviceOn(now: Cluster): Advice[] {
   if (used > 0.8 && !advice.some((item) => item.alarm?.alarm === "NOSPACE")) {
     advice.push({
       mood: "warn",
-      title: `The store has ${Math.round(100 * used)} % of its quota`,
-      text: "At 100 % nothing can be written. Compact old revisions, delete keys, or raise --quota-backend-bytes.",
+      title: `The database uses ${Math.round(100 * used)} % of its quota`,
+      text: "At 100 %, writes fail. Compact old revisions, delete keys, or raise --quota-backend-bytes.",
     });
   }
   const versions = new Set(now.members.flatMap((of) => of.status?.version ?? []));
   if (versions.size > 1) {
-    advice.push({ mood: "info", title: "Members run different versions", text: [...versions].sort().join(", ") });
+    advice.push({ mood: "info", title: "Members report different etcd API versions", text: [...versions].sort().join(", ") });
   }
   return advice;
-}
-
-function adviceOnLeader(now: Cluster): Advice[] {
-  if (now.leader !== "0") return [];
-  const voters = now.members.filter(isVoter);
-  const answering = voters.filter(isThere).length;
-  const quorum = quorumOf(voters.length);
-  return [
-    {
-      mood: "bad",
-      title: "Nobody leads: nothing can be written",
-      text:
-        answering >= quorum
-          ? "The members are electing a leader, which takes a second or two."
-          : `${answering} of ${plural(voters.length, "voter")} can be reached, ${quorum} are needed. Start the others.`,
-    },
-  ];
 }
 
 function adviceOnAlarms(now: Cluster): Advice[] {
@@ -136,15 +111,15 @@ function adviceOnAlarms(now: Cluster): Advice[] {
     if (alarm.alarm === "NOSPACE") {
       advice.push({
         mood: "bad",
-        title: `${name} is out of space: no key can be written`,
-        text: "Make room: compact old revisions, delete keys, or give the disk or --quota-backend-bytes more. Then the alarm ends by itself.",
+        title: `${name} is out of space (NOSPACE alarm): writes fail`,
+        text: "Compact old revisions, delete keys, free disk space, or raise --quota-backend-bytes. The alarm then clears automatically.",
         alarm,
       });
     } else {
       advice.push({
         mood: "bad",
-        title: `The state of ${name} is wrong (${alarm.alarm})`,
-        text: "It gets a right one from the others by itself. If the alarm stays, replace the member.",
+        title: `The data of ${name} is corrupt (${alarm.alarm} alarm)`,
+        text: "It copies the data from a healthy member automatically. If the alarm stays, replace the member.",
         alarm,
       });
     }
@@ -167,6 +142,5 @@ export function showUse(status: Status): string {
 /** What a number of voters means, for those who are about to change it. */
 export function meaningOf(voters: number): string {
   const spare = voters - quorumOf(voters);
-  const needed = `${quorumOf(voters)} of ${plural(voters, "voter")} must agree on each write`;
-  return `${needed}; ${spare === 0 ? "none" : spare} may fail.`;
+  return `The quorum is ${quorumOf(voters)} of ${plural(voters, "voting member")}, so the cluster tolerates ${spare === 0 ? "no failure" : plural(spare, "failure")}.`;
 }

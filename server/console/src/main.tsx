@@ -1,9 +1,10 @@
 // The frame around all screens: where one goes, who has signed in, and whether the member is there.
 import { render } from "preact";
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { signInWanted, signOut, silentSince, user } from "./api";
-import { cluster, consoleOf, nameOf, refreshCluster } from "./cluster";
+import { Banners } from "./banners";
+import { refreshCluster } from "./cluster";
 import { ClusterScreen } from "./cluster_screen";
 import { ConfigScreen } from "./config_screen";
 import { KeysScreen } from "./keys_screen";
@@ -14,9 +15,7 @@ import { isScreenOffered, ScreenAccess } from "./screen_access";
 import { loadSettings, readOnly, settingsKnown } from "./settings";
 import { SignIn } from "./sign_in";
 import { usePolling, useStore } from "./store";
-import { Sign } from "./ui";
 import { UsersScreen } from "./users_screen";
-import { showSpan } from "./words";
 
 const ASK_EVERY_MS = 2_000;
 const ASK_SILENT_EVERY_MS = 500;
@@ -40,7 +39,8 @@ function Frame(): JSX.Element {
   usePolling(refreshPermissions, ASK_EVERY_MS, [isSilent, caller]);
   usePolling(refreshCluster, isSilent ? ASK_SILENT_EVERY_MS : ASK_EVERY_MS, [isSilent, caller]);
   useEffect(() => {
-    if (!isSilent && !settingsKnown.value) void loadSettings().catch(() => undefined);
+    // A member that was unreachable may have restarted with another version or other flags.
+    if (!isSilent) void loadSettings().catch(() => undefined);
   }, [isSilent]);
   const shownName = Object.hasOwn(SCREENS, screen) ? screen : "cluster";
   const shown = SCREENS[shownName]!;
@@ -64,7 +64,7 @@ function Frame(): JSX.Element {
         </nav>
         <Caller />
       </header>
-      {isSilent && <SilentMember />}
+      <Banners isClusterScreen={shownName === "cluster"} />
       <main class={shownName === "keys" && !wanted && isScreenOffered("keys", may) ? "whole" : ""}>
         {wanted ? <SignIn /> : <ScreenAccess screen={shownName}>{shown.show()}</ScreenAccess>}
       </main>
@@ -84,38 +84,6 @@ function Caller(): JSX.Element {
           <button onClick={() => signOut("You have signed out.")}>Sign out</button>
         </>
       )}
-    </div>
-  );
-}
-
-/** Says that the member does not answer, and where the others are. The page goes on by itself when it is back. */
-function SilentMember(): JSX.Element {
-  const since = useStore(silentSince);
-  const now = useStore(cluster);
-  const [, render] = useState({});
-  useEffect(() => {
-    const timer = window.setInterval(() => render({}), 1_000);
-    return () => window.clearInterval(timer);
-  }, []);
-  const others = (now?.members ?? []).filter((of) => of !== now?.own && consoleOf(of.member));
-  return (
-    <div class="banner" role="alert">
-      <Sign mood="bad" />
-      <div>
-        <strong>{now?.own ? nameOf(now.own.member) : "The member"} does not answer</strong>
-        <span aria-hidden="true"> since {showSpan(Date.now() - since)}</span>. This page tries again and goes on by itself.
-        {others.length > 0 && (
-          <>
-            {" "}
-            Other members:{" "}
-            {others.map(({ member }) => (
-              <a key={member.ID} href={consoleOf(member) + location.hash}>
-                {nameOf(member)}
-              </a>
-            ))}
-          </>
-        )}
-      </div>
     </div>
   );
 }

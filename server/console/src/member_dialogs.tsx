@@ -2,8 +2,9 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { call } from "./api";
-import type { Cluster } from "./cluster";
-import { isThere, isVoter, meaningOf, nameOf, quorumOf } from "./cluster";
+import { meaningOf } from "./cluster";
+import type { Cluster } from "./health";
+import { isThere, isVoter, nameOf, quorumOf } from "./health";
 import type { Member, MemberStatus } from "./messages";
 import { useAction } from "./store";
 import { Dialog, DialogForm, Notice, TextField } from "./ui";
@@ -25,13 +26,13 @@ function Meaning({ before, after }: { before: Voters; after: Voters }): JSX.Elem
       <dl class="pairs">
         <dt>Now</dt>
         <dd>{meaningOf(before.all)}</dd>
-        <dt>Then</dt>
+        <dt>Afterwards</dt>
         <dd>{after.all === 0 ? "There is no cluster." : meaningOf(after.all)}</dd>
       </dl>
       {isLost && (
-        <Notice mood="bad" title="The cluster would stop">
+        <Notice mood="bad" title="The cluster would lose its quorum">
           <p>
-            {after.answering} of the {after.all} voters answer then, too few to agree on anything.
+            Only {after.answering} of {after.all} voting members would be reachable, so all writes would fail.
           </p>
         </Notice>
       )}
@@ -52,14 +53,14 @@ export function AddMember({ now, onClose }: { now: Cluster; onClose: () => void 
   };
   if (added !== null) return <HowToStart {...added} onClose={onClose} />;
   return (
-    <DialogForm title="Add a member" submit="Add it" action={action} onSubmit={add} onClose={onClose}>
-      <TextField label="Peer URL" value={url} onInput={setUrl} hint="Where the others will reach it: http://10.0.0.4:2380" required mono />
+    <DialogForm title="Add a member" submit="Add member" action={action} onSubmit={add} onClose={onClose}>
+      <TextField label="Peer URL" value={url} onInput={setUrl} hint="The address for other members, such as http://10.0.0.4:2380" required mono />
       <label class="check">
         <input type="checkbox" checked={isLearner} onChange={(event) => setIsLearner(event.currentTarget.checked)} />
-        As a learner: it copies the data first and has no vote until you promote it
+        Add as a learner, which copies the data and does not vote until it is promoted
       </label>
       <Meaning before={before} after={after} />
-      {!isLearner && <p>Until it runs and has caught up, it counts as a voter that fails.</p>}
+      {!isLearner && <p>The new member cannot contribute to the quorum until it has started and caught up.</p>}
     </DialogForm>
   );
 }
@@ -69,8 +70,8 @@ function HowToStart(props: { member: Member; members: Member[]; onClose: () => v
   const all = members.flatMap((each) => (each.peerURLs ?? []).map((url) => `${each.name || "NAME"}=${url}`));
   const own = (member.peerURLs ?? []).join(",");
   return (
-    <Dialog title="Now start it" onClose={props.onClose}>
-      <p>The cluster waits for the new member. Start it there with an empty data directory and a NAME of its own:</p>
+    <Dialog title="Start the new member" onClose={props.onClose}>
+      <p>Start it with an empty data directory, and replace NAME with a unique name:</p>
       <pre class="mono wrap">
         {`conclave --name NAME --initial-cluster-state existing \\\n  --initial-cluster ${all.join(",")} \\\n` +
           `  --initial-advertise-peer-urls ${own} --listen-peer-urls ${own}`}
@@ -101,9 +102,9 @@ export function RemoveMember({ now, of, onClose }: OfMember): JSX.Element {
     <DialogForm title={`Remove ${name}`} submit={`Remove ${name}`} danger action={action} onSubmit={remove} onClose={onClose}>
       <Meaning before={votersOf(now.members)} after={votersOf(now.members.filter((other) => other !== of))} />
       <p>
-        Its process ends and cannot come back with the data that it has. To have it in the cluster again, add it as a new member.
-        {of.member.ID === now.leader && " It leads now, so another member takes over first."}
-        {of === now.own && " This page comes from it: go on with another member's."}
+        Its process exits, and it cannot rejoin with its current data. To use the machine again, add it as a new member.
+        {of.member.ID === now.leader && " It is the leader, so another member takes over first."}
+        {of === now.own && " It serves this page, so continue in another member's console."}
       </p>
     </DialogForm>
   );
@@ -118,9 +119,9 @@ export function PromoteMember({ now, of, onClose }: OfMember): JSX.Element {
     onClose();
   };
   return (
-    <DialogForm title={`Promote ${nameOf(of.member)}`} submit="Give it a vote" action={action} onSubmit={promote} onClose={onClose}>
+    <DialogForm title={`Promote ${nameOf(of.member)}`} submit="Promote" action={action} onSubmit={promote} onClose={onClose}>
       <Meaning before={before} after={after} />
-      <p>It is refused until the member has caught up.</p>
+      <p>The cluster rejects the promotion until the learner has caught up.</p>
     </DialogForm>
   );
 }
@@ -133,8 +134,8 @@ export function MoveLeader({ of, onClose }: { of: MemberStatus; onClose: () => v
     onClose();
   };
   return (
-    <DialogForm title={`Make ${name} the leader`} submit="Hand over" action={action} onSubmit={move} onClose={onClose}>
-      <p>Writes wait while this member hands over, some milliseconds. No data and no lease is lost.</p>
+    <DialogForm title={`Make ${name} the leader`} submit="Transfer leadership" action={action} onSubmit={move} onClose={onClose}>
+      <p>Writes pause for a few milliseconds. No data or leases are lost.</p>
     </DialogForm>
   );
 }

@@ -23,8 +23,9 @@ export interface Reading {
   trips: Buckets;
 }
 
-export async function readMetrics(signal: AbortSignal): Promise<Reading> {
-  const response = await fetch("/metrics", { signal });
+export async function readMetrics(url: string, signal: AbortSignal): Promise<Reading> {
+  const response = await fetch(url, { signal });
+  if (!response.ok) throw new Error(`HTTP status ${response.status}`);
   return parseMetrics(await response.text(), performance.now());
 }
 

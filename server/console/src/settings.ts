@@ -6,9 +6,13 @@ export const readOnly = new Store(true);
 
 export const settingsKnown = new Store(false);
 
+/** Conclave's own version on the member that serves the page. Empty until it is known. */
+export const version = new Store("");
+
 export async function loadSettings(): Promise<void> {
   const response = await fetch("settings.json");
-  const settings = (await response.json()) as { readOnly: boolean };
+  const settings = (await response.json()) as { readOnly: boolean; version?: string };
+  version.set(settings.version ?? "");
   settingsKnown.set(true);
   readOnly.set(settings.readOnly);
 }

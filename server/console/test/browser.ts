@@ -32,10 +32,16 @@ export async function order(text: string): Promise<void> {
   await answers.next();
 }
 
-/** Replaces the cluster with an empty one, and updates `settings`. `flags` are for every member. */
-export async function newCluster({ size = 3, links = true, flags = [] as string[] } = {}): Promise<void> {
-  console.log(`@new ${JSON.stringify({ size, links, flags })}`);
+/** Replaces the cluster with an empty one, and updates `settings`. `flags` are for every member. With `tlsName`, clients use TLS and the certificate has that name. */
+export async function newCluster({ size = 3, links = true, flags = [] as string[], tlsName = "" } = {}): Promise<void> {
+  console.log(`@new ${JSON.stringify({ size, links, flags, tls_name: tlsName })}`);
   Object.assign(settings, JSON.parse((await answers.next()).value as string));
+}
+
+/** Starts the nginx of jepsen-style-tests/console/nginx.py in front of member 0, and returns its URL. It ends with the cluster. */
+export async function startNginx(): Promise<string> {
+  console.log("@nginx");
+  return (await answers.next()).value as string;
 }
 
 /** A call of the gateway, as a program that is no browser makes it. */
@@ -86,6 +92,7 @@ export async function openPage(browser: Browser, member: number, hash: string, l
     colorScheme: look.dark ? "dark" : "light",
     reducedMotion: "reduce",
     locale: "en-GB",
+    ignoreHTTPSErrors: true,
   });
   for (const name of settings.site ? ["console.js", "console.css"] : []) {
     await context.route(`**/${name}*`, (route) => route.fulfill({ path: `${settings.site}/${name}` }));

@@ -30,7 +30,7 @@ async function stand(name: string, candidate: string, lease: string): Promise<vo
 async function looksAtTheCluster(browser: Browser): Promise<void> {
   const page = await openPage(browser, 0, "");
   console.log(`console: the first view took ${await firstView(page)} ms`);
-  await see(page, "The cluster is well");
+  await see(page, "The cluster is healthy");
   assert.equal(await page.getByRole("row").count(), 4);
   await press(page, "Add a member");
   await fill(page, "Peer URL", "http://127.0.0.1:1");
@@ -38,17 +38,17 @@ async function looksAtTheCluster(browser: Browser): Promise<void> {
   const hint = page.getByText("--initial-cluster-state existing");
   await retried(async () => {
     if (await hint.isVisible()) return;
-    await page.getByRole("button", { name: "Add it" }).click({ timeout: 500 }).catch(() => undefined);
+    await page.getByRole("button", { name: "Add member" }).click({ timeout: 500 }).catch(() => undefined);
     await hint.waitFor({ timeout: 500 });
   });
   await press(page, "Done");
   await see(page, /not started yet\) does not answer/);
   await press(page, /^Remove .*not started yet/);
-  await see(page, /2 of 3 voters must agree/);
+  await see(page, /The quorum is 2 of 3 voting members/);
   await page.getByRole("dialog").getByRole("button", { name: /^Remove/ }).click();
-  await see(page, "The cluster is well");
+  await see(page, "The cluster is healthy");
   await page.goto(page.url().replace("127.0.0.1", STRANGE_NAME));
-  await see(page, `--host-whitelist=${STRANGE_NAME}`);
+  await see(page, `--console-hosts=${STRANGE_NAME}`);
   await page.context().close();
 }
 

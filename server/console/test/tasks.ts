@@ -1,3 +1,4 @@
 // The tasks that each get a new cluster of three members with links. Register one with a line like
 // `export { listsLeases } from "./leases";`. A task is an async function that takes the Browser.
-export {};
+export { advisesOnALostQuorum, downloadsASnapshot, warnsOnACutOffMember } from "./cluster";
+export { rejectsOtherSites, staysCurrentBehindNginx, worksOverHttp2 } from "./connections";

@@ -6,6 +6,7 @@ import { aroundChanges, diffLines } from "../src/diff";
 import { indentJson, looksLikeJson } from "../src/json_text";
 import { parseMetrics, quantileOf, rateOf } from "../src/metrics";
 import { compareNames, showCount, showSize, showSpan } from "../src/words";
+import { claimsOnlyWhatTheMemberKnows } from "./health_units";
 
 function keysAreShownAndReadBack(): void {
   assert.equal(showKey("config/port"), "config/port");
@@ -90,6 +91,7 @@ function stepsAndLabelsAreRead(): void {
 }
 
 export function checkUnits(): void {
+  claimsOnlyWhatTheMemberKnows();
   onlyDifferencesAreChanges();
   stepsAndLabelsAreRead();
   keysAreShownAndReadBack();
