@@ -21,10 +21,10 @@ foreach(PACKAGE IN ITEMS chaos cluster)
 endforeach()
 
 install(DIRECTORY "${modules}/chaos" "${modules}/cluster" DESTINATION lib/conclave/python COMPONENT testing
-  FILES_MATCHING PATTERN "*.py" PATTERN "*.css" PATTERN "*.js" PATTERN "*.html" PATTERN "*.yaml"
+  FILES_MATCHING PATTERN "*.py" PATTERN "*.css" PATTERN "*.js" PATTERN "*.html" PATTERN "*.yaml" PATTERN "*.cc" PATTERN "*.h"
   # What only the tests of this repository need.
   PATTERN "*_test.py" EXCLUDE PATTERN "__pycache__" EXCLUDE PATTERN ".ruff_cache" EXCLUDE PATTERN "clients" EXCLUDE PATTERN "browser.py" EXCLUDE
   PATTERN "report_sample.py" EXCLUDE PATTERN "old_kernel.py" EXCLUDE PATTERN "rpc.py" EXCLUDE)
-install(TARGETS conclave-chaos-clients conclave-links RUNTIME DESTINATION lib/conclave COMPONENT testing)
+install(TARGETS conclave-chaos-clients conclave-gallery conclave-links RUNTIME DESTINATION lib/conclave COMPONENT testing)
 install(TARGETS conclave_faults LIBRARY DESTINATION lib/conclave COMPONENT testing)
-add_dependencies(installable conclave-chaos-clients conclave-links conclave_faults)
+add_dependencies(installable conclave-chaos-clients conclave-gallery conclave-links conclave_faults)

@@ -37,7 +37,7 @@ foreach(topic IN ITEMS normalise duplicate_keys random_replies)
 endforeach()
 conclave_script_test(crash_gaps_test LABELS unit COMMAND crash/gaps_test.py)
 conclave_script_test(bench_judge_test LABELS unit COMMAND bench/judge_test.py)
-foreach(topic IN ITEMS schedule nemesis judging run trial report overload)
+foreach(topic IN ITEMS schedule nemesis judging properties aim run trial report overload)
   conclave_script_test(chaos_${topic}_test LABELS unit COMMAND chaos/${topic}_test.py)
 endforeach()
 
@@ -88,6 +88,7 @@ conclave_script_test(chaos_link_faults LABELS e2e ci COMMAND chaos/link_faults_t
 conclave_script_test(bench_smoke LABELS e2e ci load
   COMMAND cluster/old_kernel.py ${CONCLAVE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke.py ${server} ${bench})
 conclave_script_test(chaos LABELS e2e ci load COMMAND chaos/whole_test.py --programs $<TARGET_FILE_DIR:conclave>)
+conclave_script_test(chaos_service LABELS e2e ci COMMAND chaos/service_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_server_flags LABELS e2e ci COMMAND chaos/server_flags_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_clients LABELS e2e ci load
   COMMAND chaos/clients/run_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)

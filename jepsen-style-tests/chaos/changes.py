@@ -7,7 +7,7 @@ from typing import Any, Sequence
 
 from cluster import Binary, Member
 
-from chaos.store import NoAnswer, ask
+from chaos.store import NoAnswer, ask, ask_any, encoded
 
 CHANGED_WITHIN_S = 15.0
 CHANGE_TAKES_MAX_S = 5.0
@@ -75,3 +75,11 @@ def exchange(member: Member, versions: Sequence[Binary]) -> None:
     member.terminate()
     member.binary = versions[member.binary == versions[0]]
     member.start()
+
+
+def compact(members: Sequence[Member], revision_max: int | None) -> None:
+    """Compacts the store's history at its current revision, or at `revision_max`. Does nothing if the cluster does not answer."""
+    addresses = [member.client_address for member in members]
+    with contextlib.suppress(NoAnswer):  # also if that revision is compacted already
+        current = int(ask_any(addresses, "kv/range", 0, key=encoded("any"), count_only=True)["header"]["revision"])
+        ask_any(addresses, "kv/compaction", 0, revision=current if revision_max is None else revision_max)

@@ -11,7 +11,7 @@ from typing import Any, NoReturn, Sequence
 from cluster import MemberFailed
 
 from chaos import output, trial_command
-from chaos.catalogue import scenarios, title_of
+from chaos.catalogue import GALLERY, gallery, scenarios, title_of
 from chaos.load import ClientsFailed, workloads_of
 from chaos.display import Display, plain, summary
 from chaos.kinds import KINDS
@@ -19,15 +19,16 @@ from chaos.properties import PROPERTIES
 from chaos.reduce import Reducer
 from chaos.run import Plan, Run
 from chaos.scenario import ScenarioError
-from chaos.schedule import Schedule, draw
+from chaos.schedule import Schedule
 from chaos.settings import Settings, find_clients
+from chaos.store import NoAnswer
 from chaos.target import Refused
 from chaos.times import seconds_of, text_of
 
 TROUBLE, INTERRUPTED = 3, 130  # beside those of output.py
 SETUP_S = 3.0  # what a run takes beside its schedule, roughly
 
-EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, ValueError, OSError)  # whose texts are for users
+EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, NoAnswer, ValueError, OSError)  # whose texts are for users
 
 EPILOG = """\
 Exit status: 0 every promise was kept, 1 one was broken, 2 it could not be told, 3 the run did not come about.
@@ -55,7 +56,7 @@ def parser() -> argparse.ArgumentParser:
         command.add_argument("--server", help="conclave (default), etcd, or the path of either")
         command.add_argument("--upgrade-to", metavar="PATH", help="another version of the server, which members are exchanged for and back")
         command.add_argument("--members", type=int, help="how many (default: 3)")
-        command.add_argument("--time", help="how long to load and break it: 90s, 2m, 1h (default: 1m)")
+        command.add_argument("--time", help="how long to load and break it: 90s, 2m, 1h (default: 1m, longer with programs of yours)")
         command.add_argument("--faults", help="kinds, by comma (default: all that the server can have; none: no faults)")
         command.add_argument("--seed", type=int, help="draws the schedule and what clients do (default: a new one)")
         command.add_argument("--scenario", metavar="NAME|FILE", help="one of `conclave-chaos list`, or yours; those in Python have "
@@ -64,6 +65,7 @@ def parser() -> argparse.ArgumentParser:
     run.add_argument("--endpoints", help="a cluster that runs on this machine, instead of --server; it gets load, no faults")
     run.add_argument("--flag", dest="flags", action="append", metavar="FLAG",
                      help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated")
+    run.add_argument("--env", action="append", metavar="NAME=VALUE", help="set a variable for your programs; may be repeated")
     run.add_argument("--workload", help="what clients do, by comma (default: everything; beside programs of yours: nothing)")
     run.add_argument("--rate", type=int, help="operations a second of all clients (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="faults of a file, or as text, instead of a seed's")
@@ -133,9 +135,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 def print_schedule(arguments: argparse.Namespace) -> int:
     settings = Settings(arguments)
-    calm_s = settings.scenario.calm_s if settings.scenario is not None else 0.0
-    rest_s = max(settings.recovery_max_s, calm_s) + 1.0
-    print(draw(settings.seed, settings.seconds, settings.member_names, settings.kinds, rest_s, settings.program_names).to_text(indent=1))
+    print(settings.drawn().to_text(indent=1))
     return output.PASSED
 
 
@@ -152,6 +152,9 @@ def print_lists(_: argparse.Namespace) -> int:
     print("scenarios:")
     for name, path in scenarios().items():
         print(f"  {name:15} {title_of(path)}")
+    print(f"scenarios of services with a classic mistake, which --env FIXED=1 corrects (sources in {GALLERY}):")
+    for name, path in gallery().items():
+        print(f"  {name:23} {title_of(path)}")
     return output.PASSED
 
 

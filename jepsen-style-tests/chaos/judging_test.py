@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Tests of verdicts: returns of service, leaders, properties of services, and what scenario files may say."""
+"""Tests of verdicts: returns of service, leaders, and what scenario files may say."""
 
 import os
 import sys
@@ -9,10 +9,8 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from chaos.leaders import LeaderLog  # noqa: E402
-from chaos.properties import Agrees, Command, Evidence, NoLostUpdate, OneLeader, Recovers, judge  # noqa: E402
 from chaos.recovery import Recoveries  # noqa: E402
 from chaos.scenario import ScenarioError, load  # noqa: E402
-from chaos.witness import Write  # noqa: E402
 
 
 class RecoveriesTest(unittest.TestCase):
@@ -65,54 +63,9 @@ class LeaderLogTest(unittest.TestCase):
         self.assertIsNone(log.leader(1.1))
 
 
-def evidence(*values: str | None, lines=(), calms=()) -> Evidence:
-    """Writes of the key `k`, a second apart."""
-    return Evidence({"k": [Write(float(at), at + 2, value) for at, value in enumerate(values)]}, dict(lines), list(calms), {})
-
-
-class PropertiesTest(unittest.TestCase):
-    def verdict(self, wanted, found: Evidence) -> str:
-        return judge(wanted, found)["verdict"]
-
-    def test_one_leader(self):
-        wanted = OneLeader("k", r"by (\d+)")
-        found = judge(wanted, evidence("1 by 7", "2 by 7", None, "3 by 9"))
-        self.assertEqual((found["name"], found["verdict"], found["explanation"]), ("one leader at a time: k", "PASS", "1 hand-overs"))
-        broken = judge(wanted, evidence("1 by 7", "2 by 9", "2 by 7"))
-        self.assertEqual(broken["verdict"], "FAIL")
-        self.assertIn("token 7 came after token 9", broken["explanation"])
-        self.assertEqual(self.verdict(wanted, evidence("1", "2")), "UNKNOWN")
-
-    def test_no_lost_update(self):
-        self.assertEqual(self.verdict(NoLostUpdate("k"), evidence("1 by 7", "2 by 7", "3 by 9")), "PASS")
-        self.assertEqual(self.verdict(NoLostUpdate("k"), evidence("1", "2", "2")), "FAIL")
-        self.assertEqual(self.verdict(NoLostUpdate("k"), evidence("1", "3")), "FAIL")
-        self.assertEqual(self.verdict(NoLostUpdate("k"), evidence("1")), "UNKNOWN")
-
-    def test_recovers(self):
-        found = evidence("a", "b", "c", calms=[(0.5, 10), (1.5, 1.8)])
-        self.assertEqual(judge(Recovers("k", within=1), found)["explanation"], "0.50 s at most")
-        self.assertEqual(self.verdict(Recovers("k", within=1), evidence("a", calms=[(0.5, 10)])), "FAIL")
-        self.assertEqual(self.verdict(Recovers("k", within=1), evidence("a", calms=[(0.5, 0.9)])), "UNKNOWN")
-
-    def test_agrees(self):
-        wanted = Agrees("registry", "a=.* b=", within=2)
-        lines = {"registry-1": [(1.0, "known: a=1"), (2.0, "known: a=1 b=2")], "registry-2": [(2.0, "known: a=1 b=2")], "other": []}
-        self.assertEqual(judge(wanted, evidence(lines=lines, calms=[(1, 4)]))["checked"], 2)
-        lines["registry-2"].append((3.0, "known: a=1"))
-        self.assertIn("registry-2", judge(wanted, evidence(lines=lines, calms=[(1, 4)]))["explanation"])
-        self.assertEqual(self.verdict(wanted, evidence(lines=lines, calms=[(1, 2)])), "UNKNOWN")
-
-    def test_command(self):
-        for status, verdict in ((0, "PASS"), (1, "FAIL"), (2, "UNKNOWN")):
-            found = judge(Command(("sh", "-c", f"echo said; exit {status}")), evidence())
-            self.assertEqual((found["verdict"], found["explanation"]), (verdict, "said"))
-        self.assertEqual(self.verdict(Command(("/no/such",)), evidence()), "UNKNOWN")
-
-
 class ScenarioTest(unittest.TestCase):
-    def load(self, text: str):
-        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+    def load(self, text: str, encoding: str = "utf-8"):
+        with tempfile.NamedTemporaryFile("w", suffix=".yaml", encoding=encoding) as file:
             file.write(text)
             file.flush()
             return load(file.name)
@@ -135,6 +88,14 @@ class ScenarioTest(unittest.TestCase):
         self.assertEqual((registry.names(), registry.command[0], registry.restart), (["registry"], "registry", True))
         self.assertEqual((scenario.calm_s, scenario.settings), (60, {"time": "30s", "faults": ["kill", "kill-program"]}))
 
+    def test_variables_and_the_directory(self):
+        text = "programs: {w: {command: [sh, '{directory}/w.sh'], env: {A: 1, B: ü}}}\r\nproperties: []\r\n"
+        for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+            (program,) = self.load(text, encoding).with_env(["A=x=y"]).programs
+            self.assertEqual((program.command[1], program.env), (f"{tempfile.gettempdir()}/w.sh", {"A": "x=y", "B": "ü"}))
+        with self.assertRaisesRegex(ScenarioError, "NAME=VALUE"):
+            self.load(text).with_env(["A"])
+
     def test_what_is_wrong_is_named(self):
         programs = "programs: {worker: {command: worker}}\n"
         for text, named in (
@@ -149,6 +110,9 @@ class ScenarioTest(unittest.TestCase):
                 (programs + "properties: []\ncolor: red", "unknown `color`"),
                 ("programs: {worker: {command: worker, copies: 0}}\nproperties: []", "copies are 0"),
                 ("programs: {worker: {command: 7}}\nproperties: []", "the command is 7"),
+                ("programs: {worker: {command: worker, env: {DEBUG: yes}}}\nproperties: []", "DEBUG in quotes"),
+                (programs + "properties: [{one-leader: {key: 7}}]", "`key` is 7"),
+                (programs + "properties: [{cache: {program: worker, prefix: p, line: cache}}]", "no group"),
                 ("programs: [", "while parsing"),
                 ("- x", "expected programs")):
             with self.subTest(text), self.assertRaisesRegex(ScenarioError, named):

@@ -15,6 +15,7 @@ from chaos.dice import Dice
 # Whom a schedule may name beside members: decided when the fault happens.
 LEADER = "leader"
 FOLLOWERS = tuple(f"follower{number}" for number in range(1, 10))
+LEADING_COPY = "leading-copy"  # of the user's programs
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,6 +29,7 @@ class Hit:
     amount: float
     one_way: bool
     versions: Sequence[Binary] = ()  # the server, and the one to exchange it for
+    recorded_revision: Callable[[], int | None] = lambda: None  # up to which the history may be compacted
 
     @property
     def names(self) -> str:
@@ -148,6 +150,10 @@ def _exchange(hit: Hit) -> None:
         changes.exchange(target, hit.versions)
 
 
+def _compact(hit: Hit) -> None:
+    changes.compact([*hit.targets, *hit.others], hit.recorded_revision())
+
+
 def _set_clock(hit: Hit) -> None:
     for target in hit.targets:
         _switch(hit, "set_clock", target, hit.amount)
@@ -188,6 +194,7 @@ KINDS = {kind.name: kind for kind in (
          _replace, needs="kill", members_min=3, alone=True),
     Kind("upgrade", "a member goes on as the program of --upgrade-to, or back again", lambda hit: f"{hit.names} exchanged for another version",
          _exchange, needs="kill", needs_version=True),
+    Kind("compact", "the store's revision history is compacted", lambda hit: "history compacted", _compact, alone=True),
     Kind("kill-program", "kill -9 of one of your programs; started again at the end", lambda hit: f"{hit.names} killed",
          _programs("kill"), _programs("start"), hits="program"),
     Kind("pause-program", "one of your programs stands still", lambda hit: f"{hit.names} paused",

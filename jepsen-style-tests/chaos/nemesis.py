@@ -7,11 +7,13 @@ from typing import Any, Callable, Protocol, Sequence
 
 from cluster import Binary, FaultRefused, Faults
 
-from chaos.kinds import FOLLOWERS, KINDS, LEADER, Hit, Kind
+from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Hit, Kind
 from chaos.schedule import Fault, Schedule
+from chaos.service import Service
 
 # They need a process that runs: what is done to one that is down already would be undone too early.
 _NEED_RUNNING = ("kill", "pause", "kill-program", "pause-program")
+LOOK_AT_LEASE_EVERY_S = 0.05
 
 
 class Listener(Protocol):
@@ -38,7 +40,7 @@ class _Happening:
 
 class Nemesis:
     """`clock` says how many seconds the run has lasted, `leader` which member leads, if any. Without `faults` only programs of
-    the user's can be hit."""
+    the user's can be hit. Faults that aim at the leading copy, or outlast a lease, need `service`."""
 
     def __init__(self, schedule: Schedule, faults: Faults | None, members: Sequence[Any], programs: Sequence[Any],
                  clock: Callable[[], float], leader: Callable[[], str | None], listener: Listener,
@@ -62,6 +64,9 @@ class Nemesis:
         self._down: set[str] = set()
         self._may_end: set[str] = set()  # members that a fault in force may make end themselves
         self._disk_was_full = False
+        self._lease_wait: tuple[float, Callable[[], bool]] | None = None  # since when, and whether it is over
+        self._waited_s = 0.0  # for leases, in all
+        self.service: Service | None = None
         self.records: list[dict[str, Any]] = []  # as the result has them
         self.skipped = 0  # faults whose target was down already
 
@@ -73,11 +78,26 @@ class Nemesis:
     @property
     def next_s(self) -> float | None:
         """When there is something to do again."""
+        if self._lease_wait is not None:
+            return self._clock() + LOOK_AT_LEASE_EVERY_S
         return self._steps[-1][0] + self._behind_s if self._steps else None
+
+    @property
+    def end_s(self) -> float:
+        """When the schedule is over, as far as is known now. Its time stands still while a fault waits for a lease to expire."""
+        return self._clock() + LOOK_AT_LEASE_EVERY_S if self._lease_wait is not None else self._schedule.seconds + self._waited_s
+
+    def waits_for_lease(self) -> bool:
+        """Returns whether a fault still waits for a lease to expire. Postpones the rest of the schedule once it does not."""
+        if self._lease_wait is not None and self._lease_wait[1]():
+            waited_s, self._lease_wait = self._clock() - self._lease_wait[0], None
+            self._waited_s += waited_s
+            self._behind_s += waited_s
+        return self._lease_wait is not None
 
     def advance(self) -> None:
         """Begins and ends what is due."""
-        while self.next_s is not None and self.next_s <= self._clock():
+        while not self.waits_for_lease() and self.next_s is not None and self.next_s <= self._clock():
             at_s, begins, number = self._steps.pop()
             if begins:
                 self._begin(number, self._schedule.faults[number])
@@ -100,39 +120,52 @@ class Nemesis:
     def heal(self) -> None:
         """Ends everything at once; nothing comes after it."""
         self._steps = []
+        self._lease_wait = None
         if self._in_force:
             self._heal_all()
 
     def _begin(self, number: int, fault: Fault) -> None:
         kind = KINDS[fault.kind]
         everybody = self._programs if kind.hits == "program" else self._members
+        began_s = self._clock()
+        ends_calm = not self._in_force
+        is_aimed = LEADING_COPY in fault.members
+        if ends_calm and is_aimed:
+            self._listener.broken()  # already now, because the search for the leading copy may pause copies
         names = self._resolve(fault.members)
         targets = [one for name in names for one in everybody if one.name == name]
         if kind.name in _NEED_RUNNING:
             targets = [target for target in targets if target.name not in self._down and target.is_running()]
         if not targets:
             self.skipped += 1
+            if ends_calm and is_aimed:
+                self._listener.healed(False)
             return
-        if not self._in_force:
+        if ends_calm and not is_aimed:
             self._listener.broken()
         hit = Hit(self._faults, targets, [one for one in everybody if one not in targets], fault.amount, fault.one_way,
-                  self._versions)
+                  self._versions, self.service.recorded_revision if self.service is not None else lambda: None)
         hit_names = [target.name for target in targets]
+        if fault.past_lease and self.service is not None:
+            self._lease_wait = began_s, self.service.aim.lease_outlived({*hit_names, *self._down})
+        text = kind.tells(hit) + (", for longer than a lease" if fault.past_lease else "")
         if kind.name in _NEED_RUNNING:
             self._down.update(hit_names)
         if kind.ends_member:
             self._may_end.update(hit_names)
         self._disk_was_full |= kind.fills_disk
-        record = {"from_s": round(self._clock(), 3), "to_s": None, "kind": kind.name, "members": hit_names,
-                  "text": kind.tells(hit)}
+        record = {"from_s": round(self._clock(), 3), "to_s": None, "kind": kind.name, "members": hit_names, "text": text}
         self._in_force[number] = _Happening(kind, hit, record)
         self.records.append(record)
         with contextlib.suppress(FaultRefused):  # a member ended just now; what was done to others is undone as ever
             kind.begin(hit)
-        self._listener.happened(kind.tells(hit))
+        self._listener.happened(text)
 
     def _resolve(self, names: Sequence[str]) -> list[str]:
         """The names of members for their parts; without a leader, the first member is taken for it."""
+        if LEADING_COPY in names and self.service is not None:
+            leading = self.service.aim.leading_copy(self._down)
+            return list(dict.fromkeys(leading if name == LEADING_COPY else name for name in names))
         if not {LEADER, *FOLLOWERS} & set(names):
             return list(names)  # no need to wait for one
         everybody = [member.name for member in self._members]

@@ -1,18 +1,51 @@
-"""The user's own programs, beside the cluster."""
+"""Runs the user's own programs beside the cluster, and records their output and their exits."""
 
 import collections
+import contextlib
 import os
 import signal
 import subprocess
 import threading
-import time
-from typing import Callable, Mapping, Sequence
+from typing import IO, Callable, Mapping, Sequence
 
+from chaos.evidence import Life, Line
 from chaos.scenario import ProgramSpec
 
-LINES_MAX = 100_000  # of each copy
+LINES_MAX = 100_000  # kept of each stream of each copy, the latest ones
+CHARACTERS_MAX = 32 << 20  # likewise
+LINE_MAX = 4 << 20  # longer lines are split
 RESTART_AFTER_S = 0.5
 STOPS_WITHIN_S = 5.0
+
+
+class _Output:
+    """The latest lines of one stream, with their times."""
+
+    def __init__(self, clock: Callable[[], float], log_path: str):
+        self._clock = clock
+        self._log_path = log_path
+        self._lock = threading.Lock()
+        self._lines: collections.deque[Line] = collections.deque()
+        self._characters = 0
+
+    def lines(self) -> list[Line]:
+        with self._lock:
+            return list(self._lines)
+
+    def read(self, stream: IO[str]) -> None:
+        """Blocks until the stream ends. The first CHARACTERS_MAX of the log file are written too, for `--keep`."""
+        with stream, open(self._log_path, "a", encoding="utf-8", buffering=1) as log:
+            while line := stream.readline(LINE_MAX):
+                if log.tell() < CHARACTERS_MAX:
+                    log.write(line)
+                self._add(line.rstrip("\n"))
+
+    def _add(self, line: str) -> None:
+        with self._lock:
+            self._lines.append((self._clock(), line))
+            self._characters += len(line)
+            while len(self._lines) > LINES_MAX or self._characters > CHARACTERS_MAX:
+                self._characters -= len(self._lines.popleft()[1])
 
 
 class Program:
@@ -22,50 +55,70 @@ class Program:
     def __init__(self, name: str, command: Sequence[str], environment: Mapping[str, str], directory: str,
                  clock: Callable[[], float]):
         self.name = name
+        self.on_start: Callable[[int], None] | None = None  # see cluster.links.ClientProgram
         self._command = command
         self._environment = environment
-        self._log_path = os.path.join(directory, f"{name}.log")
         self._clock = clock
         self._process: subprocess.Popen[str] | None = None
-        self._reader: threading.Thread | None = None
-        self.on_start: Callable[[int], None] | None = None  # see cluster.links.ClientProgram
-        self.lines: collections.deque[tuple[float, str]] = collections.deque(maxlen=LINES_MAX)
+        self._readers: list[threading.Thread] = []
+        self._output, self._errors = (_Output(clock, os.path.join(directory, f"{name}.log")) for _ in range(2))
+        self._ended: list[Life] = []
+        self._started_s: float | None = None  # of the process whose end is not recorded yet
 
     @property
     def pid(self) -> int:
         assert self._process is not None, f"{self.name} was never started"
         return self._process.pid
 
+    @property
+    def lines(self) -> list[Line]:
+        return self._output.lines()
+
+    @property
+    def errors(self) -> list[Line]:
+        return self._errors.lines()
+
+    @property
+    def lives(self) -> list[Life]:
+        """All its processes, the running one until now."""
+        running = [Life(self._started_s, self._clock())] if self.is_running() and self._started_s is not None else []
+        return self._ended + running
+
     def is_running(self) -> bool:
-        return self._process is not None and self._process.poll() is None
+        """Also records an exit."""
+        if self._process is not None and self._started_s is not None and self._process.poll() is not None:
+            self._end(self._process.returncode)
+        return self._started_s is not None
+
+    def has_exited_for(self, seconds: float) -> bool:
+        return not self.is_running() and self._clock() - self._ended[-1].to_s > seconds
 
     def start(self) -> None:
         if self.is_running():
             return
-        self._finish_reading()
         if self.on_start is not None:
             self.on_start(0)
-        with open(self._log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", "--", *self._command], env=os.environ | self._environment, text=True,
-                errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
+        started_s = self._clock()
+        self._process = subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", "--", *self._command], env=os.environ | self._environment, encoding="utf-8",
+            errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
+        self._started_s = started_s
         if self.on_start is not None:
             self.on_start(self.pid)
-        self._reader = threading.Thread(target=self._read, args=(self._process,), daemon=True)
-        self._reader.start()
+        self._readers = [threading.Thread(target=output.read, args=(stream,), daemon=True)
+                         for output, stream in ((self._output, self._process.stdout), (self._errors, self._process.stderr))]
+        for reader in self._readers:
+            reader.start()
 
     def signal(self, number: int) -> None:
-        """To all of its group, as far as there is any."""
-        if self._process is not None:
-            try:
+        """Sends the signal to its whole process group."""
+        if self._process is not None and self._started_s is not None:
+            with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, number)
-            except ProcessLookupError:
-                pass
 
     def kill(self) -> None:
-        self.signal(signal.SIGKILL)
-        if self._process is not None:
-            self._process.wait()
+        if self.is_running():
+            self._end(None)
 
     def pause(self) -> None:
         self.signal(signal.SIGSTOP)
@@ -73,25 +126,15 @@ class Program:
     def resume(self) -> None:
         self.signal(signal.SIGCONT)
 
-    def close(self) -> None:
-        self.kill()
-        self._finish_reading()
-
-    def last_words(self) -> str:
-        """How it ended, and the end of its standard error."""
-        assert self._process is not None, f"{self.name} was never started"
-        with open(self._log_path, encoding="utf-8", errors="replace") as log:
-            return f"{self.name} ended with status {self._process.returncode}: {''.join(log.readlines()[-5:]).strip()}"
-
-    def _finish_reading(self) -> None:
-        if self._reader is not None:
-            self._reader.join(STOPS_WITHIN_S)
-
-    def _read(self, process: "subprocess.Popen[str]") -> None:
-        assert process.stdout is not None
-        with process.stdout:
-            for line in process.stdout:
-                self.lines.append((self._clock(), line.rstrip("\n")))
+    def _end(self, status: int | None) -> None:
+        """Kills what is left of the group, as a service manager does, and reads the rest of its output."""
+        assert self._process is not None and self._started_s is not None
+        self.signal(signal.SIGKILL)
+        self._process.wait()
+        for reader in self._readers:
+            reader.join(STOPS_WITHIN_S)
+        self._ended.append(Life(self._started_s, self._clock(), status))
+        self._started_s = None
 
 
 class Programs:
@@ -99,17 +142,13 @@ class Programs:
 
     def __init__(self, specs: Sequence[ProgramSpec], environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
         self.copies: list[Program] = []
-        self._restarted: dict[str, bool] = {}
-        self._ended_s: dict[str, float] = {}
-        self.ended: list[str] = []  # the last words of those that should have gone on
+        self.restarted = {name for spec in specs if spec.restart for name in spec.names()}
         for spec in specs:
             for number, name in enumerate(spec.names(), 1):
                 places = {"{endpoints}": environment["CONCLAVE_ENDPOINTS"], "{name}": name, "{number}": str(number)}
-                command = list(spec.command)
-                for place, value in places.items():
-                    command = [word.replace(place, value) for word in command]
-                self.copies.append(Program(name, command, {**environment, "CONCLAVE_PROGRAM": name}, directory, clock))
-                self._restarted[name] = spec.restart
+                own = {variable: _filled(value, places) for variable, value in spec.env.items()}
+                self.copies.append(Program(name, [_filled(word, places) for word in spec.command],
+                                           {**environment, "CONCLAVE_PROGRAM": name, "PYTHONUNBUFFERED": "1", **own}, directory, clock))
 
     def __enter__(self) -> "Programs":
         try:
@@ -122,18 +161,16 @@ class Programs:
 
     def __exit__(self, *_: object) -> None:
         for program in self.copies:
-            program.signal(signal.SIGKILL)
-        for program in self.copies:
-            program.close()
+            program.kill()
 
     def look_after(self, down: set[str]) -> None:
-        """Starts again who ended without a fault, or notes it. `down` are those that a fault keeps down."""
+        """Records exits, and restarts the copies that are to be restarted. `down` are those that a fault keeps down."""
         for program in self.copies:
-            if program.name in down or program.is_running():
-                self._ended_s.pop(program.name, None)
-            elif program.name not in self._ended_s:
-                self._ended_s[program.name] = time.monotonic()
-                if not self._restarted[program.name]:
-                    self.ended.append(program.last_words())
-            elif self._restarted[program.name] and time.monotonic() - self._ended_s[program.name] > RESTART_AFTER_S:
+            if program.has_exited_for(RESTART_AFTER_S) and program.name in self.restarted - down:
                 program.start()
+
+
+def _filled(text: str, places: Mapping[str, str]) -> str:
+    for place, value in places.items():
+        text = text.replace(place, value)
+    return text

@@ -24,6 +24,11 @@ ENDS = "members end only by faults"
 WORST_FIRST = ("FAIL", "INVALID", "UNKNOWN", "PASS")
 
 
+def rest_after_heal_s(recovery_max_s: float, scenario: Scenario | None) -> float:
+    """Returns how long nothing breaks after a heal, so that service can return and be judged."""
+    return max(recovery_max_s, scenario.calm_s if scenario is not None else 0.0) + 1.0
+
+
 @dataclasses.dataclass(frozen=True)
 class Plan:
     """What stays the same when a schedule is tried again. Without a server, the cluster at `endpoints` is used."""
@@ -48,8 +53,7 @@ class Plan:
 
     @property
     def rest_s(self) -> float:
-        """How long nothing breaks after a heal, for service to return and to be judged."""
-        return max(self.recovery_max_s, self.scenario.calm_s if self.scenario is not None else 0.0) + 1.0
+        return rest_after_heal_s(self.recovery_max_s, self.scenario)
 
     def target(self) -> contextlib.AbstractContextManager[Target]:
         if self.server is None:
@@ -103,8 +107,9 @@ class Run:
                 list(self._target.addresses.values()), self._target.environment, self._target.directory, self._clock))
             self._nemesis = Nemesis(self._schedule, self._target.faults, self._target.members, self._service.copies,
                                     self._clock, self._leaders.now, self, self._plan.versions)
-            self._until(self._schedule.seconds)
-            self._nemesis.advance()  # a stall of the machine must not skip the last faults
+            self._nemesis.service = self._service
+            while self._clock() < self._nemesis.end_s or self._advances_late():
+                self._until(self._nemesis.end_s)
             self._nemesis.heal()
             self._until_calm()
             seconds = self._clock()
@@ -124,7 +129,7 @@ class Run:
             "server": {"kind": self._plan.server.kind if self._plan.server else "running", "version": version},
             "members": list(self._target.addresses), "verdict": verdict, "clients": self._load.seconds if self._load is not None else [], "leaders": leaders,
             "faults": self._nemesis.records, "recoveries": self._recoveries.records(), "verdicts": verdicts,
-            "properties": properties, "reduced": None, "cpu_waits": self._overload.samples,
+            "properties": properties, "reduced": None, "cpu_waits": self._overload.samples, "service": self._service.summary,
         }
 
     # ---- What the nemesis tells. ----
@@ -162,6 +167,11 @@ class Run:
                 self._show_second()
             self._look_after_members()
             self._service.look_after(self._nemesis.down)
+
+    def _advances_late(self) -> bool:
+        """A stall of the machine must not skip the last faults. Returns whether they make the run longer."""
+        self._nemesis.advance()
+        return self._clock() < self._nemesis.end_s
 
     def _until_calm(self) -> None:
         """Until the last heal can be judged."""
@@ -214,4 +224,4 @@ class Run:
                           "explanation": "\n".join(self._ended.values()), "checked": len(self._target.members), "unit": "members"})
         if self._calms:
             self._calms[-1][1] = seconds
-        return found + self._service.judge([(healed_s, until_s) for healed_s, until_s in self._calms])
+        return found + self._service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], self._nemesis.records)

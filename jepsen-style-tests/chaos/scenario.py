@@ -1,18 +1,24 @@
 """Scenario files: programs to start beside the cluster, what they must keep, and what shall break."""
 
+import contextlib
 import dataclasses
 import os
 import re
 import shlex
-from typing import Any, Mapping
+import shutil
+import sys
+from typing import Any, Mapping, Sequence
 
 import yaml
 
+from cluster.programs import find_beside
+
+from chaos.liveness import Cache
 from chaos.properties import PROPERTIES, Property
 from chaos.times import seconds_of
 
 COPIES_MAX = 100
-PATTERNS = {"token": 1, "number": 1, "line": 0}  # settings that are regular expressions, and the groups that they need
+PATTERNS = {"token": 1, "number": 1, "id": 1, "line": 0}  # settings that are regular expressions, and the groups that they need
 
 
 class ScenarioError(Exception):
@@ -21,12 +27,13 @@ class ScenarioError(Exception):
 
 @dataclasses.dataclass(frozen=True)
 class ProgramSpec:
-    """`{endpoints}`, `{name}` and `{number}` in the command are each copy's own."""
+    """`{endpoints}`, `{name}` and `{number}` in the command and in `env` are each copy's own."""
 
     name: str
     command: tuple[str, ...]
     copies: int = 1
     restart: bool = False  # whenever it ends by itself, as a service manager does
+    env: Mapping[str, str] = dataclasses.field(default_factory=dict)
 
     def names(self) -> list[str]:
         return [self.name] if self.copies == 1 else [f"{self.name}-{number}" for number in range(1, self.copies + 1)]
@@ -47,6 +54,14 @@ class Scenario:
         """How long a heal must last for its properties to be judged."""
         return max((wanted.within for wanted in self.properties), default=0.0)
 
+    def with_env(self, assignments: Sequence[str]) -> "Scenario":
+        """Returns the scenario with these variables, each "NAME=VALUE", for all its programs. Raises ScenarioError."""
+        for assignment in assignments:
+            if "=" not in assignment:
+                raise ScenarioError(f"--env {assignment}: expected NAME=VALUE")
+        env = _env("--env", dict(assignment.split("=", 1) for assignment in assignments))
+        return dataclasses.replace(self, programs=tuple(dataclasses.replace(spec, env={**spec.env, **env}) for spec in self.programs))
+
 
 SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags")
 
@@ -64,26 +79,45 @@ def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str
 
 
 def _command(what: str, command: Any, directory: str) -> tuple[str, ...]:
-    """A program with a slash in its name is looked for from where the file is."""
+    """A program with a slash in its name is looked for from where the file is, which is also what `{directory}` stands for. Other programs
+    are looked for on the PATH, and then among Conclave's own."""
     words = shlex.split(command) if isinstance(command, str) else command
     if not isinstance(words, list) or not words or not all(isinstance(word, str) for word in words):
-        raise ScenarioError(f"{what}: the command is {command!r} (expected words)")
-    return (os.path.join(directory, words[0]) if "/" in words[0] else words[0], *words[1:])
+        raise ScenarioError(f"{what}: the command is {command!r} (expected words; put a number in quotes)")
+    program, *arguments = (word.replace("{directory}", directory) for word in words)
+    if "/" in program:
+        program = os.path.join(directory, program)
+    elif shutil.which(program) is None:
+        with contextlib.suppress(FileNotFoundError):  # reported when the run is planned
+            program = find_beside(sys.argv[0], program)
+    return (program, *arguments)
+
+
+def _env(what: str, env: Any) -> dict[str, str]:
+    if not isinstance(env, dict):
+        raise ScenarioError(f"{what}: `env` is {env!r} (expected names with values, as in {{MODE: test}})")
+    for name, value in env.items():
+        if not isinstance(name, str) or not re.fullmatch(r"[^=\0]+", name):
+            raise ScenarioError(f"{what}: {name!r} is not the name of a variable")
+        if not isinstance(value, (str, int)) or isinstance(value, bool):
+            raise ScenarioError(f"{what}: put the value of {name} in quotes")
+    return {name: str(value) for name, value in env.items()}
 
 
 def _program(name: str, fields: Any, directory: str) -> ProgramSpec:
     what = f"program {name}"
-    fields = _fields(what, fields, ("command",), ("copies", "restart"))
+    fields = _fields(what, fields, ("command",), ("copies", "restart", "env"))
     copies = fields.get("copies", 1)
     if not isinstance(copies, int) or not 1 <= copies <= COPIES_MAX:
         raise ScenarioError(f"{what}: copies are {copies!r} (expected 1 to {COPIES_MAX})")
-    return ProgramSpec(name, _command(what, fields["command"], directory), copies, bool(fields.get("restart", False)))
+    env = {variable: value.replace("{directory}", directory) for variable, value in _env(what, fields.get("env", {})).items()}
+    return ProgramSpec(name, _command(what, fields["command"], directory), copies, bool(fields.get("restart", False)), env)
 
 
 def _pattern(what: str, pattern: Any, groups: int) -> str:
     try:
         if re.compile(pattern).groups < groups:
-            raise ScenarioError(f"{what}: {pattern!r} has no group for the number, as in 'by (\\d+)'")
+            raise ScenarioError(f"{what}: {pattern!r} has no group for the text to take, as in 'by (\\d+)'")
     except (re.error, TypeError) as error:
         raise ScenarioError(f"{what}: {pattern!r} is no regular expression: {error}") from None
     return str(pattern)
@@ -96,11 +130,14 @@ def _property(fields: Any, programs: set[str], directory: str) -> Property:
     known = dataclasses.fields(PROPERTIES[kind])
     needed = tuple(field.name for field in known if field.default is dataclasses.MISSING)
     settings = dict(_fields(kind, settings, needed, tuple(field.name for field in known if field.name not in needed)))
-    if "within" in settings:
-        settings["within"] = seconds_of(settings["within"])
+    for name in settings.keys() & {"within", "lease"}:
+        settings[name] = seconds_of(settings[name])
+    for name in settings.keys() & {"key", "prefix"}:
+        if not isinstance(settings[name], str) or (name == "key" and not settings[name]):
+            raise ScenarioError(f"{kind}: `{name}` is {settings[name]!r} (expected text; put a number in quotes)")
     for name, groups in PATTERNS.items():
         if name in settings:
-            settings[name] = _pattern(f"{kind}: {name}", settings[name], groups)
+            settings[name] = _pattern(f"{kind}: {name}", settings[name], 1 if PROPERTIES[kind] is Cache else groups)
     if "run" in settings:
         settings["run"] = _command(kind, settings["run"], directory)
     if "program" in settings and settings["program"] not in programs:
@@ -119,7 +156,7 @@ def parse(programs: Any, properties: Any, directory: str) -> tuple[tuple[Program
 def load(path: str) -> Scenario:
     """Raises ScenarioError, or OSError if it cannot be read."""
     directory = os.path.dirname(os.path.abspath(path))
-    with open(path, encoding="utf-8") as file:
+    with open(path, "rb") as file:  # YAML's reader detects UTF-16 and byte-order marks
         try:
             fields = yaml.safe_load(file)
         except (yaml.YAMLError, UnicodeDecodeError) as error:

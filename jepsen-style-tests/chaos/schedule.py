@@ -1,13 +1,14 @@
 """Schedules: which faults come when, and whom they hit. A pure function of a seed, or a file."""
 
 import dataclasses
+import itertools
 import json
 from typing import Any, Iterable, Sequence
 
 import yaml
 
 from chaos.dice import Dice
-from chaos.kinds import FOLLOWERS, KINDS, LEADER, Kind
+from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Kind
 
 LEAD_IN_S = 1.0  # load without faults, at first
 ROUNDS_S = (1.0, 2.0, 4.0, 8.0)  # how long faults last together
@@ -17,7 +18,8 @@ FAULTS_AT_ONCE = (1, 1, 1, 2, 2, 3)
 
 @dataclasses.dataclass(frozen=True)
 class Fault:
-    """`members` are names, or "leader", "follower1", ...: those are decided when it happens."""
+    """`members` are names, or "leader", "follower1", ..., "leading-copy": those are decided when it happens. With `past_lease`, a
+    fault of programs first lasts until their leases have expired, and then for `for_s`."""
 
     kind: str
     at_s: float
@@ -25,6 +27,7 @@ class Fault:
     members: tuple[str, ...]
     amount: float = 0.0
     one_way: bool = False
+    past_lease: bool = False
 
     @property
     def end_s(self) -> float:
@@ -33,7 +36,7 @@ class Fault:
     def to_dict(self) -> dict[str, Any]:
         """Only what differs from the defaults."""
         fields = {field.name: getattr(self, field.name) for field in dataclasses.fields(self)}
-        defaults = {"amount": 0.0, "one_way": False}
+        defaults = {"amount": 0.0, "one_way": False, "past_lease": False}
         return {name: list(value) if name == "members" else value
                 for name, value in fields.items() if name not in defaults or value != defaults[name]}
 
@@ -41,23 +44,26 @@ class Fault:
     def of(fields: Any, members: Sequence[str], programs: Sequence[str]) -> "Fault":
         """Of what a file says; raises ValueError."""
         if not isinstance(fields, dict) or not fields.keys() <= {field.name for field in dataclasses.fields(Fault)}:
-            raise ValueError(f"no fault: {fields} (expected kind, at_s, for_s, members, and perhaps amount, one_way)")
+            raise ValueError(f"no fault: {fields} (expected kind, at_s, for_s, members, and perhaps amount, one_way, past_lease)")
         kind = KINDS.get(fields.get("kind", ""))
         if kind is None:
             raise ValueError(f"no kind of fault: {fields.get('kind')!r} (expected one of {', '.join(KINDS)})")
         names = fields.get("members")
-        known = set(programs) if kind.hits == "program" else {*members, LEADER, *FOLLOWERS[: len(members) - 1]}
+        known = {*programs, *([LEADING_COPY] if programs else [])} if kind.hits == "program" else {*members, LEADER, *FOLLOWERS[: len(members) - 1]}
         if not isinstance(names, list) or not names or not set(names) <= known:
             raise ValueError(f"{kind.name}: members are {names} (expected a list of {', '.join(sorted(known))})")
         if (kind.hits == "pair" and len(names) != 2) or (kind.hits == "side" and len(names) >= len(members)):
             raise ValueError(f"{kind.name}: cannot hit {len(names)} of {len(members)} members")
         try:
             fault = Fault(kind.name, float(fields["at_s"]), float(fields["for_s"]), tuple(names),
-                          float(fields.get("amount", kind.amounts[0])), bool(fields.get("one_way", False)))
+                          float(fields.get("amount", kind.amounts[0])), bool(fields.get("one_way", False)),
+                          bool(fields.get("past_lease", False)))
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f"{kind.name}: needs at_s and for_s, in seconds ({error!r})") from None
         if not (0 <= fault.at_s < 1e6 and 0 < fault.for_s < 1e6):
             raise ValueError(f"{kind.name}: at {fault.at_s:g} s for {fault.for_s:g} s cannot be")
+        if fault.past_lease and kind.hits != "program":
+            raise ValueError(f"{kind.name}: past_lease is only for faults of programs")
         return fault
 
 
@@ -112,14 +118,20 @@ class _Deck:
 
 
 def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str], rest_s: float,
-         programs: Sequence[str] = ()) -> Schedule:
+         programs: Sequence[str] = (), rounds: Sequence[Sequence[Fault]] = ()) -> Schedule:
     """Rounds of one to three faults of these kinds, which must be possible. Each round ends with everything healed, and `rest_s` without faults follow it, in which
-    service is to return."""
+    service is to return. The given `rounds` come first, and later one of them after every two drawn rounds."""
     dice = Dice(seed)
     deck = _Deck(dice, [KINDS[kind] for kind in kinds])
     faults: list[Fault] = []
     begin = LEAD_IN_S
+    planned = itertools.chain(rounds, itertools.cycle([one for given in rounds or [()] for one in ((), (), given)]))
     while (longest := seconds - rest_s - begin) >= SHORTEST_S:
+        given = next(planned)
+        if given and (length := max(fault.end_s for fault in given)) <= longest:
+            faults += [dataclasses.replace(fault, at_s=round(begin + fault.at_s, 3)) for fault in given]
+            begin += length + rest_s + dice.between(0, 1)
+            continue
         end = begin + min(dice.pick(ROUNDS_S), longest)
         for number in range(dice.pick(FAULTS_AT_ONCE)):
             kind = deck.deal(beside=number > 0)

@@ -1,14 +1,22 @@
-"""The user's service beside a cluster: its programs, what the store tells of their writes, and the verdicts on both."""
+"""The user's service beside a cluster: its programs, the record of their writes, and the verdicts on both."""
 
 import contextlib
 from typing import Any, Callable, Mapping, Sequence
 
 from cluster import HANG_LIMIT_S
 
+from chaos import crashes
+from chaos.aim import Aim, Leadership, longest_lease_s
+from chaos.evidence import Evidence
+from chaos.liveness import Recovers
 from chaos.programs import Program, Programs
-from chaos.properties import Evidence, Property, judge
+from chaos.properties import Property, judge_all, keys_of
+from chaos.safety import OneLeader
 from chaos.scenario import ProgramSpec
+from chaos.service_summary import summarize
 from chaos.witness import Witness
+
+CATCH_UP_S = 2.0  # before a compaction
 
 
 class Service:
@@ -16,17 +24,24 @@ class Service:
 
     def __init__(self, programs: Sequence[ProgramSpec], properties: Sequence[Property], addresses: Sequence[str],
                  environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
+        self.evidence: Evidence | None = None  # set by `judge`
+        self.summary: dict[str, Any] | None = None  # likewise; the field `service` of the result
         self._properties = properties
+        self._addresses = addresses
         self._environment = environment
         self._clock = clock
-        self._witness = Witness(addresses, {wanted.key for wanted in properties if hasattr(wanted, "key")}, clock)
+        self._witness = Witness(addresses, filter(None, map(keys_of, properties)), clock)
         self._programs = Programs(programs, environment, directory, clock)
+        self._leaderships = [Leadership(wanted, self._witness, addresses, self.copies) for wanted in properties if isinstance(wanted, OneLeader)]
+        self.aim = Aim(self._leaderships, addresses, self.copies)
         self._stack = contextlib.ExitStack()
 
     def __enter__(self) -> "Service":
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._witness)
             stack.enter_context(self._programs)
+            for leadership in self._leaderships:
+                stack.enter_context(leadership)
             self._stack = stack.pop_all()
         return self
 
@@ -38,30 +53,29 @@ class Service:
         return self._programs.copies
 
     def look_after(self, down: set[str]) -> None:
-        """Starts again who ended without a fault, or notes it. `down` are those that a fault keeps down."""
+        """Records exits, and restarts the copies that are to be restarted. `down` are those that a fault keeps down."""
         self._programs.look_after(down)
 
-    def is_settled(self, healed_s: float) -> bool:
-        """Whether the properties have what they wait for: their key is written again, or else all of their time is over."""
-        for wanted in self._properties:
-            key = getattr(wanted, "key", None)
-            if wanted.within > 0 and not (self._witness.is_written_since(key, healed_s) if key is not None
-                                          else self._clock() >= healed_s + wanted.within):
-                return False
-        return True
+    def recorded_revision(self) -> int | None:
+        """Returns the revision up to which the store can be compacted without a gap in the record, or None if any will do."""
+        return min((revision or 0 for revision in self._witness.catch_up(CATCH_UP_S).values()), default=None)
 
-    def judge(self, calms: Sequence[tuple[float, float]]) -> list[dict[str, Any]]:
-        """The verdicts as the result has them; `calms` are the times from a heal to the next fault or the end."""
+    def is_settled(self, healed_s: float) -> bool:
+        """Returns whether the properties can be judged: their key is written again, or else their time limit is over."""
+        return all(any(write.at_s >= healed_s for write in self._witness.latest(wanted.key, 1)) if isinstance(wanted, Recovers)
+                   else self._clock() >= healed_s + wanted.within for wanted in self._properties)
+
+    def judge(self, calms: Sequence[tuple[float, float]], faults: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+        """Returns the verdicts as the result has them. `calms` are the times from a heal to the next fault or the end."""
         if not self._properties and not self.copies:
             return []
-        told_all = self._witness.catch_up(HANG_LIMIT_S)
-        evidence = Evidence({key: self._witness.writes(key) for key in self._witness.keys},
-                            {program.name: list(program.lines) for program in self.copies}, calms, self._environment)
-        found = [judge(wanted, evidence) for wanted in self._properties]
-        ended = self._programs.ended
-        found.append({"name": "programs end only by faults", "verdict": "FAIL" if ended else "PASS",
-                      "explanation": "\n".join(ended), "checked": len(self.copies), "unit": "programs"})
-        if not told_all:
-            found.append({"name": "the store tells all writes", "verdict": "UNKNOWN", "checked": 0, "unit": "keys",
-                          "explanation": "its history was compacted, or did not come in time"})
+        recorded = [keys for keys, revision in self._witness.catch_up(HANG_LIMIT_S).items() if revision is not None]
+        lives = {copy.name: copy.lives for copy in self.copies}
+        self.evidence = Evidence(
+            self._witness.writes(), {copy.name: copy.lines for copy in self.copies}, calms, self._environment, faults, recorded,
+            {copy.name: copy.errors for copy in self.copies}, lives, {one.wanted.key: dict(one.owners) for one in self._leaderships})
+        found = judge_all(self._properties, self.evidence)
+        exits = crashes.judge_exits(self.evidence, self._programs.restarted, longest_lease_s(self._addresses) or 0.0)
+        found.append(exits.to_dict(crashes.NAME))
+        self.summary = summarize(self._properties, self.evidence, found)
         return found

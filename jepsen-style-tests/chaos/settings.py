@@ -4,6 +4,7 @@ import argparse
 import copy
 import functools
 import json
+import math
 import random
 import shlex
 import shutil
@@ -16,14 +17,17 @@ from cluster.programs import find_beside
 from chaos.catalogue import PYTHON, path_of
 from chaos.load import workloads_of
 from chaos.kinds import KINDS, Kind
-from chaos.run import Plan
+from chaos.run import Plan, rest_after_heal_s
 from chaos.scenario import Scenario, load
-from chaos.schedule import LEAD_IN_S, SHORTEST_S, Schedule, draw
+from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw
 from chaos.server_flags import server_flags
+from chaos.service_rounds import service_rounds
 from chaos.target import Refused
 from chaos.times import seconds_of, text_of
 
 MEMBERS_MAX = 9
+DEFAULT_S = 60
+RANDOM_FAULTS_S = 30
 
 
 def find_server(name: str) -> Binary:
@@ -50,7 +54,10 @@ class Settings:
         self.scenario: Scenario | None = load(path) if path is not None else None
         self.server = None if getattr(arguments, "endpoints", None) else find_server(arguments.server or "conclave")
         self.upgrade_to = find_server(arguments.upgrade_to) if arguments.upgrade_to else None
-        self.seconds = seconds_of(self._get("time", "1m"))
+        self._env = getattr(arguments, "env", None) or []
+        if self._env and not self.program_names:
+            raise Refused("--env is for programs of yours, and there are none: give a --scenario")
+        self.scenario = self.scenario and self.scenario.with_env(self._env)
         self.members = int(self._get("members", 3))
         self.seed = int(self._get("seed", random.SystemRandom().randrange(1, 1_000_000)))
         self.recovery_max_s = seconds_of(self._get("recovery-max", "2s"))
@@ -71,6 +78,23 @@ class Settings:
         other = copy.copy(self)
         other.seed = seed
         return other
+
+    @property
+    def rest_s(self) -> float:
+        return rest_after_heal_s(self.recovery_max_s, self.scenario)
+
+    @property
+    def seconds(self) -> float:
+        """By default there is time for all rounds that test the user's service, and then for random faults."""
+        rounds_s = sum(max(fault.end_s for fault in faults) + self.rest_s + 1 for faults in self._service_rounds())
+        return seconds_of(self._get("time", max(DEFAULT_S, math.ceil(rounds_s + RANDOM_FAULTS_S))))
+
+    def _service_rounds(self) -> list[list[Fault]]:
+        return service_rounds(self.seed, self.scenario, self.kinds) if self.scenario is not None else []
+
+    def drawn(self) -> Schedule:
+        """Returns the seed's schedule."""
+        return draw(self.seed, self.seconds, self.member_names, self.kinds, self.rest_s, self.program_names, self._service_rounds())
 
     @property
     def has_schedule(self) -> bool:
@@ -133,7 +157,7 @@ class Settings:
         """The seed's, or the given one."""
         text = self._get("schedule", None)
         if text is None:
-            drawn = draw(self.seed, self.seconds, self.member_names, self.kinds, plan.rest_s, self.program_names)
+            drawn = self.drawn()
             if self.kinds and not drawn.faults:
                 least_s = LEAD_IN_S + SHORTEST_S + plan.rest_s
                 raise Refused(f"{text_of(self.seconds)} leave no time for a fault and its recovery: {text_of(least_s)} at least, or --faults none")
@@ -170,6 +194,7 @@ class Settings:
         words += ["--upgrade-to", self._arguments.upgrade_to] if self.upgrade_to is not None else []
         words += [f"--flag={flag}" for flag in self.flags]
         words += ["--scenario", self.scenario.path] if self.scenario is not None else []
+        words += [f"--env={assignment}" for assignment in self._env]
         if schedule is not None:
             words += ["--schedule", schedule.to_text()]
         else:

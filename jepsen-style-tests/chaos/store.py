@@ -3,9 +3,11 @@
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import socket
-from typing import Any, Iterator
+import time
+from typing import Any, Iterator, Sequence
 
 ANSWER_WITHIN_S = 2.0
 SILENT_MAX_S = 60.0
@@ -24,6 +26,13 @@ def decoded(value: str) -> str:
     return base64.b64decode(value).decode(errors="replace")
 
 
+def prefix_range(prefix: str) -> dict[str, str]:
+    """Returns the fields of a request for all keys with the prefix. No UTF-8 text ends with the byte 0xff."""
+    key = prefix.encode()
+    end = key[:-1] + bytes([key[-1] + 1]) if key else b"\0"
+    return {"key": base64.b64encode(key or b"\0").decode(), "range_end": base64.b64encode(end).decode()}
+
+
 def ask(address: str, method: str, timeout_s: float = ANSWER_WITHIN_S, **fields: Any) -> dict[str, Any]:
     """A unary call, "kv/range"; raises NoAnswer."""
     connection = http.client.HTTPConnection(address, timeout=timeout_s)
@@ -38,6 +47,19 @@ def ask(address: str, method: str, timeout_s: float = ANSWER_WITHIN_S, **fields:
     finally:
         connection.close()
     raise NoAnswer(f"{address}: status {response.status}: {said.decode(errors='replace').strip()}")
+
+
+def ask_any(addresses: Sequence[str], method: str, within_s: float, **fields: Any) -> dict[str, Any]:
+    """Asks the members in turn until one answers. Raises NoAnswer once each was asked and the time is over."""
+    deadline = time.monotonic() + within_s
+    for attempt, address in enumerate(itertools.cycle(addresses), 1):
+        try:
+            return ask(address, method, **fields)
+        except NoAnswer:
+            if attempt >= len(addresses) and time.monotonic() >= deadline:
+                raise
+            time.sleep(0.02)
+    raise NoAnswer("there is no member")
 
 
 class Stream:

@@ -23,7 +23,7 @@ from chaos.display import Display
 from chaos.kinds import KINDS
 from chaos.leaders import LeaderWatch
 from chaos.load import LOOK_EVERY_S, Load, compared
-from chaos.nemesis import Nemesis
+from chaos.nemesis import LOOK_AT_LEASE_EVERY_S, Nemesis
 from chaos.overload import Overload
 from chaos.programs import Program
 from chaos.recovery import Recoveries
@@ -59,6 +59,7 @@ class Trial:
         self._nemesis: Nemesis | None = None
         self._load: Load | None = None
         self._service: Service | None = None
+        self._service_summary: dict[str, Any] | None = None  # of the last service
         self._copies: list[Program] = []  # of its programs
         self._calms: list[list[float]] = []  # from a heal to the next fault, while there is a service
         self._recoveries = Recoveries((), 0)
@@ -144,20 +145,23 @@ class Trial:
             self.compare(dict(zip((member.name for member in cluster.members), cluster.client_endpoints, strict=True)))
 
     @contextlib.contextmanager
-    def fault(self, kind: str, *members: Member | str, amount: float = 0.0, one_way: bool = False) -> Iterator[None]:
+    def fault(self, kind: str, *members: Member | str, amount: float = 0.0, one_way: bool = False, past_lease: bool = False) -> Iterator[None]:
         """Breaks something until the block ends. Kinds and members are those of schedules: "leader", "m0", ... Raises Refused if
         the cluster cannot have it, or another fault keeps them all down; of members that have ended by themselves, nothing is left
-        to break."""
+        to break. With `past_lease`, the block begins once the leases of the programs that are hit have expired."""
         assert self._cluster is not None and self._nemesis is not None, "a fault needs a cluster"
         names = [member if isinstance(member, str) else member.name for member in members]
         known = [member.name for member in self._cluster.members]
-        fields = {"kind": kind, "at_s": 0, "for_s": 1, "members": names, "one_way": one_way, **({"amount": amount} if amount else {})}
+        fields = {"kind": kind, "at_s": 0, "for_s": 1, "members": names, "one_way": one_way, "past_lease": past_lease,
+                  **({"amount": amount} if amount else {})}
         fault = Fault.of(fields, known, [copy.name for copy in self._copies])
         reason = "a scenario has one version" if KINDS[kind].needs_version else self._cluster.why_not(KINDS[kind].needs)
         number = self._nemesis.begin(fault) if reason is None else None
         if number is None and not (reason is None and self._ended()):
             raise Refused(f"no {kind} of {' and '.join(names)}: {reason or 'down already'}")
         try:
+            while self._nemesis.waits_for_lease():
+                self.wait(LOOK_AT_LEASE_EVERY_S)
             yield
         finally:
             if number is not None:
@@ -178,10 +182,10 @@ class Trial:
         taken from the working directory."""
         assert self._cluster is not None and self._nemesis is not None, "a service needs a cluster"
         specs, wanted = parse(dict(programs), list(properties), os.getcwd())
-        cluster = self._cluster
+        cluster, nemesis = self._cluster, self._nemesis
         self._calms = []
         with Service(specs, wanted, cluster.endpoints, cluster.environment, cluster.directory, self.clock) as service:
-            self._service = service
+            self._service = nemesis.service = service
             self._copies += service.copies
             try:
                 yield
@@ -189,10 +193,11 @@ class Trial:
                 while self._may_wait(latest_s) and not service.is_settled(self._calms[-1][0]):
                     self.wait(LOOK_EVERY_S)
             finally:
-                self._service = None
+                self._service = nemesis.service = None
                 self._copies.clear()
             self._end_calm()
-            self._checks += service.judge([(healed_s, until_s) for healed_s, until_s in self._calms])
+            self._checks += service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], nemesis.records)
+            self._service_summary = service.summary
 
     def wait(self, seconds: float) -> None:
         """Lets time go, while clients and programs work."""
@@ -244,7 +249,7 @@ class Trial:
             "verdict": self._verdict(), "clients": self._seconds, "leaders": self._leaders,
             "faults": sorted(self._faults, key=lambda fault: float(fault["from_s"])), "recoveries": self._returns,
             "verdicts": self._verdicts, "properties": list(map(self._overload.applied, self._checks)), "reduced": None,
-            "cpu_waits": self._overload.samples,
+            "cpu_waits": self._overload.samples, "service": self._service_summary,
         }
 
     def clock(self) -> float:

@@ -22,12 +22,15 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S  # noqa: E402
 
 WORKER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "scenarios", "worker.yaml")
-TIMED_SCHEDULE = {"seconds": 5.0, "faults": [
-    {"kind": "kill", "at_s": 0.5, "for_s": 1.0, "members": ["leader"]},
-    {"kind": "partition", "at_s": 3.0, "for_s": 1.0, "members": ["leader"]},
+DEPOSE = {"kind": "pause-program", "at_s": 0.2, "for_s": 1.0, "members": ["leading-copy"], "past_lease": True}
+TIMED_SCHEDULE = {"seconds": 7.0, "faults": [
+    DEPOSE,
+    {"kind": "kill", "at_s": 2.5, "for_s": 1.0, "members": ["leader"]},
+    {"kind": "partition", "at_s": 5.0, "for_s": 1.0, "members": ["leader"]},
 ]}
 # These faults overlap. A slow heal between them would postpone the second one, perhaps beyond the end of the run.
 SCHEDULE = {"seconds": 4.0, "faults": [
+    DEPOSE,
     {"kind": "kill", "at_s": 1.0, "for_s": 1.5, "members": ["leader"]},
     {"kind": "partition", "at_s": 2.4, "for_s": 1.5, "members": ["leader"]},
 ]}
@@ -71,6 +74,8 @@ def worker_without_timing(directory: str) -> str:
     for wanted in scenario["properties"]:
         if "recovers" in wanted:
             wanted["recovers"]["within"] = f"{HANG_LIMIT_S}s"
+        if "one-leader" in wanted:
+            wanted["one-leader"]["lease"] = f"{HANG_LIMIT_S}s"
     path = os.path.join(directory, "worker.yaml")
     with open(path, "w", encoding="utf-8") as file:
         yaml.safe_dump(scenario, file)
@@ -87,7 +92,7 @@ def passes(tool: Tool, directory: str) -> None:
     assert process.returncode == 0, f"status {process.returncode}:\n{said}"
     with open(output, encoding="utf-8") as file:
         result = json.load(file)
-    assert [fault["kind"] for fault in result["faults"]] == ["kill", "partition"], result["faults"]
+    assert [fault["kind"] for fault in result["faults"]] == ["pause-program", "kill", "partition"], result["faults"]
     assert not tool.timing or len({span["member"] for span in result["leaders"]}) > 1, result["leaders"]
     checked = {one.get("checker") or one["name"]: one["checked"] for one in (*result["verdicts"], *result["properties"])}
     for name, least in (TIMED_CHECKED_MIN if tool.timing else CHECKED_MIN).items():

@@ -1,107 +1,127 @@
-"""What the store tells of some keys: every write, in order, with the time at which it was told."""
+"""Records every write to some keys, in order, from watches on the store itself."""
 
-import dataclasses
+import contextlib
 import itertools
 import threading
 import time
 from typing import Any, Callable, Iterable, Sequence
 
-from chaos.store import NoAnswer, Stream, ask, decoded, encoded
+from cluster import HANG_LIMIT_S
 
-FIRST_WAIT_S = 0.05
+from chaos.evidence import Keys, Write
+from chaos.store import NoAnswer, Stream, ask_any, decoded, encoded, prefix_range
+
+RETRY_AFTER_S = 0.05
 
 
-@dataclasses.dataclass(frozen=True)
-class Write:
-    """`value` is None for a deletion."""
+class _Watch:
+    """Follows one key or prefix on a thread of its own, and resumes at another member when its connection ends."""
 
-    at_s: float
-    revision: int
-    value: str | None
+    def __init__(self, addresses: Sequence[str], keys: Keys, clock: Callable[[], float]):
+        self.keys = keys
+        self.is_complete = True  # False once writes were compacted before they were recorded
+        self._addresses = addresses
+        self._clock = clock
+        self._range = prefix_range(keys.text) if keys.is_prefix else {"key": encoded(keys.text)}
+        self._lock = threading.Lock()
+        self._stop = threading.Event()
+        self._stream: Stream | None = None
+        self._writes: dict[str, list[Write]] = {}
+        self._revision = 0  # all writes up to it are recorded
+        self._thread = threading.Thread(target=self._follow, daemon=True)
+
+    def start(self) -> None:
+        """Records the present values first. Raises NoAnswer."""
+        found = ask_any(self._addresses, "kv/range", HANG_LIMIT_S, **self._range)
+        self._record([{"kv": pair} for pair in found.get("kvs", ())])
+        self._revision = int(found["header"]["revision"])
+        self._thread.start()
+
+    def close(self) -> None:
+        self._stop.set()
+        while self._thread.is_alive():
+            if self._stream is not None:
+                self._stream.close()  # again and again, because the thread may be about to connect
+            self._thread.join(RETRY_AFTER_S)
+
+    def writes(self, last: int = 0) -> dict[str, list[Write]]:
+        with self._lock:
+            return {key: writes[-last:] for key, writes in self._writes.items()}
+
+    def catch_up(self, deadline: float) -> int | None:
+        """Waits until all present writes are recorded, and returns the store's revision. Returns None if that fails."""
+        with contextlib.suppress(NoAnswer):
+            found = ask_any(self._addresses, "kv/range", deadline - time.monotonic(), keys_only=True, **self._range)
+            revision = int(found["header"]["revision"])
+            while self.is_complete and time.monotonic() < deadline:
+                if self._equals(found) or self._revision >= revision:
+                    return revision
+                time.sleep(0.02)
+        return None
+
+    def _equals(self, found: dict[str, Any]) -> bool:
+        """Returns whether the record ends with the versions that a range request has found."""
+        recorded = {key: last.revision for key, (last,) in self.writes(last=1).items() if last.value is not None}
+        return recorded == {decoded(pair["key"]): int(pair["mod_revision"]) for pair in found.get("kvs", ())}
+
+    def _follow(self) -> None:
+        for address in itertools.cycle(self._addresses):
+            self._stream = Stream(address, "watch", {"create_request": {**self._range, "start_revision": self._revision + 1}})
+            for response in self._stream:
+                self._record(response.get("events", ()))
+                if "compact_revision" in response:
+                    self._skip_to(int(response["compact_revision"]))
+                if response.get("canceled") or "compact_revision" in response:
+                    break
+            if not self.is_complete or self._stop.wait(RETRY_AFTER_S):
+                return
+
+    def _skip_to(self, compacted: int) -> None:
+        """A compaction loses nothing if the keys had not changed since the last recorded write."""
+        with contextlib.suppress(NoAnswer):  # the next watch comes here again
+            self.is_complete = self._equals(ask_any(self._addresses, "kv/range", 0, keys_only=True, revision=compacted, **self._range))
+            self._revision = compacted
+
+    def _record(self, events: Iterable[dict[str, Any]]) -> None:
+        at_s = self._clock()
+        with self._lock:
+            for event in events:
+                pair = event["kv"]
+                self._revision = int(pair["mod_revision"])
+                value = None if event.get("type") == "DELETE" else decoded(pair.get("value", ""))
+                self._writes.setdefault(decoded(pair["key"]), []).append(Write(at_s, self._revision, value))
 
 
 class Witness:
-    """Watches each key on a thread of its own, at one member after another, and misses nothing. A context manager."""
+    """A context manager. Entering reads the keys, and raises NoAnswer if it cannot."""
 
-    def __init__(self, addresses: Sequence[str], keys: Iterable[str], clock: Callable[[], float]):
-        self._addresses = addresses
-        self._clock = clock
-        self._lock = threading.Lock()
-        self._stop = threading.Event()
-        self._streams: dict[str, Stream] = {}
-        self._writes: dict[str, list[Write]] = {key: [] for key in keys}
-        self._threads = [threading.Thread(target=self._follow, args=(key,), daemon=True) for key in self._writes]
-        self.compacted = False  # history went before it was told
+    def __init__(self, addresses: Sequence[str], wanted: Iterable[Keys], clock: Callable[[], float]):
+        distinct = list(dict.fromkeys(wanted))
+        self._watches = [_Watch(addresses, keys, clock) for keys in distinct
+                         if not any(other != keys and other.covers(keys) for other in distinct)]
 
     def __enter__(self) -> "Witness":
-        for thread in self._threads:
-            thread.start()
+        try:
+            for watch in self._watches:
+                watch.start()
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._stop.set()
-        with self._lock:
-            streams = list(self._streams.values())
-        for stream in streams:
-            stream.close()
-        for thread in self._threads:
-            thread.join()
+        for watch in self._watches:
+            watch.close()
 
-    @property
-    def keys(self) -> list[str]:
-        return list(self._writes)
+    def writes(self) -> dict[str, list[Write]]:
+        """Returns all writes, by key."""
+        return {key: writes for watch in self._watches for key, writes in watch.writes().items()}
 
-    def writes(self, key: str) -> list[Write]:
-        with self._lock:
-            return list(self._writes[key])
+    def latest(self, key: str, count: int) -> list[Write]:
+        """Returns the last writes of a key."""
+        return next((watch.writes(last=count).get(key, []) for watch in self._watches if key in watch.keys), [])
 
-    def is_written_since(self, key: str, at_s: float) -> bool:
-        with self._lock:
-            return bool(self._writes[key]) and self._writes[key][-1].at_s >= at_s
-
-    def catch_up(self, within_s: float) -> bool:
-        """Waits until all is told that is in the store now; the cluster must be whole."""
+    def catch_up(self, within_s: float) -> dict[Keys, int | None]:
+        """Waits until all present writes are recorded. Returns the revision up to which each record is complete, or None if it is not."""
         deadline = time.monotonic() + within_s
-        wanted = {key: self._latest(key) for key in self._writes}
-        while any(self._last_revision(key) < revision for key, revision in wanted.items()):
-            if time.monotonic() > deadline:
-                return False
-            time.sleep(0.02)
-        return not self.compacted
-
-    def _last_revision(self, key: str) -> int:
-        with self._lock:
-            return self._writes[key][-1].revision if self._writes[key] else 0
-
-    def _latest(self, key: str) -> int:
-        for address in self._addresses:
-            try:
-                found = ask(address, "kv/range", key=encoded(key))
-            except NoAnswer:
-                continue
-            return int(found["kvs"][0]["mod_revision"]) if found.get("kvs") else 0
-        return 0
-
-    def _follow(self, key: str) -> None:
-        for address in itertools.cycle(self._addresses):
-            if self._stop.wait(FIRST_WAIT_S):
-                return
-            create = {"key": encoded(key), "start_revision": self._last_revision(key) + 1}
-            stream = Stream(address, "watch", {"create_request": create})
-            with self._lock:
-                self._streams[key] = stream
-            for response in stream:
-                if not self._take(key, response):
-                    return
-
-    def _take(self, key: str, response: dict[str, Any]) -> bool:
-        """Whether there can be more."""
-        if int(response.get("compact_revision", 0)) > 0:
-            self.compacted = True
-            return False
-        at_s = self._clock()
-        with self._lock:
-            for event in response.get("events", ()):
-                value = None if event.get("type") == "DELETE" else decoded(event["kv"].get("value", ""))
-                self._writes[key].append(Write(at_s, int(event["kv"]["mod_revision"]), value))
-        return True
+        return {watch.keys: watch.catch_up(deadline) for watch in self._watches}

@@ -1,0 +1,178 @@
+"""Aims faults at the copy of a user's program that leads, and finds out how long they must last to outlive its lease."""
+
+import contextlib
+import itertools
+import re
+import threading
+import time
+from typing import Callable, Sequence
+
+from chaos.evidence import Write
+from chaos.programs import Program
+from chaos.safety import OneLeader, numbered
+from chaos.store import NoAnswer, ask_any, decoded, prefix_range
+from chaos.target import Refused
+from chaos.witness import Witness
+
+LEASE_MAX_S = 300.0  # longer leases are not waited for
+LEASE_ASSUMED_S = 15.0  # of a leader that uses no lease of the store
+LEASES_READ_MAX = 200
+TAKE_OVER_S = 3.0  # how long a successor may need once the lease has expired
+LEADER_WITHIN_S = 10.0  # for the first write of a service that has just started
+PROBE_MIN_S = 0.5
+RECENT = 20  # writes
+
+
+def longest_lease_s(addresses: Sequence[str]) -> float | None:
+    """Returns the longest TTL of the store's leases, up to LEASE_MAX_S. Returns None if there is none, or if no member answers."""
+    ttls = []
+    with contextlib.suppress(NoAnswer):
+        leases = ask_any(addresses, "lease/leases", 0).get("leases", [])
+        for lease in leases[::len(leases) // LEASES_READ_MAX + 1]:
+            ttls.append(int(ask_any(addresses, "lease/timetolive", 0, ID=lease["ID"]).get("grantedTTL", 0)))
+    return max((ttl for ttl in ttls if 0 < ttl <= LEASE_MAX_S), default=None)
+
+
+def named_in(text: str, names: Sequence[str]) -> str | None:
+    """Returns the name that occurs in the text, if exactly one does."""
+    found = [name for name in names if re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_]|-\d)", text)]
+    return found[0] if len(found) == 1 else None
+
+
+class Leadership:
+    """Finds out which copy uses which fencing token of one property. A context manager.
+
+    The name of the copy may be in the values that it writes, or in the key that was created at the token's revision, as in an
+    election. Otherwise `find` pauses copies for a moment and looks whether the writes go on."""
+
+    def __init__(self, wanted: OneLeader, witness: Witness, addresses: Sequence[str], copies: Sequence[Program]):
+        self.wanted = wanted
+        self.owners: dict[int, str] = {}  # by token
+        self._witness = witness
+        self._addresses = addresses
+        self._copies = copies
+        self._stop = threading.Event()
+        self._thread = threading.Thread(target=self._follow, daemon=True)
+
+    def __enter__(self) -> "Leadership":
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._stop.set()
+        self._thread.join()
+
+    def token(self) -> int | None:
+        """Returns the highest recent token."""
+        return max((token for _, token in self._recent()), default=None)
+
+    def wait_for_leader(self) -> None:
+        """Gives a service that has just started some time for its first write."""
+        deadline = time.monotonic() + max(LEADER_WITHIN_S, self.wanted.lease)
+        while self.token() is None and time.monotonic() < deadline:
+            time.sleep(0.05)
+
+    def find(self, candidates: Sequence[Program], lease_s: float) -> str | None:
+        """Returns the name of the candidate that leads, or None if that cannot be found out. May pause candidates for a moment."""
+        token = self.token()
+        if token is None:
+            return None
+        self._look_up(token)
+        if token not in self.owners and (found := self._probe(candidates, token, lease_s)) is not None:
+            self.owners[token] = found.name
+        return self.owners.get(token)
+
+    def _recent(self) -> list[tuple[Write, int]]:
+        return numbered(self.wanted.token, self._witness.latest(self.wanted.key, RECENT))
+
+    def _follow(self) -> None:
+        tried: set[int] = set()
+        while not self._stop.wait(0.1):
+            tried |= {token for token in {token for _, token in self._recent()} - tried if self._look_up(token)}
+
+    def _look_up(self, token: int) -> bool:
+        """Looks for a name. Returns False if the store did not answer."""
+        names = [copy.name for copy in self._copies]
+        name = self.owners.get(token) or named_in(" ".join(write.value or "" for write, its in self._recent() if its == token), names)
+        if name is None and 0 < token < 2**63:
+            try:
+                found = ask_any(self._addresses, "kv/range", 0, min_create_revision=token, max_create_revision=token, **prefix_range(""))
+            except NoAnswer:
+                return False
+            name = named_in(" ".join(f"{decoded(pair['key'])} {decoded(pair.get('value', ''))}"
+                                     for pair in found.get("kvs", ()) if "lease" in pair or len(found["kvs"]) == 1), names)
+        if name is not None:
+            self.owners.setdefault(token, name)
+        return True
+
+    def _probe(self, candidates: Sequence[Program], token: int, lease_s: float) -> Program | None:
+        """Searches by halves. Only writes that go on count as proof, because writes can stop for many reasons."""
+        times_s = [write.at_s for write, _ in self._recent()]
+        gaps_s = sorted(after - before for before, after in itertools.pairwise(times_s))
+        probe_s = min(max(PROBE_MIN_S, 4 * gaps_s[len(gaps_s) // 2] if gaps_s else 0), lease_s / 2)  # a probe must not cost the lease
+        suspects = list(candidates)
+        while suspects:
+            halves = filter(None, (suspects[:len(suspects) // 2], suspects[len(suspects) // 2:]))
+            suspects = next((half for half in halves if self._writes_without([one for one in candidates if one not in half], token, probe_s)), [])
+            if len(suspects) == 1:
+                return suspects[0]
+        return None
+
+    def _writes_without(self, paused: Sequence[Program], token: int, within_s: float) -> bool:
+        for copy in paused:
+            copy.pause()
+        try:
+            deadline = time.monotonic() + within_s
+            revision = max(filter(None, self._witness.catch_up(within_s).values()), default=None)
+            while revision is not None and time.monotonic() < deadline:
+                if sum(write.revision > revision and its == token for write, its in self._recent()) > 1:  # one may have been in flight
+                    return True
+                time.sleep(0.02)
+            return False
+        finally:
+            for copy in paused:
+                copy.resume()
+
+
+class Aim:
+    """What the nemesis needs to know about a service. Faults aim at its `leaderships` in turn."""
+
+    def __init__(self, leaderships: Sequence[Leadership], addresses: Sequence[str], copies: Sequence[Program]):
+        self._turns = itertools.cycle(leaderships)
+        self._leadership = leaderships[0] if leaderships else None
+        self._addresses = addresses
+        self._copies = copies
+        self._lease_s: float | None = None  # the last one seen
+        self._guesses = itertools.cycle(copies)
+
+    def leading_copy(self, down: set[str]) -> str:
+        """Returns the name of the copy that leads. If that cannot be found out, the copies take turns."""
+        self._leadership = next(self._turns, None)
+        if self._leadership is None:
+            raise Refused("cannot aim at the leading copy: the service has no property one-leader")
+        self._leadership.wait_for_leader()
+        return self._leadership.find(self._running(down), self._read_lease_s()) or next(self._guesses).name
+
+    def lease_outlived(self, silenced: set[str]) -> Callable[[], bool]:
+        """To be called just before a fault hits these copies. Returns a function that says whether another copy has taken over, or at least
+        their leases have expired."""
+        leadership = self._leadership
+        token = leadership.token() if leadership is not None else None
+        lease_s = self._read_lease_s()
+        deadline = time.monotonic() + lease_s + (TAKE_OVER_S if leadership is not None else 0.5)
+
+        def is_outlived() -> bool:
+            if leadership is not None and token is not None and (leadership.token() or token) > token:
+                leadership.find(self._running(silenced), lease_s)  # for the report
+                return True
+            return time.monotonic() >= deadline
+        return is_outlived
+
+    def _running(self, but: set[str]) -> list[Program]:
+        return [copy for copy in self._copies if copy.name not in but and copy.is_running()]
+
+    def _read_lease_s(self) -> float:
+        if self._leadership is not None and self._leadership.wanted.lease:
+            return self._leadership.wanted.lease
+        self._lease_s = longest_lease_s(self._addresses) or self._lease_s
+        return self._lease_s or (LEASE_ASSUMED_S if self._leadership is not None else 0.0)

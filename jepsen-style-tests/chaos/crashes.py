@@ -1,0 +1,48 @@
+"""Judges how the processes of a user's service ended."""
+
+from typing import Sequence
+
+from chaos.evidence import Evidence, Life, Outcome, overlap_s, shortened
+
+NAME = "programs end only by faults"
+SHORT_LIFE_S = 5.0
+LOOP_EXITS = 3
+
+
+def _failure(evidence: Evidence, copy: str, life: Life, text: str) -> Outcome:
+    errors = [line for line in evidence.errors.get(copy, ()) if life.from_s <= line[0]]
+    last = [(at_s, shortened(line)) for at_s, line in errors if at_s <= life.to_s][-3:]
+    return Outcome("FAIL", f"{copy} {text} with status {life.status}" + (f": {last[-1][1]}" if last else ""), len(evidence.lives), "programs",
+                   life.to_s, [copy], last)
+
+
+def _loop(lives: Sequence[Life], evidence: Evidence, lease_s: float) -> Sequence[Life]:
+    """Returns the first crash loop: short lives that fail, either from the start of the run to its end, or for a long time without faults.
+    A program may fail until a lease of its previous process has expired."""
+    first_fault_s = min((fault["from_s"] for fault in evidence.faults), default=lives[-1].to_s)
+    calms = [(0.0, first_fault_s), *evidence.calms]
+    series: list[Life] = []
+    for life in lives:
+        if life.to_s - life.from_s >= SHORT_LIFE_S or life.status == 0 or (life.status is None and life is not lives[-1] and series):
+            series = []
+        elif life.status is not None:
+            series.append(life)
+        in_calm = [one for one in series if any(from_s <= one.to_s <= to_s for from_s, to_s in calms)]
+        if len(in_calm) >= LOOP_EXITS and sum(overlap_s(calm, (series[0].from_s, life.to_s)) for calm in calms) > lease_s + 2 * SHORT_LIFE_S:
+            return series
+    exits = [life for life in lives if life.status]
+    never_up = all(life.status != 0 and life.to_s - life.from_s < SHORT_LIFE_S for life in lives)
+    return exits if never_up and len(exits) >= LOOP_EXITS and exits[0].to_s <= first_fault_s else ()
+
+
+def judge_exits(evidence: Evidence, restarted: set[str], lease_s: float) -> Outcome:
+    """A copy must not exit by itself. One that is `restarted` may, but not in a crash loop."""
+    failures = []
+    for copy, lives in evidence.lives.items():
+        if copy not in restarted:
+            failures += [_failure(evidence, copy, life, "exited") for life in lives if life.status is not None]
+        elif loop := _loop(lives, evidence, lease_s):
+            failures.append(_failure(evidence, copy, loop[-1], f"is in a crash loop: it exited {len(loop)} times in a row,"))
+    restarts = sum(life.status is not None for lives in evidence.lives.values() for life in lives)
+    passed = Outcome("PASS", f"{restarts} exits and restarts" if restarts else "", len(evidence.lives), "programs")
+    return min(failures, key=lambda failure: failure.at_s or 0.0, default=passed)

@@ -1,0 +1,127 @@
+"""The record of a user's service during a run. Properties are judged from it alone, so a saved one can be judged again.
+
+All times are seconds since the start of the run.
+"""
+
+import dataclasses
+import re
+from typing import Any, Mapping, Sequence
+
+Interval = tuple[float, float]
+Line = tuple[float, str]
+
+
+@dataclasses.dataclass(frozen=True)
+class Write:
+    """A change of a key, at the time when the store reported it. `value` is None for a deletion."""
+
+    at_s: float
+    revision: int
+    value: str | None
+
+
+@dataclasses.dataclass(frozen=True)
+class Life:
+    """One process of a copy. `status` is None unless the process exited by itself."""
+
+    from_s: float
+    to_s: float
+    status: int | None = None
+
+
+@dataclasses.dataclass(frozen=True)
+class Keys:
+    """One key, or all keys with a prefix."""
+
+    text: str
+    is_prefix: bool = False
+
+    def __contains__(self, key: str) -> bool:
+        return key.startswith(self.text) if self.is_prefix else key == self.text
+
+    def covers(self, other: "Keys") -> bool:
+        return other.text in self and (self.is_prefix or not other.is_prefix)
+
+
+@dataclasses.dataclass(frozen=True)
+class Evidence:
+    writes: Mapping[str, Sequence[Write]]  # by key
+    lines: Mapping[str, Sequence[Line]]  # standard output, by copy
+    calms: Sequence[Interval]  # from each heal to the next fault or the end
+    environment: Mapping[str, str]  # for commands; not saved
+    faults: Sequence[Mapping[str, Any]] = ()  # as the result has them
+    recorded: Sequence[Keys] = ()  # the keys whose writes are complete
+    errors: Mapping[str, Sequence[Line]] = dataclasses.field(default_factory=dict)  # standard error, by copy
+    lives: Mapping[str, Sequence[Life]] = dataclasses.field(default_factory=dict)  # by copy
+    leaders: Mapping[str, Mapping[int, str]] = dataclasses.field(default_factory=dict)  # by key, the copy of each known token
+
+    def copies_of(self, program: str) -> list[str]:
+        return [name for name in self.lines if re.fullmatch(re.escape(program) + r"(-\d+)?", name)]
+
+    def writes_of(self, keys: Keys) -> list[tuple[str, Write]]:
+        """Returns the keys with their writes, in the order of revisions."""
+        found = [(key, write) for key, writes in self.writes.items() if key in keys for write in writes]
+        return sorted(found, key=lambda one: one[1].revision)
+
+    def faults_of(self, kinds: Sequence[str], copies: Sequence[str] | None = None) -> list[Interval]:
+        """Returns when faults of these kinds were in force; with `copies`, only those that hit one of them."""
+        return [(fault["from_s"], fault["to_s"]) for fault in self.faults
+                if fault["kind"] in kinds and fault["to_s"] is not None and (copies is None or set(copies) & set(fault["members"]))]
+
+    def to_dict(self) -> dict[str, Any]:
+        return {
+            "format": 1, "lines": self.lines, "errors": self.errors, "calms": self.calms, "faults": self.faults,
+            "writes": {key: [dataclasses.astuple(write) for write in writes] for key, writes in self.writes.items()},
+            "recorded": [dataclasses.astuple(keys) for keys in self.recorded],
+            "lives": {copy: [dataclasses.astuple(life) for life in lives] for copy, lives in self.lives.items()},
+            "leaders": {key: list(copies.items()) for key, copies in self.leaders.items()},
+        }
+
+    @staticmethod
+    def from_dict(fields: Any) -> "Evidence":
+        """Reads the result of `to_dict`. Raises ValueError."""
+        def lines(name: str) -> dict[str, list[Line]]:
+            return {copy: [(float(at_s), str(text)) for at_s, text in said] for copy, said in fields[name].items()}
+        try:
+            if fields["format"] != 1:
+                raise ValueError(f"unknown format {fields['format']!r}")
+            return Evidence(
+                {key: [Write(*write) for write in writes] for key, writes in fields["writes"].items()}, lines("lines"),
+                [(float(begin), float(end)) for begin, end in fields["calms"]], {}, list(fields["faults"]),
+                [Keys(*keys) for keys in fields["recorded"]], lines("errors"),
+                {copy: [Life(*life) for life in lives] for copy, lives in fields["lives"].items()},
+                {key: dict(copies) for key, copies in fields["leaders"].items()})
+        except (AttributeError, KeyError, TypeError, ValueError) as error:
+            raise ValueError(f"the record of the service is damaged: {error!r}") from None
+
+
+@dataclasses.dataclass(frozen=True)
+class Outcome:
+    """The verdict on one property. `checked` counts `unit`s. The other fields describe a violation."""
+
+    verdict: str
+    explanation: str
+    checked: int
+    unit: str
+    at_s: float | None = None
+    copies: Sequence[str] = ()
+    events: Sequence[Line] = ()  # the writes or lines that prove it
+    misses: Sequence[Interval] = ()  # if it is only a missed time limit, which an overloaded machine can cause
+
+    def to_dict(self, name: str) -> dict[str, Any]:
+        """Returns the verdict as the result has it."""
+        found = {"name": name, "verdict": self.verdict, "explanation": self.explanation, "checked": self.checked, "unit": self.unit}
+        if self.at_s is not None:
+            found |= {"at_s": round(self.at_s, 3), "copies": list(self.copies),
+                      "events": [{"at_s": round(at_s, 3), "text": text} for at_s, text in self.events]}
+        if self.misses:
+            found |= {"latency": True, "misses": [{"from_s": round(from_s, 3), "to_s": round(to_s, 3)} for from_s, to_s in self.misses]}
+        return found
+
+
+def overlap_s(first: Interval, second: Interval) -> float:
+    return max(0.0, min(first[1], second[1]) - max(first[0], second[0]))
+
+
+def shortened(text: str, length: int = 200) -> str:
+    return text if len(text) <= length else text[:length] + "..."

@@ -1,0 +1,188 @@
+"""Properties that a user's service may violate during a fault, but only for a limited time once no fault is in force."""
+
+import bisect
+import dataclasses
+import json
+import math
+import re
+from typing import Iterable, Iterator, Sequence
+
+from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, shortened
+from chaos.overload import AMPLE_S
+from chaos.safety import count_during
+
+NO_CALM = "no heal was followed by enough time without faults"
+
+
+@dataclasses.dataclass(frozen=True)
+class Lapse:
+    """A time in which a property did not hold."""
+
+    from_s: float
+    to_s: float
+    text: str
+    copies: Sequence[str] = ()
+    events: Sequence[Line] = ()
+
+
+def _long_calms(evidence: Evidence, within: float) -> list[Interval]:
+    return [calm for calm in evidence.calms if calm[1] - calm[0] >= within]
+
+
+def _misses(lapse: Lapse, calms: Sequence[Interval], within: float) -> list[Interval]:
+    """Returns the parts of the lapse that lasted too long without a fault."""
+    if lapse.to_s - lapse.from_s < within:
+        return []
+    parts = [(max(healed_s, lapse.from_s), min(until_s, lapse.to_s)) for healed_s, until_s in calms]
+    return [(from_s, to_s) for from_s, to_s in parts if to_s > from_s and to_s - from_s >= within]
+
+
+def _violation(lapses: Iterable[Lapse], evidence: Evidence, within: float, checked: int, unit: str) -> Outcome | None:
+    """Reports the first lapse that lasted too long. No overload excuses a lapse of AMPLE_S without faults."""
+    late = [(lapse, misses) for lapse in lapses if (misses := _misses(lapse, evidence.calms, within))]
+    if not late:
+        return None
+    is_stuck = any(sum(to_s - from_s for from_s, to_s in misses) >= AMPLE_S for _, misses in late)
+    lapse, from_s = min(((lapse, misses[0][0]) for lapse, misses in late), key=lambda one: one[1])
+    return Outcome("FAIL", f"{lapse.text} for more than {within:g} s without a fault, from {from_s:.1f} s on", checked, unit, from_s + within,
+                   lapse.copies, lapse.events, () if is_stuck else sorted({miss for _, misses in late for miss in misses}))
+
+
+@dataclasses.dataclass(frozen=True)
+class Recovers:
+    """After each heal, the service writes the key again within the time limit."""
+
+    key: str
+    within: float = 5.0
+    name = "the service returns"
+
+    def judge(self, evidence: Evidence) -> Outcome:
+        times_s = [write.at_s for write in evidence.writes.get(self.key, ()) if write.value is not None] + [math.inf]
+        waits = [(calm, times_s[bisect.bisect_left(times_s, calm[0])]) for calm in evidence.calms]
+        lapses = [Lapse(calm[0], at_s, "no write") for calm, at_s in waits]
+        violation = _violation(lapses, evidence, self.within, len(waits), "heals")
+        took = [at_s - calm[0] for calm, at_s in waits if at_s <= calm[1]]
+        return violation or Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else NO_CALM, len(took), "heals")
+
+
+@dataclasses.dataclass(frozen=True)
+class Agrees:
+    """After each heal, the last lines of all copies match the pattern, and its groups find the same text in all of them."""
+
+    program: str
+    line: str
+    within: float = 5.0
+    name = "all copies agree"
+
+    def judge(self, evidence: Evidence) -> Outcome:
+        copies = evidence.copies_of(self.program)
+        checked = len(_long_calms(evidence, self.within)) * len(copies)
+        if violation := _violation(self._lapses(evidence, copies), evidence, self.within, checked, "last lines"):
+            return violation
+        if len(copies) == 1 and re.compile(self.line).groups:
+            return Outcome("UNKNOWN", "there is only one copy, so nothing was compared", checked, "last lines")
+        return Outcome("PASS" if checked else "UNKNOWN", "" if checked else NO_CALM, checked, "last lines")
+
+    def _answer(self, text: str | None) -> tuple[str, ...] | None:
+        match = re.search(self.line, text) if text is not None else None
+        return None if match is None else match.groups() or (match[0],)
+
+    def _lapses(self, evidence: Evidence, copies: Sequence[str]) -> Iterator[Lapse]:
+        """A process that has just started has no answer, whatever the previous one printed."""
+        changes: list[tuple[float, str, str | None]] = [(life.from_s, copy, None) for copy in copies for life in evidence.lives.get(copy, ())]
+        changes += [(at_s, copy, text) for copy in copies for at_s, text in evidence.lines[copy]]
+        changes += [(until_s, "", None) for _, until_s in evidence.calms]  # to report the lines at the end of a calm
+        last: dict[str, tuple[float, str | None]] = dict.fromkeys(copies, (0.0, None))
+        answers = {copy: self._answer(None) for copy in copies}
+        since_s: float | None = max((lines[0][0] for copy in copies if (lines := evidence.lines[copy])), default=0.0)
+        lapse = None
+        for at_s, copy, text in sorted(changes, key=lambda change: change[0]):
+            if since_s is not None and not (lapse and _misses(lapse, evidence.calms, self.within)):
+                lapse = self._describe(since_s, at_s, last, answers) if at_s - since_s >= self.within else None
+            if copy:
+                last[copy], answers[copy] = (at_s, text), self._answer(text)
+            if None in answers.values() or len(set(answers.values())) > 1:
+                since_s = at_s if since_s is None else since_s
+                continue
+            if lapse is not None:
+                yield dataclasses.replace(lapse, to_s=at_s)
+            since_s = lapse = None
+        if lapse is not None:
+            yield dataclasses.replace(lapse, to_s=math.inf)
+
+    def _describe(self, from_s: float, to_s: float, last: dict[str, tuple[float, str | None]],
+                  answers: dict[str, tuple[str, ...] | None]) -> Lapse:
+        silent = [copy for copy, answer in answers.items() if answer is None]
+        copies = silent or list({answer: copy for copy, answer in reversed(answers.items())}.values())[::-1]
+        text = f"the last line of {silent[0]} did not match" if silent else f"{copies[0]} and {copies[1]} disagreed"
+        return Lapse(from_s, to_s, text, copies, [(last[copy][0], f"{copy}: {shortened(last[copy][1] or '(no output)')}") for copy in copies[:5]])
+
+
+@dataclasses.dataclass(frozen=True)
+class Cache:
+    """Each copy prints its cache of the prefix as a JSON object, and no entry stays out of date for longer than the time limit."""
+
+    program: str
+    prefix: str
+    line: str = r"^cache (\{.*\})$"
+    within: float = 5.0
+    name = "the cache equals the store"
+
+    def judge(self, evidence: Evidence) -> Outcome:
+        changes = [(write.at_s, key, write.value) for key, write in evidence.writes_of(Keys(self.prefix, is_prefix=True))]
+        copies = evidence.copies_of(self.program)
+        lapses: list[Lapse] = []
+        for copy in copies:
+            printed = [(at_s, match[1]) for at_s, text in evidence.lines[copy] if (match := re.search(self.line, text))]
+            if not printed:
+                return Outcome("UNKNOWN", f"{copy} printed no line that matches {self.line}", 0, "changes")
+            printed += [(life.from_s, "{}") for life in evidence.lives.get(copy, ()) if life.from_s > printed[0][0]]
+            try:
+                lapses += self._lapses(copy, sorted(printed), changes)
+            except ValueError as error:
+                return Outcome("UNKNOWN", f"{copy} printed a cache that is not a JSON object: {error}", 0, "changes")
+        if violation := _violation(lapses, evidence, self.within, len(changes), "changes"):
+            return violation
+        last_check_s = max((healed_s for healed_s, _ in _long_calms(evidence, self.within)), default=-1.0)
+        faults = [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s]
+        missed = count_during(sorted(at_s for at_s, _, _ in changes), faults)
+        if not missed:
+            missing = f"no key below {self.prefix} changed during a fault disconnect-program of {self.program}"
+            return Outcome("UNKNOWN", missing if last_check_s >= 0 else NO_CALM, len(changes), "changes")
+        return Outcome("PASS", f"{missed} while a copy was disconnected", len(changes), "changes")
+
+    def _parse(self, text: str) -> dict[str, str]:
+        """Keys may be printed without the prefix."""
+        entries = json.loads(text or "")
+        if not isinstance(entries, dict) or not all(isinstance(value, str) for value in entries.values()):
+            raise ValueError(f"expected keys with string values, not {shortened(text)}")
+        return {key if key.startswith(self.prefix) else self.prefix + key: value for key, value in entries.items()}
+
+    def _lapses(self, copy: str, printed: Sequence[Line], changes: Sequence[tuple[float, str, str | None]]) -> Iterator[Lapse]:
+        """An entry is out of date from the moment when the store replaced its value. So a cache that follows a busy key with a short delay is
+        never out of date for long, although it may never equal the store."""
+        store: dict[str, str | None] = {}
+        cache: dict[str, str] = {}
+        replaced_s: dict[tuple[str, str | None], float] = {}
+        stale: dict[str, Lapse] = {}
+        events = [*changes, *((at_s, None, text) for at_s, text in printed)]
+        for at_s, key, value in sorted(events, key=lambda event: event[0]):
+            if key is None:
+                before, cache = cache, self._parse(value or "")
+                touched = {key for key, _ in before.items() ^ cache.items()}
+                yield from (dataclasses.replace(stale.pop(key), to_s=at_s) for key in touched & stale.keys())
+            else:
+                replaced_s[key, store.get(key)], store[key], touched = at_s, value, {key}
+            for one in touched:
+                cached, stored = cache.get(one), store.get(one)
+                if cached == stored and one in stale:
+                    yield dataclasses.replace(stale.pop(one), to_s=at_s)
+                elif cached != stored and one not in stale:
+                    since_s = at_s if cached is None else replaced_s.get((one, cached), at_s)
+                    shown = f"{one} is {_quoted(stored)} in the store, and {_quoted(cached)} in the cache of {copy}"
+                    stale[one] = Lapse(max(since_s, printed[0][0]), math.inf, f"{one} was out of date in {copy}", [copy], [(at_s, shown)])
+        yield from stale.values()
+
+
+def _quoted(value: str | None) -> str:
+    return "absent" if value is None else repr(shortened(value))

@@ -1,0 +1,122 @@
+"""Properties that the writes of a user's service must never violate."""
+
+import bisect
+import dataclasses
+import itertools
+import re
+from typing import Sequence
+
+from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, Write, shortened
+
+SILENCING = ("pause-program", "cut-program", "disconnect-program")  # a leader can survive the loss of its lease in these
+
+
+def number_in(pattern: str, value: str | None) -> int | None:
+    """Returns the number that the pattern's first group finds in a value."""
+    match = re.search(pattern, value) if value is not None else None
+    return int(match[1]) if match and re.fullmatch(r"-?[0-9]{1,100}", match[1] or "") else None
+
+
+def numbered(pattern: str, writes: Sequence[Write]) -> list[tuple[Write, int]]:
+    """Returns the writes that have a number, with that number."""
+    return [(write, number) for write in writes if (number := number_in(pattern, write.value)) is not None]
+
+
+def _unreadable(pattern: str, writes: Sequence[Write]) -> str:
+    """Explains why some writes could not be checked, or returns "". The key may have another value before the first number."""
+    values = [write.value for write in writes if write.value is not None]
+    if not values:
+        return "the key was never written"
+    checked = list(itertools.dropwhile(lambda value: number_in(pattern, value) is None, values)) or values
+    odd = [value for value in checked if number_in(pattern, value) is None]
+    return f"the pattern {pattern} finds no number in {len(odd)} values, such as {shortened(odd[0])!r}" if odd else ""
+
+
+def _shown(key: str, write: Write, copy: str | None = None) -> Line:
+    return write.at_s, f"revision {write.revision}: {key} = {shortened(write.value or '')}" + (f" ({copy})" if copy else "")
+
+
+def count_during(times_s: Sequence[float], faults: Sequence[Interval]) -> int:
+    """Returns how many of the sorted times are within the faults."""
+    return sum(bisect.bisect_right(times_s, to_s) - bisect.bisect_left(times_s, from_s) for from_s, to_s in faults)
+
+
+@dataclasses.dataclass(frozen=True)
+class OneLeader:
+    """Each value of the key contains the fencing token of its writer, and no lower token follows a higher one."""
+
+    key: str
+    token: str = r"(\d+)"
+    within: float = 0.0
+    lease: float = 0.0  # how long a leadership outlives its process, if the leases in the store do not show that
+    name = "one leader at a time"
+
+    def judge(self, evidence: Evidence) -> Outcome:
+        writes = evidence.writes.get(self.key, ())
+        tokens = numbered(self.token, writes)
+        leaders = evidence.leaders.get(self.key, {})
+        hand_overs = deposed = 0
+        for (last, old), (write, new) in itertools.pairwise(tokens):
+            if new < old:
+                copies = [leaders[token] for token in (new, old) if token in leaders]
+                return Outcome("FAIL", f"{leaders.get(new, 'an old leader')} wrote after it was replaced: token {new} came after token {old}",
+                               len(tokens), "writes", write.at_s, copies,
+                               [_shown(self.key, last, leaders.get(old)), _shown(self.key, write, leaders.get(new))])
+            if new > old:
+                hand_overs += 1
+                faults = evidence.faults_of(SILENCING, [leaders[old]] if old in leaders else None)
+                deposed += any(from_s <= write.at_s <= to_s < tokens[-1][0].at_s for from_s, to_s in faults)
+        missing = _unreadable(self.token, writes)
+        if not missing and not deposed:
+            missing = (f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
+                       "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy")
+        return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back",
+                       len(tokens), "writes")
+
+
+@dataclasses.dataclass(frozen=True)
+class NoLostUpdate:
+    """The key is a counter: each value is one more than the one before it."""
+
+    key: str
+    number: str = r"(\d+)"
+    within: float = 0.0
+    name = "no lost update"
+
+    def judge(self, evidence: Evidence) -> Outcome:
+        writes = evidence.writes.get(self.key, ())
+        numbers = numbered(self.number, writes)
+        for (last, before), (write, number) in itertools.pairwise(numbers):
+            if number != before + 1:
+                return Outcome("FAIL", f"revision {write.revision}: {number} came after {before}", len(numbers), "updates", write.at_s,
+                               events=[_shown(self.key, last), _shown(self.key, write)])
+        missing = _unreadable(self.number, writes)
+        if not missing and not any(numbers[0][0].at_s < fault["from_s"] < numbers[-1][0].at_s for fault in evidence.faults):
+            missing = "no fault happened between two updates"
+        return Outcome("UNKNOWN" if missing else "PASS", missing, len(numbers), "updates")
+
+
+@dataclasses.dataclass(frozen=True)
+class AtMostOnce:
+    """Each value below the prefix contains the ID of a request, and no ID is written twice."""
+
+    prefix: str
+    id: str = r"(?s)(.+)"
+    within: float = 0.0
+    name = "no request is applied twice"
+
+    def judge(self, evidence: Evidence) -> Outcome:
+        first: dict[str, tuple[str, Write]] = {}
+        for key, write in evidence.writes_of(Keys(self.prefix, is_prefix=True)):
+            match = re.search(self.id, write.value) if write.value is not None else None
+            if match is None or match[1] is None:
+                continue
+            if match[1] in first:
+                return Outcome("FAIL", f"request {shortened(match[1])!r} was written twice", len(first), "requests", write.at_s,
+                               events=[_shown(*first[match[1]]), _shown(key, write)])
+            first[match[1]] = key, write
+        unanswered = count_during(sorted(write.at_s for _, write in first.values()), evidence.faults_of(["lose-program-answers"]))
+        if unanswered:
+            return Outcome("PASS", f"{unanswered} were applied while answers were lost", len(first), "requests")
+        missing = "no request was applied during a fault lose-program-answers" if first else f"the pattern {self.id} finds no ID in any value"
+        return Outcome("UNKNOWN", missing, len(first), "requests")

@@ -1,0 +1,88 @@
+#!/usr/bin/python3
+"""Tests conclave-chaos with a user's service on real processes: one pair of the gallery, and the record of exits and writes.
+
+    service_test.py PROGRAMS
+"""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+import yaml
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+from chaos import catalogue  # noqa: E402
+from chaos.evidence import Keys  # noqa: E402
+from chaos.programs import Program  # noqa: E402
+from chaos.store import ask_any, encoded  # noqa: E402
+from chaos.witness import Witness  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+
+DEPOSE = {"seconds": 6, "faults": [{"kind": "pause-program", "at_s": 0.5, "for_s": 0.5, "members": ["leading-copy"], "past_lease": True}]}
+
+
+class ServiceTest(unittest.TestCase):
+    programs = ""
+
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+
+    def run_gallery_pair(self, fixed):
+        """Runs ignored-lease-loss with the hang limit in place of its time limits."""
+        with open(catalogue.path_of("ignored-lease-loss"), encoding="utf-8") as file:
+            scenario = yaml.safe_load(file.read().replace("{directory}", catalogue.GALLERY))
+        scenario["properties"][0]["one-leader"]["lease"] = scenario["properties"][1]["recovers"]["within"] = HANG_LIMIT_S
+        with open(f"{self.folder}/scenario.yaml", "w", encoding="utf-8") as file:
+            yaml.safe_dump(scenario, file)
+        done = subprocess.run([f"{self.programs}/conclave-chaos", "run", "--scenario=scenario.yaml", "--members=1", f"--env=FIXED={fixed}",
+                               f"--schedule={json.dumps(DEPOSE)}", "--reduce-time=0", "--result=result.json"],
+                              cwd=self.folder, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1 - fixed, done.stdout + done.stderr)
+        with open(f"{self.folder}/result.json", encoding="utf-8") as file:
+            result = json.load(file)
+        return result, next(one for one in result["properties"] if one["name"].startswith("one leader"))
+
+    def test_a_leader_that_ignores_its_lost_lease_fails(self):
+        result, leader = self.run_gallery_pair(fixed=0)
+        self.assertEqual(leader["verdict"], "FAIL")
+        self.assertIn("leading with token", " ".join(line["text"] for line in result["service"]["output"]))
+        self.assertIn(result["faults"][0]["members"][0], [term["copy"] for term in result["service"]["terms"]])
+
+    def test_its_corrected_twin_passes(self):
+        _, leader = self.run_gallery_pair(fixed=1)
+        self.assertIn("from a leader that came back", leader["explanation"])
+
+    def test_exits_and_output_are_recorded(self):
+        program = Program("w", ["sh", "-c", "echo out; echo err >&2; sleep 600 & exit 7"], {}, self.folder, time.monotonic)
+        program.start()
+        wait_until(lambda: not program.is_running(), HANG_LIMIT_S, "its exit")
+        self.assertEqual(([life.status for life in program.lives], program.lines[0][1], program.errors[0][1]), ([7], "out", "err"))
+
+    def test_a_compaction_leaves_a_gap_only_in_keys_that_changed_unseen(self):
+        with Cluster(Binary.of(f"{self.programs}/conclave"), links=True) as cluster:
+            def call(method, **fields):
+                return int(ask_any(cluster.endpoints, method, HANG_LIMIT_S, timeout_s=HANG_LIMIT_S, **fields)["header"]["revision"])
+            quiet, busy = Keys("quiet"), Keys("busy/", is_prefix=True)
+            call("kv/put", key=encoded("quiet"), value=encoded("before"))
+            with Witness(cluster.client_endpoints, [quiet, busy, Keys("busy/a")], time.monotonic) as witness:
+                cluster.faults.cut_clients(cluster.members[0])
+                call("kv/put", key=encoded("busy/a"))
+                call("kv/put", key=encoded("other"))
+                call("kv/compaction", revision=call("kv/put", key=encoded("other")))
+                for endpoint in cluster.endpoints:  # each member has applied the compaction once it answers
+                    ask_any([endpoint], "kv/range", HANG_LIMIT_S, key=encoded("other"))
+                cluster.faults.reset(cluster.members[0])  # discards the event that the cut holds back
+                cluster.faults.heal()
+                revision = call("kv/put", key=encoded("quiet"), value=encoded("after"))
+                self.assertEqual(witness.catch_up(HANG_LIMIT_S), {quiet: revision, busy: None})
+                self.assertEqual([write.value for write in witness.writes()["quiet"]], ["before", "after"])
+
+
+if __name__ == "__main__":
+    ServiceTest.programs = os.path.abspath(sys.argv[1])
+    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
