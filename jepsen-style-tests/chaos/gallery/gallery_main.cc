@@ -1,0 +1,57 @@
+// Runs one C++ service of the gallery. conclave-chaos sets the variables that it reads.
+//
+//   g++ -std=c++20 -I. *.cc $(pkg-config --cflags --libs conclave) -o conclave-gallery
+//   conclave-gallery SERVICE
+#include <cstdlib>
+#include <iostream>
+#include <map>
+#include <sstream>
+#include <string>
+
+#include <services.h>
+
+namespace {
+
+std::string Variable(const char* name) {
+  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): no other thread yet
+  return value == nullptr ? "" : value;
+}
+
+conclave::ClientOptions OptionsFromEnvironment() {
+  conclave::ClientOptions options;
+  std::istringstream endpoints(Variable("CONCLAVE_ENDPOINTS"));
+  for (std::string endpoint; std::getline(endpoints, endpoint, ',');) {
+    options.endpoints.push_back(endpoint);
+  }
+  options.tls = {.ca_file = Variable("ETCDCTL_CACERT"),
+                 .cert_file = Variable("ETCDCTL_CERT"),
+                 .key_file = Variable("ETCDCTL_KEY")};
+  const std::string user = Variable("ETCDCTL_USER");
+  if (const auto colon = user.find(':'); colon != std::string::npos) {
+    options.user = user.substr(0, colon);
+    options.password = user.substr(colon + 1);
+  }
+  return options;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  const std::map<std::string, void (*)(const gallery::Process&)> services = {
+      {"no-transaction", gallery::NoTransaction},
+      {"read-modify-write", gallery::ReadModifyWrite},
+      {"registers-once", gallery::RegistersOnce},
+      {"unfenced-write", gallery::UnfencedWrite}};
+  const auto service = services.find(argc == 2 ? argv[1] : "");
+  if (service == services.end() || Variable("CONCLAVE_ENDPOINTS").empty()) {
+    std::cerr << "Run these services with conclave-chaos run --scenario NAME:\n";
+    for (const auto& [name, run] : services) std::cerr << "  " << name << "\n";
+    return 2;
+  }
+  const std::string name = Variable("CONCLAVE_PROGRAM");
+  const bool fixed = Variable("FIXED") == "1";
+  const conclave::ClientOptions options = OptionsFromEnvironment();
+  std::cout << std::unitbuf;
+  service->second({.client = conclave::Client(options), .name = name, .fixed = fixed});
+  return 1;
+}
