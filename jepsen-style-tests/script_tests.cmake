@@ -92,6 +92,10 @@ conclave_script_test(chaos_service LABELS e2e ci COMMAND chaos/service_test.py $
 conclave_script_test(chaos_server_flags LABELS e2e ci COMMAND chaos/server_flags_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_clients LABELS e2e ci load
   COMMAND chaos/clients/run_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)
+conclave_script_test(chaos_verdicts LABELS e2e ci load
+  COMMAND chaos/clients/verdicts_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)
+conclave_script_test(chaos_verdicts_full LABELS e2e full load
+  COMMAND chaos/clients/verdicts_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients> --full)
 conclave_scenario_test(damage LABELS ci SCENARIO damage --alone)
 conclave_scenario_test(crash_compaction LABELS ci SCENARIO compaction --kills 15)
 conclave_scenario_test(membership LABELS ci slow SCENARIO membership --no-timing)

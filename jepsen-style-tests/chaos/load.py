@@ -24,9 +24,11 @@ class Clients:
     """`heard` gets each of its lines, on a thread of its own, and at last {"is": "gone"}. A context manager."""
 
     def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int,
-                 heard: Callable[[dict[str, Any]], None]):
+                 heard: Callable[[dict[str, Any]], None], history: str | None = None):
         self._command = ["setpriv", "--pdeathsig", "KILL", "--", program, "--endpoints", ",".join(endpoints),
                          "--workloads", ",".join(workloads), "--seed", str(seed), "--rate", str(rate)]
+        if history is not None:
+            self._command += ["--history", history]
         self._heard = heard
         self._errors: list[str] = []
 
@@ -81,11 +83,12 @@ class Clients:
 
 class Load:
     """Clients under way, and what they have said, as the result has it: with times since `began`. Used by one thread. A context
-    manager; entering returns when they work."""
+    manager; entering returns when they work. With `history`, `finish` saves what the checkers read in that directory."""
 
-    def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int, recoveries: Recoveries):
+    def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int, recoveries: Recoveries,
+                 history: str | None = None):
         self._events: queue.Queue[dict[str, Any]] = queue.Queue()
-        self._clients = Clients(program, endpoints, workloads, seed, rate, self._events.put)
+        self._clients = Clients(program, endpoints, workloads, seed, rate, self._events.put, history)
         self._recoveries = recoveries
         self._is_over = False
         self.began = time.monotonic()
@@ -129,20 +132,35 @@ class Load:
         elif kind == "served":
             self._recoveries.served(event["workload"], event["at_s"] - self.began)
         elif kind == "verdict":
-            if event["verdict"] == "PASS" and event["checked"] == 0:
-                event |= {"verdict": "UNKNOWN", "explanation": "there was nothing to check"}
-            self.verdicts.append({**event, "operations": [self._operation(one) for one in event.get("operations", ())]})
+            self.verdicts.append(_verdict(event, self.began))
         elif kind == "end":
             self._is_over = True
         elif kind == "gone" and not self._is_over:
             raise self._clients.failure()
         return kind
 
-    def _operation(self, operation: dict[str, Any]) -> dict[str, Any]:
-        """With times since the run began."""
-        called_s, returned_s = operation.pop("called_at_s"), operation.pop("returned_at_s")
-        return {**operation, "called_s": round(called_s - self.began, 6),
-                "returned_s": None if returned_s is None else round(returned_s - self.began, 6)}
+
+def _verdict(line: dict[str, Any], began: float) -> dict[str, Any]:
+    """Converts a verdict line to the form that the result has, with times since `began`."""
+    verdict = {name: value for name, value in line.items() if name != "is"}
+    if verdict["verdict"] == "PASS" and verdict["checked"] == 0:
+        verdict |= {"verdict": "UNKNOWN", "explanation": "there was nothing to check"}
+    return verdict | {"operations": [_operation(one, began) for one in line.get("operations", ())]}
+
+
+def _operation(operation: dict[str, Any], began: float) -> dict[str, Any]:
+    called_s, returned_s = operation.pop("called_at_s"), operation.pop("returned_at_s")
+    return {**operation, "called_s": round(called_s - began, 6), "returned_s": None if returned_s is None else round(returned_s - began, 6)}
+
+
+def judged_again(program: str, directory: str, began: float = 0.0) -> list[dict[str, Any]]:
+    """Checks the history that a Load saved in `directory`, and returns its verdicts as Load.verdicts has them. `began` is that
+    Load's `began`. Raises ClientsFailed if the history is missing, truncated or corrupt."""
+    done = subprocess.run([program, "--judge", directory], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if done.returncode not in (0, 1, 2) or not done.stdout:
+        reason = done.stderr.strip().removeprefix("conclave-chaos-clients: ")
+        raise ClientsFailed(reason or f"{program} --judge ended with status {done.returncode}")
+    return [_verdict(json.loads(line), began) for line in done.stdout.split("\n") if line]
 
 
 def compared(program: str, members: Mapping[str, str]) -> dict[str, Any]:

@@ -118,8 +118,18 @@ class ConfigRules {
     const auto put = std::find_if(changes_.begin(), changes_.end(), [&](int64_t revision) {
       return Text(document_, revision) == publication.text;
     });
-    // A roll-out may have been given up.
-    if (put == changes_.end()) return;
+    const ProvingOperation proof{
+        .process = publication.process,
+        .called_ns = publication.called_ns,
+        .returned_ns = publication.returned_ns,
+        .text = fmt::format("publish {} over revision {}", publication.text, publication.based_on)};
+    if (put == changes_.end()) {
+      // A rollout may have been aborted.
+      if (!publication.at_once) return;
+      report_.Fail("config-lost-publish",
+                   proof.text + " was acknowledged, but the document never had this text", {proof});
+      return;
+    }
     const int64_t before = put == changes_.begin() ? 0 : *std::prev(put);
     if (before == publication.based_on) return;
     report_.Fail(
@@ -127,11 +137,7 @@ class ConfigRules {
         fmt::format("process {} had seen the change at {} and put {} at {}, over the "
                     "change at {}",
                     publication.process, publication.based_on, publication.text, *put, before),
-        {{.process = publication.process,
-          .called_ns = publication.called_ns,
-          .returned_ns = publication.returned_ns,
-          .text =
-              fmt::format("publish {} over revision {}", publication.text, publication.based_on)}});
+        {proof});
   }
 
   // Returns the documents and layers of the readers that reported `version` as applied between the

@@ -32,6 +32,7 @@ struct ConfigPublication {
   std::string text;      // unique among all publications
   int64_t called_ns = 0;
   int64_t returned_ns = kNeverReturned;
+  bool at_once = false;  // without a rollout, so it was in force when it was acknowledged
 };
 
 struct ConfigHistory {
@@ -50,6 +51,7 @@ struct ConfigRulesOptions {
 //   config-torn         a value that document, layer or stage of its revision do not make
 //   config-bad          a value that its schema forbids
 //   config-late         at rest, a service has neither the last good value nor a right to refuse it
+//   config-lost-publish an acknowledged publish without a rollout never changed the document
 //   config-lost-change  a publish went over a change that its author had not seen
 //   config-untried      an unforced rollout put a text in force that no reader had applied
 Report CheckConfigs(const ConfigHistory& history, const EventLog& log,

@@ -28,6 +28,18 @@ TEST(ConfigRulesTest, AServiceMayRejectAGoodDocumentOnlyAfterItsProcessesDied) {
   EXPECT_EQ(check(/*has_refused=*/false, /*processes_died=*/true).anomaly, "config-late");
 }
 
+TEST(ConfigRulesTest, AnAcknowledgedPublishMustChangeTheDocumentUnlessItIsARollout) {
+  EventLog log;
+  log.Add(2, {{.key = "config/app", .value = R"({"n":1})", .create_revision = 2, .version = 1}},
+          20);
+  const auto anomaly = [&](bool at_once) {
+    const ConfigPublication lost{.based_on = 2, .text = R"({"n":2})", .at_once = at_once};
+    return CheckConfigs({.name = "app", .observations = {}, .publications = {lost}}, log).anomaly;
+  };
+  EXPECT_EQ(anomaly(/*at_once=*/true), "config-lost-publish");
+  EXPECT_EQ(anomaly(/*at_once=*/false), "");
+}
+
 TEST(ConfigRulesTest, ARolloutNeedsAReaderOfEachChangedLayerUnlessItIsForced) {
   const auto anomaly = [](const std::string& stage, const std::string& report) {
     EventLog log;

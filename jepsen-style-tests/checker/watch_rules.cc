@@ -347,4 +347,10 @@ Report CheckWatches(const std::vector<WatcherHistory>& history, const EventLog& 
   return std::move(report).Finish(rules.events());
 }
 
+Report CheckWatchLiveness(uint64_t watchers, const std::string& never_caught_up) {
+  ReportDraft report("watch-liveness", "watchers");
+  if (!never_caught_up.empty()) report.Fail("watch-never-caught-up", never_caught_up);
+  return std::move(report).Finish(watchers);
+}
+
 }  // namespace conclave::checker

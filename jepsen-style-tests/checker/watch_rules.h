@@ -66,4 +66,8 @@ struct WatchRulesOptions {
 Report CheckWatches(const std::vector<WatcherHistory>& history, const EventLog& log,
                     const WatchRulesOptions& options = {});
 
+// Fails with watch-never-caught-up unless `never_caught_up` is empty. It describes a stream whose
+// watchers did not reach the last revision in a healthy cluster.
+Report CheckWatchLiveness(uint64_t watchers, const std::string& never_caught_up);
+
 }  // namespace conclave::checker

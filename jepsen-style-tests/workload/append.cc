@@ -102,7 +102,7 @@ class Append : public Workload {
               int64_t called_ns, const Answer<Response>& last);
 
   const size_t keys_;
-  std::vector<AppendTxn> history_;
+  std::vector<AppendTxn>& history_ = evidence().transactions;
   uint64_t appends_ = 0;
   uint64_t ok_reads_ = 0;
   uint64_t ok_appends_ = 0;

@@ -60,7 +60,7 @@ class Bank : public Workload {
 
   const std::string prefix_;
   std::vector<std::string> accounts_;
-  checker::BankHistory bank_;
+  checker::BankHistory& bank_ = evidence().bank;
   bool open_ = false;
   uint64_t ok_transfers_ = 0;
 };

@@ -118,7 +118,7 @@ class ConfigWorkload : public Workload {
   const ProcessMaker new_process_;
   std::vector<std::shared_ptr<Service>> services_;
   bool has_schema_ = false;
-  checker::ConfigHistory history_;
+  checker::ConfigHistory& history_ = evidence().config;
 };
 
 // ---- Services. ----
@@ -192,7 +192,8 @@ Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
                                      .based_on = based_on,
                                      .text = text,
                                      .called_ns = called_ns,
-                                     .returned_ns = site().NowNs()});
+                                     .returned_ns = site().NowNs(),
+                                     .at_once = !staged});
   }
   if (!staged && !(now.ok() && now->stage.has_value())) co_return;
   // Whoever has begun it, or a successor.

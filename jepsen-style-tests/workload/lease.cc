@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "jepsen-style-tests/checker/lease_rules.h"
 #include "jepsen-style-tests/workload/portable_workloads.h"
 #include "jepsen-style-tests/workload/requests.h"
 
@@ -14,21 +13,34 @@ constexpr uint64_t kKeys = 8;
 constexpr uint64_t kOkGrantsMin = 3;
 // Ids that clients choose are above those of other workloads.
 constexpr uint64_t kFirstChosenId = uint64_t{1} << 40;
-// Clocks of machines that are kept right differ by less.
-constexpr int64_t kClockDriftPpm = 1000;
+constexpr int64_t kExpiringTtlS = 2;
 
 }  // namespace
+
+void Lease::Start() {
+  SpawnClients(&Lease::Client);
+  if (!site().is_simulated()) Spawn(LetLeasesExpire(NewSession(PatientSession())));
+}
 
 bool Lease::Enough() const { return ok_grants_ >= kOkGrantsMin; }
 
 std::string Lease::AnyKey(Session& session) const { return Key(session.random().Below(kKeys)); }
 
-std::vector<checker::Report> Lease::Check() {
-  checker::LeaseHistory leases = history().leases();
-  leases.ends = site().lease_ends();
-  leases.keyless_ends_known = false;
-  return {checker::CheckLeases(leases, site().events(),
-                               {.clock_drift_ppm = kClockDriftPpm, .leases_min = kOkGrantsMin})};
+checker::Evidence& Lease::CollectEvidence() {
+  evidence().leases = history().leases();
+  return evidence();
+}
+
+// On real servers an expiry is visible only by the deletion of keys, and the other clients take
+// each other's keys long before that. These leases keep theirs. Every second one is renewed once.
+Co<void> Lease::LetLeasesExpire(Session& session) {
+  for (uint64_t number = 0; loading(); ++number) {
+    const auto grant = co_await session.LeaseGrant(0, kExpiringTtlS);
+    if (grant.ok())
+      co_await session.Put(Key(kKeys + number), session.UniqueValue(), grant.response.id());
+    co_await session.Sleep(Milliseconds(500));
+    if (grant.ok() && number % 2 == 1) co_await session.LeaseKeepAlive(grant.response.id());
+  }
 }
 
 Co<void> Lease::Client(Session& session) {

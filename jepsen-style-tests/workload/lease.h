@@ -18,10 +18,11 @@ class Lease : public Workload {
   Lease(Site* site, History* history, Random random)
       : Workload("lease", site, history, random), prefix_(FullKey("lease/")) {}
 
-  void Start() override { SpawnClients(&Lease::Client); }
+  void Start() override;
   bool Enough() const override;
-  // Of all leases that the history has.
-  std::vector<checker::Report> Check() override;
+  // The simulator checks the leases of all workloads together.
+  std::vector<checker::Report> Check() override { return {}; }
+  checker::Evidence& CollectEvidence() override;
 
  protected:
   const std::string& prefix() const { return prefix_; }
@@ -29,6 +30,7 @@ class Lease : public Workload {
 
  private:
   Co<void> Client(Session& session);
+  Co<void> LetLeasesExpire(Session& session);
   Co<void> Use(Session& session, int64_t lease);
   Co<void> Finish(Session& session, int64_t lease, int64_t ttl_s);
   Co<void> KeepAliveEverywhere(Session& session, int64_t lease);

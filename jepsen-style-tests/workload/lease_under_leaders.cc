@@ -34,7 +34,6 @@ class LeaseUnderLeaders : public Lease {
       : Lease(world, history, random), world_(world) {}
 
   Co<void> FinalReads(Session& session) override;
-  std::vector<checker::Report> Check() override { return {}; }
 
  private:
   Co<void> HandOver(Session& session);

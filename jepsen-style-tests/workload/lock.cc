@@ -5,7 +5,6 @@
 
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -62,21 +61,15 @@ class Lock : public Workload {
   const ProcessMaker new_process_;
   const LockTimes times_;
   const uint64_t locks_;
-  checker::LockHistory locks_history_;
+  checker::LockHistory& locks_history_ = evidence().locks;
   uint64_t ok_updates_ = 0;
-  std::set<int64_t> operated_;  // leases whose keys the operator has deleted
 };
 
 std::vector<checker::Report> Lock::Check() {
-  std::vector<checker::LeaseEnd> ends = site().lease_ends();
-  // By events alone nobody can tell whose end these were.
-  if (!site().is_simulated()) {
-    std::erase_if(ends, [this](const auto& end) { return operated_.contains(end.lease); });
-  }
   return {checker::CheckLocks(locks_history_, site().events(),
                               {.acquisitions_min = kOkMin,
                                .updates_min = kOkMin,
-                               .lease_ends = std::move(ends),
+                               .lease_ends = site().lease_ends(),
                                .clock_drift_ppm = site().clock_rate_ppm_max()})};
 }
 
@@ -214,7 +207,7 @@ Co<void> Lock::Operator(Session& session) {
     const auto count = static_cast<uint64_t>(keys.response.kvs_size());
     const mvccpb::KeyValue pair =
         keys.response.kvs(static_cast<int>(session.random().Below(count)));
-    operated_.insert(pair.lease());
+    evidence().operated_leases.insert(pair.lease());
     co_await session.Delete(pair.key());
   }
 }

@@ -63,7 +63,7 @@ class Register : public Workload {
                             const Answer<Response>& answer);
 
   const size_t keys_;
-  std::vector<RegisterOperation> operations_;
+  std::vector<RegisterOperation>& operations_ = evidence().registers;
   uint64_t ok_operations_ = 0;
   std::map<std::string, Seen> seen_;
 };

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -84,6 +83,7 @@ class Watch : public Workload {
   bool Enough() const override;
   Co<void> FinalReads(Session& session) override;
   std::vector<checker::Report> Check() override;
+  checker::Evidence& CollectEvidence() override;
 
  private:
   Co<void> Write(Session& session);
@@ -116,7 +116,7 @@ class Watch : public Workload {
   const std::string prefix_;
   std::deque<WatchClient> watch_clients_;
   uint64_t watchers_ = 0;
-  std::string never_caught_up_;  // which, in words
+  std::string& never_caught_up_ = evidence().never_caught_up;
 };
 
 void Watch::Start() {
@@ -345,28 +345,24 @@ Co<void> Watch::CatchUp(WatchClient& client, int64_t revision) {
                   client.stream->member() + 1, client.watchers.size(), revision);
 }
 
-std::vector<checker::Report> Watch::Check() {
-  std::vector<WatcherHistory> watchers;
+checker::Evidence& Watch::CollectEvidence() {
+  evidence().watchers.clear();
   for (const WatchClient& client : watch_clients_) {
-    for (const Watcher& watcher : client.watchers) watchers.push_back(watcher.history);
+    for (const Watcher& watcher : client.watchers) evidence().watchers.push_back(watcher.history);
   }
-  std::optional<std::set<int64_t>> compactions;
-  if (site().is_simulated()) compactions.emplace();  // else others may ask for them
+  return evidence();
+}
+
+std::vector<checker::Report> Watch::Check() {
+  const std::vector<WatcherHistory>& watchers = CollectEvidence().watchers;
+  std::set<int64_t> compactions;
   for (const checker::KvOperation& operation : history().kv()) {
     const auto* compaction = std::get_if<etcdserverpb::CompactionRequest>(&operation.request);
-    if (compaction != nullptr) compactions->insert(compaction->revision());
+    if (compaction != nullptr) compactions.insert(compaction->revision());
   }
-  const bool caught_up = never_caught_up_.empty();
-  const checker::Report liveness{
-      .checker = "watch-liveness",
-      .verdict = caught_up ? checker::Verdict::kPass : checker::Verdict::kFail,
-      .anomaly = caught_up ? "" : "watch-never-caught-up",
-      .explanation = never_caught_up_,
-      .checked = watchers.size(),
-      .unit = "watchers"};
   return {checker::CheckWatches(watchers, site().events(),
                                 {.compact_revisions = compactions, .events_min = kEventsMin}),
-          liveness};
+          checker::CheckWatchLiveness(watchers.size(), never_caught_up_)};
 }
 
 }  // namespace

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jepsen-style-tests/checker/evidence.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/sim/site.h"
 #include "jepsen-style-tests/workload/history.h"
@@ -69,6 +70,9 @@ class Workload {
   // The verdicts on this workload's own history. The checks of the whole cluster are
   // CheckEverything's (cluster_checks.h).
   virtual std::vector<checker::Report> Check() = 0;
+  // Returns the history of a portable workload so far. On real servers it is checked by
+  // chaos/clients/rules.h instead of Check.
+  virtual checker::Evidence& CollectEvidence() { return evidence_; }
 
  protected:
   Site& site() { return *site_; }
@@ -78,6 +82,7 @@ class Workload {
   History& history() { return *history_; }
   const History& history() const { return *history_; }
   Random& random() { return random_; }
+  checker::Evidence& evidence() { return evidence_; }
   // Clients go on while this holds.
   bool loading() const { return loading_; }
 
@@ -106,6 +111,7 @@ class Workload {
   Site* const site_;
   History* const history_;
   Random random_;
+  checker::Evidence evidence_;
   size_t clients_ = 1;
   Duration think_time_{};
   std::function<Duration(const Session&)> rest_;

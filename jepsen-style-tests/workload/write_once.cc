@@ -40,7 +40,9 @@ class WriteOnce : public Workload {
   WriteOnce(Site* site, History* history, Random drawn)
       : Workload("write-once", site, history, drawn),
         keys_(random().Between(1, 4)),
-        retries_(site->results_kept() >= kResultsForRetries) {}
+        retries_(site->results_kept() >= kResultsForRetries) {
+    evidence().repeats_requests = retries_;
+  }
 
   void Start() override { SpawnClients(&WriteOnce::Client); }
   bool Enough() const override { return ok_writes_ >= kOkMin && ok_reads_ >= kOkMin; }
@@ -62,7 +64,7 @@ class WriteOnce : public Workload {
 
   const size_t keys_;
   const bool retries_;
-  std::vector<OnceWrite> writes_;
+  std::vector<OnceWrite>& writes_ = evidence().once_writes;
   uint64_t ok_writes_ = 0;
   uint64_t ok_reads_ = 0;
 };

@@ -4,22 +4,28 @@
 #include <stdio.h>
 
 #include <CLI/CLI.hpp>
+#include <cerrno>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <future>
 #include <iostream>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "jepsen-style-tests/chaos/clients/compare.h"
+#include "jepsen-style-tests/chaos/clients/history_file.h"
 #include "jepsen-style-tests/chaos/clients/judge.h"
 #include "jepsen-style-tests/chaos/clients/lines.h"
 #include "jepsen-style-tests/chaos/clients/load.h"
 #include "jepsen-style-tests/chaos/clients/run.h"
 #include "raft/base/co.h"
 #include "raft/base/posix_executor.h"
+#include "raft/base/text.h"
 
 namespace conclave::chaos {
 namespace {
@@ -93,6 +99,37 @@ Co<void> TellComparison(Comparison* comparison, std::promise<int>* ended) {
   std::_Exit(status);
 }
 
+int HistoryError(std::string_view verb, const std::filesystem::path& path, std::string_view cause) {
+  fmt::print(stderr, "conclave-chaos-clients: cannot {} the history {}: {}\n", verb, path.string(),
+             cause);
+  return kTrouble;
+}
+
+// Prints the verdicts on a saved history, and returns the exit status.
+int JudgeSaved(const std::filesystem::path& directory) {
+  const std::filesystem::path path = directory / kHistoryFileName;
+  std::ifstream file(path);
+  if (!file) return HistoryError("read", path, std::generic_category().message(errno));
+  absl::StatusOr<RunHistory> history = LoadHistory(file);
+  if (!history.ok()) return HistoryError("read", path, MessageOf(history.status()));
+  const std::vector<JudgedWorkload> judged = Judge(std::move(history->instances));
+  for (const JudgedWorkload& one : judged) fmt::print("{}", VerdictLine(one, history->began_ns));
+  return ExitStatusOf(judged);
+}
+
+// Opens the file before the load starts, so that a bad path fails at once and an aborted run does
+// not leave the history of an earlier one. Returns only if that fails.
+int LoadAndSave(RunOptions options, const std::filesystem::path& directory) {
+  const std::filesystem::path path = directory / kHistoryFileName;
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  if (error) return HistoryError("save", path, error.message());
+  std::ofstream file(path);
+  if (!file) return HistoryError("save", path, std::generic_category().message(errno));
+  options.history = &file;
+  Load(std::move(options));
+}
+
 int Main(int argc, char** argv) {
   RunOptions options;
   std::vector<std::string> names;
@@ -100,6 +137,7 @@ int Main(int argc, char** argv) {
   std::vector<std::string> chosen = names;
   bool list = false;
   bool compare = false;
+  std::string directory;
 
   CLI::App app{
       "Loads an etcd v3 cluster and judges what it answers. \"finish\" on standard input ends the "
@@ -111,9 +149,17 @@ int Main(int argc, char** argv) {
   app.add_option("--seed", options.seed, "what clients do is drawn from it");
   app.add_option("--rate", options.rate, "calls a second, of all workloads together")
       ->check(CLI::PositiveNumber);
-  app.add_flag("--compare", compare,
-               "make no load: tell whether all members hold the same, and end");
+  CLI::Option* const compares = app.add_flag(
+      "--compare", compare, "make no load: tell whether all members hold the same, and end");
   app.add_flag("--list", list, "print the workloads, one a line");
+  const CLI::Option* const saves =
+      app.add_option("--history", directory, "save the history in this directory")
+          ->excludes(compares);
+  CLI::Option* const judges = app.add_option(
+      "--judge", directory, "check the history in this directory, without a cluster");
+  for (CLI::Option* other : app.get_options()) {
+    if (other != judges && other != app.get_help_ptr()) judges->excludes(other);
+  }
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
@@ -123,12 +169,14 @@ int Main(int argc, char** argv) {
     for (const std::string& name : names) fmt::print("{}\n", name);
     return 0;
   }
+  if (judges->count() > 0) return JudgeSaved(directory);
   if (options.endpoints.empty()) {
     fmt::print(stderr, "conclave-chaos-clients: --endpoints is required\n");
     return kTrouble;
   }
   if (compare) Compare(options.endpoints);
   for (const std::string& name : chosen) options.workloads.push_back(FindWorkload(name));
+  if (saves->count() > 0) return LoadAndSave(std::move(options), directory);
   Load(std::move(options));
 }
 

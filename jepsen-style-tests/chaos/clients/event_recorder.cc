@@ -1,7 +1,7 @@
 #include "jepsen-style-tests/chaos/clients/event_recorder.h"
 
+#include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "jepsen-style-tests/workload/requests.h"
 
@@ -9,61 +9,92 @@ namespace conclave::chaos {
 
 namespace {
 
-constexpr Duration kLookAtStream = Milliseconds(50);
-// A member that does not confirm the watch for so long is given up.
+constexpr Duration kLookAtStreams = Milliseconds(100);
+// A watch that is not confirmed within this time is opened again.
 constexpr Duration kConfirmedWithin = Seconds(3);
 
 }  // namespace
 
 EventRecorder::EventRecorder(sim::Site* site, sim::End client, std::string prefix, int64_t before)
-    : site_(site), client_(client), prefix_(std::move(prefix)), log_(before) {
-  Reopen();
-  next_look_ = site_->After(kLookAtStream, [this] { Look(); });
+    : site_(site),
+      client_(client),
+      prefix_(std::move(prefix)),
+      merger_(before),
+      streams_(site->size()) {
+  Look();
 }
 
 EventRecorder::~EventRecorder() { site_->Forget(next_look_); }
 
 void EventRecorder::Look() {
-  next_look_ = site_->After(kLookAtStream, [this] { Look(); });
-  const bool waits_in_vain = !confirmed_ && site_->NowNs() > opened_ns_ + kConfirmedWithin.count();
-  if (!has_gap_ && (stream_->over() || waits_in_vain)) Reopen();
+  next_look_ = site_->After(kLookAtStreams, [this] { Look(); });
+  for (size_t member = 0; member < streams_.size(); ++member) {
+    const Stream& stream = streams_[member];
+    const bool waits_in_vain =
+        !stream.confirmed && site_->NowNs() > stream.opened_ns + kConfirmedWithin.count();
+    if (stream.watch == nullptr || stream.watch->over() || stream.canceled || waits_in_vain) {
+      Open(member);
+    } else if (stream.confirmed) {
+      stream.watch->RequestProgress();
+    }
+  }
 }
 
 void EventRecorder::Reopen() {
-  const std::vector<size_t> members = site_->Serving();
-  stream_ = std::make_unique<sim::WatchStream>(site_, client_, members[opened_ % members.size()],
-                                               /*has_leader=*/true);
-  ++opened_;
-  opened_ns_ = site_->NowNs();
-  confirmed_ = false;
+  for (size_t member = 0; member < streams_.size(); ++member) Open(member);
+}
+
+// Progress notifications count only after a compaction, because those of older releases of etcd
+// may overtake events.
+int64_t EventRecorder::ResumeRevision() const {
+  const int64_t next = log().last_revision() + 1;
+  return next < compacted_ ? std::max(next, progress_ + 1) : next;
+}
+
+void EventRecorder::Open(size_t member) {
+  Stream& stream = streams_[member];
+  stream = {.watch = nullptr, .next = ResumeRevision(), .opened_ns = site_->NowNs()};
+  // Another stream may still get past the compaction.
+  if (stream.next < compacted_) return;
+  stream.watch = std::make_unique<sim::WatchStream>(site_, client_, member, /*has_leader=*/true);
   etcdserverpb::WatchCreateRequest request;
   request.set_key(prefix_);
   request.set_range_end(sim::PrefixEnd(prefix_));
-  request.set_start_revision(log_.last_revision() + 1);
-  stream_->Create(request, [this](const auto& received) { Receive(received); });
+  request.set_start_revision(stream.next);
+  request.set_prev_kv(true);
+  stream.watch->Create(request, [this, &stream](const checker::ReceivedWatchResponse& received) {
+    Receive(stream, received);
+  });
 }
 
-void EventRecorder::Receive(const checker::ReceivedWatchResponse& received) {
-  confirmed_ = true;
-  if (received.response.compact_revision() > log_.last_revision()) has_gap_ = true;
-  std::vector<checker::KvEvent> events;  // of one revision
-  for (const mvccpb::Event& delivered : received.response.events()) {
-    checker::KvEvent event = checker::EventOf(delivered);
-    if (!events.empty() && events.back().revision != event.revision) {
-      const int64_t revision = events.back().revision;
-      log_.Add(revision, std::exchange(events, {}), received.received_ns);
-    }
-    events.push_back(std::move(event));
+void EventRecorder::Receive(Stream& stream, const checker::ReceivedWatchResponse& received) {
+  const etcdserverpb::WatchResponse& response = received.response;
+  stream.confirmed = true;
+  stream.canceled = response.canceled();
+  compacted_ = std::max(compacted_, response.compact_revision());
+  if (!response.created() && !response.canceled() && response.events().empty()) {
+    progress_ = std::max(progress_, response.header().revision());
   }
-  if (events.empty()) return;
-  const int64_t revision = events.back().revision;
-  log_.Add(revision, std::move(events), received.received_ns);
+  merger_.Add(received, stream.next);
 }
 
-checker::EventLog EventRecorder::Take() {
-  stream_.reset();
+bool EventRecorder::AllReached(int64_t revision) const {
+  return log().last_revision() >= revision &&
+         std::ranges::all_of(streams_, [revision](const Stream& stream) {
+           return !stream.confirmed || stream.canceled || stream.next > revision;
+         });
+}
+
+bool EventRecorder::HasGap() const {
+  return ResumeRevision() < compacted_ && std::ranges::all_of(streams_, [](const Stream& stream) {
+           return stream.watch == nullptr;
+         });
+}
+
+void EventRecorder::Finish(StoreHistory& history) {
+  streams_.clear();
   site_->Forget(std::exchange(next_look_, 0));
-  return std::exchange(log_, checker::EventLog());
+  merger_.MoveTo(history);
 }
 
 }  // namespace conclave::chaos

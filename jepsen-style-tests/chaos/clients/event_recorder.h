@@ -1,12 +1,13 @@
-// What the store really did to the keys of a workload, as a watch of all of them tells: the truth
-// that checkers hold answers against. The watch goes on at another member when its stream breaks.
-// On the lane.
+// Records the events of a workload's keys, by one watch on each member. A slow, cut-off or dead
+// member therefore delays nothing, and a compaction does not overtake the recording. On the lane.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "jepsen-style-tests/chaos/clients/store_history.h"
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "jepsen-style-tests/checker/watch_rules.h"
 #include "jepsen-style-tests/sim/site.h"
@@ -23,28 +24,37 @@ class EventRecorder {
   EventRecorder& operator=(const EventRecorder&) = delete;
 
   const std::string& prefix() const { return prefix_; }
-  // The newest revision that has come.
-  int64_t revision() const { return log_.last_revision(); }
-  // Some revisions were compacted before they came: the log is not the truth.
-  bool has_gap() const { return has_gap_; }
-  // Goes on at another member.
+  const checker::EventLog& log() const { return merger_.log(); }
+  // Returns true if the log and every open stream have reached `revision`.
+  bool AllReached(int64_t revision) const;
+  // Returns true if the recording cannot go on, because revisions that it needs are compacted.
+  bool HasGap() const;
+  // Replaces all streams.
   void Reopen();
-  // Ends the recording.
-  checker::EventLog Take();
+  // Ends the recording, and moves the log and the stream error to `history`.
+  void Finish(StoreHistory& history);
 
  private:
+  struct Stream {
+    std::unique_ptr<sim::WatchStream> watch;
+    int64_t next = 0;  // the lowest revision that it may still deliver
+    int64_t opened_ns = 0;
+    bool confirmed = false;
+    bool canceled = false;
+  };
+
   void Look();
-  void Receive(const checker::ReceivedWatchResponse& received);
+  void Open(size_t member);
+  int64_t ResumeRevision() const;
+  void Receive(Stream& stream, const checker::ReceivedWatchResponse& received);
 
   sim::Site* const site_;
   const sim::End client_;
   const std::string prefix_;
-  checker::EventLog log_;
-  bool has_gap_ = false;
-  size_t opened_ = 0;  // streams
-  int64_t opened_ns_ = 0;
-  bool confirmed_ = false;
-  std::unique_ptr<sim::WatchStream> stream_;
+  EventMerger merger_;
+  int64_t progress_ = 0;         // the newest progress notification
+  int64_t compacted_ = 0;        // the newest compaction that has canceled a watch
+  std::vector<Stream> streams_;  // by member; never resized, because callbacks point into it
   sim::EventId next_look_ = 0;
 };
 

@@ -43,15 +43,15 @@ void Join(const std::string& workload, Report report, std::vector<JudgedWorkload
   known->report.checked = checked;
 }
 
-std::vector<JudgedWorkload> Judge(std::vector<std::unique_ptr<sim::Workload>> workloads) {
+std::vector<JudgedWorkload> Judge(std::vector<InstanceHistory> histories) {
   std::vector<std::string> names;
-  for (const auto& workload : workloads) names.push_back(workload->name());
-  std::vector<std::vector<Report>> reports(workloads.size());
+  for (const InstanceHistory& history : histories) names.push_back(history.workload);
+  std::vector<std::vector<Report>> reports(histories.size());
   std::atomic<size_t> next = 0;
   const auto judge = [&] {
-    for (size_t i = next++; i < workloads.size(); i = next++) {
-      reports[i] = workloads[i]->Check();
-      workloads[i].reset();
+    for (size_t i = next++; i < histories.size(); i = next++) {
+      const InstanceHistory history = std::move(histories[i]);
+      reports[i] = CheckInstance(history);
     }
   };
   std::vector<std::thread> threads;

@@ -2,12 +2,11 @@
 // and joins their reports: one for each workload and checker. Called when nothing runs any more.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <vector>
 
+#include "jepsen-style-tests/chaos/clients/rules.h"
 #include "jepsen-style-tests/checker/verdict.h"
-#include "jepsen-style-tests/workload/workload.h"
 
 namespace conclave::chaos {
 
@@ -20,8 +19,8 @@ struct JudgedWorkload {
 // Puts another instance's report to the others'.
 void Join(const std::string& workload, checker::Report report, std::vector<JudgedWorkload>& judged);
 
-// Destroys each workload as soon as it is judged, for histories are large.
-std::vector<JudgedWorkload> Judge(std::vector<std::unique_ptr<sim::Workload>> workloads);
+// Releases each history as soon as it is checked, because histories are large.
+std::vector<JudgedWorkload> Judge(std::vector<InstanceHistory> histories);
 
 // 0: all have passed; 1: there is a violation; 2: neither can be said.
 int ExitStatusOf(const std::vector<JudgedWorkload>& judged);

@@ -50,7 +50,11 @@ class Load {
       RunUntil([&] { return reads.done(); });
     }
     const auto begun = std::chrono::steady_clock::now();
-    std::vector<JudgedWorkload> judged = Judge(std::move(workloads_));
+    std::vector<InstanceHistory> histories;
+    for (const auto& workload : workloads_) {
+      histories.push_back({workload->name(), std::move(workload->CollectEvidence())});
+    }
+    std::vector<JudgedWorkload> judged = Judge(std::move(histories));
     judged_in_ = std::chrono::steady_clock::now() - begun;
     return judged;
   }

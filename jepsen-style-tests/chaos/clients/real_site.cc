@@ -1,12 +1,13 @@
 #include "jepsen-style-tests/chaos/clients/real_site.h"
 
-#include "jepsen-style-tests/checker/lease_rules.h"
+#include <algorithm>
+#include <string_view>
 
 namespace conclave::chaos {
 
 using checker::Outcome;
 
-std::shared_ptr<sim::OpenCall> RealSite::Begin(sim::End /*client*/, size_t position,
+std::shared_ptr<sim::OpenCall> RealSite::Begin(sim::End client, size_t position,
                                                const sim::CallRequest& request,
                                                sim::CallEvents events) {
   limit_.Called();
@@ -17,6 +18,9 @@ std::shared_ptr<sim::OpenCall> RealSite::Begin(sim::End /*client*/, size_t posit
       meter_.Count(outcome, NowNs() - called_ns);
       if (outcome != Outcome::kOk) ++failures_;
     };
+    if (!recorded_prefix_.empty() && request.request_id.empty()) {
+      RecordWritesOf(client, request, events);
+    }
   }
   return servers_.members.Begin(position, request, std::move(events), std::move(counted));
 }
@@ -29,9 +33,24 @@ void RealSite::CountLibraryCall(const CallRecord& call) {
   meter_.Count(outcome, call.duration.count());
 }
 
-void RealSite::SetEvents(checker::EventLog events) {
-  events_ = std::move(events);
-  lease_ends_ = checker::LeaseEndsOf(events_, {});
+void RealSite::RecordWritesOf(sim::End client, const sim::CallRequest& request,
+                              sim::CallEvents& events) {
+  events.message = [this, client, path = request.path, message = request.message,
+                    called_ns = NowNs(), before = acked_revision_,
+                    deliver = std::move(events.message)](std::string_view response) {
+    for (AckedWrite& write : AckedWritesOf(path, message, response)) {
+      if (write.kind != AckedWrite::Kind::kRevoke && !write.key.starts_with(recorded_prefix_)) {
+        continue;
+      }
+      write.revision_before = before;
+      write.process = client;
+      write.called_ns = called_ns;
+      write.returned_ns = NowNs();
+      acked_revision_ = std::max(acked_revision_, write.revision);
+      writes_.push_back(std::move(write));
+    }
+    deliver(response);
+  };
 }
 
 }  // namespace conclave::chaos

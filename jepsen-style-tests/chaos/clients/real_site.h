@@ -13,6 +13,7 @@
 #include "jepsen-style-tests/chaos/clients/members.h"
 #include "jepsen-style-tests/chaos/clients/meter.h"
 #include "jepsen-style-tests/chaos/clients/rate_limit.h"
+#include "jepsen-style-tests/chaos/clients/store_history.h"
 #include "jepsen-style-tests/sim/site.h"
 #include "raft/base/executor.h"
 
@@ -63,23 +64,33 @@ class RealSite : public sim::Site {
   // Who keeps no results is etcd.
   bool comparing_is_linearizable() const override { return servers_.results_kept > 0; }
 
+  // Both are empty: on real servers the events are in a StoreHistory.
   const checker::EventLog& events() const override { return events_; }
   const std::vector<checker::LeaseEnd>& lease_ends() const override { return lease_ends_; }
-  // What was recorded, once nothing happens any more.
-  void SetEvents(checker::EventLog events);
+
+  // Starts to record the writes of sessions to keys with this prefix, and their lease revocations.
+  // Requests with an id are left out, because a repeated one is answered with an old revision.
+  void RecordWrites(std::string prefix) { recorded_prefix_ = std::move(prefix); }
+  // Returns the writes that were acknowledged since the last call.
+  std::vector<AckedWrite> TakeWrites() { return std::exchange(writes_, {}); }
 
   RateLimit& limit() { return limit_; }
   // Calls of sessions that did not succeed.
   uint64_t failures() const { return failures_; }
 
  private:
+  void RecordWritesOf(sim::End client, const sim::CallRequest& request, sim::CallEvents& events);
+
   Servers& servers_;
   Meter& meter_;
   const std::string root_;
   RateLimit limit_;
   uint64_t failures_ = 0;
-  checker::EventLog events_;
-  std::vector<checker::LeaseEnd> lease_ends_;
+  const checker::EventLog events_;
+  const std::vector<checker::LeaseEnd> lease_ends_;
+  std::string recorded_prefix_;  // empty: writes are not recorded
+  std::vector<AckedWrite> writes_;
+  int64_t acked_revision_ = 0;  // the newest of any recorded write
 };
 
 }  // namespace conclave::chaos

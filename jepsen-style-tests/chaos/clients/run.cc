@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ostream>
 #include <random>
 #include <utility>
 
@@ -17,7 +18,8 @@ namespace conclave::chaos {
 namespace {
 
 constexpr Duration kReachMax = Seconds(30);
-constexpr Duration kEnoughMax = Seconds(15);
+constexpr Duration kEnoughMax = Seconds(30);
+constexpr Duration kAskIfEnough = Milliseconds(100);
 constexpr Duration kIdleMax = Seconds(60);
 constexpr Duration kServesMax = Seconds(60);
 constexpr Duration kFinalReadsMax = Seconds(90);
@@ -83,12 +85,18 @@ Co<void> Run::Live() {
   co_await records;
   servers_.lane->CancelTimer(next_second_);
 
-  const std::vector<JudgedWorkload> judged = JudgeAll();
+  RunHistory history = TakeHistory();
+  if (options_.history != nullptr) SaveHistory(history, *options_.history);
+  const std::vector<JudgedWorkload> judged = Judge(std::move(history.instances));
   for (const JudgedWorkload& one : judged) events_.said(VerdictLine(one, servers_.began_ns));
   const int status = ExitStatusOf(judged);
   if (status == 0) {
     Co<void> removal = RemoveKeys();
     co_await removal;
+  }
+  if (options_.history != nullptr && options_.history->fail()) {
+    events_.ended(3, "cannot save the history: a write failed; check the free space of its disk");
+    co_return;
   }
   uint64_t operations = 0;
   for (const auto& [name, meter] : meters_) operations += meter.total();
@@ -108,8 +116,9 @@ void Run::AddInstance(const Share& share, const Random& random) {
   if (share.workload->needs_events) {
     const std::string_view prefix = share.workload->prefix;
     instance.recorder = std::make_unique<EventRecorder>(
-        site, history_.NextClient(), prefix.empty() ? site->root() : std::string(prefix),
+        &own_site_, history_.NextClient(), prefix.empty() ? site->root() : std::string(prefix),
         history_.revision_seen());
+    site->RecordWrites(instance.recorder->prefix());
   }
   instance.workload =
       share.workload->make({.site = site,
@@ -173,12 +182,24 @@ bool Run::AllOf(bool (*holds)(const Instance& instance)) const {
   return std::ranges::all_of(instances_, holds);
 }
 
+bool Run::AllExercised() {
+  const checker::EventLog no_events;
+  for (Instance& instance : instances_) {
+    if (instance.exercised) continue;
+    if (!instance.workload->Enough()) return false;
+    const checker::EventLog& log =
+        instance.recorder == nullptr ? no_events : instance.recorder->log();
+    instance.exercised =
+        NotExercised(instance.known->name, instance.workload->CollectEvidence(), log).empty();
+    if (!instance.exercised) return false;
+  }
+  return true;
+}
+
 Co<void> Run::EndLoad() {
   asks_.clear();
   askers_.clear();
-  Co<bool> enough =
-      Until([this] { return AllOf([](const Instance& one) { return one.workload->Enough(); }); },
-            kEnoughMax);
+  Co<bool> enough = Until([this] { return AllExercised(); }, kEnoughMax, kAskIfEnough);
   co_await enough;
   for (const Instance& instance : instances_) instance.workload->StopLoad();
   Co<bool> idle = Until(
@@ -221,43 +242,83 @@ Co<void> Run::ReadAll(Instance& instance) {
 
 Co<void> Run::EndRecords() {
   sim::Session session(&own_site_, &history_, sim::PatientSession(), Random(options_.seed));
+  const int64_t end_ns = MonotonicNs() + kEventsMax.count();
   for (Instance& instance : instances_) {
     if (instance.recorder == nullptr) continue;
-    EventRecorder* const recorder = instance.recorder.get();
-    recorder->Reopen();
-    // Once this one has come, so have all before it.
-    const auto last = co_await session.Put(recorder->prefix() + "~" + name_, session.UniqueValue());
-    const int64_t revision = last.ok() ? last.response.header().revision() : 0;
-    Co<bool> come =
-        Until([recorder, revision] { return recorder->revision() >= revision; }, kEventsMax);
-    const bool has_come = co_await come;
-    if (!last.ok() || !has_come || recorder->has_gap()) untold_.insert(instance.workload->name());
+    Co<void> record = EndRecord(instance, session, end_ns);
+    co_await record;
   }
   const auto present = co_await session.Get(root_);
   const int64_t newest = std::max(history_.revision_seen(), present.response.header().revision());
   for (Instance& instance : instances_) {
     if (instance.recorder == nullptr) continue;
-    checker::EventLog log = instance.recorder->Take();
+    instance.recorder->Finish(instance.store);
+    checker::EventLog& log = instance.store.log;
     log.Add(std::max(newest, log.last_revision()) + kLaterRevisions, {}, own_site_.NowNs());
-    instance.site->SetEvents(std::move(log));
   }
 }
 
-std::vector<JudgedWorkload> Run::JudgeAll() {
-  std::vector<std::unique_ptr<sim::Workload>> workloads;
+// If the event of a mark does not arrive, the next mark shows whether it was dropped or only late.
+Co<void> Run::EndRecord(Instance& instance, sim::Session& session, int64_t end_ns) {
+  EventRecorder* const recorder = instance.recorder.get();
+  for (Duration wait = Seconds(1);; wait *= 2) {
+    Co<int64_t> mark = MarkEnd(instance, session);
+    const int64_t revision = co_await mark;
+    Co<bool> arrival = Until(
+        [recorder, revision] {
+          return recorder->HasGap() || (revision >= 0 && recorder->AllReached(revision));
+        },
+        wait);
+    co_await arrival;
+    if (recorder->HasGap()) co_return;
+    instance.store.complete = revision >= 0 && recorder->log().last_revision() >= revision;
+    if (instance.store.complete || MonotonicNs() >= end_ns) co_return;
+    // The streams may be stuck.
+    if (wait == Seconds(2)) recorder->Reopen();
+  }
+}
+
+Co<int64_t> Run::MarkEnd(Instance& instance, sim::Session& session) {
+  StoreHistory& store = instance.store;
+  for (AckedWrite& write : instance.site->TakeWrites()) store.writes.push_back(std::move(write));
+  etcdserverpb::RangeRequest range = sim::RangeOfPrefix(instance.recorder->prefix());
+  range.set_keys_only(true);
+  const auto keys = co_await session.Range(range);
+  if (!keys.ok()) co_return -1;
+  store.final_revision = keys.response.header().revision();
+  store.final_keys.clear();
+  for (const mvccpb::KeyValue& pair : keys.response.kvs()) {
+    store.final_keys[pair.key()] = pair.mod_revision();
+  }
+
+  AckedWrite mark;
+  mark.key = instance.recorder->prefix() + "~" + name_;
+  mark.value = session.UniqueValue();
+  const auto put = co_await session.Put(mark.key, mark.value);
+  if (!put.ok()) co_return -1;
+  mark.revision = put.response.header().revision();
+  mark.process = session.client();
+  mark.called_ns = put.called_ns;
+  mark.returned_ns = put.returned_ns;
+  store.writes.push_back(mark);
+  // Read back, because a put that was acknowledged and lost has no event to wait for.
+  const auto read = co_await session.Get(mark.key);
+  if (!read.ok()) co_return -1;
+  co_return read.response.kvs().empty() ? 0 : read.response.kvs(0).mod_revision();
+}
+
+RunHistory Run::TakeHistory() {
+  RunHistory history{.began_ns = servers_.began_ns};
   for (Instance& instance : instances_) {
     instance.reads.reset();
-    workloads.push_back(std::move(instance.workload));
+    InstanceHistory& taken = history.instances.emplace_back();
+    taken.workload = instance.known->name;
+    taken.evidence = std::move(instance.workload->CollectEvidence());
+    if (instance.recorder != nullptr) taken.store = std::move(instance.store);
+    taken.doubt = doubt_;
+    instance.workload.reset();
   }
-  std::vector<JudgedWorkload> judged = Judge(std::move(workloads));
-  for (JudgedWorkload& one : judged) {
-    const bool untold = untold_.contains(one.workload);
-    if (!untold && (doubt_.empty() || !one.report.passed())) continue;
-    one.report.verdict = checker::Verdict::kUnknown;
-    one.report.explanation =
-        untold ? "a watch of its keys did not tell all that the store did\n" : doubt_ + "\n";
-  }
-  return judged;
+  return history;
 }
 
 // The cluster may be somebody's.
@@ -299,12 +360,12 @@ Co<void> Run::AskFeatures() {
   if (known && features.keeps_results()) servers_.results_kept = kResultsKept;
 }
 
-Co<bool> Run::Until(std::function<bool()> condition, Duration most) {
+Co<bool> Run::Until(std::function<bool()> condition, Duration most, Duration every) {
   const int64_t end_ns = MonotonicNs() + most.count();
   while (!condition()) {
     if (MonotonicNs() >= end_ns) co_return false;
-    Callback<bool> over([this](const Callback<bool>::Done& done) {
-      own_site_.After(kLookAgain, [done] { done(true); });
+    Callback<bool> over([this, every](const Callback<bool>::Done& done) {
+      own_site_.After(every, [done] { done(true); });
     });
     co_await over;
   }

@@ -4,14 +4,15 @@
 
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "jepsen-style-tests/chaos/clients/event_recorder.h"
+#include "jepsen-style-tests/chaos/clients/history_file.h"
 #include "jepsen-style-tests/chaos/clients/judge.h"
 #include "jepsen-style-tests/chaos/clients/load.h"
 #include "jepsen-style-tests/chaos/clients/meter.h"
@@ -27,7 +28,8 @@ struct RunOptions {
   std::vector<std::string> endpoints;
   std::vector<const KnownWorkload*> workloads;
   uint64_t seed = 1;
-  double rate = 1000;  // calls a second, of all workloads together
+  double rate = 1000;               // calls a second, of all workloads together
+  std::ostream* history = nullptr;  // if set, gets the history before it is checked
 };
 
 class Run {
@@ -58,6 +60,8 @@ class Run {
     std::unique_ptr<sim::Workload> workload = {};
     std::unique_ptr<sim::Session> reader = {};  // of the final state
     std::unique_ptr<Co<void>> reads = {};
+    bool exercised = false;
+    StoreHistory store = {};  // if it has a recorder
   };
 
   Co<void> Live();
@@ -67,20 +71,27 @@ class Run {
   // Puts until it is done, for a workload may have nothing to ask just now.
   Co<void> AskUntilServed(sim::Session& session, std::string key);
 
+  // Returns true once enough has happened for a verdict on every workload.
+  bool AllExercised();
   Co<void> EndLoad();
   // Once every member serves again.
   Co<void> ReadFinalState();
   Co<void> ReadAll(Instance& instance);
   // Until all events have come.
   Co<void> EndRecords();
-  std::vector<JudgedWorkload> JudgeAll();
+  Co<void> EndRecord(Instance& instance, sim::Session& session, int64_t end_ns);
+  // Reads the final keys and writes one more. Returns the revision that the log must reach to be
+  // complete, or -1 if a call failed.
+  Co<int64_t> MarkEnd(Instance& instance, sim::Session& session);
+  // Destroys the workloads.
+  RunHistory TakeHistory();
   Co<void> RemoveKeys();
 
   // What these servers do beyond etcd's protocol.
   Co<void> AskFeatures();
   // Waits until a member answers a linearizable read.
   Co<bool> AwaitMember(size_t member, Duration most);
-  Co<bool> Until(std::function<bool()> condition, Duration most);
+  Co<bool> Until(std::function<bool()> condition, Duration most, Duration every = Milliseconds(10));
   bool AllOf(bool (*holds)(const Instance& instance)) const;
 
   const RunOptions options_;
@@ -99,8 +110,6 @@ class Run {
   TimerId next_second_ = 0;
   // Why nothing can be said for certain; empty: it can.
   std::string doubt_;
-  // Workloads of which it is not known what the store did.
-  std::set<std::string> untold_;
   std::unique_ptr<Co<void>> life_;
 };
 
