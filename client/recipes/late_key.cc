@@ -20,7 +20,7 @@ std::shared_ptr<Lease> WhileSwept(Core& core, const std::weak_ptr<Lease>& weak,
   return core.lane().Now() < lease->swept_until().at(key) ? lease : nullptr;
 }
 
-Co<void> Sweep(Core& core, std::weak_ptr<Lease> weak, std::string key) {
+Co<void> Sweep(Core& core, std::weak_ptr<Lease> weak, std::string key, std::string marker) {
   Signal changed(&core.lane());
   const Lease::Listener listener(*weak.lock(), [&changed] { changed.Set(); });
   while (WhileSwept(core, weak, key)) {
@@ -47,7 +47,7 @@ Co<void> Sweep(Core& core, std::weak_ptr<Lease> weak, std::string key) {
     lease->LeaveSoon(key);
     while (lease->state() != SessionState::kLost) {
       Co<absl::Status> remove =
-          DeleteQueueKey(core, key, now->pairs[0].create_revision, kRepeatedCall);
+          DeleteQueueKey(core, key, marker, now->pairs[0].create_revision, kRepeatedCall);
       const absl::Status removed = co_await remove;
       if (removed.ok()) break;
       co_await core.Sleep(kRepeatedCall);
@@ -57,9 +57,21 @@ Co<void> Sweep(Core& core, std::weak_ptr<Lease> weak, std::string key) {
   if (const std::shared_ptr<Lease> lease = weak.lock()) lease->swept_until().erase(key);
 }
 
+Txn QueueKeyDeletion(const std::string& key, const std::string& marker, int64_t token) {
+  Txn txn;
+  txn.If(StillHeld({.key = key, .token = token})).Then(DeleteOp(key));
+  if (marker.empty()) return txn;
+  // The marker has its own condition, because the key may have been deleted by hand.
+  Txn unmark;
+  unmark.If(Compare(marker, Field::kModRevision, Relation::kEqual, token)).Then(DeleteOp(marker));
+  txn.Then(DeleteOp(marker)).Else(TxnOp(std::move(unmark)));
+  return txn;
+}
+
 }  // namespace
 
-Co<absl::Status> DeleteQueueKey(Core& core, std::string key, int64_t token, Duration timeout) {
+Co<absl::Status> DeleteQueueKey(Core& core, std::string key, std::string marker, int64_t token,
+                                Duration timeout) {
   const Instant deadline = After(core.lane().Now(), timeout);
   if (token == 0) {
     Co<absl::StatusOr<std::optional<KeyValue>>> get = Get(core, key, {}, timeout);
@@ -67,17 +79,21 @@ Co<absl::Status> DeleteQueueKey(Core& core, std::string key, int64_t token, Dura
     if (!now.ok() || !now->has_value()) co_return now.status();
     token = (*now)->create_revision;
   }
-  Txn txn;
-  txn.If(StillHeld({.key = key, .token = token})).Then(DeleteOp(key));
-  Co<absl::StatusOr<TxnResult>> commit =
-      Commit(core, std::move(txn), Repeat::kFreely, deadline - core.lane().Now());
-  const absl::StatusOr<TxnResult> result = co_await commit;
-  co_return result.status();
+  while (true) {
+    Co<absl::StatusOr<TxnResult>> commit = Commit(core, QueueKeyDeletion(key, marker, token),
+                                                  Repeat::kFreely, deadline - core.lane().Now());
+    const absl::StatusOr<TxnResult> result = co_await commit;
+    if (marker.empty() || !absl::IsPermissionDenied(result.status())) co_return result.status();
+    marker.clear();
+  }
 }
 
-void SweepLateKey(Core& core, const std::shared_ptr<Lease>& lease, const std::string& key) {
+void SweepLateKey(Core& core, const std::shared_ptr<Lease>& lease, const std::string& key,
+                  const std::string& marker) {
   const Instant until = After(core.lane().Now(), kSweepTime);
-  if (lease->swept_until().insert_or_assign(key, until).second) core.Start(Sweep(core, lease, key));
+  if (lease->swept_until().insert_or_assign(key, until).second) {
+    core.Start(Sweep(core, lease, key, marker));
+  }
 }
 
 }  // namespace conclave::core

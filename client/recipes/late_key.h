@@ -14,10 +14,13 @@ namespace conclave::core {
 
 // Deletes the key if it has this create revision, or whichever it has now if `token` is 0. The
 // deletion is always conditional, so a delayed copy of it cannot hit a later key of that name.
-Co<absl::Status> DeleteQueueKey(Core& core, std::string key, int64_t token, Duration timeout);
+// Also deletes `marker` (Place::Where), unless it is empty or the user may no longer write it.
+Co<absl::Status> DeleteQueueKey(Core& core, std::string key, std::string marker, int64_t token,
+                                Duration timeout);
 
 // Watches the key for some minutes, and deletes it whenever it exists while no place occupies it.
 // Does not keep the lease alive.
-void SweepLateKey(Core& core, const std::shared_ptr<Lease>& lease, const std::string& key);
+void SweepLateKey(Core& core, const std::shared_ptr<Lease>& lease, const std::string& key,
+                  const std::string& marker);
 
 }  // namespace conclave::core

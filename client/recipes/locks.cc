@@ -50,7 +50,7 @@ Future<Hold> RwMutex::LockShared() const {
 Future<Hold> Semaphore::Acquire() const {
   return core::MakeHold(
       client_,
-      {.name = name_, .places = places_, .value = std::to_string(places_), .same_value = true},
+      {.name = name_, .places = places_, .value = std::to_string(places_), .is_semaphore = true},
       options_);
 }
 

@@ -35,7 +35,7 @@ void Place::Vanish() {
 }
 
 void Place::ExpectLateKey() const {
-  if (!where_.own_lease) SweepLateKey(*where_.core, where_.lease, where_.key);
+  if (!where_.own_lease) SweepLateKey(*where_.core, where_.lease, where_.key, where_.marker);
 }
 
 Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
@@ -48,7 +48,7 @@ Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
   Backoff pause;
   while (where.lease->state() != SessionState::kLost) {
     const Duration left = std::min(kRepeatedCall, deadline - core.lane().Now());
-    Co<absl::Status> remove = DeleteQueueKey(core, where.key, token, left);
+    Co<absl::Status> remove = DeleteQueueKey(core, where.key, where.marker, token, left);
     const absl::Status removed = co_await remove;
     if (removed.ok()) break;
     if (SEEDED_BUG(kReleaseNotRepeated)) break;

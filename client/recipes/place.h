@@ -29,6 +29,7 @@ class Place {
     bool own_lease = false;  // nothing else is attached to the lease, so it goes with the place
     std::string name = {};
     std::string key = {};
+    std::string marker = {};  // a second key that is written and deleted with `key`; empty if none
 
     // Apply Lease's functions of these names to both the name and the key.
     void LeaveSoon() const;
@@ -44,6 +45,9 @@ class Place {
   Place& operator=(const Place&) = delete;
 
   const std::string& key() const { return where_.key; }
+  const std::string& marker() const { return where_.marker; }
+  // Continues without a marker. Returns false if there was none.
+  bool DropMarker() { return !std::exchange(where_.marker, {}).empty(); }
   Lease& lease() const { return *where_.lease; }
   const std::shared_ptr<Lease>& shared_lease() const { return where_.lease; }
   Core& core() const { return *where_.core; }
@@ -64,7 +68,7 @@ class Place {
   static Co<absl::Status> Remove(Where where, int64_t token, Duration longest);
   static Co<void> Withdraw(Where where, int64_t token);
 
-  const Where where_;
+  Where where_;
   const std::weak_ptr<Core> core_;
   int64_t token_ = 0;
   bool gone_ = false;

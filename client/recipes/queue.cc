@@ -36,11 +36,17 @@ wire::RangeRequest AheadOf(const QueueRules& rules, bool newest_first, int64_t l
 }
 
 absl::Status CheckValue(const QueueRules& rules, const wire::RangeResponse& others) {
-  if (!rules.same_value || others.kvs_size() == 0 || others.kvs(0).value() == rules.value) {
+  if (!rules.is_semaphore || others.kvs_size() == 0 || others.kvs(0).value() == rules.value) {
     return absl::OkStatus();
   }
   return absl::FailedPreconditionError(fmt::format("{} has {} places for others, not {}",
                                                    rules.name, others.kvs(0).value(), rules.value));
+}
+
+// Returns the key that tells tools that the lease's place belongs to a semaphore, or "" for other
+// queues. It is outside NAME/, because clients count every key under that prefix as a place.
+std::string MarkerKeyOf(const QueueRules& rules, int64_t lease) {
+  return rules.is_semaphore ? fmt::format("{}.semaphore.{:x}", rules.name, lease) : "";
 }
 
 // Step 1: puts the own key, or finds that an earlier attempt has; and looks who is first.
@@ -51,6 +57,10 @@ Co<Looked> Enter(const QueueRules& rules, Place& place, Duration timeout) {
   *txn.add_failure() = RequestOpOf(GetOp(place.key()));
   *txn.add_success()->mutable_request_range() = AheadOf(rules, /*newest_first=*/false, 1);
   *txn.add_failure()->mutable_request_range() = AheadOf(rules, /*newest_first=*/false, 1);
+  if (!place.marker().empty()) {
+    *txn.add_success() =
+        RequestOpOf(PutOp(place.marker(), rules.value, {.lease = place.lease().id()}));
+  }
   Co<absl::StatusOr<wire::TxnResponse>> commit =
       Commit(place.core(), std::move(txn), Repeat::kFreely, timeout);
   const absl::StatusOr<wire::TxnResponse> response = co_await commit;
@@ -210,7 +220,8 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
                                                       .lease = lease_,
                                                       .own_lease = session_.shared == nullptr,
                                                       .name = rules_.name,
-                                                      .key = key});
+                                                      .key = key,
+                                                      .marker = MarkerKeyOf(rules_, lease_->id())});
     while (lease_->state() != SessionState::kLost) {
       const std::weak_ptr<Link> link = core_.calls().endpoints().current();
       Co<Looked> enter = Enter(rules_, *place, session_.timeout);
@@ -221,6 +232,8 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
           !core_.calls().keeps_results().value_or(false);
       if (repeated || MayBeApplied(standing.status())) place->ExpectLateKey();
       if (standing.ok()) co_return Entered{std::move(place), *standing};
+      // A user with permission only on NAME/ uses the semaphore without a marker.
+      if (absl::IsPermissionDenied(standing.status()) && place->DropMarker()) continue;
       // The lease may be gone without our knowing.
       if (absl::IsNotFound(standing.status())) break;
       Co<bool> again = TriesAgain(standing.status());
@@ -254,8 +267,9 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
       co_await core_.Sleep(kReadAgain);
     }
   }
-  // Deleted by hand: it may stand again, at the end.
-  place->Vanish();
+  // Deleted by hand: it may stand again, at the end. A marker on a shared session is still there,
+  // and the place's destructor deletes it.
+  if (place->marker().empty() || session_.shared == nullptr) place->Vanish();
   co_return nullptr;
 }
 

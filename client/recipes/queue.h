@@ -21,7 +21,7 @@ struct QueueRules {
   std::string ahead = "";       // only older keys under name/ahead count
   int64_t places = 1;           // so many own at a time
   std::string value = "";       // of the own key at first
-  bool same_value = false;      // all must have the same
+  bool is_semaphore = false;    // all must have the same value, and each writes a marker key
 };
 
 struct SessionChoice {
