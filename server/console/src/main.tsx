@@ -9,6 +9,7 @@ import { ClusterScreen } from "./cluster_screen";
 import { ConfigScreen } from "./config_screen";
 import { KeysScreen } from "./keys_screen";
 import { permissions, refreshPermissions } from "./permissions";
+import { LeasesScreen } from "./leases_screen";
 import { QueuesScreen } from "./queues_screen";
 import { linkTo, route } from "./route";
 import { isScreenOffered, ScreenAccess } from "./screen_access";
@@ -24,6 +25,7 @@ const ANSWERS_MS = 150;
 const SCREENS: Record<string, { title: string; show: () => JSX.Element }> = {
   cluster: { title: "Cluster", show: () => <ClusterScreen /> },
   keys: { title: "Keys", show: () => <KeysScreen /> },
+  leases: { title: "Leases", show: () => <LeasesScreen /> },
   queues: { title: "Elections", show: () => <QueuesScreen /> },
   config: { title: "Configuration", show: () => <ConfigScreen /> },
   users: { title: "Users", show: () => <UsersScreen /> },

@@ -1,103 +1,100 @@
-// Who holds what, who waits for it, and for how long the holder's session lasts if it is not heard of again.
+// Shows the holders and the waiting candidates of elections, locks and semaphores.
 import type { JSX } from "preact";
-import { useRef, useState } from "preact/hooks";
-import { call } from "./api";
+import { useCallback, useRef, useState } from "preact/hooks";
 import type { Bytes } from "./bytes";
 import { showKey, toText } from "./bytes";
+import { prefixRange } from "./key_ranges";
+import type { Lease } from "./leases";
+import { leaseToHex, readLease } from "./leases";
+import { usePermissions } from "./permissions";
 import type { Place, Queue } from "./queues";
 import { findQueues, readName, readQueue } from "./queues";
 import { linkTo } from "./route";
+import { messageOf, pauseAfter, useScan } from "./scan";
+import { ScanStatus, usePages } from "./scan_view";
 import { usePolling } from "./store";
 import { Failure, Notice, TextField } from "./ui";
-import { plural, showCount, showId, showSize, showSpan } from "./words";
+import { plural, showCount, showSize, showSpan } from "./words";
 
 const READ_EVERY_MS = 2_000;
-const FIND_EVERY_MS = 6_000; // takes a question for each lease
+const QUEUES_PER_PAGE = 20;
+/** The TTL is read for this many holders of a queue. The others link to their lease. */
+const TTLS_PER_QUEUE = 5;
 
-const QUEUES_MAX = 100;
-
-interface Found {
-  queues: Queue[];
-  areAll: boolean;
-}
-
-/** When this page has first seen a holder; the store has revisions and no times. */
+/** Records when this page first saw each holder, because the store has revisions but no timestamps. */
 class Sightings {
-  private readonly since = new Map<string, { at: number; fromStart: boolean }>();
-  private isFirst = true;
+  private queues = new Map<Bytes, Map<string, { at: number; fromStart: boolean }>>();
 
   note(queues: Queue[]): void {
-    const seen = new Set<string>();
-    for (const queue of queues) {
-      for (const place of queue.places.filter((each) => each.holds)) {
-        const id = `${place.key} ${place.token}`;
-        seen.add(id);
-        if (!this.since.has(id)) this.since.set(id, { at: Date.now(), fromStart: this.isFirst });
-      }
+    const before = this.queues;
+    this.queues = new Map();
+    for (const { name, places } of queues) {
+      const known = before.get(name);
+      const first = { at: Date.now(), fromStart: known === undefined };
+      this.queues.set(name, new Map(places.filter((place) => place.holds).map(({ token }) => [token, known?.get(token) ?? first])));
     }
-    for (const id of [...this.since.keys()]) if (!seen.has(id)) this.since.delete(id);
-    this.isFirst = false;
   }
 
-  show(place: Place): string {
-    const sight = this.since.get(`${place.key} ${place.token}`);
+  show(queue: Queue, place: Place): string {
+    const sight = this.queues.get(queue.name)?.get(place.token);
     if (sight === undefined) return "";
     if (sight.fromStart) return `since before ${new Date(sight.at).toLocaleTimeString()}`;
     return `for ${showSpan(Date.now() - sight.at)}`;
   }
 }
 
-export function QueuesScreen(): JSX.Element {
-  const [found, setFound] = useState<Found | null>(null);
+/** Reads the queues repeatedly. `queues` is null until these names have been read. */
+function useQueues(names: Bytes[], sightings: Sightings): { queues: Queue[] | null; error: string } {
+  const may = usePermissions();
+  const [known, setKnown] = useState(new Map<Bytes, Queue>());
   const [error, setError] = useState("");
-  const [wanted, setWanted] = useState("");
-  const sightings = useRef(new Sightings());
-  const names = useRef({ at: -Infinity, names: [] as Bytes[], areAll: true });
-  usePolling(
-    async (signal) => {
-      try {
-        if (!wanted && performance.now() - names.current.at > FIND_EVERY_MS) {
-          names.current = { ...(await findQueues()), at: performance.now() };
-        }
-        const all = wanted ? [readName(wanted)] : names.current.names;
-        const queues = await Promise.all(all.slice(0, QUEUES_MAX).map(readQueue));
-        if (signal.aborted) return;
-        const standing = queues.filter((queue) => queue.places.length > 0);
-        sightings.current.note(standing);
-        setFound({ queues: standing, areAll: wanted !== "" || (names.current.areAll && all.length <= QUEUES_MAX) });
-        setError("");
-      } catch (reason) {
-        setError(reason instanceof Error ? reason.message : String(reason));
-      }
-    },
-    READ_EVERY_MS,
-    [wanted],
-  );
+  const read = async (signal: AbortSignal): Promise<void> => {
+    const queues = await Promise.all(names.map((name) => readQueue(name, may)));
+    if (signal.aborted) return;
+    sightings.note(queues);
+    setKnown(new Map(queues.map((queue) => [queue.name, queue])));
+    setError("");
+    await pauseAfter(queues.reduce((sum, queue) => sum + queue.length, 0));
+  };
+  usePolling((signal) => read(signal).catch((reason: unknown) => setError(messageOf(reason))), READ_EVERY_MS, [JSON.stringify(names), may]);
+  const queues = names.flatMap((name) => known.get(name) ?? []).filter((queue) => queue.length > 0);
+  return { queues: queues.length > 0 || names.every((name) => known.has(name)) ? queues : null, error };
+}
+
+export function QueuesScreen(): JSX.Element {
+  const may = usePermissions();
+  const [query, setQuery] = useState("");
+  const sightings = useRef(new Sightings()).current;
+  const scan = useScan(useCallback(() => findQueues(may), [may]));
+  const typed = readName(query);
+  const isReadable = (name: Bytes): boolean => may.canRead(prefixRange(`${name}/`));
+  const matching = scan.found.filter((name) => name.includes(typed));
+  const { shown, pager } = usePages(matching.filter(isReadable), QUEUES_PER_PAGE, query);
+  // A complete name is read directly, so that it does not depend on the search.
+  const direct = typed !== "" && !matching.includes(typed) && isReadable(typed) ? [typed] : [];
+  const { queues: read, error } = useQueues([...direct, ...shown], sightings);
+  const queues = read?.filter((queue) => shown.includes(queue.name) || queue.places.some((place) => place.lease !== ""));
+  const unreadable = matching.filter((name) => !isReadable(name)).length;
+  const isEmpty = scan.completeAsOf !== null && queues?.length === 0 && pager === null && unreadable === 0;
   return (
     <>
       <div class="bar">
         <h1>Elections and locks</h1>
-        <TextField label="Name" value={wanted} onInput={setWanted} type="search" mono />
+        <TextField label="Name" value={query} onInput={setQuery} type="search" mono />
       </div>
-      {error && (
-        <>
-          <Failure text={error} />
-          <p>Names are found by the leases, which needs the permission to read all keys that hang on them. You can type a name.</p>
-        </>
-      )}
-      {found?.queues.length === 0 && !error && (
-        <Notice mood="info" title={wanted ? "Nobody stands under this name" : "Nobody holds or waits for anything"}>
+      <Failure text={error || scan.error} />
+      <ScanStatus scan={scan} />
+      {isEmpty && !error && !scan.error && (
+        <Notice mood="info" title={query ? "No election or lock matches this name" : "No elections or locks found"}>
           <p>
-            A program elects a leader or takes a lock by <code>conclavectl elect run</code>, <code>etcdctl lock</code>, or a client
-            library.
+            To elect a leader or take a lock, use <code>conclavectl elect run</code>, <code>etcdctl lock</code> or a client library.
           </p>
         </Notice>
       )}
-      {found?.areAll === false && (
-        <Notice mood="info">There are more than can be shown. For a name that is not here, type it.</Notice>
-      )}
-      {found?.queues.map((queue) => (
-        <QueueCard key={queue.name} queue={queue} sightings={sightings.current} />
+      {unreadable > 0 && <Notice mood="info">Not shown: {plural(unreadable, "name")} whose keys you can read only in part.</Notice>}
+      {pager}
+      {queues?.map((queue) => (
+        <QueueCard key={queue.name} queue={queue} sightings={sightings} />
       ))}
     </>
   );
@@ -105,84 +102,101 @@ export function QueuesScreen(): JSX.Element {
 
 function QueueCard({ queue, sightings }: { queue: Queue; sightings: Sightings }): JSX.Element {
   const holders = queue.places.filter((place) => place.holds);
-  const waiting = queue.places.filter((place) => !place.holds);
-  const unseen = queue.standing - queue.places.length;
+  const kind = queue.kind === "semaphore" ? `semaphore for ${plural(queue.capacity, "holder")}` : queue.kind;
+  const unread = queue.length - holders.length - (queue.waiting ?? 0);
   return (
     <section class="card" aria-label={showKey(queue.name)}>
       <div class="bar">
         <h2 class="mono break">
           <a href={linkTo("keys", { prefix: `${showKey(queue.name)}/` })}>{showKey(queue.name)}</a>
         </h2>
-        <span class="quiet">{[queue.kind, `${showCount(waiting.length + unseen)} waiting`].filter(Boolean).join(", ")}</span>
+        <span class="quiet">{queue.waiting === null ? kind : `${kind}, ${showCount(queue.waiting)} waiting`}</span>
       </div>
+      {holders.some((place) => place.lease === "") && (
+        <Notice mood="warn">An older key under this prefix is not a candidate. Candidates wait for it until it is deleted.</Notice>
+      )}
+      {queue.mayBeSemaphore && (
+        <Notice mood="info">
+          If this is a semaphore, it can have more holders. To tell, you need read permission on the prefix{" "}
+          <code>{showKey(queue.name)}.semaphore.</code>
+        </Notice>
+      )}
       <table class="cards">
         <thead>
           <tr>
-            <th>Holder</th>
-            <th>Holds</th>
+            <th>{queue.kind === "election or lock" ? "Leader or holder" : "Holder"}</th>
+            <th>Held</th>
             <th>Fencing token</th>
-            <th>Session</th>
+            <th>Lease TTL</th>
           </tr>
         </thead>
         <tbody>
-          {holders.map((place) => (
+          {holders.map((place, i) => (
             <tr key={place.key}>
               <th scope="row">
-                <Who place={place} isNamed={queue.kind !== "semaphore"} />
+                <Candidate queue={queue} place={place} />
               </th>
-              <td data-label="Holds">{sightings.show(place)}</td>
+              <td data-label="Held">{sightings.show(queue, place)}</td>
               <td data-label="Fencing token">{place.token}</td>
-              <td data-label="Session">
-                <SessionTime lease={place.lease} />
-              </td>
+              <td data-label="Lease TTL">{place.lease !== "" && i < TTLS_PER_QUEUE ? <LeaseTtl id={place.lease} /> : "–"}</td>
             </tr>
           ))}
         </tbody>
       </table>
-      {waiting.length > 0 && (
-        <details>
-          <summary>{plural(waiting.length + unseen, "candidate waits", "candidates wait")}, the next one first</summary>
-          <ol>
-            {waiting.map((place) => (
-              <li key={place.key}>
-                <Who place={place} isNamed={queue.kind !== "semaphore"} />
-              </li>
-            ))}
-            {unseen > 0 && <li>and {showCount(unseen)} more</li>}
-          </ol>
-        </details>
-      )}
+      {unread > 0 && <p class="quiet">Not shown: {plural(unread, queue.waiting === null ? "more key" : "more holder")}.</p>}
+      <Waiters queue={queue} />
     </section>
   );
 }
 
-function nameIn(value: Bytes): string {
-  return value.length > 200 ? showSize(value.length) : toText(value) === null ? showKey(value) : toText(value)!;
+function Waiters({ queue }: { queue: Queue }): JSX.Element | null {
+  const shown = queue.places.filter((place) => !place.holds);
+  if (!queue.waiting || shown.length === 0) return null;
+  return (
+    <details>
+      <summary>{plural(queue.waiting, "candidate waits", "candidates wait")}, oldest first</summary>
+      <ol>
+        {shown.map((place) => (
+          <li key={place.key}>
+            <Candidate queue={queue} place={place} />
+          </li>
+        ))}
+        {queue.waiting > shown.length && <li>and {showCount(queue.waiting - shown.length)} more</li>}
+      </ol>
+    </details>
+  );
 }
 
-function Who({ place, isNamed }: { place: Place; isNamed: boolean }): JSX.Element {
-  const name = isNamed ? nameIn(place.value) : "";
+function showValue(value: Bytes): string {
+  return value.length > 200 ? showSize(value.length) : (toText(value) ?? showKey(value));
+}
+
+function Candidate({ queue, place }: { queue: Queue; place: Place }): JSX.Element {
+  const keyLink = linkTo("keys", { key: showKey(place.key) });
+  if (place.lease === "") {
+    return (
+      <>
+        <a class="mono break" href={keyLink}>
+          {showKey(place.key)}
+        </a>{" "}
+        <span class="tag bad">not a candidate</span>
+      </>
+    );
+  }
+  const value = queue.kind === "semaphore" ? "" : showValue(place.value);
   return (
     <>
-      {name && <span class="break">{name} </span>}
-      <a class="quiet" href={linkTo("keys", { key: showKey(place.key) })}>
-        lease <span class="mono">{showId(place.lease)}</span>
+      {value && <span class="break">{value} </span>}
+      <a class="quiet" href={linkTo("leases", { id: leaseToHex(place.lease) })}>
+        lease <span class="mono">{leaseToHex(place.lease)}</span>
       </a>
     </>
   );
 }
 
-/** The time that is left unless the holder renews its lease, which it does all the time. */
-function SessionTime({ lease }: { lease: string }): JSX.Element {
-  const [time, setTime] = useState<{ left: number; all: number } | null>(null);
-  usePolling(
-    async () => {
-      const answer = await call<{ TTL?: string; grantedTTL?: string }>("lease/timetolive", { ID: lease });
-      setTime({ left: Number(answer.TTL ?? 0), all: Number(answer.grantedTTL ?? 0) });
-    },
-    READ_EVERY_MS,
-    [lease],
-  );
-  if (time === null) return <>–</>;
-  return <>{time.left < 0 ? "ended" : `${time.left} of ${time.all} s left`}</>;
+function LeaseTtl({ id }: { id: string }): JSX.Element {
+  const [lease, setLease] = useState<Lease | null>(null);
+  usePolling(async () => setLease(await readLease(id, false).catch(() => null)), READ_EVERY_MS, [id]);
+  if (lease === null) return <>–</>;
+  return <>{lease.remainingTtl < 0 ? "expired" : `${lease.remainingTtl} of ${lease.grantedTtl} s left`}</>;
 }

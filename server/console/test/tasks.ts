@@ -2,3 +2,4 @@
 // `export { listsLeases } from "./leases";`. A task is an async function that takes the Browser.
 export { advisesOnALostQuorum, downloadsASnapshot, warnsOnACutOffMember } from "./cluster";
 export { rejectsOtherSites, staysCurrentBehindNginx, worksOverHttp2 } from "./connections";
+export { findsElectionsInALargeStore, limitsLeasesToPermissions, listsAndRevokesLeases, tellsQueuesApart } from "./elections";
