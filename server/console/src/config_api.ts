@@ -155,7 +155,9 @@ interface Summary {
   more_instances: boolean;
 }
 
-export interface Row extends Summary {
+export interface Row extends Omit<Summary, "instances"> {
+  /** null: the user may not read their reports. */
+  instances: number | null;
   stage: Stage | null;
   entry: Version | null;
 }
@@ -286,6 +288,6 @@ export function abandon(name: string, version: number, change: Change): Promise<
 
 /** Replaces the schema `seen` with `schema`. null stands for none. */
 export async function setSchema(name: string, schema: string | null, seen: string | null): Promise<void> {
-  if ((await readConfiguration(name)).schema !== seen) throw new Error("Somebody was faster: there is another schema. Nothing has been changed.");
+  if ((await readConfiguration(name)).schema !== seen) throw new Error("The schema was not set, because it was changed after you started editing.");
   await write("config/publish", schema === null ? { delete_schemas: [name] } : { schemas: { [name]: schema } });
 }

@@ -19,7 +19,7 @@ export function DocumentsDifference({ before, after }: { before: Documents; afte
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
   const textIn = (documents: Documents, name: string): string | null => (Object.hasOwn(documents, name) ? documents[name]! : null);
   const changed = names.filter((name) => textIn(before, name) !== textIn(after, name));
-  if (changed.length === 0) return <p class="quiet">The same texts.</p>;
+  if (changed.length === 0) return <p class="quiet">The texts are unchanged.</p>;
   return (
     <>
       {changed.map((name) => (
@@ -89,9 +89,9 @@ interface RolloutInput {
 function rolloutOf({ percent, bake, fail, only, force }: RolloutInput): Rollout {
   const steps = readSteps(percent);
   const labels = readLabels(only);
-  if (steps === null) throw new Error("Steps are rising percentages: 10, 50");
-  if (labels === null) throw new Error("Labels are names with values: region=eu");
-  if (!/^\d{1,8}$/.test(bake) || !/^\d{1,3}$/.test(fail)) throw new Error("Seconds and percentages are whole numbers.");
+  if (steps === null) throw new Error("Stages must be rising percentages, as in 10, 50.");
+  if (labels === null) throw new Error("Each label needs a name and a value, as in region=eu.");
+  if (!/^\d{1,8}$/.test(bake) || !/^\d{1,3}$/.test(fail)) throw new Error("The bake time and the failure limit must be whole numbers.");
   return { percent: steps, bake_seconds: Number(bake), fail_percent: Number(fail), only: labels, force };
 }
 
@@ -102,14 +102,14 @@ function RolloutFields({ input, onInput }: { input: RolloutInput; onInput: (now:
   return (
     <>
       <div class="pair">
-        {field("percent", "Steps, %", "of all instances; after the last step come all")}
-        {field("bake", "Quiet time, s", "without trouble, before the next step")}
-        {field("fail", "Trouble, %", "if more than that have any, it is given up")}
-        {field("only", "Only labels", "as in region=eu; until the last step")}
+        {field("percent", "Stages, %", "Shares of all instances. The last stage is followed by 100 %.")}
+        {field("bake", "Bake time, s", "The time without failures before the next stage.")}
+        {field("fail", "Failure limit, %", "The rollout is abandoned if more instances fail.")}
+        {field("only", "Only labels", "Limits the stages to these instances, as in region=eu.")}
       </div>
       <Checkbox label="Advance even if no instance has tried the change" checked={input.force} onChange={(force) => onInput({ ...input, force })} />
       <p class="quiet">
-        It moves on while somebody runs <code>conclavectl config conduct</code>.
+        The rollout advances only while <code>conclavectl config conduct</code> runs.
       </p>
     </>
   );
@@ -135,6 +135,7 @@ export function PublishDialog({ reading, draft, documents, warnings, onClose }: 
     const { texts, format, basedOn } = draft;
     await publish(reading.name, { ...change, texts, format, basedOn, emergency, ...(isInSteps ? { rollout: rolloutOf(input) } : {}) });
     if (isInSteps) draft.discard(); // it is in the roll-out, and not in force yet
+    else draft.markPublished();
     onClose();
   };
   const isBlocked = staged !== undefined && !emergency;
@@ -145,16 +146,16 @@ export function PublishDialog({ reading, draft, documents, warnings, onClose }: 
       <Warnings warnings={warnings} />
       {staged !== undefined && (
         <Notice mood="warn" title={`Version ${staged} is being rolled out`}>
-          <p>An emergency change gives that rollout up, and reaches all instances at once.</p>
+          <p>An emergency change abandons that rollout, and reaches all instances at once.</p>
           <Checkbox label="This is an emergency change" checked={emergency} onChange={(is) => setAbandoned(is ? staged : 0)} />
         </Notice>
       )}
       {reading.exists && staged === undefined && (
         <Choice
-          label="Who gets it"
+          label="Rollout"
           options={[
             ["at once", "All at once"],
-            ["in steps", "In steps"],
+            ["in steps", "In stages"],
           ]}
           value={way}
           onChange={setWay}
@@ -206,10 +207,10 @@ export function GiveUpDialog({ name, stage, onClose }: { name: string; stage: St
   const { number } = stage.version;
   return (
     <ChangeForm
-      title={`Give up version ${number}`}
-      submit="Give it up"
+      title={`Abandon the rollout of version ${number}`}
+      submit="Abandon rollout"
       danger
-      reason="given up in the console"
+      reason="abandoned in the console"
       action={action}
       onSubmit={async (change) => {
         await abandon(name, number, change);
@@ -236,7 +237,7 @@ export function SchemaDialog({ reading, text, basedOn, onClose, onDone }: Schema
   return (
     <DialogForm
       title={`${isRemoved ? "Remove" : "Set"} the schema of ${reading.name}`}
-      submit={isRemoved ? "Remove it" : "Set it"}
+      submit={isRemoved ? "Remove schema" : "Set schema"}
       danger={isRemoved}
       isWide
       action={action}
@@ -247,7 +248,7 @@ export function SchemaDialog({ reading, text, basedOn, onClose, onDone }: Schema
       onClose={onClose}
     >
       <LineDifference before={reading.schema ?? ""} after={isRemoved ? "" : text} />
-      <Notice mood="info">It holds at once: for each publish, and for each text that a service reads.</Notice>
+      <Notice mood="info">The change applies immediately, to every publish and to every text that a service reads.</Notice>
     </DialogForm>
   );
 }

@@ -1,8 +1,10 @@
-// What somebody has written of a configuration and not published yet. It outlives what others do to the configuration meanwhile.
+// The unpublished edits of a configuration. They are kept when other users change the configuration.
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Reading } from "./config_api";
 import type { Changes, Documents } from "./config_input";
 import { changesOf } from "./config_input";
+import { useStoredDraft } from "./drafts";
+import { linkTo } from "./route";
 
 interface Kept {
   texts: Changes;
@@ -25,6 +27,10 @@ export interface Draft extends Kept {
   /** Publishes over what the others have done. */
   goOn: () => void;
   discard: () => void;
+  /** Stops treating the edits as unsaved, but shows them until the new version has been read. */
+  markPublished: () => void;
+  /** False for the sample text of a new configuration. */
+  isUnsaved: boolean;
 }
 
 function beginOf({ name, exists, revision }: Reading): Kept {
@@ -48,15 +54,22 @@ function documentsAfter(reading: Reading, texts: Changes): [Documents | null, st
 }
 
 export function useDraft(reading: Reading): Draft {
-  const [kept, setKept] = useState(() => beginOf(reading));
+  const [unsaved, setUnsaved] = useStoredDraft<Kept>(`Configuration ${reading.name}`, linkTo("config", { name: reading.name }));
+  const [published, setPublished] = useState<Kept | null>(null);
+  const kept = useMemo(
+    () => unsaved ?? (published?.basedOn === reading.revision ? published : beginOf(reading)),
+    [unsaved, published, reading],
+  );
   const left = useMemo(() => changesTo(reading, kept), [kept, reading]);
   const { texts, format, isChanged } = left;
+  const setKept = (next: Kept): void => {
+    const rest = changesTo(reading, next);
+    setUnsaved(rest.isChanged ? rest : null);
+    setPublished(null);
+  };
   useEffect(() => {
-    // What has been published is no change any more, whatever comes later.
-    setKept((now) => {
-      const rest = changesTo(reading, now);
-      return rest.isChanged ? rest : beginOf(reading);
-    });
+    // A text that equals the stored one is no longer an edit, even if the stored one changes again.
+    if (unsaved !== null && (!isChanged || Object.keys(texts).length < Object.keys(unsaved.texts).length)) setKept(unsaved);
   }, [reading]);
   const [documents, fault] = useMemo(() => documentsAfter(reading, texts), [reading, texts]);
   const basedOn = isChanged ? kept.basedOn : reading.revision;
@@ -68,6 +81,11 @@ export function useDraft(reading: Reading): Draft {
     write: (document, text) => setKept({ texts: { ...texts, [document]: text }, format, basedOn }),
     chooseFormat: (chosen) => setKept({ texts, format: chosen, basedOn }),
     goOn: () => setKept({ ...kept, basedOn: reading.revision }),
-    discard: () => setKept(beginOf(reading)),
+    isUnsaved: unsaved !== null,
+    discard: () => setKept({ texts: {}, format: "", basedOn }),
+    markPublished: () => {
+      setUnsaved(null);
+      setPublished(kept);
+    },
   };
 }

@@ -102,7 +102,7 @@ export function TextEditor({ label, text, onInput, faults }: EditorProps): JSX.E
           }}
         />
       </div>
-      <ul id={list} class="faults" aria-label="Faults">
+      <ul id={list} class="faults" aria-label="Errors">
         {faults.map((fault, i) => (
           <li key={i}>
             <button type="button" onClick={() => goTo(fault.line ?? 0)}>
@@ -137,7 +137,7 @@ export function Verdict({ findings }: { findings: Findings }): JSX.Element {
   const isWell = faults?.length === 0;
   return (
     <span role="status" class={isWell ? "verdict good" : faults || error ? "verdict bad" : "verdict quiet"}>
-      {error ? `Not checked: ${error}` : faults === null ? "Checking…" : isWell ? "✓ No faults" : `✕ ${plural(faults.length, "fault")}`}
+      {error ? `Not checked: ${error}` : faults === null ? "Checking…" : isWell ? "✓ No errors" : `✕ ${plural(faults.length, "error")}`}
     </span>
   );
 }

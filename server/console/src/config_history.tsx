@@ -29,7 +29,7 @@ export function ConfigHistory({ reading, onRestore }: HistoryProps): JSX.Element
   return (
     <section aria-label="History">
       <h2>History</h2>
-      {found?.length === 0 && <p class="quiet">Nobody has published it yet.</p>}
+      {found?.length === 0 && <p class="quiet">No version has been published yet.</p>}
       <ol class="history">
         {versions.slice(0, wanted).map((version, i) => (
           <VersionItem
@@ -72,15 +72,15 @@ function VersionItem({ version, before, isPresent, onRestore }: ItemProps): JSX.
         </h3>
         <div class="buttons">
           {isPresent && <span class="tag">in force</span>}
-          {by_hand && <span class="tag">put by hand</span>}
+          {by_hand && <span class="tag">written as a key</span>}
           {deleted && <span class="tag">deleted</span>}
-          {restores !== 0 && <span class="tag">as version {restores}</span>}
-          {abandoned && <span class="tag bad">given up</span>}
+          {restores !== 0 && <span class="tag">restores version {restores}</span>}
+          {abandoned && <span class="tag bad">abandoned</span>}
           {onRestore && !abandoned && !deleted && <button onClick={() => onRestore(version)}>Roll back to {number}…</button>}
         </div>
       </div>
       {reason && <p class="break">{reason}</p>}
-      {abandoned && <p class="break">Given up: {abandoned}</p>}
+      {abandoned && <p class="break">Abandoned: {abandoned}</p>}
       <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
         <summary>{before ? `Changes since version ${before.number}` : "Texts"}</summary>
         {isOpen && <DocumentsDifference before={before?.documents ?? {}} after={version.documents} />}

@@ -2,10 +2,12 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { toBytes } from "./bytes";
+import { canReadInstances, instancePrefixes } from "./config_access";
 import type { Instance, Readers, Stage } from "./config_api";
 import { readReaders, showAuthor } from "./config_api";
 import type { Labels } from "./config_input";
 import { useFollowing } from "./following";
+import { usePermissions } from "./permissions";
 import { Failure, Meter, Notice } from "./ui";
 import { plural, showCount } from "./words";
 
@@ -17,7 +19,7 @@ export const showLabels = (labels: Labels): string =>
     .map(([name, value]) => `${name}=${value}`)
     .join(", ");
 
-const showNumber = (version: number): string => (version === 0 ? "by hand" : String(version));
+const showNumber = (version: number): string => (version === 0 ? "unversioned" : String(version));
 
 interface ReadersProps {
   name: string;
@@ -27,9 +29,9 @@ interface ReadersProps {
 }
 
 export function ReadersView({ name, stage, onGiveUp }: ReadersProps): JSX.Element {
-  const conductors = `config.conductor/${name.replaceAll("/", "@")}/`;
-  const places = [`config.seen/${name}@`, conductors].map((key) => ({ key: toBytes(key), isPrefix: true }));
-  const [readers, error] = useFollowing(() => readReaders(name), places, [name]);
+  const mayRead = canReadInstances(usePermissions(), name);
+  const places = mayRead ? instancePrefixes(name).map((key) => ({ key: toBytes(key), isPrefix: true })) : [];
+  const [readers, error] = useFollowing(async () => (mayRead ? readReaders(name) : null), places, [name, mayRead]);
   return (
     <section aria-label="Instances">
       {stage && <RollOut stage={stage} readers={readers} {...(onGiveUp ? { onGiveUp } : {})} />}
@@ -45,7 +47,7 @@ export function ReadersView({ name, stage, onGiveUp }: ReadersProps): JSX.Elemen
   );
 }
 
-/** "3 instances read it: 2 run version 12, 1 has trouble" */
+/** "3 instances read it: 2 run version 12, 1 failing" */
 function summaryOf({ instances, count }: Readers): string {
   if (count === 0) return "No instance reads it";
   const running = new Map<number, number>();
@@ -55,9 +57,9 @@ function summaryOf({ instances, count }: Readers): string {
   const parts = [...running]
     .sort(([a], [b]) => b - a)
     .slice(0, 3)
-    .map(([version, runs]) => `${showCount(runs)} with ${version === 0 ? "what was put by hand" : `version ${version}`}`);
+    .map(([version, runs]) => `${showCount(runs)} with ${version === 0 ? "an unversioned text" : `version ${version}`}`);
   const troubled = instances.filter(({ state }) => state === "rejected" || state === "failing").length;
-  if (troubled > 0) parts.push(`${showCount(troubled)} in trouble`);
+  if (troubled > 0) parts.push(`${showCount(troubled)} failing`);
   const among = instances.length < count ? `; of the first ${showCount(instances.length)}` : "";
   return `${plural(count, "instance reads", "instances read")} it${among}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}`;
 }
@@ -118,12 +120,12 @@ function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
         <h2>Version {version.number} is being rolled out</h2>
         {onGiveUp && (
           <button class="danger" onClick={onGiveUp}>
-            Give it up…
+            Abandon rollout…
           </button>
         )}
       </div>
       <p class="break">{[showAuthor(version), version.reason].filter(Boolean).join(": ")}</p>
-      <ol class="steps" aria-label="Steps">
+      <ol class="steps" aria-label="Stages">
         {[...steps, 100].map((step, i) => (
           <li key={i} {...(i < steps.length && step === percent ? { "aria-current": "step" } : {})}>
             {i === steps.length ? "all" : `${step} %`}
@@ -138,8 +140,8 @@ function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
         </p>
       )}
       <p class="quiet break">
-        Each step takes {rollout.bake_seconds} s without trouble. It is given up if more than {rollout.fail_percent} % have any.
-        {labels && ` Until the last step only instances with ${labels} take part.`}
+        Each stage must run for {rollout.bake_seconds} s without failures. The rollout is abandoned if more than {rollout.fail_percent} % of its instances fail.
+        {labels && ` Only instances with ${labels} take part in the stages.`}
         {rollout.force && " It advances even if no instance has tried it."}
       </p>
       <p class="quiet">
@@ -158,9 +160,9 @@ function NoConductor(): JSX.Element | null {
   }, []);
   if (!isMissing) return null;
   return (
-    <Notice mood="warn" title="It stands still: nobody conducts">
+    <Notice mood="warn" title="The rollout is paused, because no rollout controller is running">
       <p>
-        Start <code>conclavectl config conduct</code> on any machine, in as many copies as you like. It carries on all roll-outs.
+        Start <code>conclavectl config conduct</code> on any machine. It advances all rollouts, and you can run several copies.
       </p>
     </Notice>
   );

@@ -5,8 +5,8 @@ import type { Reading } from "./config_api";
 import { check, showFault } from "./config_api";
 import { SchemaDialog } from "./config_dialogs";
 import { TextEditor, useFindings, Verdict } from "./config_editor";
-import { readOnly } from "./settings";
 import { Notice } from "./ui";
+import { LineDifference } from "./value_view";
 
 /** What somebody has written; until then, the text follows the one in the store. */
 export interface SchemaDraft {
@@ -17,11 +17,12 @@ export interface SchemaDraft {
 
 interface SchemaProps {
   reading: Reading;
+  mayWrite: boolean;
   draft: SchemaDraft | null;
   onDraft: (draft: SchemaDraft | null) => void;
 }
 
-export function SchemaView({ reading, draft, onDraft }: SchemaProps): JSX.Element {
+export function SchemaView({ reading, mayWrite, draft, onDraft }: SchemaProps): JSX.Element {
   const present = reading.schema ?? "";
   const [isAsking, setIsAsking] = useState(false);
   const text = draft?.text ?? present;
@@ -34,35 +35,40 @@ export function SchemaView({ reading, draft, onDraft }: SchemaProps): JSX.Elemen
   );
   const faults = findings.checked?.faults ?? [];
   const broken = faults.filter((fault) => fault.document);
+  const isOvertaken = draft !== null && draft.basedOn !== reading.schema && text !== present;
+  const onInput = (now: string): void => onDraft(now === present ? null : { text: now, basedOn: draft ? draft.basedOn : reading.schema });
   return (
     <>
       <TextEditor
         label={`Schema of ${reading.name}`}
         text={text}
         faults={faults.filter((fault) => !fault.document)}
-        {...(readOnly.value
-          ? {}
-          : {
-              onInput: (now: string) => onDraft({ text: now, basedOn: draft ? draft.basedOn : reading.schema }),
-            })}
+        {...(mayWrite ? { onInput } : {})}
       />
       {broken.length > 0 && (
-        <Notice mood="warn" title="The texts in force are not as it wants them">
+        <Notice mood="warn" title="The published texts do not match this schema">
           {broken.map((fault, i) => (
             <p key={i}>{showFault(fault)}</p>
           ))}
         </Notice>
       )}
-      {!readOnly.value && (
+      {isOvertaken && (
+        <Notice mood="warn" title="The schema was changed after you started editing">
+          <p>Setting your schema would make these changes:</p>
+          <LineDifference before={present} after={text} />
+          <button onClick={() => onDraft({ text, basedOn: reading.schema })}>Keep my edit</button>
+        </Notice>
+      )}
+      {mayWrite && (
         <div class="buttons">
           <button
             class="primary"
-            disabled={draft === null || text === present || faults.length > 0}
+            disabled={draft === null || text === present || isOvertaken || faults.length > 0}
             onClick={() => setIsAsking(true)}
           >
             Set the schema…
           </button>
-          {draft && text !== present && <button onClick={() => onDraft(null)}>Discard changes</button>}
+          {draft && <button onClick={() => onDraft(null)}>Discard changes</button>}
           <Verdict findings={findings} />
         </div>
       )}

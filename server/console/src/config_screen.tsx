@@ -2,16 +2,18 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { toBytes } from "./bytes";
+import { canReadConfig, canWriteConfig, includesConfigs } from "./config_access";
 import type { List, Reading, Row, Stage, Version } from "./config_api";
-import { readConfiguration, readList, showAuthor } from "./config_api";
+import { readConfiguration, showAuthor } from "./config_api";
 import { GiveUpDialog, RollbackDialog } from "./config_dialogs";
 import { ConfigHistory } from "./config_history";
 import { nameFault } from "./config_input";
+import { readPermittedList } from "./config_list";
 import { ReadersView } from "./config_readers";
 import { ConfigTexts } from "./config_texts";
 import { useFollowing } from "./following";
+import { usePermissions } from "./permissions";
 import { goTo, linkTo, route } from "./route";
-import { readOnly } from "./settings";
 import { useAction, usePolling, useStore } from "./store";
 import { DialogForm, Failure, Notice, TextField } from "./ui";
 import { plural, showCount, showTime } from "./words";
@@ -20,7 +22,14 @@ const READ_EVERY_MS = 2_000;
 
 export function ConfigScreen(): JSX.Element {
   const name = useStore(route).params.get("name") ?? "";
-  return name ? <Configuration key={name} name={name} /> : <ConfigList />;
+  const may = usePermissions();
+  if (name === "") return <ConfigList />;
+  if (canReadConfig(may, name)) return <Configuration key={name} name={name} />;
+  return (
+    <Notice mood="info" title={`Your roles do not allow you to read the configuration ${name}`}>
+      <a href={linkTo("config")}>← All configurations</a>
+    </Notice>
+  );
 }
 
 // ---- All of them. ----
@@ -30,10 +39,11 @@ function ConfigList(): JSX.Element {
   const [error, setError] = useState("");
   const [prefix, setPrefix] = useState("");
   const [isAdding, setIsAdding] = useState(false);
+  const may = usePermissions();
   usePolling(
     async (signal) => {
       try {
-        const now = await readList(prefix);
+        const now = await readPermittedList(may, prefix, signal);
         if (signal.aborted) return;
         setList(now);
         setError("");
@@ -42,18 +52,18 @@ function ConfigList(): JSX.Element {
       }
     },
     READ_EVERY_MS,
-    [prefix],
+    [prefix, may],
   );
   return (
     <>
       <div class="bar">
         <h1>Configuration</h1>
-        <TextField label="Name" value={prefix} onInput={setPrefix} type="search" mono />
-        {!readOnly.value && <button onClick={() => setIsAdding(true)}>New configuration</button>}
+        <TextField label="Name prefix" value={prefix} onInput={setPrefix} type="search" mono />
+        {includesConfigs(may.editable) && <button onClick={() => setIsAdding(true)}>New configuration</button>}
       </div>
       <Failure text={error} />
       {list?.rows.length === 0 && !error && (
-        <Notice mood="info" title={prefix ? "None is called so" : "There is none yet"}>
+        <Notice mood="info" title={`There are no configurations${prefix && " with this prefix"}${may.isRoot ? "" : " that you may read"}`}>
           <p>Services read their settings here, and follow each change while they run.</p>
         </Notice>
       )}
@@ -63,7 +73,7 @@ function ConfigList(): JSX.Element {
             <tr>
               <th>Name</th>
               <th>In force</th>
-              <th>Why</th>
+              <th>Reason</th>
               <th>Instances</th>
             </tr>
           </thead>
@@ -74,7 +84,7 @@ function ConfigList(): JSX.Element {
           </tbody>
         </table>
       )}
-      {list?.more && <Notice mood="info">There are more than can be shown. For one that is not here, type its name.</Notice>}
+      {list?.more && <Notice mood="info">Only the first configurations are shown. Type a name prefix to find others.</Notice>}
       {isAdding && <NewDialog onClose={() => setIsAdding(false)} />}
     </>
   );
@@ -89,21 +99,21 @@ function ListRow({ row }: { row: Row }): JSX.Element {
       </th>
       <td data-label="In force">
         <span>
-          {version ? `version ${version}` : `put by hand at revision ${showCount(revision)}`}
+          {version ? `version ${version}` : `written as a key at revision ${showCount(revision)}`}
           {entry && <small class="break"> {[showTime(entry.time), showAuthor(entry)].filter(Boolean).join(", ")}</small>}
         </span>
       </td>
-      <td data-label="Why" class="break">
+      <td data-label="Reason" class="break">
         <span>
           {entry?.reason}
-          {stage && <span class="tag"> version {stage.version.number} goes to {stage.percent} %</span>}
+          {stage && <span class="tag"> version {stage.version.number} is rolling out to {stage.percent} %</span>}
         </span>
       </td>
       <td data-label="Instances">
         <span>
-          {showCount(instances)}
+          {instances === null ? "not permitted" : showCount(instances)}
           {row.more_instances && " or more"}
-          {failing > 0 && <span class="tag bad">{showCount(failing)} in trouble</span>}
+          {failing > 0 && <span class="tag bad">{showCount(failing)} failing</span>}
         </span>
       </td>
     </tr>
@@ -113,13 +123,15 @@ function ListRow({ row }: { row: Row }): JSX.Element {
 function NewDialog({ onClose }: { onClose: () => void }): JSX.Element {
   const action = useAction();
   const [name, setName] = useState("");
+  const may = usePermissions();
   return (
     <DialogForm
       title="New configuration"
-      submit="Write it"
+      submit="Open the editor"
       action={action}
       onSubmit={async () => {
         if (nameFault(name)) throw new Error(nameFault(name));
+        if (!canWriteConfig(may, name)) throw new Error("Your roles do not allow you to write a configuration with this name.");
         goTo("config", { name });
       }}
       onClose={onClose}
@@ -135,13 +147,13 @@ type Question = { kind: "roll back"; version: Version | null } | { kind: "give u
 
 function Configuration({ name }: { name: string }): JSX.Element {
   const places = [
-    ...["config", "config.schema", "config.stage", "config.log"].map((folder) => ({ key: toBytes(`${folder}/${name}`) })),
+    ...["config", "config.schema", "config.format", "config.stage", "config.log"].map((folder) => ({ key: toBytes(`${folder}/${name}`) })),
     { key: toBytes(`config/${name}@`), isPrefix: true },
   ];
   const [reading, error] = useFollowing(() => readConfiguration(name), places, [name]);
   const [question, setQuestion] = useState<Question>(null);
   const stage = reading?.stage ?? null;
-  const mayChange = !readOnly.value;
+  const mayChange = canWriteConfig(usePermissions(), name);
   const close = (): void => setQuestion(null);
   return (
     <>
@@ -161,7 +173,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
           {reading.exists && (
             <ReadersView name={name} stage={stage} {...(mayChange && stage ? { onGiveUp: () => setQuestion({ kind: "give up", stage }) } : {})} />
           )}
-          <ConfigTexts reading={reading} />
+          <ConfigTexts reading={reading} mayWrite={mayChange} />
           <ConfigHistory
             reading={reading}
             {...(mayChange && !stage ? { onRestore: (version: Version) => setQuestion({ kind: "roll back", version }) } : {})}
@@ -178,16 +190,16 @@ function Configuration({ name }: { name: string }): JSX.Element {
 function InForce({ reading }: { reading: Reading }): JSX.Element {
   const { version, latest: last } = reading;
   const layers = Object.keys(reading.documents).length - 1;
-  if (!reading.exists) return <Notice mood="info">There is none called so yet. Write its text and publish it.</Notice>;
+  if (!reading.exists) return <Notice mood="info">This configuration does not exist yet.</Notice>;
   return (
     <>
       <p class="break">
-        {version ? `Version ${version} is in force` : `It was put by hand at revision ${showCount(reading.revision)}`}
+        {version ? `Version ${version} is in force` : `It was written as a key, without a publish, at revision ${showCount(reading.revision)}`}
         {last?.number === version && `: ${[last.reason, showAuthor(last), showTime(last.time)].filter(Boolean).join(", ")}`}.
         {layers > 0 && ` It has ${plural(layers, "layer")}.`}
       </p>
       {last?.abandoned && (
-        <Notice mood="warn" title={`Version ${last.number} was given up`}>
+        <Notice mood="warn" title={`Version ${last.number} was abandoned`}>
           <p>{last.abandoned}</p>
         </Notice>
       )}

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Candidate, Checked, Fault, Reading } from "./config_api";
 import { check, showFault } from "./config_api";
-import { PublishDialog } from "./config_dialogs";
+import { DocumentsDifference, PublishDialog } from "./config_dialogs";
 import type { Draft } from "./config_draft";
 import { useDraft } from "./config_draft";
 import type { Findings } from "./config_editor";
@@ -11,8 +11,10 @@ import { TextEditor, useFindings, Verdict, Warnings } from "./config_editor";
 import { FORMATS, layerOf, nameFault } from "./config_input";
 import type { SchemaDraft } from "./config_schema";
 import { SchemaView } from "./config_schema";
+import { useStoredDraft } from "./drafts";
+import { DraftsOverflow } from "./drafts_view";
 import { indentJson } from "./json_text";
-import { readOnly } from "./settings";
+import { linkTo } from "./route";
 import { useAction } from "./store";
 import { DialogForm, Failure, Field, Notice, TextField } from "./ui";
 
@@ -22,22 +24,24 @@ const VALUE = "@value";
 // One object, so that hooks see no change.
 const NO_DOCUMENTS = {};
 
-export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
+export function ConfigTexts({ reading, mayWrite }: { reading: Reading; mayWrite: boolean }): JSX.Element {
   const { name } = reading;
   const draft = useDraft(reading);
-  const [schemaDraft, setSchemaDraft] = useState<SchemaDraft | null>(null);
-  const [tab, setTab] = useState(name);
+  const [schemaDraft, setSchemaDraft] = useStoredDraft<SchemaDraft>(`Schema of ${name}`, linkTo("config", { name }));
+  const [wantedTab, setTab] = useState(Object.keys(draft.texts)[0] ?? (schemaDraft ? SCHEMA : name));
   const [dialog, setDialog] = useState<"publish" | "layer" | null>(null);
   const { documents } = draft;
   const binary = Object.fromEntries(reading.not_utf8.map((document) => [document, null]));
   const shown: Record<string, string | null> = { ...reading.documents, ...binary, ...draft.texts };
+  // The tab of a new layer disappears when the edits are discarded.
+  const tab = wantedTab === SCHEMA || wantedTab === VALUE || Object.hasOwn(shown, wantedTab) ? wantedTab : name;
   const candidate = { reading, documents: documents ?? NO_DOCUMENTS, format: draft.format || (reading.exists ? reading.format : ""), schema: reading.schema };
   const findings = useFindings(
     async (signal) => {
       if (documents === null) throw new Error(draft.fault);
       return check(candidate, signal);
     },
-    [documents, draft.fault],
+    [documents, draft.fault, candidate.format],
   );
   const { faults = [], warnings = [], format = "" } = findings.checked ?? {};
   const mayPublish = draft.isChanged && documents !== null && !draft.isOvertaken && faults.length === 0;
@@ -45,14 +49,14 @@ export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
     <section
       aria-label="Texts"
       onKeyDown={(event) => {
-        if (event.key !== "s" || !(event.ctrlKey || event.metaKey) || readOnly.value) return;
+        if (event.key !== "s" || !(event.ctrlKey || event.metaKey) || !mayWrite) return;
         event.preventDefault();
         if (mayPublish && dialog === null && tab !== SCHEMA) setDialog("publish");
       }}
     >
-      <Tabs name={name} shown={shown} draft={draft} faults={faults} tab={tab} onTab={setTab} onLayer={() => setDialog("layer")} />
+      <Tabs {...{ name, shown, draft, faults, tab, mayWrite }} isSchemaEdited={schemaDraft !== null} onTab={setTab} onLayer={() => setDialog("layer")} />
       {tab === SCHEMA ? (
-        <SchemaView reading={reading} draft={schemaDraft} onDraft={setSchemaDraft} />
+        <SchemaView reading={reading} mayWrite={mayWrite} draft={schemaDraft} onDraft={setSchemaDraft} />
       ) : tab === VALUE ? (
         <ServiceValue candidate={candidate} />
       ) : (
@@ -60,16 +64,16 @@ export function ConfigTexts({ reading }: { reading: Reading }): JSX.Element {
           label={`Text of ${tab}`}
           text={Object.hasOwn(shown, tab) ? shown[tab]! : null}
           isLayer={tab !== name}
+          mayWrite={mayWrite}
           faults={faults.filter((fault) => fault.document === tab)}
           onWrite={(text) => draft.write(tab, text)}
         />
       )}
-      {tab !== SCHEMA && <FormatChoice value={candidate.format} inferred={format} onChange={draft.chooseFormat} />}
+      {tab !== SCHEMA && <FormatChoice value={candidate.format} inferred={format} mayWrite={mayWrite} onChange={draft.chooseFormat} />}
       {tab !== SCHEMA && <Warnings warnings={warnings} />}
       {draft.isOvertaken && <Overtaken reading={reading} draft={draft} />}
-      {!readOnly.value && tab !== SCHEMA && (
-        <PublishBar draft={draft} findings={findings} isNew={!reading.exists} mayPublish={mayPublish} onPublish={() => setDialog("publish")} />
-      )}
+      <DraftsOverflow />
+      {mayWrite && tab !== SCHEMA && <PublishBar draft={draft} findings={findings} mayPublish={mayPublish} onPublish={() => setDialog("publish")} />}
       {dialog === "publish" && documents && (
         <PublishDialog reading={reading} draft={draft} documents={documents} warnings={warnings} onClose={() => setDialog(null)} />
       )}
@@ -95,15 +99,17 @@ interface TabsProps {
   draft: Draft;
   faults: Fault[];
   tab: string;
+  mayWrite: boolean;
+  isSchemaEdited: boolean;
   onTab: (tab: string) => void;
   onLayer: () => void;
 }
 
 /** The document, its layers, and what comes of them. */
-function Tabs({ name, shown, draft, faults, tab, onTab, onLayer }: TabsProps): JSX.Element {
+function Tabs({ name, shown, draft, faults, tab, mayWrite, isSchemaEdited, onTab, onLayer }: TabsProps): JSX.Element {
   const button = (key: string, text: string, isMarked: boolean): JSX.Element => (
     <button key={key} type="button" class={Object.hasOwn(shown, key) ? "mono" : ""} aria-pressed={tab === key} onClick={() => onTab(key)}>
-      {isMarked && <span aria-label="with faults">✕ </span>}
+      {isMarked && <span aria-label="with errors">✕ </span>}
       {text}
     </button>
   );
@@ -117,24 +123,31 @@ function Tabs({ name, shown, draft, faults, tab, onTab, onLayer }: TabsProps): J
           faults.some((fault) => fault.document === document),
         ),
       )}
-      {!readOnly.value && (
+      {mayWrite && (
         <button type="button" onClick={onLayer}>
           + Layer
         </button>
       )}
       {button(VALUE, "What a service gets", false)}
-      {button(SCHEMA, "Schema", faults.some((fault) => !fault.document))}
+      {button(SCHEMA, isSchemaEdited ? "Schema *" : "Schema", faults.some((fault) => !fault.document))}
     </div>
   );
 }
 
+interface FormatProps {
+  value: string;
+  inferred: string;
+  mayWrite: boolean;
+  onChange: (format: string) => void;
+}
+
 /** The format of the document and its layers. If `value` is empty, a publish infers it. */
-function FormatChoice({ value, inferred, onChange }: { value: string; inferred: string; onChange: (format: string) => void }): JSX.Element {
+function FormatChoice({ value, inferred, mayWrite, onChange }: FormatProps): JSX.Element {
   return (
     <div class="buttons">
       <Field label="Format">
         {(id) => (
-          <select id={id} value={value} disabled={readOnly.value} onChange={(event) => onChange(event.currentTarget.value)}>
+          <select id={id} value={value} disabled={!mayWrite} onChange={(event) => onChange(event.currentTarget.value)}>
             {value === "" && <option value="">{inferred ? `${inferred} (inferred)` : "inferred"}</option>}
             {FORMATS.map((format) => (
               <option key={format}>{format}</option>
@@ -149,12 +162,10 @@ function FormatChoice({ value, inferred, onChange }: { value: string; inferred: 
 function Overtaken({ reading, draft }: { reading: Reading; draft: Draft }): JSX.Element {
   const { version } = reading;
   return (
-    <Notice mood="warn" title="Somebody has changed it while you were writing">
-      <p>{version ? `There is version ${version}.` : "It was put by hand."} Your changes are kept here.</p>
-      <div class="buttons">
-        <button onClick={draft.goOn}>Go on with mine</button>
-        <button onClick={draft.discard}>Discard mine</button>
-      </div>
+    <Notice mood="warn" title="The configuration was changed after you started editing">
+      <p>{version ? `Version ${version} is now in force.` : "It was changed without a publish."} Publishing your edit would make these changes:</p>
+      {draft.documents && <DocumentsDifference before={reading.documents} after={draft.documents} />}
+      <button onClick={draft.goOn}>Keep my edit</button>
     </Notice>
   );
 }
@@ -162,18 +173,17 @@ function Overtaken({ reading, draft }: { reading: Reading; draft: Draft }): JSX.
 interface BarProps {
   draft: Draft;
   findings: Findings;
-  isNew: boolean;
   mayPublish: boolean;
   onPublish: () => void;
 }
 
-function PublishBar({ draft, findings, isNew, mayPublish, onPublish }: BarProps): JSX.Element {
+function PublishBar({ draft, findings, mayPublish, onPublish }: BarProps): JSX.Element {
   return (
     <div class="buttons">
       <button class="primary" disabled={!mayPublish} onClick={onPublish}>
         Publish…
       </button>
-      {draft.isChanged && !isNew && <button onClick={draft.discard}>Discard changes</button>}
+      {draft.isUnsaved && <button onClick={draft.discard}>Discard changes</button>}
       <Verdict findings={findings} />
     </div>
   );
@@ -184,13 +194,13 @@ interface DocumentTextProps {
   /** null: it is deleted, or no text. */
   text: string | null;
   isLayer: boolean;
+  mayWrite: boolean;
   faults: Fault[];
   onWrite: (text: string | null) => void;
 }
 
-function DocumentText({ label, text, isLayer, faults, onWrite }: DocumentTextProps): JSX.Element {
-  if (text === null) return <Notice mood="info">It is deleted with the next publish, or it is no text.</Notice>;
-  const mayWrite = !readOnly.value;
+function DocumentText({ label, text, isLayer, mayWrite, faults, onWrite }: DocumentTextProps): JSX.Element {
+  if (text === null) return <Notice mood="info">There is no text to show: it is not UTF-8, or the next publish deletes it.</Notice>;
   return (
     <>
       <TextEditor label={label} text={text} faults={faults} {...(mayWrite ? { onInput: onWrite } : {})} />
@@ -221,7 +231,7 @@ function LayerDialog({ name, known, onClose, onDone }: LayerProps): JSX.Element 
       onSubmit={async () => {
         if (nameFault(layer)) throw new Error(nameFault(layer));
         const document = `${name}@${layer}`;
-        if (known.includes(document)) throw new Error("There is one called so.");
+        if (known.includes(document)) throw new Error("A layer with this name already exists.");
         onDone(document);
       }}
       onClose={onClose}
@@ -272,7 +282,7 @@ function ServiceValue({ candidate }: { candidate: Candidate }): JSX.Element {
       )}
       <Failure text={error} />
       {checked && checked.faults.length > 0 && (
-        <Notice mood="bad" title="A service refuses it, and keeps what it has">
+        <Notice mood="bad" title="A service would reject this value and keep its current one">
           {checked.faults.map((fault, i) => (
             <p key={i}>{showFault(fault)}</p>
           ))}

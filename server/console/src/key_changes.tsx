@@ -3,7 +3,8 @@ import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { silentSince } from "./api";
 import type { Bytes } from "./bytes";
-import { fromBase64, prefixEnd, showKey, toText } from "./bytes";
+import { fromBase64, showKey, toText } from "./bytes";
+import type { KeyRange } from "./key_ranges";
 import type { WatchEvent } from "./messages";
 import { linkTo } from "./route";
 import { useStore } from "./store";
@@ -36,7 +37,7 @@ function changeOf(event: WatchEvent, at: string): Change {
   };
 }
 
-export function KeyChanges({ prefix, onClose }: { prefix: Bytes; onClose: () => void }): JSX.Element {
+export function KeyChanges({ prefix, ranges, onClose }: { prefix: Bytes; ranges: KeyRange[]; onClose: () => void }): JSX.Element {
   const recent = useRef<Change[]>([]);
   const total = useRef(0);
   const [, render] = useState({});
@@ -46,24 +47,19 @@ export function KeyChanges({ prefix, onClose }: { prefix: Bytes; onClose: () => 
   const isSilent = useStore(silentSince) !== 0;
   useEffect(() => {
     if (ended !== "" || isSilent) return undefined;
-    const endWatch = watch({
-      key: prefix,
-      rangeEnd: prefixEnd(prefix),
-      from: 0,
-      onBegin: () => setIsWatching(true),
-      onEvents: (events) => {
-        const at = new Date().toLocaleTimeString();
-        total.current += events.length;
-        const newest = events.slice(-EVENTS_SHOWN).map((event) => changeOf(event, at)).reverse();
-        recent.current = [...newest, ...recent.current].slice(0, EVENTS_SHOWN);
-      },
-      onGap: () => setIsPart(true),
-      onEnd: setEnded,
-    });
+    const onEvents = (events: WatchEvent[]): void => {
+      const at = new Date().toLocaleTimeString();
+      total.current += events.length;
+      const newest = events.slice(-EVENTS_SHOWN).map((event) => changeOf(event, at)).reverse();
+      recent.current = [...newest, ...recent.current].sort((a, b) => b.revision - a.revision).slice(0, EVENTS_SHOWN);
+    };
+    const ends = ranges.map(({ from, end }) =>
+      watch({ key: from, rangeEnd: end, from: 0, onBegin: () => setIsWatching(true), onEvents, onGap: () => setIsPart(true), onEnd: setEnded }),
+    );
     const timer = window.setInterval(() => render({}), SHOW_EVERY_MS);
     return () => {
       window.clearInterval(timer);
-      endWatch();
+      ends.forEach((endWatch) => endWatch());
     };
   }, [prefix, ended, isSilent]);
   return (
@@ -77,13 +73,13 @@ export function KeyChanges({ prefix, onClose }: { prefix: Bytes; onClose: () => 
       {ended ? (
         <Notice mood="warn">
           <p>{ended}</p>
-          <button onClick={() => setEnded("")}>Go on</button>
+          <button onClick={() => setEnded("")}>Watch again</button>
         </Notice>
       ) : (
         <p class="quiet">
           {total.current > 0 && `${plural(total.current, "change")} seen, the newest first.`}
           {total.current === 0 && (isWatching ? "Waiting for changes…" : "…")}
-          {isPart && " More has changed than can be shown; a longer prefix shows all."}
+          {isPart && " Some changes were skipped. Choose a longer prefix to see all of them."}
         </p>
       )}
       <ol class="changes">

@@ -4,15 +4,19 @@ import { useEffect, useState } from "preact/hooks";
 import { call, silentSince } from "./api";
 import type { Bytes } from "./bytes";
 import { fromBase64, showKey, toBase64 } from "./bytes";
-import { KeyEditor } from "./key_editor";
+import { MissingKey } from "./key_deleted";
+import type { KeyDraft } from "./key_editor";
+import { beginEdit, KeyEditor, useKeyDraft } from "./key_editor";
 import { History } from "./key_history";
+import { singleKey } from "./key_ranges";
 import type { KeyValue, RangeResponse, TxnResponse } from "./messages";
-import { readOnly } from "./settings";
+import { usePermissions } from "./permissions";
+import { linkTo } from "./route";
 import { useAction, usePolling, useStore } from "./store";
 import { Choice, DialogForm, Failure, Notice } from "./ui";
 import { ValueView } from "./value_view";
 import { watch } from "./watching";
-import { plural, showCount, showId } from "./words";
+import { showCount, showId } from "./words";
 
 const SHOW_EVERY_MS = 200;
 const RETRY_MS = 1_000;
@@ -75,11 +79,7 @@ function useKey(key: Bytes): [Found, string] {
 }
 
 export function KeyDetail({ name, onClose }: { name: Bytes; onClose: () => void }): JSX.Element {
-  const [found, error] = useKey(name);
-  const [tab, setTab] = useState<"value" | "history">("value");
-  const [editing, setEditing] = useState<{ known: KeyValue; draft?: Bytes } | null>(null);
-  const [isDeleting, setIsDeleting] = useState(false);
-  const mayEdit = !readOnly.value && found != null && editing === null;
+  const mayRead = usePermissions().canRead(singleKey(name));
   return (
     <article class="detail" aria-label={showKey(name)}>
       <div class="bar">
@@ -88,47 +88,61 @@ export function KeyDetail({ name, onClose }: { name: Bytes; onClose: () => void 
         </button>
         <h2 class="mono">{showKey(name)}</h2>
       </div>
-      <Failure text={error} />
-      {found === null && <Notice mood="info">There is no such key now.</Notice>}
-      {found && <Facts kv={found} />}
-      {editing !== null ? (
-        <KeyEditor
-          keyName={name}
-          known={editing.known}
-          {...(editing.draft !== undefined ? { draft: editing.draft } : {})}
-          onSaved={() => setEditing(null)}
-          onCancel={() => setEditing(null)}
-        />
-      ) : (
-        found && (
-          <>
-            <div class="bar">
-              <Choice
-                label="Show"
-                options={[
-                  ["value", "Value"],
-                  ["history", "History"],
-                ]}
-                value={tab}
-                onChange={setTab}
-              />
-              {mayEdit && (
-                <div class="buttons">
-                  <button onClick={() => setEditing({ known: found })}>Edit</button>
-                  <button onClick={() => setIsDeleting(true)}>Delete</button>
-                </div>
-              )}
-            </div>
-            {tab === "value" ? (
-              <ValueView value={fromBase64(found.value)} />
-            ) : (
-              <History newest={found} {...(mayEdit ? { onRestore: (draft) => setEditing({ known: found, draft }) } : {})} />
-            )}
-          </>
-        )
-      )}
-      {isDeleting && found && <DeleteKey kv={found} onClose={() => setIsDeleting(false)} />}
+      {mayRead ? <ReadableKey name={name} /> : <UnreadableKey name={name} />}
     </article>
+  );
+}
+
+/** Still shows an unsaved edit, so that the user can copy it after losing the permission. */
+function UnreadableKey({ name }: { name: Bytes }): JSX.Element {
+  const [unsaved] = useKeyDraft(name);
+  return (
+    <>
+      <Notice mood="info">Your roles do not allow you to read this key.</Notice>
+      {unsaved && <KeyEditor keyName={name} start={unsaved} onSaved={() => undefined} onCancel={() => undefined} />}
+    </>
+  );
+}
+
+function ReadableKey({ name }: { name: Bytes }): JSX.Element {
+  const [found, error] = useKey(name);
+  const [tab, setTab] = useState<"value" | "history">("value");
+  const [unsaved] = useKeyDraft(name);
+  const [begun, setBegun] = useState<KeyDraft | null>(null);
+  const [deleting, setDeleting] = useState<KeyValue | null>(null);
+  const mayEdit = usePermissions().canWrite(singleKey(name));
+  const editing = unsaved ?? begun;
+  const edit = (value?: Bytes): void => setBegun(beginEdit("", found ?? null, value));
+  return (
+    <>
+      <Failure text={error} />
+      {found && <Facts kv={found} />}
+      {editing && <KeyEditor keyName={name} start={editing} current={found} onSaved={() => setBegun(null)} onCancel={() => setBegun(null)} />}
+      {!editing && found === null && <MissingKey name={name} />}
+      {!editing && found && (
+        <>
+          <div class="bar">
+            <Choice
+              label="Show"
+              options={[
+                ["value", "Value"],
+                ["history", "History"],
+              ]}
+              value={tab}
+              onChange={setTab}
+            />
+            {mayEdit && (
+              <div class="buttons">
+                <button onClick={() => edit()}>Edit</button>
+                <button onClick={() => setDeleting(found)}>Delete</button>
+              </div>
+            )}
+          </div>
+          {tab === "value" ? <ValueView value={fromBase64(found.value)} /> : <History newest={found} {...(mayEdit ? { onRestore: edit } : {})} />}
+        </>
+      )}
+      {deleting && <DeleteKey kv={deleting} onClose={() => setDeleting(null)} />}
+    </>
   );
 }
 
@@ -136,11 +150,11 @@ function Facts({ kv }: { kv: KeyValue }): JSX.Element {
   return (
     <dl class="facts">
       <div>
-        <dt>Changed at revision</dt>
+        <dt>Modified at revision</dt>
         <dd>{showCount(Number(kv.mod_revision))}</dd>
       </div>
       <div>
-        <dt>Created at</dt>
+        <dt>Created at revision</dt>
         <dd>{showCount(Number(kv.create_revision))}</dd>
       </div>
       <div>
@@ -149,9 +163,12 @@ function Facts({ kv }: { kv: KeyValue }): JSX.Element {
       </div>
       {kv.lease && (
         <div>
-          <dt>Goes with lease</dt>
+          <dt>Lease</dt>
           <dd>
-            <span class="mono">{showId(kv.lease)}</span> <LeaseTime id={kv.lease} />
+            <a class="mono" href={linkTo("leases", { id: showId(kv.lease) })}>
+              {showId(kv.lease)}
+            </a>{" "}
+            <LeaseTime id={kv.lease} />
           </dd>
         </div>
       )}
@@ -164,7 +181,7 @@ function LeaseTime({ id }: { id: string }): JSX.Element {
   usePolling(
     async () => {
       const lease = await call<{ TTL?: string; grantedTTL?: string }>("lease/timetolive", { ID: id });
-      setLeft(`${lease.TTL ?? 0} of ${lease.grantedTTL ?? 0} s left`);
+      setLeft(lease.TTL === "-1" ? "expired" : `${lease.TTL ?? 0} of ${lease.grantedTTL ?? 0} s left`);
     },
     2_000,
     [id],
@@ -185,14 +202,12 @@ function DeleteKey({ kv, onClose }: { kv: KeyValue; onClose: () => void }): JSX.
     const other = response.responses?.[0]?.response_range?.kvs?.[0];
     if (other === undefined) return onClose();
     setKnown(other);
-    throw new Error("Somebody has just changed it. It is still there: look at it before you delete it.");
+    throw new Error("The key was not deleted, because it has just been changed. Check its new value first.");
   };
   return (
     <DialogForm title="Delete the key" submit="Delete it" danger action={action} onSubmit={remove} onClose={onClose}>
       <p class="mono break">{showKey(fromBase64(kv.key))}</p>
-      <p>
-        {plural(Number(kv.version), "version")} of it can be read at older revisions until these are compacted; then it is gone.
-      </p>
+      <p>You can restore it until the revision is compacted.</p>
     </DialogForm>
   );
 }

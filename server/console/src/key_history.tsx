@@ -4,6 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { call } from "./api";
 import type { Bytes } from "./bytes";
 import { fromBase64 } from "./bytes";
+import { isCompacted } from "./key_scan";
 import type { KeyValue, RangeResponse } from "./messages";
 import { useAction } from "./store";
 import { Failure } from "./ui";
@@ -21,7 +22,7 @@ async function versionBefore(kv: KeyValue): Promise<KeyValue | "compacted" | nul
     const response = await call<RangeResponse>("kv/range", { key: kv.key, revision, serializable: true });
     return response.kvs?.[0] ?? null;
   } catch (error) {
-    if (error instanceof Error && /compacted/.test(error.message)) return "compacted";
+    if (isCompacted(error)) return "compacted";
     throw error;
   }
 }
@@ -69,7 +70,7 @@ export function History({ newest, onRestore }: { newest: KeyValue; onRestore?: (
             Older versions
           </button>
         )}
-        {end === "compacted" && <p class="quiet">What was before that is compacted.</p>}
+        {end === "compacted" && <p class="quiet">Older versions have been compacted.</p>}
       </li>
     </ol>
   );
@@ -92,7 +93,7 @@ function Version({ kv, before, isFirst, onRestore }: VersionProps): JSX.Element 
         <h3>
           Revision {showCount(Number(kv.mod_revision))} <small>version {kv.version}, {showSize(value.length)}</small>
         </h3>
-        {onRestore && <button onClick={() => onRestore(value)}>Edit from this</button>}
+        {onRestore && <button onClick={() => onRestore(value)}>Edit this version</button>}
       </div>
       {before && <Difference before={fromBase64(before.value)} after={value} />}
       {isFirst && <Difference before="" after={value} />}

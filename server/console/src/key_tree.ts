@@ -3,6 +3,8 @@
 import { call, rangeOf } from "./api";
 import type { Bytes } from "./bytes";
 import { fromBase64, prefixEnd } from "./bytes";
+import type { KeyRange } from "./key_ranges";
+import { intersect, isBeforeEnd } from "./key_ranges";
 import type { RangeResponse } from "./messages";
 
 const ENTRIES_A_PAGE = 200;
@@ -40,13 +42,16 @@ export type Row =
   | { kind: "more"; id: string; depth: number; folder: Folder }
   | { kind: "note"; id: string; depth: number; text: string };
 
-async function readPage(folder: Folder, from: Bytes, to: Bytes | null): Promise<Page> {
+/** Reads the entries of a folder from `from` on. It requests only keys in `readable`, because the member rejects any other range. */
+async function readPage(readable: KeyRange[], folder: Folder, from: Bytes, to: Bytes | null): Promise<Page> {
   const end = to ?? prefixEnd(folder.prefix);
   const entries: Entry[] = [];
   let cursor = from;
   let limit = ENTRIES_A_PAGE;
   for (let asked = 0; asked < REQUESTS_A_PAGE && entries.length < ENTRIES_A_PAGE; asked++) {
-    const request = { ...rangeOf(cursor, end), limit: String(limit), keys_only: true, serializable: true };
+    const [part] = intersect(readable, { from: cursor || "\0", end });
+    if (part === undefined) return { from, to, entries };
+    const request = { ...rangeOf(part.from, part.end), limit: String(limit), keys_only: true, serializable: true };
     const response = await call<RangeResponse>("kv/range", request);
     const before = entries.length;
     for (const kv of response.kvs ?? []) {
@@ -59,11 +64,12 @@ async function readPage(folder: Folder, from: Bytes, to: Bytes | null): Promise<
       entries.push({ key: name, isFolder, revision, leased: !isFolder && kv.lease !== undefined, isFresh: false });
       cursor = isFolder ? prefixEnd(name) : `${key}\0`;
     }
-    if (!response.more || (end !== "\0" && cursor >= end)) return { from, to, entries };
+    if (!response.more && part.end === end) return { from, to, entries };
+    if (!response.more && cursor < part.end) cursor = part.end;
     // Folders of many keys: there is no use in reading what will be skipped.
-    limit = Math.min(ENTRIES_A_PAGE, 4 * (entries.length - before));
+    limit = response.more ? Math.min(ENTRIES_A_PAGE, 4 * (entries.length - before)) : ENTRIES_A_PAGE;
   }
-  return { from, to: cursor, entries };
+  return { from, to: isBeforeEnd(cursor, end) ? cursor : to, entries };
 }
 
 export class KeyTree {
@@ -75,6 +81,7 @@ export class KeyTree {
   /** `onChange` is called after each change of `rows`. */
   constructor(
     private readonly prefix: Bytes,
+    private readonly readable: KeyRange[],
     private readonly onChange: () => void,
   ) {
     this.folders.set(prefix, this.newFolder(prefix, prefix.slice(0, prefix.lastIndexOf("/") + 1), 0));
@@ -103,7 +110,7 @@ export class KeyTree {
     if (folder.isLoading || folder.error !== "" || last?.to === null) return;
     folder.isLoading = true;
     try {
-      folder.pages.push(await readPage(folder, last?.to ?? folder.prefix, null));
+      folder.pages.push(await readPage(this.readable, folder, last?.to ?? folder.prefix, null));
     } catch (error) {
       folder.error = error instanceof Error ? error.message : String(error);
     }
@@ -111,9 +118,13 @@ export class KeyTree {
     this.lay();
   }
 
-  /** Reads again what these rows show, unless that is under way. */
+  get hasErrors(): boolean {
+    return [...this.folders.values()].some((folder) => folder.error !== "");
+  }
+
+  /** Reads these rows again. Throws if that fails, or if an earlier refresh is still running. */
   async refresh(rows: Row[]): Promise<void> {
-    if (this.isRefreshing) return;
+    if (this.isRefreshing) throw new Error("A refresh is running.");
     this.isRefreshing = true;
     await this.readAgain(rows).finally(() => (this.isRefreshing = false));
   }
@@ -125,7 +136,7 @@ export class KeyTree {
     if (pages.size === 0 && root.pages[0]) pages.set(root.pages[0], root); // it was empty
     let hasChanged = this.forgetErrors();
     for (const [page, folder] of pages) {
-      const now = await readPage(folder, page.from, page.to);
+      const now = await readPage(this.readable, folder, page.from, page.to);
       const index = folder.pages.indexOf(page);
       if (index < 0 || !markFresh(page, now)) continue;
       folder.pages[index] = now;

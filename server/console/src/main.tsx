@@ -2,11 +2,12 @@
 import { render } from "preact";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { signInWanted, signOut, silentSince, user } from "./api";
+import { signInWanted, silentSince, user } from "./api";
 import { Banners } from "./banners";
 import { refreshCluster } from "./cluster";
 import { ClusterScreen } from "./cluster_screen";
 import { ConfigScreen } from "./config_screen";
+import { SignOutButton, UnsavedEdits } from "./drafts_view";
 import { KeysScreen } from "./keys_screen";
 import { permissions, refreshPermissions } from "./permissions";
 import { LeasesScreen } from "./leases_screen";
@@ -79,11 +80,12 @@ function Caller(): JSX.Element {
   const isKnown = useStore(settingsKnown);
   return (
     <div class="caller">
+      <UnsavedEdits />
       {isKnown && readOnly.value && <span class="tag">read-only</span>}
       {caller && (
         <>
           <span class="break">{caller.name}</span>
-          <button onClick={() => signOut("You have signed out.")}>Sign out</button>
+          <SignOutButton />
         </>
       )}
     </div>

@@ -21,6 +21,11 @@ export class Permissions {
     return this.isRoot && !readOnly.value;
   }
 
+  /** The keys that the user may both read and write, as a compare-and-swap requires. */
+  get editable(): KeyRange[] {
+    return this.readable.flatMap((range) => this.writableIn(range));
+  }
+
   canRead(range: KeyRange): boolean {
     return covers(this.readable, range);
   }

@@ -1,6 +1,6 @@
 // Decides which screens are of use to the signed-in user.
 import type { JSX } from "preact";
-import { prefixRange } from "./key_ranges";
+import { includesConfigs } from "./config_access";
 import type { Permissions } from "./permissions";
 import { permissions } from "./permissions";
 import { linkTo } from "./route";
@@ -10,7 +10,7 @@ import { Notice } from "./ui";
 /** Returns false if the screen would show nothing but "permission denied". */
 export function isScreenOffered(screen: string, may: Permissions | null): boolean {
   if (may === null || screen === "cluster" || screen === "users") return true;
-  if (screen === "config") return may.readableIn(prefixRange("config/")).length > 0;
+  if (screen === "config") return includesConfigs(may.readable);
   return may.readable.length > 0;
 }
 

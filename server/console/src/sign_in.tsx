@@ -1,13 +1,16 @@
-// Asks who is there, when the cluster wants to know.
+// The login form, shown while authentication is enabled and the page has no valid token.
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { signIn, signInWanted } from "./api";
+import { drafts } from "./drafts";
 import { useAction, useStore } from "./store";
-import { Failure, TextField } from "./ui";
+import { Failure, Notice, TextField } from "./ui";
+import { plural } from "./words";
 
 export function SignIn(): JSX.Element {
   const reason = useStore(signInWanted);
   const action = useAction();
+  const { owner, all } = useStore(drafts);
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
   return (
@@ -20,6 +23,12 @@ export function SignIn(): JSX.Element {
     >
       <h1>Sign in</h1>
       <p>{reason}</p>
+      {all.length > 0 && (
+        <Notice mood="info">
+          This tab has {plural(all.length, "unsaved edit")}.{" "}
+          {owner === null ? "Sign in to continue editing." : `Sign in as ${owner} to continue editing. Signing in as another user discards all edits.`}
+        </Notice>
+      )}
       <TextField label="Name" value={name} onInput={setName} autocomplete="username" required />
       <TextField
         label="Password"
@@ -33,7 +42,7 @@ export function SignIn(): JSX.Element {
       <button class="primary" disabled={action.busy}>
         Sign in
       </button>
-      <p class="quiet">What you see and may change here is what your roles permit.</p>
+      <p class="quiet">Your roles decide what you can see and change.</p>
     </form>
   );
 }

@@ -82,3 +82,36 @@ export function useAction(): Action {
     },
   };
 }
+
+/** Long work that the user can stop. It also stops when it is started again, and when its component is removed. */
+export interface Job {
+  busy: boolean;
+  /** True once the latest run has finished, failed or been stopped. */
+  hasEnded: boolean;
+  error: string;
+  run: (work: (signal: AbortSignal) => Promise<void>) => void;
+  stop: () => void;
+}
+
+export function useJob(): Job {
+  const [state, setState] = useState({ busy: false, hasEnded: false, error: "" });
+  const running = useRef<AbortController | null>(null);
+  useEffect(() => () => running.current?.abort(), []);
+  const end = (error: string): void => setState({ busy: false, hasEnded: true, error });
+  return {
+    ...state,
+    run: (work) => {
+      running.current?.abort();
+      const { signal } = (running.current = new AbortController());
+      setState({ busy: true, hasEnded: false, error: "" });
+      work(signal).then(
+        () => signal.aborted || end(""),
+        (reason: unknown) => signal.aborted || end(reason instanceof Error ? reason.message : String(reason)),
+      );
+    },
+    stop: () => {
+      running.current?.abort();
+      end("");
+    },
+  };
+}

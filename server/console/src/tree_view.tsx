@@ -4,24 +4,28 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { Bytes } from "./bytes";
 import { showKey } from "./bytes";
 import { cluster } from "./cluster";
+import type { KeyRange } from "./key_ranges";
 import type { Row } from "./key_tree";
 import { KeyTree } from "./key_tree";
-import { useStore } from "./store";
+import { usePolling, useStore } from "./store";
 
 const ROW_HEIGHT = 32;
 const ROWS_BEYOND = 10;
+const RETRY_MS = 2_000;
 
 export interface TreeViewProps {
   prefix: Bytes;
+  readable: KeyRange[];
   selected: Bytes | null;
   onSelect: (key: Bytes) => void;
+  onFolderDetails: (prefix: Bytes) => void;
 }
 
-export function TreeView({ prefix, selected, onSelect }: TreeViewProps): JSX.Element {
+export function TreeView({ prefix, readable, selected, onSelect, onFolderDetails }: TreeViewProps): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const [, render] = useState({});
   const tree = useRef<KeyTree | null>(null);
-  tree.current ??= new KeyTree(prefix, () => render({}));
+  tree.current ??= new KeyTree(prefix, readable, () => render({}));
   const [top, setTop] = useState(0);
   const [active, setActive] = useState(0);
   const { rows } = tree.current;
@@ -40,10 +44,12 @@ export function TreeView({ prefix, selected, onSelect }: TreeViewProps): JSX.Ele
   // The frame asks for the revision all the time: while it stays, so does all that is shown.
   const revision = useStore(cluster)?.revision ?? 0;
   const read = useRef(revision);
-  useEffect(() => {
-    if (read.current !== 0 && read.current !== revision) void tree.current?.refresh(latest.current).catch(() => undefined);
-    read.current = revision;
-  }, [revision]);
+  const refresh = async (): Promise<void> => {
+    if (read.current === revision && !tree.current?.hasErrors) return;
+    await tree.current?.refresh(latest.current);
+    read.current = revision; // not after a failure, so that the next round retries
+  };
+  usePolling(refresh, RETRY_MS, [revision]);
 
   const open = (row: Row | undefined): void => {
     if (row?.kind !== "entry") return;
@@ -60,7 +66,7 @@ export function TreeView({ prefix, selected, onSelect }: TreeViewProps): JSX.Ele
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     const index = keyTarget(event.key, rows, active, Math.floor(height / ROW_HEIGHT));
-    if (index === null) return;
+    if (index === null || event.target instanceof HTMLButtonElement) return;
     event.preventDefault();
     if (index === "open") open(rows[active]);
     else goTo(index);
@@ -84,6 +90,7 @@ export function TreeView({ prefix, selected, onSelect }: TreeViewProps): JSX.Ele
             index={first + i}
             isActive={first + i === active}
             isSelected={row.kind === "entry" && !row.entry.isFolder && row.entry.key === selected}
+            onFolderDetails={onFolderDetails}
             onClick={() => {
               setActive(first + i);
               open(row);
@@ -131,9 +138,10 @@ interface TreeRowProps {
   isActive: boolean;
   isSelected: boolean;
   onClick: () => void;
+  onFolderDetails: (prefix: Bytes) => void;
 }
 
-function TreeRow({ row, index, isActive, isSelected, onClick }: TreeRowProps): JSX.Element {
+function TreeRow({ row, index, isActive, isSelected, onClick, onFolderDetails }: TreeRowProps): JSX.Element {
   const place = { top: `${index * ROW_HEIGHT}px`, height: `${ROW_HEIGHT}px`, paddingLeft: `${8 + 18 * row.depth}px` };
   if (row.kind !== "entry") {
     return (
@@ -150,6 +158,7 @@ function TreeRow({ row, index, isActive, isSelected, onClick }: TreeRowProps): J
       class={classes}
       style={place}
       role="treeitem"
+      aria-label={showKey(row.name) + (entry.leased ? " leased" : "")}
       aria-level={row.depth + 1}
       aria-selected={isSelected}
       {...(entry.isFolder ? { "aria-expanded": isOpen } : {})}
@@ -160,8 +169,22 @@ function TreeRow({ row, index, isActive, isSelected, onClick }: TreeRowProps): J
         {entry.isFolder ? (isOpen ? "▾" : "▸") : ""}
       </span>
       <span class={entry.isFolder ? "name folder" : "name"}>{showKey(row.name) || "(empty name)"}</span>
+      {entry.isFolder && (
+        <button
+          class="folder-details"
+          aria-label={`Details of ${showKey(entry.key)}`}
+          title="Size, export and deletion"
+          tabIndex={isActive ? 0 : -1}
+          onClick={(event) => {
+            event.stopPropagation();
+            onFolderDetails(entry.key);
+          }}
+        >
+          Details
+        </button>
+      )}
       {entry.leased && (
-        <span class="hint" title="It goes with its lease">
+        <span class="hint" title="The key is deleted when its lease expires">
           leased
         </span>
       )}

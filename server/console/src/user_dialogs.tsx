@@ -25,8 +25,8 @@ export function UserDialog({ change, ...props }: DialogProps & { change: UserCha
       return <Enable {...props} />;
     case "disable":
       return (
-        <Confirm title="Let everybody in" submit="Stop asking for users" method="auth/disable" request={{}} {...props}>
-          Whoever reaches a member may then read and write everything. Users and roles are kept.
+        <Confirm title="Disable authentication" submit="Disable authentication" method="auth/disable" request={{}} {...props}>
+          Any client that can reach a member may then read and write all keys. Users and roles are kept.
         </Confirm>
       );
     case "add-user":
@@ -42,7 +42,7 @@ export function UserDialog({ change, ...props }: DialogProps & { change: UserCha
     case "delete-user":
       return (
         <Confirm title={`Delete ${change.name}`} submit="Delete" method="auth/user/delete" request={{ name: change.name }} {...props}>
-          Programs that sign in as this user are refused from now on.
+          Clients that authenticate as this user are rejected from now on.
         </Confirm>
       );
     case "delete-role":
@@ -54,16 +54,16 @@ export function UserDialog({ change, ...props }: DialogProps & { change: UserCha
           request={{ role: change.name }}
           {...props}
         >
-          Its users lose what it permits: {usersOf(props.now, change.name).join(", ") || "there are none"}.
+          Its users lose its permissions. Users with this role: {usersOf(props.now, change.name).join(", ") || "none"}.
         </Confirm>
       );
     case "revoke": {
       const { key, range_end } = change.permission;
       const request = { role: change.name, key: key ?? "", range_end: range_end ?? "" };
       return (
-        <Confirm title="Withdraw a permission" submit="Withdraw" method="auth/role/revoke" request={request} {...props}>
-          Users of {change.name} may no longer {showPermission(change.permission)}:{" "}
-          {usersOf(props.now, change.name).join(", ") || "there are none"}.
+        <Confirm title="Revoke a permission" submit="Revoke" method="auth/role/revoke" request={request} {...props}>
+          The role {change.name} loses the permission to {showPermission(change.permission)}. Users with this role:{" "}
+          {usersOf(props.now, change.name).join(", ") || "none"}.
         </Confirm>
       );
     }
@@ -95,32 +95,53 @@ function Confirm({ title, submit, method, request, onClose, children }: ConfirmP
   );
 }
 
-function PasswordField(props: { value: string; onInput: (value: string) => void }): JSX.Element {
-  return <TextField label="Password" type="password" autocomplete="new-password" required {...props} />;
+interface NewPassword {
+  fields: JSX.Element;
+  /** Returns the password. Throws if the two fields differ. */
+  read: () => string;
 }
 
-/** Asks for users from now on. That takes a user root with the role root, which is made here if there is none. */
+/** Asks for a new password twice, because a typo in a hidden field would lock its user out. */
+function useNewPassword(): NewPassword {
+  const [password, setPassword] = useState("");
+  const [repeated, setRepeated] = useState("");
+  return {
+    fields: (
+      <>
+        <TextField label="Password" type="password" autocomplete="new-password" required value={password} onInput={setPassword} />
+        <TextField label="Repeat the password" type="password" autocomplete="new-password" required value={repeated} onInput={setRepeated} />
+      </>
+    ),
+    read: () => {
+      if (password !== repeated) throw new Error("The passwords do not match.");
+      return password;
+    },
+  };
+}
+
+/** Enables authentication. That requires a user root with the role root, which is created here if necessary. */
 function Enable({ now, onClose }: DialogProps): JSX.Element {
   const action = useAction();
-  const [password, setPassword] = useState("");
+  const password = useNewPassword();
   const root = now.users.find((each) => each.name === "root");
   const enable = async (): Promise<void> => {
-    if (root === undefined) await call("auth/user/add", { name: "root", password });
+    if (root === undefined) await call("auth/user/add", { name: "root", password: password.read() });
     if (!now.roles.some((role) => role.name === "root")) await call("auth/role/add", { name: "root" });
     if (!root?.roles.includes("root")) await call("auth/user/grant", { user: "root", role: "root" });
     await call("auth/enable");
     onClose();
   };
   return (
-    <DialogForm title="Ask for users" submit="Ask from now on" danger action={action} onSubmit={enable} onClose={onClose}>
+    <DialogForm title="Enable authentication" submit="Enable authentication" danger action={action} onSubmit={enable} onClose={onClose}>
       <p>
-        From then on each program needs a name and a password, or it is refused. Programs that work without one now stop working. You
-        sign in as root next.
+        Every client must then authenticate with a password or a certificate. Clients without credentials stop working. You sign in as
+        root next.
       </p>
+      {root !== undefined && <p>The user root exists. If you do not know its password, cancel and set a new one first.</p>}
       {root === undefined && (
         <>
           <p>There is no user root yet. Choose its password:</p>
-          <PasswordField value={password} onInput={setPassword} />
+          {password.fields}
         </>
       )}
     </DialogForm>
@@ -130,30 +151,30 @@ function Enable({ now, onClose }: DialogProps): JSX.Element {
 function AddUser({ onClose }: DialogProps): JSX.Element {
   const action = useAction();
   const [name, setName] = useState("");
-  const [password, setPassword] = useState("");
+  const password = useNewPassword();
   const add = async (): Promise<void> => {
-    await call("auth/user/add", { name, password });
+    await call("auth/user/add", { name, password: password.read() });
     onClose();
   };
   return (
     <DialogForm title="Add a user" submit="Add" action={action} onSubmit={add} onClose={onClose}>
       <TextField label="Name" value={name} onInput={setName} required />
-      <PasswordField value={password} onInput={setPassword} />
-      <p class="quiet">The user may do nothing until it has a role.</p>
+      {password.fields}
+      <p class="quiet">The user has no permissions until you grant it a role.</p>
     </DialogForm>
   );
 }
 
 function Password({ name, onClose }: DialogProps & { name: string }): JSX.Element {
   const action = useAction();
-  const [password, setPassword] = useState("");
+  const password = useNewPassword();
   const change = async (): Promise<void> => {
-    await call("auth/user/changepw", { name, password });
+    await call("auth/user/changepw", { name, password: password.read() });
     onClose();
   };
   return (
-    <DialogForm title={`New password of ${name}`} submit="Change it" action={action} onSubmit={change} onClose={onClose}>
-      <PasswordField value={password} onInput={setPassword} />
+    <DialogForm title={`Change the password of ${name}`} submit="Change password" action={action} onSubmit={change} onClose={onClose}>
+      {password.fields}
     </DialogForm>
   );
 }
@@ -174,7 +195,8 @@ function AddRole({ onClose }: DialogProps): JSX.Element {
 
 function UserRoles({ name, now, onClose }: DialogProps & { name: string }): JSX.Element {
   const action = useAction();
-  const before = now.users.find((each) => each.name === name)?.roles ?? [];
+  // Only the boxes that were toggled are saved, so another administrator's concurrent change stays.
+  const [before] = useState(now.users.find((each) => each.name === name)?.roles ?? []);
   const [chosen, setChosen] = useState(new Set(before));
   const all = [...new Set([...now.roles.map((role) => role.name), ...before])];
   const toggle = (role: string): void => {
@@ -194,7 +216,7 @@ function UserRoles({ name, now, onClose }: DialogProps & { name: string }): JSX.
       {all.length === 0 && <p>There are no roles yet.</p>}
       {all.map((role) => (
         <label key={role} class="check">
-          <input type="checkbox" checked={chosen.has(role)} onChange={() => toggle(role)} />
+          <input type="checkbox" checked={chosen.has(role)} disabled={now.isEnabled && name === "root" && role === "root"} onChange={() => toggle(role)} />
           <span class="break">{role}</span>
         </label>
       ))}
@@ -216,8 +238,8 @@ function Grant({ name, onClose }: DialogProps & { name: string }): JSX.Element {
     onClose();
   };
   return (
-    <DialogForm title={`Permit ${name}`} submit="Permit it" action={action} onSubmit={grant} onClose={onClose}>
-      <Field label="May">
+    <DialogForm title={`Grant a permission to ${name}`} submit="Grant" action={action} onSubmit={grant} onClose={onClose}>
+      <Field label="Permission">
         {(id) => (
           <select id={id} value={permType} onChange={(event) => setPermType(event.currentTarget.value)}>
             <option value="READ">read</option>
@@ -226,17 +248,17 @@ function Grant({ name, onClose }: DialogProps & { name: string }): JSX.Element {
           </select>
         )}
       </Field>
-      <Field label="What">
+      <Field label="Keys">
         {(id) => (
           <select id={id} value={scope} onChange={(event) => setScope(event.currentTarget.value as Scope)}>
-            <option value="prefix">keys that begin with…</option>
+            <option value="prefix">keys with a prefix</option>
             <option value="key">one key</option>
             <option value="all">all keys</option>
           </select>
         )}
       </Field>
       {scope !== "all" && (
-        <TextField label={scope === "key" ? "Key" : "Beginning"} value={key} onInput={setKey} required mono />
+        <TextField label={scope === "key" ? "Key" : "Prefix"} value={key} onInput={setKey} required mono />
       )}
     </DialogForm>
   );

@@ -1,89 +1,83 @@
-// Who may do what: users, their roles, and what these permit.
+// Users, their roles, and the permissions of those roles.
 import type { JSX } from "preact";
-import { useCallback, useEffect, useState } from "preact/hooks";
-import { call, silentSince, user } from "./api";
-import { fromBase64, prefixEnd, showKey } from "./bytes";
+import { useState } from "preact/hooks";
+import { call, user } from "./api";
+import { showRange } from "./key_ranges";
 import type { Permission } from "./messages";
-import { readOnly } from "./settings";
-import { useAction, useStore } from "./store";
+import { rangeOfPermission, usePermissions } from "./permissions";
+import { usePolling } from "./store";
 import { Failure, Notice } from "./ui";
 import type { UserChange } from "./user_dialogs";
 import { UserDialog } from "./user_dialogs";
 
+const READ_EVERY_MS = 2_000;
+
 export interface Users {
-  isAsked: boolean;
+  /** Changes whenever users or roles do. */
+  version: string;
+  isEnabled: boolean;
   users: { name: string; roles: string[] }[];
   roles: { name: string; permissions: Permission[] }[];
 }
 
-/** All that the caller may see: somebody without the role root sees itself and its own roles. */
-async function readUsers(): Promise<Users> {
-  const { enabled = false } = await call<{ enabled?: boolean }>("auth/status");
-  const self = user.value?.name;
-  const rolesOf = async (name: string): Promise<string[]> =>
-    (await call<{ roles?: string[] }>("auth/user/get", { name })).roles ?? [];
-  const names = await call<{ users?: string[] }>("auth/user/list").then(
-    (answer) => answer.users ?? [],
-    (error: unknown) => {
-      if (self === undefined) throw error;
-      return [self];
-    },
+/** Returns all users and roles for root. Any other user may read only itself and its own roles. */
+async function readUsers(isRoot: boolean, known: Users | null): Promise<Users> {
+  const { enabled = false, authRevision } = await call<{ enabled?: boolean; authRevision?: string }>("auth/status");
+  const version = `${isRoot} ${enabled} ${authRevision}`;
+  if (known?.version === version) return known;
+  const names = isRoot ? ((await call<{ users?: string[] }>("auth/user/list")).users ?? []) : [user.value?.name ?? ""];
+  const users = await Promise.all(
+    names.map(async (name) => ({ name, roles: (await call<{ roles?: string[] }>("auth/user/get", { name })).roles ?? [] })),
   );
-  const users = await Promise.all(names.map(async (name) => ({ name, roles: await rolesOf(name) })));
-  const roleNames = await call<{ roles?: string[] }>("auth/role/list").then(
-    (answer) => answer.roles ?? [],
-    () => users.flatMap((each) => each.roles),
-  );
+  const roleNames = isRoot ? ((await call<{ roles?: string[] }>("auth/role/list")).roles ?? []) : users.flatMap((each) => each.roles);
   const roles = await Promise.all(
-    roleNames.map(async (role) => {
-      const { perm = [] } = await call<{ perm?: Permission[] }>("auth/role/get", { role }).catch(() => ({ perm: [] }));
-      return { name: role, permissions: perm };
-    }),
+    roleNames.map(async (role) => ({ name: role, permissions: (await call<{ perm?: Permission[] }>("auth/role/get", { role })).perm ?? [] })),
   );
-  return { isAsked: enabled, users, roles };
+  return { version, isEnabled: enabled, users, roles };
 }
 
 export function showPermission(permission: Permission): string {
-  const key = fromBase64(permission.key);
-  const end = fromBase64(permission.range_end);
-  const what = { WRITE: "write", READWRITE: "read and write", READ: "read" }[permission.permType ?? "READ"];
-  if (end === "") return `${what} the key ${showKey(key)}`;
-  if (key <= "\0" && end === "\0") return `${what} all keys`;
-  if (end === "\0") return `${what} all keys from ${showKey(key)} on`;
-  if (end === prefixEnd(key)) return `${what} keys that begin with ${showKey(key)}`;
-  return `${what} keys from ${showKey(key)} up to ${showKey(end)}`;
+  const access = { WRITE: "write", READWRITE: "read and write", READ: "read" }[permission.permType ?? "READ"];
+  return `${access} ${showRange(rangeOfPermission(permission))}`;
 }
 
 export function UsersScreen(): JSX.Element {
   const [now, setNow] = useState<Users | null>(null);
   const [change, setChange] = useState<UserChange | null>(null);
-  const caller = useStore(user);
-  const reading = useAction();
-  const read = useCallback(() => reading.run(async () => setNow(await readUsers())), []);
-  const isSilent = useStore(silentSince) !== 0;
-  useEffect(() => (isSilent ? undefined : read()), [caller, isSilent]);
-  const mayChange = !readOnly.value;
+  const may = usePermissions();
+  const [error, setError] = useState("");
+  const read = async (signal: AbortSignal): Promise<void> => {
+    try {
+      const users = await readUsers(may.isRoot, now);
+      if (signal.aborted) return;
+      setNow(users);
+      setError("");
+    } catch (reason) {
+      if (!signal.aborted) setError(reason instanceof Error ? reason.message : String(reason));
+    }
+  };
+  usePolling(read, READ_EVERY_MS, [may, change === null]);
   const button = (text: string, wanted: UserChange, label = text): JSX.Element | null =>
-    mayChange ? (
+    may.canAdminister ? (
       <button aria-label={label} onClick={() => setChange(wanted)}>
         {text}
       </button>
     ) : null;
   return (
     <>
-      <h1>Users and roles</h1>
-      <Failure text={reading.error} />
+      <h1>{may.isRoot ? "Users and roles" : "Your roles and permissions"}</h1>
+      <Failure text={error} />
       {now && (
         <>
-          {now.isAsked ? (
-            <Notice mood="good" title="Everybody has to sign in">
-              <p>Each call is held against the roles of its user.</p>
-              {button("Let everybody in…", { kind: "disable" })}
+          {now.isEnabled ? (
+            <Notice mood="good" title="Authentication is enabled">
+              <p>{may.isRoot ? "Each request is authorized by the roles of its user." : "Only a user with the role root can change users, passwords and roles."}</p>
+              {button("Disable authentication…", { kind: "disable" })}
             </Notice>
           ) : (
-            <Notice mood="warn" title="Nobody is asked to sign in">
-              <p>Whoever reaches a member may read and write everything.</p>
-              {button("Ask for users…", { kind: "enable" })}
+            <Notice mood="warn" title="Authentication is disabled">
+              <p>Any client that can reach a member may read and write all keys.</p>
+              {button("Enable authentication…", { kind: "enable" })}
             </Notice>
           )}
           <section>
@@ -98,23 +92,14 @@ export function UsersScreen(): JSX.Element {
               <h2>Roles</h2>
               {button("Add a role", { kind: "add-role" })}
             </div>
-            {now.roles.length === 0 && <p class="quiet">There are none. A role says which keys may be read and written.</p>}
+            {now.roles.length === 0 && <p class="quiet">There are no roles. A role grants permissions to read and write keys.</p>}
             {now.roles.map((role) => (
               <RoleCard key={role.name} role={role} button={button} />
             ))}
           </section>
         </>
       )}
-      {change && now && (
-        <UserDialog
-          change={change}
-          now={now}
-          onClose={() => {
-            setChange(null);
-            read();
-          }}
-        />
-      )}
+      {change && now && <UserDialog change={change} now={now} onClose={() => setChange(null)} />}
     </>
   );
 }
@@ -122,7 +107,7 @@ export function UsersScreen(): JSX.Element {
 type ChangeButton = (text: string, wanted: UserChange, label?: string) => JSX.Element | null;
 
 function UserTable({ now, button }: { now: Users; button: ChangeButton }): JSX.Element {
-  if (now.users.length === 0) return <p class="quiet">There are none.</p>;
+  if (now.users.length === 0) return <p class="quiet">There are no users.</p>;
   return (
     <table class="cards">
       <thead>
@@ -146,7 +131,7 @@ function UserTable({ now, button }: { now: Users; button: ChangeButton }): JSX.E
             <td class="buttons end">
               {button("Roles", { kind: "user-roles", name }, `Roles of ${name}`)}
               {button("Password", { kind: "password", name }, `Password of ${name}`)}
-              {button("Delete", { kind: "delete-user", name }, `Delete ${name}`)}
+              {!(now.isEnabled && name === "root") && button("Delete", { kind: "delete-user", name }, `Delete ${name}`)}
             </td>
           </tr>
         ))}
@@ -162,18 +147,18 @@ function RoleCard({ role, button }: { role: Users["roles"][number]; button: Chan
       <div class="bar">
         <h3 class="break">{role.name}</h3>
         <div class="buttons">
-          {!isRoot && button("Permit", { kind: "grant", name: role.name }, `Permit ${role.name} something`)}
+          {!isRoot && button("Grant permission", { kind: "grant", name: role.name }, `Grant a permission to ${role.name}`)}
           {!isRoot && button("Delete", { kind: "delete-role", name: role.name }, `Delete the role ${role.name}`)}
         </div>
       </div>
-      {isRoot && <p>May do everything, members and users included.</p>}
-      {!isRoot && role.permissions.length === 0 && <p class="quiet">Permits nothing yet.</p>}
+      {isRoot && <p>Has all permissions, including those to manage members and users.</p>}
+      {!isRoot && role.permissions.length === 0 && <p class="quiet">Has no permissions.</p>}
       {!isRoot && role.permissions.length > 0 && (
         <ul>
           {role.permissions.map((permission) => (
             <li key={`${permission.key} ${permission.range_end}`}>
               <span class="break">{showPermission(permission)}</span>{" "}
-              {button("Withdraw", { kind: "revoke", name: role.name, permission }, `Withdraw: ${showPermission(permission)}`)}
+              {button("Revoke", { kind: "revoke", name: role.name, permission }, `Revoke: ${showPermission(permission)}`)}
             </li>
           ))}
         </ul>

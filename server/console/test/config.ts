@@ -57,7 +57,7 @@ async function write(page: Page, limit: string): Promise<void> {
 /** Publishes what was written. */
 async function publish(page: Page, reason: string, steps: Record<string, string> = {}): Promise<void> {
   await press(page, "Publish…");
-  if (Object.keys(steps).length > 0) await press(page, "In steps");
+  if (Object.keys(steps).length > 0) await press(page, "In stages");
   for (const [field, text] of Object.entries(steps)) await fill(page, field, text);
   await fill(page, "Reason", reason);
   await press(page, "Publish");
@@ -68,12 +68,12 @@ async function publish(page: Page, reason: string, steps: Record<string, string>
 async function writesOne(page: Page): Promise<void> {
   await press(page, "New configuration");
   await fill(page, "Name of the configuration", NAME);
-  await press(page, "Write it");
+  await press(page, "Open the editor");
   await write(page, "100,");
-  await see(page, "✕ 1 fault");
+  await see(page, "✕ 1 error");
   assert.equal(await page.getByRole("button", { name: "Publish…" }).isDisabled(), true);
   await write(page, "100");
-  await see(page, "No faults");
+  await see(page, "No errors");
   await fill(page, "Text of limits", '{\n  "per_second": 100\n}\n');
   await press(page, "Publish…");
   await fill(page, "Author", `ada ${HTML}`);
@@ -89,7 +89,7 @@ async function writesOne(page: Page): Promise<void> {
   await see(page, /type must be .*int/);
   await fill(page, "Schema of limits", SCHEMA);
   await press(page, "Set the schema…");
-  await press(page, "Set it");
+  await press(page, "Set schema");
   await page.getByRole("dialog").waitFor({ state: "detached" });
   assert.deepEqual(JSON.parse(await ctl("config", "schema", NAME)), JSON.parse(SCHEMA));
 }
@@ -102,12 +102,12 @@ async function mendsAFault(page: Page): Promise<void> {
   await fault.focus();
   await page.keyboard.press("Enter");
   await page.keyboard.type('  "per_second": 300');
-  await see(page, "No faults");
+  await see(page, "No errors");
   // Somebody is faster.
   await publishByHand(200, "by hand");
-  await see(page, "Somebody has changed it while you were writing");
-  await see(page, "There is version 2.");
-  await press(page, "Go on with mine");
+  await see(page, "The configuration was changed after you started editing");
+  await see(page, "Version 2 is now in force.");
+  await press(page, "Keep my edit");
   await press(page, "Publish…");
   await page.getByRole("dialog").locator(".removed", { hasText: "200" }).waitFor();
   await page.getByRole("dialog").locator(".added", { hasText: "300" }).waitFor();
@@ -123,9 +123,9 @@ async function rollsOut(page: Page): Promise<void> {
   ["host-1", "host-2", "host-3"].forEach(startReader);
   await see(page, "3 instances read it: 3 with version 3");
   await write(page, "400");
-  await publish(page, "Christmas", { "Steps, %": "20, 60", "Quiet time, s": "3" });
+  await publish(page, "Christmas", { "Stages, %": "20, 60", "Bake time, s": "3" });
   await see(page, "Version 4 is being rolled out");
-  await see(page, "It stands still: nobody conducts");
+  await see(page, "no rollout controller is running");
   const conductor = start("conclavectl", "config", "conduct");
   await page.locator("li[aria-current=step]", { hasText: "20 %" }).waitFor();
   await see(page, "1 of 3 instances run it");
@@ -136,8 +136,8 @@ async function rollsOut(page: Page): Promise<void> {
 
   // The schema allows it; the service does not.
   await write(page, "0");
-  await publish(page, "closed", { "Steps, %": "20", "Quiet time, s": "2" });
-  await see(page, "Version 5 was given up");
+  await publish(page, "closed", { "Stages, %": "20", "Bake time, s": "2" });
+  await see(page, "Version 5 was abandoned");
   await see(page, /rejected: .*per_second must be at least 1/);
   assert.match((await versions())[0]!.abandoned, /per_second must be at least 1/);
   await see(page, "Version 4 is in force");
@@ -145,10 +145,10 @@ async function rollsOut(page: Page): Promise<void> {
   conductor.kill();
   await write(page, "450");
   await publish(page, "later", { "Only labels": "region=eu" });
-  await press(page, "Give it up…");
-  await press(page, "Give it up");
-  await see(page, "Version 6 was given up");
-  assert.match((await versions())[0]!.abandoned, /^rolled back by .*: given up in the console$/);
+  await press(page, "Abandon rollout…");
+  await press(page, "Abandon rollout");
+  await see(page, "Version 6 was abandoned");
+  assert.match((await versions())[0]!.abandoned, /^rolled back by .*: abandoned in the console$/);
 }
 
 /** In two clicks. */
@@ -164,7 +164,7 @@ async function rollsBack(page: Page): Promise<void> {
   assert.equal(await ctl("config", "diff", NAME, "4", "8"), "");
   // What was put by hand is kept in the log.
   await ctl("put", `config/${NAME}`, '{"per_second": 5}');
-  await see(page, /It was put by hand at revision/);
+  await see(page, /It was written as a key, without a publish, at revision/);
   await write(page, "6");
   await publish(page, "orderly");
   await see(page, "Version 10 is in force");
@@ -190,7 +190,7 @@ async function addsALayer(page: Page): Promise<void> {
 async function makesAnEmergencyChange(page: Page): Promise<void> {
   await page.getByRole("link", { name: NAME }).click();
   await write(page, "70");
-  await publish(page, "slowly", { "Steps, %": "50" });
+  await publish(page, "slowly", { "Stages, %": "50" });
   await see(page, "Version 12 is being rolled out");
   await write(page, "1");
   await press(page, "Publish…");
@@ -215,7 +215,7 @@ async function writesOtherFormats(page: Page): Promise<void> {
     await page.evaluate((hash) => (location.hash = hash), `#/config?name=${name}`);
     await fill(page, `Text of ${name}`, text);
     if (format) await page.getByLabel("Format").selectOption(format);
-    await see(page, "No faults");
+    await see(page, "No errors");
     await publish(page, "first");
     await see(page, "Version 1 is in force");
     assert.equal(await page.getByLabel("Format").inputValue(), format || name.split(".")[1]);
@@ -255,7 +255,7 @@ async function meetsAnotherRelease(page: Page): Promise<void> {
   await page.reload();
   await page.route("**/v3/config/check", (route) => route.fulfill({ status: 404, body: "404 page not found\n" }));
   await write(page, "70");
-  await see(page, /^Not checked: This member is of another release than this page/);
+  await see(page, /^Not checked: The member does not know this call/);
   await page.unrouteAll();
 }
 

@@ -63,9 +63,8 @@ async function editsAKey(browser: Browser): Promise<void> {
   await press(page, "Edit");
   await fill(page, "Value", '{"port": 9001}');
   await put("config/web", '{"port": 9002}');
-  await press(page, "Save");
-  await see(page, "Somebody was faster");
-  await press(page, "Go on with mine");
+  await see(page, "The key was changed after you started editing");
+  await press(page, "Keep my edit");
   await press(page, "Save");
   await see(page, '"port": 9001');
   await press(page, "History");
@@ -73,7 +72,7 @@ async function editsAKey(browser: Browser): Promise<void> {
   await page.locator(".added", { hasText: "9001" }).waitFor();
   await press(page, "Delete");
   await press(page, "Delete it");
-  await see(page, "There is no such key now");
+  await see(page, "This key does not exist");
   await page.context().close();
 }
 
@@ -88,7 +87,7 @@ async function findsKeys(browser: Browser): Promise<void> {
   for (const key of ["ArrowRight", "Enter"]) await page.keyboard.press(key);
   await see(page, "<script>alert(2)</script>");
   assert.equal(await page.locator("main img, main script").count(), 0, "a key or value has become part of the page");
-  await page.getByLabel("Keys that begin with").fill("jobs/7/009");
+  await page.getByLabel("Prefix", { exact: true }).fill("jobs/7/009");
   await page.getByRole("treeitem", { name: "0099" }).waitFor();
   assert.equal(await page.getByRole("treeitem").count(), 10);
   await press(page, "Live changes");
@@ -139,21 +138,27 @@ async function asksForUsers(browser: Browser): Promise<void> {
   await press(page, "Add a role");
   await fill(page, "Name", "reader");
   await press(page, "Add");
-  await press(page, "Permit reader something");
-  await fill(page, "Beginning", "config/");
-  await press(page, "Permit it");
-  await see(page, "read keys that begin with config/");
+  await press(page, "Grant a permission to reader");
+  await fill(page, "Prefix", "config/");
+  await press(page, "Grant");
+  await see(page, "read the prefix config/");
   await press(page, "Add a user");
   await fill(page, "Name", "ada");
   await fill(page, "Password", "secret");
+  await fill(page, "Repeat the password", "secret");
   await press(page, "Add");
   await press(page, "Roles of ada");
   await page.getByRole("checkbox", { name: "reader" }).check();
   await press(page, "Save");
   await page.getByRole("row", { name: /ada reader/ }).waitFor();
-  await press(page, "Ask for users…");
+  await press(page, "Enable authentication…");
   await fill(page, "Password", "secret");
-  await press(page, "Ask from now on");
+  await fill(page, "Repeat the password", "secert");
+  await press(page, "Enable authentication");
+  await see(page, "The passwords do not match");
+  assert.deepEqual((await post<{ users: string[] }>("auth/user/list", {})).users, ["ada"]);
+  await fill(page, "Repeat the password", "secret");
+  await press(page, "Enable authentication");
   await see(page, "This cluster asks who you are");
   await fill(page, "Name", "ada");
   await fill(page, "Password", "wrong");
@@ -162,8 +167,7 @@ async function asksForUsers(browser: Browser): Promise<void> {
   await fill(page, "Password", "secret");
   await press(page, "Sign in");
   await page.getByRole("link", { name: "Keys" }).click();
-  await see(page, "You have no permission for this");
-  await page.getByLabel("Keys that begin with").fill("config/");
+  await page.getByRole("treeitem", { name: "config/" }).click();
   await page.getByRole("treeitem", { name: "mail" }).click();
   await see(page, /smtp\.example:/);
   await press(page, "Sign out");
@@ -171,9 +175,9 @@ async function asksForUsers(browser: Browser): Promise<void> {
   await fill(page, "Password", "secret");
   await press(page, "Sign in");
   await page.getByRole("link", { name: "Users" }).click();
-  await press(page, "Let everybody in…");
-  await press(page, "Stop asking for users");
-  await see(page, "Nobody is asked to sign in");
+  await press(page, "Disable authentication…");
+  await press(page, "Disable authentication");
+  await see(page, "Authentication is disabled");
   assert.equal(new URL(page.url()).search, "");
   await page.context().close();
 }

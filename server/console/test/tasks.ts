@@ -3,3 +3,6 @@
 export { advisesOnALostQuorum, downloadsASnapshot, warnsOnACutOffMember } from "./cluster";
 export { rejectsOtherSites, staysCurrentBehindNginx, worksOverHttp2 } from "./connections";
 export { findsElectionsInALargeStore, limitsLeasesToPermissions, listsAndRevokesLeases, tellsQueuesApart } from "./elections";
+export { keepsDrafts, keepsDraftsForTheirUser } from "./drafts";
+export { managesFolders, restoresDeletedKeys, searchesKeys } from "./keys";
+export { limitsAUser } from "./limited_user";
