@@ -32,6 +32,7 @@ set(driver --driver $<TARGET_FILE:conclave-client-driver>)
 
 conclave_script_test(cluster_test LABELS unit COMMAND cluster/cluster_test.py)
 conclave_script_test(preload_test LABELS unit COMMAND cluster/preload_test.py $<TARGET_FILE:conclave_faults>)
+conclave_script_test(power_loss_test LABELS unit COMMAND cluster/power_loss_test.py $<TARGET_FILE:conclave_faults>)
 foreach(topic IN ITEMS normalise duplicate_keys random_replies)
   conclave_script_test(${topic}_test LABELS unit COMMAND differential/${topic}_test.py)
 endforeach()
@@ -90,6 +91,7 @@ conclave_script_test(bench_smoke LABELS e2e ci load
 conclave_script_test(chaos LABELS e2e ci load COMMAND chaos/whole_test.py --programs $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_service LABELS e2e ci COMMAND chaos/service_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_server_flags LABELS e2e ci COMMAND chaos/server_flags_test.py $<TARGET_FILE_DIR:conclave>)
+conclave_script_test(chaos_power_loss LABELS e2e ci load COMMAND chaos/power_loss_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_clients LABELS e2e ci load
   COMMAND chaos/clients/run_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)
 conclave_script_test(chaos_verdicts LABELS e2e ci load

@@ -1,6 +1,7 @@
 """Changes that an operator makes while clients work: a member is replaced by an empty one, or goes on as another version."""
 
 import contextlib
+import itertools
 import shutil
 import time
 from typing import Any, Sequence
@@ -11,6 +12,7 @@ from chaos.store import NoAnswer, ask, ask_any, encoded
 
 CHANGED_WITHIN_S = 15.0
 CHANGE_TAKES_MAX_S = 5.0
+COLD_START_S = 5.0  # to start, and for two elections with the default timeout of 1 to 2 s
 
 
 def _listed(others: Sequence[Member]) -> list[dict[str, Any]]:
@@ -54,6 +56,19 @@ def _wait_until_it_takes_part(member: Member) -> None:
                 return
         time.sleep(0.1)
     raise TimeoutError(f"{member.name} has found no leader within {CHANGED_WITHIN_S:g} s of its start without data")
+
+
+def wait_for_election(members: Sequence[Member]) -> None:
+    """Blocks until a member knows a leader, for at most COLD_START_S. Members that start together wait for a whole election
+    timeout, so a correct cluster can need more than the default recovery time."""
+    deadline = time.monotonic() + COLD_START_S
+    for member in itertools.cycle(members):
+        with contextlib.suppress(NoAnswer):
+            if ask(member.client_address, "maintenance/status", 0.5).get("leader", "0") != "0":
+                return
+        if time.monotonic() > deadline:
+            return
+        time.sleep(0.05)
 
 
 def replace(member: Member, others: Sequence[Member]) -> None:

@@ -50,20 +50,22 @@ class Kind:
     begin: Action
     end: Action | None = None
     needs: str = ""
-    hits: str = "one"  # or "side": up to half of the members; "pair": two, in order; "program": of the user's
+    hits: str = "one"  # or "side": up to half of the members; "any": up to all; "pair": two, in order; "program": of the user's
     amounts: tuple[float, ...] = (0.0,)
     may_be_one_way: bool = False
     members_min: int = 1
     alone: bool = False  # no other fault at the same time, for the cluster may refuse it then
     needs_version: bool = False  # to exchange the server for
     ends_member: bool = False  # a process that it hits may end itself
+    settle: Action | None = None  # runs after the heal, before the recovery time starts to count
     fills_disk: bool = False  # alarms are to be lifted afterwards
 
     def draw(self, dice: Dice, members: Sequence[str], programs: Sequence[str]) -> tuple[str, ...]:
         """Whom it hits: half of the time by their part in the cluster, else by name."""
         if self.hits == "program":
             return tuple(dice.some(programs, 1))
-        count = {"one": 1, "pair": 2}.get(self.hits) or 1 + int(dice.between(0, len(members) // 2))
+        most = len(members) if self.hits == "any" else len(members) // 2
+        count = {"one": 1, "pair": 2}.get(self.hits) or 1 + int(dice.between(0, most))
         if dice.chance(0.5):
             return (LEADER, *FOLLOWERS[: count - 1])
         return tuple(dice.some(members, count))
@@ -188,6 +190,9 @@ KINDS = {kind.name: kind for kind in (
          _each("full_disk"), needs="full_disk", ends_member=True, fills_disk=True),
     Kind("fail-disk", "a member's disk fails, and the member ends itself", lambda hit: f"disk of {hit.names} fails",
          _each("fail_disk"), needs="fail_disk", ends_member=True),
+    Kind("power-loss", "one, several or all members are killed and lose what they have not synced", lambda hit: f"{hit.names} lost power",
+         lambda hit: _switch(hit, "power_loss", *hit.targets), needs="power_loss", hits="any", ends_member=True,
+         settle=lambda hit: changes.wait_for_election([*hit.others, *hit.targets])),
     Kind("clock", "a member's wall clock is wrong", lambda hit: f"clock of {hit.names} {hit.amount:+g} s off",
          _set_clock, needs="set_clock", amounts=(-3600, -1, 1, 3600)),
     Kind("replace", "a member is removed, loses its data and is added again", lambda hit: f"{hit.names} replaced by an empty member",

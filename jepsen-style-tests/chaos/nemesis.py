@@ -196,6 +196,9 @@ class Nemesis:
                 happening.kind.end(happening.hit)
         if self._faults is not None:
             self._faults.heal()
+        for settle, hit in {one.kind.settle: one.hit for one in self._in_force.values()}.items():  # once for each kind
+            if settle is not None:
+                settle(hit)
         for number in list(self._in_force):
             self._close(number)
         self._over = set()

@@ -119,6 +119,8 @@ class NemesisTest(unittest.TestCase):
         self.assertEqual(bench.calls[-2:], ["1 heal", "1 healed False"])
 
     def test_every_kind_can_be_played(self):
+        wait_for_election = self.enterContext(unittest.mock.patch("chaos.changes.wait_for_election"))
+        self.addCleanup(wait_for_election.assert_called)
         kinds = KINDS.keys() - {"replace", "upgrade", "compact"}  # they need a cluster
         schedule = draw(2, 600, [f"m{number}" for number in range(5)], sorted(kinds), 1, ["worker-1"])
         bench = Bench(*schedule.faults, size=5)

@@ -14,6 +14,7 @@ LEAD_IN_S = 1.0  # load without faults, at first
 ROUNDS_S = (1.0, 2.0, 4.0, 8.0)  # how long faults last together
 SHORTEST_S = 0.5
 FAULTS_AT_ONCE = (1, 1, 1, 2, 2, 3)
+OUTAGE, OUTAGE_FROM_S = "power-loss", 30.0  # a schedule of this length has a power loss of all members
 
 
 @dataclasses.dataclass(frozen=True)
@@ -117,11 +118,25 @@ class _Deck:
         return None
 
 
+def _with_outage(faults: list[Fault], members: Sequence[str]) -> list[Fault]:
+    """Returns the faults with a power loss of all members, which is the only fault that is sure to expose a missing sync.
+    Widens the first power loss, or adds one for the duration of another fault."""
+    losses = [fault for fault in faults if fault.kind == OUTAGE]
+    if any(len(loss.members) == len(members) for loss in losses):
+        return faults
+    if losses:
+        return [dataclasses.replace(fault, members=tuple(members)) if fault is losses[0] else fault for fault in faults]
+    hosts = [fault for fault in faults if not KINDS[fault.kind].alone and KINDS[fault.kind].hits != "program"]
+    host = min(reversed(hosts), key=lambda fault: fault.for_s, default=None)
+    return faults if host is None else [*faults, Fault(OUTAGE, host.at_s, host.for_s, tuple(members))]
+
+
 def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str], rest_s: float,
          programs: Sequence[str] = (), rounds: Sequence[Sequence[Fault]] = ()) -> Schedule:
     """Rounds of one to three faults of these kinds, which must be possible. Each round ends with everything healed, and `rest_s` without faults follow it, in which
     service is to return. The given `rounds` come first, and later one of them after every two drawn rounds."""
     dice = Dice(seed)
+    kinds = list(kinds)
     deck = _Deck(dice, [KINDS[kind] for kind in kinds])
     faults: list[Fault] = []
     begin = LEAD_IN_S
@@ -144,6 +159,8 @@ def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str]
             if kind.alone:
                 break
         begin = end + rest_s + dice.between(0, 1)
+    if OUTAGE in kinds and seconds >= OUTAGE_FROM_S:
+        faults = _with_outage(faults, members)
     return Schedule(seconds, tuple(sorted(faults, key=lambda fault: fault.at_s)))
 
 

@@ -63,6 +63,14 @@ class DrawTest(unittest.TestCase):
             for fault in draw(3, 600, members, ["partition"], REST_S).faults:
                 self.assertLessEqual(len(fault.members), len(members) // 2)
 
+    def test_a_minute_has_a_power_loss_of_all_members(self):
+        sizes = set()
+        for seed in range(200):
+            losses = {len(fault.members) for fault in draw(seed, 60, MEMBERS, OF_MEMBERS, REST_S).faults if fault.kind == "power-loss"}
+            self.assertIn(len(MEMBERS), losses, seed)
+            sizes |= {len(fault.members) for fault in draw(seed, 60, MEMBERS, ["power-loss"], REST_S).faults}
+        self.assertEqual(sizes, {1, 2, 3})
+
     def test_a_single_member(self):
         kinds = [name for name in OF_MEMBERS if KINDS[name].members_min == 1]
         self.assertEqual({fault.kind for fault in draw(1, 600, ["m0"], kinds, REST_S).faults}, set(kinds))

@@ -45,6 +45,10 @@ class Command:
     fields: tuple[Field, ...]
 
 
+def _power_loss(faults: Faults, members: list[Member]) -> None:
+    faults.power_loss(*members)
+
+
 def _stop(_: Faults, member: Member) -> None:
     if not member.is_running():
         raise FaultRefused(f"{member.name} does not run")
@@ -52,6 +56,7 @@ def _stop(_: Faults, member: Member) -> None:
 
 
 MEMBER = Field("member", str, "MEMBER")
+MEMBER_OR_ALL = Field("member", str, "MEMBER|all")
 ALL_OTHERS = Field("to", str, "MEMBER")
 ONE_WAY = Field("one_way", bool, "--one-way", bool, False)
 MS = Field("ms", int, "TIME", parse_ms)
@@ -69,6 +74,7 @@ COMMANDS = {
     "pause": _about_member("the member stands still (SIGSTOP); its connections stay open", Faults.pause),
     "resume": _about_member("it goes on", Faults.resume),
     "kill": _about_member("kill -9", Faults.kill),
+    "power_loss": Command("kill -9, and everything that the member has not synced is lost", _power_loss, (MEMBER_OR_ALL,)),
     "stop": _about_member("asks it to end (SIGTERM), and waits for that", _stop),
     "start": _about_member("starts it again on its data", Faults.start),
     "cut": _about_link("connections between two members go silent, new ones get no answer", Faults.cut),
@@ -152,6 +158,8 @@ class Control:
         # A bool is an int to Python, and to nobody else.
         if type(value) is not field.kind or (isinstance(value, int) and value < 0):
             raise BadRequest(f"{field.name} cannot be {json.dumps(value)}")
+        if field is MEMBER_OR_ALL:
+            return self._cluster.members if value == "all" else [self._member(str(value))]
         return self._member(str(value)) if field.kind is str else value
 
     def _member(self, name: str) -> Member:

@@ -10,6 +10,7 @@ from cluster import interceptor
 from cluster.binary import Binary
 from cluster.links import CLIENTS, RELAY, ClientProgram, Links
 from cluster.member import Member
+from cluster.power_loss import roll_back
 from cluster.preload import LIBRARY, Preload
 from cluster.programs import find_beside
 from cluster.waiting import HANG_LIMIT_S, wait_until
@@ -64,6 +65,10 @@ class Faults:
         """The reason why this cluster cannot have the fault, named as its method is; None if it can."""
         if fault in LINK_FAULTS + DISK_FAULTS + CLOCK_FAULTS and not self._with_links:
             return "the cluster was started without links"
+        if fault == "power_loss" and not self._with_links:
+            return "the cluster was started without links"
+        if fault == "power_loss" and self._binary.kind == "etcd":
+            return "etcd is written in Go, so its writes bypass the library that tracks unsynced data"
         if self._binary.kind != "etcd" or fault not in DISK_FAULTS + CLOCK_FAULTS:
             return None
         # Neither C library nor kernel is asked for the time.
@@ -78,6 +83,18 @@ class Faults:
     def kill(self, member: Member) -> None:
         """kill -9; nothing if it does not run."""
         member.kill()
+
+    def power_loss(self, *members: Member) -> None:
+        """Kills the members together and discards everything that they have not synced, even if they were down already.
+        Raises OSError if that data could not be tracked or rolled back."""
+        self._must_have("power_loss")
+        for member in members:
+            member.send_kill()
+        for member in members:
+            member.kill()
+            preload = self._preloads[member.name]
+            preload.check_journal()
+            roll_back(member.data_dir, preload.journal)
 
     def start(self, member: Member) -> None:
         """Starts one that does not run; Member.wait_healthy says when it serves."""

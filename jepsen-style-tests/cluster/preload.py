@@ -11,6 +11,7 @@ LIBRARY = "libconclave_faults.so"
 _SETTINGS = struct.Struct("=qIIqqqd")
 _HEADER = struct.Struct("=Qq")
 _NUMBER = struct.Struct("=Q")
+_JOURNAL_ERROR_AT = _HEADER.size + 2 * _SETTINGS.size
 
 
 @dataclasses.dataclass
@@ -50,13 +51,21 @@ class Preload:
         self._settings = Settings()
         self._changes = 0
         self._file = os.open(control_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        os.ftruncate(self._file, _HEADER.size + 2 * _SETTINGS.size)
+        os.ftruncate(self._file, _JOURNAL_ERROR_AT + _NUMBER.size)
+        self.journal = os.path.abspath(f"{control_file}.journal")  # for power_loss.py
         self.environment = {"PRELOADED_FAULTS": control_file, "PRELOADED_FAULTS_DIRECTORY": os.path.realpath(data_dir)}
         if library is not None:
             self.environment["LD_PRELOAD"] = f"{library} {os.environ.get('LD_PRELOAD', '')}".strip()
+            self.environment["PRELOADED_FAULTS_JOURNAL"] = self.journal
 
     def close(self) -> None:
         os.close(self._file)
+
+    def check_journal(self) -> None:
+        """Raises OSError if the library could not record a change in the undo journal."""
+        error, = _NUMBER.unpack(os.pread(self._file, _NUMBER.size, _JOURNAL_ERROR_AT))
+        if error != 0:
+            raise OSError(f"cannot simulate a power loss: writing the undo journal {self.journal} failed: {os.strerror(error)}")
 
     def _publish(self) -> None:
         self._changes += 1

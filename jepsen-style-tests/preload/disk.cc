@@ -3,6 +3,8 @@
 //
 // A full disk takes what fits into the blocks that a file has already, and as much as files were
 // removed or cut since, as a real one does.
+//
+// The hooks also feed the undo journal for power loss (journal.h).
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -13,11 +15,10 @@
 #include <algorithm>
 #include <cerrno>
 #include <climits>
-#include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <ctime>
 
+#include "jepsen-style-tests/preload/journal.h"
 #include "jepsen-style-tests/preload/next.h"
 #include "jepsen-style-tests/preload/settings.h"
 
@@ -29,22 +30,6 @@ constexpr int64_t kBlockBytes = 512;  // of st_blocks
 constexpr int64_t kPageBytes = 4096;
 // How often a slow sync looks whether the disk has recovered.
 constexpr int64_t kLookEveryNs = 5'000'000;
-
-bool IsBelowFaultyDirectory(const char* path) {
-  const size_t length = std::strlen(FaultyDirectory());
-  return length != 0 && std::strncmp(path, FaultyDirectory(), length) == 0 &&
-         (path[length] == '/' || path[length] == '\0');
-}
-
-bool IsOnFaultyDisk(int fd) {
-  char link[32];
-  std::snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-  char path[PATH_MAX];
-  const ssize_t length = ::readlink(link, path, sizeof(path) - 1);
-  if (length < 0) return false;
-  path[length] = '\0';
-  return IsBelowFaultyDirectory(path);
-}
 
 bool IsPathOnFaultyDisk(const char* path) {
   char real[PATH_MAX];
@@ -93,7 +78,11 @@ bool IsDiskFaulty(const Settings& settings) {
 }
 
 template <typename Call>
-ssize_t Write(int fd, off_t offset, size_t size, Call call) {
+ssize_t Write(int fd, off_t offset, size_t size, Call next) {
+  const auto call = [&] {
+    const JournalLock lock = BeforeWrite(fd, offset, size);
+    return next();
+  };
   const Settings settings = CurrentSettings();
   if (!IsDiskFaulty(settings)) return call();
   const int error = errno;
@@ -128,11 +117,20 @@ int Sync(int fd, Call call) {
   return -1;
 }
 
+// As Sync, for the calls that make a file durable. sync_file_range does not.
+template <typename Call>
+int DurableSync(int fd, Call call) {
+  const int result = Sync(fd, call);
+  if (result == 0) AfterSync(fd);
+  return result;
+}
+
 template <typename Call>
 int Truncate(int fd, off_t size, Call call) {
   struct stat before {};
   const bool counts = CurrentSettings().disk_is_full != 0 && ::fstat(fd, &before) == 0 &&
                       before.st_nlink != 0 && IsOnFaultyDisk(fd);
+  const JournalLock lock = BeforeTruncate(fd, size);
   const int result = call();
   if (counts && result == 0) GiveRoom(std::min(before.st_size, AllocatedBytes(before)) - size);
   return result;
@@ -165,11 +163,11 @@ ssize_t writev(int fd, const iovec* parts, int count) {
 }
 
 int fsync(int fd) {
-  return Sync(fd, [&] { return NEXT(fsync)(fd); });
+  return DurableSync(fd, [&] { return NEXT(fsync)(fd); });
 }
 
 int fdatasync(int fd) {
-  return Sync(fd, [&] { return NEXT(fdatasync)(fd); });
+  return DurableSync(fd, [&] { return NEXT(fdatasync)(fd); });
 }
 
 int sync_file_range(int fd, off64_t offset, off64_t size, unsigned flags) {
@@ -188,6 +186,7 @@ int unlink(const char* path) {
   struct stat before {};
   const bool counts = CurrentSettings().disk_is_full != 0 && ::lstat(path, &before) == 0 &&
                       before.st_nlink == 1 && IsPathOnFaultyDisk(path);
+  const JournalLock lock = BeforeRemove(AT_FDCWD, path);
   const int result = NEXT(unlink)(path);
   if (counts && result == 0) GiveRoom(AllocatedBytes(before));
   return result;

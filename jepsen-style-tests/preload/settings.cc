@@ -4,7 +4,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <climits>
+#include <cstdio>
 #include <cstdlib>
+#include <cstring>
 
 namespace conclave::preload {
 
@@ -43,5 +46,21 @@ Settings CurrentSettings() {
 ControlFile* Control() { return control; }
 
 const char* FaultyDirectory() { return directory; }
+
+bool IsBelowFaultyDirectory(const char* path) {
+  const size_t length = std::strlen(FaultyDirectory());
+  return length != 0 && std::strncmp(path, FaultyDirectory(), length) == 0 &&
+         (path[length] == '/' || path[length] == '\0');
+}
+
+bool IsOnFaultyDisk(int fd) {
+  char link[32];
+  std::snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+  char path[PATH_MAX];
+  const ssize_t length = ::readlink(link, path, sizeof(path) - 1);
+  if (length < 0) return false;
+  path[length] = '\0';
+  return IsBelowFaultyDirectory(path);
+}
 
 }  // namespace conclave::preload

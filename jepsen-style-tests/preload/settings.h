@@ -26,9 +26,10 @@ struct ControlFile {
   std::atomic<uint64_t> changes;
   std::atomic<int64_t> free_bytes;  // of a disk that is full: what was removed since
   Settings settings[2];
+  std::atomic<int64_t> journal_error;  // the errno of a failed update of the undo journal, or 0
 };
 
-static_assert(sizeof(Settings) == 48 && sizeof(ControlFile) == 16 + 2 * 48);
+static_assert(sizeof(Settings) == 48 && sizeof(ControlFile) == 24 + 2 * 48);
 
 // All zero as long as there is no file.
 Settings CurrentSettings();
@@ -36,5 +37,9 @@ Settings CurrentSettings();
 ControlFile* Control();
 // Without a slash at the end; "" if there is none.
 const char* FaultyDirectory();
+// Returns true if the canonical path is that directory or is below it.
+bool IsBelowFaultyDirectory(const char* path);
+// Returns the same for an open file or directory.
+bool IsOnFaultyDisk(int fd);
 
 }  // namespace conclave::preload
