@@ -1,7 +1,7 @@
 // Watches of keys, all over one connection, because a browser opens at most six to a member. That is a WebSocket, or an HTTP stream
 // behind a proxy without WebSockets. If neither works, watchers are told to read again whenever the revision changes.
 // An interrupted watch resumes after the last revision that it reported. Nothing is watched while the page is hidden.
-import { user } from "./api";
+import { inWords, user } from "./api";
 import type { Bytes } from "./bytes";
 import { toBase64 } from "./bytes";
 import { cluster } from "./cluster";
@@ -198,7 +198,8 @@ class Watching {
   private onCanceled(watch: Watch, result: WatchResponse): void {
     this.watches.delete(watch.id);
     if (result.compact_revision === undefined) {
-      return watch.watcher.onEnd(result.cancel_reason ?? "The member has ended the watch.");
+      const reason = result.cancel_reason?.replace(/^rpc error: .*? desc = /, "") ?? "the member has cancelled the watch";
+      return watch.watcher.onEnd(inWords(reason));
     }
     this.goOnFromNow(watch);
   }

@@ -106,3 +106,39 @@ export async function worksOverHttp2(browser: Browser): Promise<void> {
   });
   assert.equal(grpcStatus, "7");
 }
+
+export async function streamsAsAUserBehindNginx(browser: Browser): Promise<void> {
+  await newCluster({ size: 1, links: false, flags: ["--bcrypt-cost=4"] });
+  await post("auth/user/add", { name: "root", password: "secret" });
+  await post("auth/user/grant", { user: "root", role: "root" });
+  await post("auth/enable", {});
+  const { token } = await post<{ token: string }>("auth/authenticate", { name: "root", password: "secret" });
+  const page = await openPage(browser, 0, "");
+  await page.addInitScript((saved) => Object.assign(sessionStorage, saved), { "conclave-user": "root", "conclave-token": token });
+  await page.goto(`${await startNginx()}/conclave/${MOTD}`);
+  await see(page, "stays current by HTTP streaming");
+  await post("kv/put", { key: base64("motd"), value: base64("first-value") }, token);
+  await see(page, "first-value");
+  await page.getByRole("link", { name: "Cluster" }).click();
+  await press(page, "Download a snapshot");
+  await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
+}
+
+/** A proxy or firewall stops forwarding a WebSocket without closing it. */
+export async function replacesADeadWebSocket(browser: Browser): Promise<void> {
+  await newCluster({ size: 1, links: false });
+  const page = await openPage(browser, 0, "");
+  let opened = 0;
+  let deadUpTo = 0;
+  await page.routeWebSocket("**/v3/watch", (socket) => {
+    const number = ++opened;
+    socket.connectToServer().onMessage((message) => number > deadUpTo && socket.send(message));
+  });
+  await page.goto(`${settings.members[0]}/${MOTD}`);
+  await page.reload();
+  await followsChanges(page);
+  assert.notEqual(opened, 0);
+  deadUpTo = opened;
+  await put("motd", "fourth-value");
+  await see(page, "fourth-value");
+}

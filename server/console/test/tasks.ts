@@ -1,8 +1,8 @@
 // The tasks that each get a new cluster of three members with links. Register one with a line like
 // `export { listsLeases } from "./leases";`. A task is an async function that takes the Browser.
 export { advisesOnALostQuorum, downloadsASnapshot, warnsOnACutOffMember } from "./cluster";
-export { rejectsOtherSites, staysCurrentBehindNginx, worksOverHttp2 } from "./connections";
 export { findsElectionsInALargeStore, limitsLeasesToPermissions, listsAndRevokesLeases, tellsQueuesApart } from "./elections";
 export { keepsDrafts, keepsDraftsForTheirUser } from "./drafts";
 export { managesFolders, restoresDeletedKeys, searchesKeys } from "./keys";
 export { limitsAUser } from "./limited_user";
+export { rejectsOtherSites, replacesADeadWebSocket, staysCurrentBehindNginx, streamsAsAUserBehindNginx, worksOverHttp2 } from "./connections";
