@@ -75,7 +75,7 @@ export async function call<R>(method: string, request: object = {}, signal?: Abo
     if (isStale(error) && user.value === caller) signOut("Permissions have changed. Sign in again.");
     if (error.code === 16 && user.value === caller) signOut("Your session has ended. Sign in again.");
     // A better reason may be there already.
-    if (signInWanted.value === "" && /user name is empty/i.test(error.message)) signInWanted.set("This cluster asks who you are.");
+    if (signInWanted.value === "" && /user name is empty/i.test(error.message)) signInWanted.set("Authentication is enabled. Sign in to continue.");
     throw error;
   }
 }

@@ -159,7 +159,7 @@ async function asksForUsers(browser: Browser): Promise<void> {
   assert.deepEqual((await post<{ users: string[] }>("auth/user/list", {})).users, ["ada"]);
   await fill(page, "Repeat the password", "secret");
   await press(page, "Enable authentication");
-  await see(page, "This cluster asks who you are");
+  await see(page, "Sign in to continue");
   await fill(page, "Name", "ada");
   await fill(page, "Password", "wrong");
   await press(page, "Sign in");
