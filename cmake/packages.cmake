@@ -54,7 +54,7 @@ if(TARGET conclave-chaos-clients AND CONCLAVE_PYTHON)
   list(APPEND CPACK_COMPONENTS_ALL testing)
   set(CPACK_DEBIAN_TESTING_PACKAGE_NAME conclave-testing)
   set(CPACK_DEBIAN_TESTING_PACKAGE_SECTION devel)
-  set(CPACK_DEBIAN_TESTING_PACKAGE_DEPENDS "python3, python3-yaml, util-linux")
+  set(CPACK_DEBIAN_TESTING_PACKAGE_DEPENDS "openssl, python3, python3-yaml, util-linux")
   set(CPACK_DEBIAN_TESTING_PACKAGE_RECOMMENDS "conclave-server | etcd-server")
   set(CPACK_COMPONENT_TESTING_DESCRIPTION
 "Raft consensus and coordination service, fault injection

@@ -85,6 +85,7 @@ conclave_script_test(differential_random_users LABELS e2e ci COMMAND differentia
 conclave_script_test(cluster_faults LABELS e2e ci
   COMMAND cluster/faults_test.py $<TARGET_FILE:conclave> $<TARGET_FILE_DIR:conclave>/conclave-cluster)
 conclave_script_test(chaos_link_faults LABELS e2e ci COMMAND chaos/link_faults_test.py $<TARGET_FILE:conclave>)
+conclave_script_test(chaos_security LABELS e2e ci load COMMAND chaos/security_test.py $<TARGET_FILE_DIR:conclave>)
 # On Linux 5.10, so to speak: no newer system call.
 conclave_script_test(bench_smoke LABELS e2e ci load
   COMMAND cluster/old_kernel.py ${CONCLAVE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke.py ${server} ${bench})

@@ -10,7 +10,7 @@ from typing import Any, NoReturn, Sequence
 
 from cluster import MemberFailed
 
-from chaos import output, trial_command
+from chaos import output, security, trial_command
 from chaos.catalogue import GALLERY, gallery, scenarios, title_of
 from chaos.load import ClientsFailed, workloads_of
 from chaos.display import Display, plain, summary
@@ -69,6 +69,7 @@ def parser() -> argparse.ArgumentParser:
     run.add_argument("--workload", help="what clients do, by comma (default: everything; beside programs of yours: nothing)")
     run.add_argument("--rate", type=int, help="operations a second of all clients (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="faults of a file, or as text, instead of a seed's")
+    security.add_options(run)
     output.add_options(run)
     run.add_argument("--reduce-time", default="5m", metavar="TIME", help="after a failure, look so long for a shorter schedule (default: 5m; 0: not)")
     run.add_argument("--keep", action="store_true", help="keep the members' directory")

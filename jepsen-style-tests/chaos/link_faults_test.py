@@ -21,6 +21,7 @@ from chaos.programs import Program  # noqa: E402
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, wait_until  # noqa: E402
 
 SERVER = "conclave"
+QUICK_RECONNECT = {"GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS": "20"}  # else an idle channel notices a new connection after 5 s
 PROTOCOLS = ("http", "grpc")
 
 
@@ -76,9 +77,9 @@ class LinkFaultsTest(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(Binary.of(SERVER), 1, links=True, tls=tls))
         cls.member = cls.cluster.members[0]
         programs = []
-        for name, protocol in (*zip(PROTOCOLS, PROTOCOLS), ("bystander", "http")):
+        for name, protocol in (*zip(PROTOCOLS, PROTOCOLS, strict=True), ("bystander", "http")):
             command = ["sh", "-c", '"$@" & wait', "sh", sys.executable, __file__, "--write", protocol, str(cls.member.advertised_client_port), *files]
-            programs.append(Program(name, command, cls.cluster.environment | {"NAME": name}, cls.cluster.directory, time.monotonic))
+            programs.append(Program(name, command, cls.cluster.environment | QUICK_RECONNECT | {"NAME": name}, cls.cluster.directory, time.monotonic))
             cls.addClassCleanup(programs[-1].close)
             programs[-1].start()
         *cls.writers, cls.bystander = programs

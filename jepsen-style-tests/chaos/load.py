@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import queue
 import subprocess
 import threading
@@ -11,6 +12,7 @@ from typing import IO, Any, Callable, Mapping, Sequence
 from cluster import HANG_LIMIT_S
 
 from chaos.recovery import Recoveries
+from chaos.store import credentials_for
 
 LOOK_EVERY_S = 0.25
 COMPARED_WITHIN_S = 120.0
@@ -29,13 +31,14 @@ class Clients:
                          "--workloads", ",".join(workloads), "--seed", str(seed), "--rate", str(rate)]
         if history is not None:
             self._command += ["--history", history]
+        self._environment = os.environ | credentials_for(endpoints[0]).for_workloads()
         self._heard = heard
         self._errors: list[str] = []
 
     def __enter__(self) -> "Clients":
         # A session of its own: Ctrl-C is for this program, which then ends them.
         self._process = subprocess.Popen(self._command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                         stderr=subprocess.PIPE, start_new_session=True)
+                                         stderr=subprocess.PIPE, env=self._environment, start_new_session=True)
         self._threads = [threading.Thread(target=self._read, daemon=True),
                          threading.Thread(target=self._read_errors, args=(self._process.stderr,), daemon=True)]
         for thread in self._threads:
@@ -166,7 +169,8 @@ def judged_again(program: str, directory: str, began: float = 0.0) -> list[dict[
 def compared(program: str, members: Mapping[str, str]) -> dict[str, Any]:
     """Whether the members, by name with their addresses, hold the same: the property as the result has it. All must serve."""
     done = subprocess.run([program, "--compare", "--endpoints", ",".join(members.values())], stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, check=False, timeout=COMPARED_WITHIN_S)
+                          text=True, check=False, timeout=COMPARED_WITHIN_S,
+                          env=os.environ | credentials_for(next(iter(members.values()))).for_workloads())
     if not done.stdout:
         raise ClientsFailed(f"{program} --compare ended with status {done.returncode}: {done.stderr.strip()}")
     said = json.loads(done.stdout)

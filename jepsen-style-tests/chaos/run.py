@@ -16,6 +16,7 @@ from chaos.overload import Overload
 from chaos.recovery import Recoveries
 from chaos.scenario import Scenario
 from chaos.schedule import Schedule
+from chaos.security import Security
 from chaos.service import Service
 from chaos.target import Target, lift_alarms, running, started
 from chaos.times import text_of
@@ -46,6 +47,7 @@ class Plan:
     keep: bool = False
     upgrade_to: Binary | None = None
     flags: tuple[str, ...] = ()  # for every server
+    security: Security = Security()
 
     @property
     def versions(self) -> tuple[Binary, ...]:
@@ -57,8 +59,8 @@ class Plan:
 
     def target(self) -> contextlib.AbstractContextManager[Target]:
         if self.server is None:
-            return running(self.endpoints)
-        return started(self.server, self.members, self.keep, self.flags)
+            return running(self.endpoints, self.security)
+        return started(self.server, self.members, self.keep, self.flags, self.security)
 
 
 def last_words(member: Member) -> str:

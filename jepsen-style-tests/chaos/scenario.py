@@ -63,7 +63,7 @@ class Scenario:
         return dataclasses.replace(self, programs=tuple(dataclasses.replace(spec, env={**spec.env, **env}) for spec in self.programs))
 
 
-SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags")
+SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags", "tls", "auth", "user", "grants")
 
 
 def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...]) -> dict[str, Any]:

@@ -20,6 +20,7 @@ from chaos.kinds import KINDS, Kind
 from chaos.run import Plan, rest_after_heal_s
 from chaos.scenario import Scenario, load
 from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw
+from chaos.security import Security, command_words
 from chaos.server_flags import server_flags
 from chaos.service_rounds import service_rounds
 from chaos.target import Refused
@@ -62,6 +63,7 @@ class Settings:
         self.seed = int(self._get("seed", random.SystemRandom().randrange(1, 1_000_000)))
         self.recovery_max_s = seconds_of(self._get("recovery-max", "2s"))
         self.rate = int(self._get("rate", 1000))
+        self.security = Security.of(self._get, self.server is not None, bool(self.program_names))
         self.flags = server_flags(self._get("flags", []))
         if self.server is None and self.flags:
             raise Refused("cannot pass server flags with --endpoints: that cluster is already running")
@@ -183,7 +185,7 @@ class Settings:
         what = f"{self.scenario.title}: " if self.scenario is not None else ""
         return Plan(what + who, self.server, tuple(endpoints), self.members, clients, tuple(workloads),
                     self.seed, self.rate, self.recovery_max_s, self.scenario, self._arguments.keep, self.upgrade_to,
-                    flags=self.flags)
+                    security=self.security, flags=self.flags)
 
     def command(self, plan: Plan, schedule: Schedule | None = None) -> str:
         """Repeats the run: by its seed, or with this schedule."""
@@ -193,6 +195,7 @@ class Settings:
             words += ["--members", str(self.members)]
         words += ["--upgrade-to", self._arguments.upgrade_to] if self.upgrade_to is not None else []
         words += [f"--flag={flag}" for flag in self.flags]
+        words += command_words(self._arguments)
         words += ["--scenario", self.scenario.path] if self.scenario is not None else []
         words += [f"--env={assignment}" for assignment in self._env]
         if schedule is not None:

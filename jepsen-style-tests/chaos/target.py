@@ -12,10 +12,23 @@ from typing import Any, Iterator, Mapping, Sequence
 from cluster import Binary, Cluster, Faults
 from cluster.guard import VARIABLE, Guard
 
-from chaos.store import NoAnswer, ask
+from chaos.security import ROOT, Security, generate_tls, insist
+from chaos.store import Credentials, NoAnswer, ask, encoded, using
 
 ALARMS_WITHIN_S = 10.0
 NO_ALARM_S = 1.5
+LOGIN_WITHIN_S = 10.0
+NO_SECURITY = Security()
+# By a part of the error.
+REMEDIES = {
+    "user name is empty": "authentication is enabled; give --user",
+    "authentication failed": "the user or the password is wrong",
+    "authentication is not enabled": "authentication is not enabled; leave --user out",
+    "CommonName": "its JSON gateway rejects a client certificate with a common name; use one without, and --user",
+    "CERTIFICATE_VERIFY_FAILED": "its certificate is not valid for this address and CA; check --cacert",
+    "CERTIFICATE_REQUIRED": "it requires a client certificate; give --cert and --key",
+    "WRONG_VERSION_NUMBER": "it does not use TLS",
+}
 
 
 class Refused(Exception):
@@ -58,18 +71,35 @@ def lift_alarms(addresses: Sequence[str]) -> None:
 
 
 @contextlib.contextmanager
-def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = ()) -> Iterator[Target]:
+def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), security: Security = NO_SECURITY) -> Iterator[Target]:
     """Members of our own, all of whose links can be broken; they are gone afterwards."""
     failure: BaseException | None = None
-    with Cluster(binary, size, keep=keep, flags=flags, links=True) as cluster:
-        target = Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
-                        cluster.directory, cluster.environment, cluster.members, cluster.faults)
+    tls = generate_tls if security.credentials.tls else None
+    with Cluster(binary, size, keep=keep, flags=security.server_flags(flags), tls=tls, links=True) as cluster:
         try:
-            yield target
+            with _secured(cluster, security) as credentials:
+                yield Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
+                             cluster.directory, cluster.environment | credentials.for_programs(), cluster.members, cluster.faults)
         except BaseException as error:  # not the members' fault: the cluster would print their logs
             failure = error
     if failure is not None:
         raise failure
+
+
+@contextlib.contextmanager
+def _secured(cluster: Cluster, security: Security) -> Iterator[Credentials]:
+    """Enables authentication if it is wanted, gives the tool's own calls their credentials, and yields those of the user's programs."""
+    if (tls := cluster.members[0].client_tls) is not None:
+        security = dataclasses.replace(security, credentials=dataclasses.replace(
+            security.credentials, cacert=tls.authority, cert=tls.client.cert, key=tls.client.key))
+    own = security.credentials
+    if own.user:
+        with using(dataclasses.replace(own, user=""), cluster.endpoints):
+            own = security.enable_authentication(cluster.endpoints[0])
+    with using(own, [*cluster.endpoints, *cluster.client_endpoints]):
+        for address in cluster.endpoints if own.user else ():
+            insist(address, "kv/range", key=encoded("chaos"))  # succeeds once the member has enabled authentication too
+        yield security.credentials
 
 
 def loopback_address(address: str, what: str) -> str:
@@ -85,21 +115,44 @@ def loopback_address(address: str, what: str) -> str:
     raise Refused(f"{what} {address!r} is not on this machine: load goes to loopback addresses only, such as 127.0.0.1:2379")
 
 
-@contextlib.contextmanager
-def running(endpoints: Sequence[str]) -> Iterator[Target]:
-    """A cluster that others have started on this machine. It may be one elsewhere that is reached through a tunnel, so its
-    members must say that they are here."""
-    endpoints = [loopback_address(endpoint, "endpoint") for endpoint in endpoints]
+def _check_access(address: str, user: str) -> None:
+    """Raises Refused unless the cluster serves the tool as root, or without authentication, and all its members are on this machine."""
     try:
-        members = ask(endpoints[0], "cluster/member/list")["members"]
+        members = ask(address, "cluster/member/list", LOGIN_WITHIN_S)["members"]
+        if user and ROOT not in ask(address, "auth/user/get", LOGIN_WITHIN_S, name=user).get("roles", ()):
+            raise Refused(f"user {user!r} lacks the role root, which the workloads and the comparison of members need")
+        ask(address, "kv/range", LOGIN_WITHIN_S, key=encoded("chaos"), serializable=True)
     except NoAnswer as error:
+        for text, remedy in REMEDIES.items():
+            if text in str(error):
+                raise Refused(f"cannot use the cluster at {address}: {remedy}") from None
         raise Refused(f"no cluster there: {error}") from None
     for member in members:
         for url in member.get("clientURLs", ()):
             loopback_address(urllib.parse.urlsplit(url).netloc, f"member {member.get('name', '')} at")
-    with tempfile.TemporaryDirectory(prefix="conclave-chaos-") as directory:
-        guard = Guard(directory)
-        everybody = ",".join(endpoints)
-        environment = {VARIABLE: directory, "CONCLAVE_ENDPOINTS": everybody, "ETCDCTL_ENDPOINTS": everybody, "ETCDCTL_API": "3"}
-        yield Target({endpoint: endpoint for endpoint in endpoints}, endpoints, directory, environment)
-    guard.close()
+
+
+@contextlib.contextmanager
+def running(endpoints: Sequence[str], security: Security = NO_SECURITY) -> Iterator[Target]:
+    """A cluster that others have started on this machine. It may be one elsewhere that is reached through a tunnel, so its
+    members must say that they are here."""
+    tls = security.credentials.tls or any(endpoint.startswith("https://") for endpoint in endpoints)
+    if tls and any(endpoint.startswith("http://") for endpoint in endpoints):
+        raise Refused("cannot use TLS with an http:// endpoint")
+    given = [endpoint.removeprefix("https://").removeprefix("http://") for endpoint in endpoints]
+    endpoints = [loopback_address(endpoint, "endpoint") for endpoint in given]
+    by_name = all(endpoint.startswith("localhost:") for endpoint in given)
+    credentials = dataclasses.replace(security.credentials, tls=tls, server_name="localhost" if by_name else "")
+    try:
+        if tls:
+            _ = credentials.context
+    except OSError as error:
+        raise Refused(f"cannot load --cacert, --cert and --key: {error}; expected PEM files and an unencrypted key") from None
+    with using(credentials, endpoints):
+        _check_access(endpoints[0], credentials.user)
+        with tempfile.TemporaryDirectory(prefix="conclave-chaos-") as directory:
+            guard = Guard(directory)
+            everybody = ",".join([f"https://{endpoint}" for endpoint in given] if tls else endpoints)
+            environment = {VARIABLE: directory, "CONCLAVE_ENDPOINTS": everybody, "ETCDCTL_ENDPOINTS": everybody, "ETCDCTL_API": "3"}
+            yield Target({endpoint: endpoint for endpoint in endpoints}, endpoints, directory, environment | credentials.for_programs())
+        guard.close()

@@ -19,7 +19,8 @@ unique_subject = no
 copy_extensions = copy
 default_crl_days = 30
 [names]
-commonName = supplied
+commonName = optional
+organizationName = optional
 """
 
 
@@ -58,10 +59,11 @@ class Authority:
 
     def issue(self, name: str = "m", sans: str = "IP:127.0.0.1,DNS:localhost", usage: str = "serverAuth,clientAuth",
               from_days: float = -1, to_days: float = 30, rsa_bits: int = 0) -> Pair:
-        """A new pair, with the common name `name`; with `rsa_bits` not of an elliptic curve."""
-        stem = os.path.join(self.directory, f"{name}-{next(self._numbers)}")
+        """A new pair, with the common name `name` unless that is empty; with `rsa_bits` not of an elliptic curve."""
+        stem = os.path.join(self.directory, f"{name or 'client'}-{next(self._numbers)}")
         kind = ["rsa:" + str(rsa_bits)] if rsa_bits else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
-        self._openssl("req", "-new", "-newkey", *kind, "-nodes", "-subj", f"/CN={name}", "-addext", f"subjectAltName={sans}",
+        subject = f"/CN={name}" if name else "/O=conclave"
+        self._openssl("req", "-new", "-newkey", *kind, "-nodes", "-subj", subject, "-addext", f"subjectAltName={sans}",
                       "-addext", f"extendedKeyUsage={usage}", "-keyout", f"{stem}.key", "-out", f"{stem}.csr")
         self._openssl("ca", "-batch", "-notext", "-config", self._settings, "-cert", self.cert, "-keyfile", self._key,
                       "-startdate", _time(from_days), "-enddate", _time(to_days), "-in", f"{stem}.csr", "-out", f"{stem}.crt")

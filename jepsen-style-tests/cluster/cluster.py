@@ -35,18 +35,20 @@ class Cluster:
     where temporary files are. With `tls` its URLs are https. `prepare` gets each member before it starts for the first
     time. With `links` every connection between members, and of clients that use `client_endpoints`, passes a relay, and
     `faults` can do all that it offers; clients then find the members from `client_port` on, if it is given. With `steady`
-    a stall of the machine causes no election, and the cluster is slow to replace a leader that hangs."""
+    a stall of the machine causes no election, and the cluster is slow to replace a leader that hangs. `tls` may be a function
+    that makes the certificates in the cluster's directory."""
 
     def __init__(self, binary: Binary, size: int = 1, keep: bool = False, flags: tuple[str, ...] = (),
-                 parent: str | None = None, tls: Tls | None = None, prepare: Callable[[Member], None] | None = None,
-                 links: bool = False, client_port: int = 0, steady: bool = False):
+                 parent: str | None = None, tls: Tls | Callable[[str], Tls] | None = None,
+                 prepare: Callable[[Member], None] | None = None, links: bool = False, client_port: int = 0, steady: bool = False):
         self.binary = binary
         self.size = size
         self.members: list[Member] = []
         self.directory = ""
         self._keep = keep
         self._parent = parent
-        self._tls = tls
+        self._make_tls = tls if callable(tls) else None
+        self._tls = None if callable(tls) else tls
         self._prepare = prepare
         self._flags = flags
         self._ports: list[ReservedPort] = []
@@ -82,6 +84,8 @@ class Cluster:
     def _lay_out(self) -> None:
         self.directory = tempfile.mkdtemp(prefix=f"conclave-test-{self.binary.kind}-", dir=self._parent)
         self._guard = None if self._keep else Guard(self.directory)
+        if self._make_tls is not None:
+            self._tls = self._make_tls(self.directory)
         self._ports = reserve_ports(2 * self.size)
         numbers = [port.number for port in self._ports]
         pairs = list(zip(numbers[: self.size], numbers[self.size:]))

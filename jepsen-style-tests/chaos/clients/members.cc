@@ -30,14 +30,18 @@ bool IsServersWord(const absl::Status& status) {
 }
 
 CallEnd EndOf(const core::CallEnd& end) {
+  if (IsStaleToken(end.status)) {
+    return {.status = absl::UnavailableError("the token is no longer valid"), .refused = true};
+  }
   return {.status = end.status,
           .answered = !end.never_left && IsServersWord(end.status),
           .refused = end.never_left};
 }
 
-core::CallStart StartOf(const CallRequest& request, std::string message) {
+core::CallStart StartOf(const CallRequest& request, const std::string& token, std::string message) {
   core::CallStart start{
       .method = request.path, .message = std::move(message), .more = TakesStream(request.path)};
+  if (!token.empty()) start.metadata.emplace_back("token", token);
   if (request.has_leader) start.metadata.emplace_back("hasleader", "true");
   if (!request.request_id.empty()) {
     start.metadata.emplace_back("conclave-request-id", request.request_id);
@@ -66,13 +70,35 @@ class Members::Link {
 
   // Null while it is down.
   std::shared_ptr<core::Connection> connection() const { return up_ ? connection_ : nullptr; }
+  const std::string& token() const { return token_; }
+
+  // Authenticates again, unless the rejected token is being replaced or has been.
+  void OnTokenRejected(const std::string& token) {
+    if (up_ && token == token_) Authenticate();
+  }
 
  private:
   void Connect() {
     connection_ = members_->transport_->Connect(
-        endpoint_, [this](const absl::Status& state) { OnState(state); });
+        (members_->credentials_.uses_tls ? "https://" : "") + endpoint_,
+        [this](const absl::Status& state) { OnState(state); });
+  }
+  void Authenticate() {
+    up_ = false;
+    login_.emplace(connection_, members_->credentials_, members_->lane_,
+                   [this](absl::StatusOr<std::string> token) {
+                     up_ = token.ok();
+                     if (up_) {
+                       token_ = *std::move(token);
+                     } else {
+                       members_->last_failure_ = token.status();
+                     }
+                   });
   }
   void OnState(const absl::Status& state) {
+    // A member that has restarted does not know its earlier tokens.
+    if (state.ok() && !members_->credentials_.user.empty()) return Authenticate();
+    login_.reset();
     up_ = state.ok();
     if (up_) return;
     members_->last_failure_ = state;
@@ -84,6 +110,8 @@ class Members::Link {
   const std::string endpoint_;
   // Calls keep the one that they are on.
   std::shared_ptr<core::Connection> connection_;
+  std::optional<Login> login_;
+  std::string token_;
   bool up_ = false;
   TimerId again_ = 0;
 };
@@ -92,9 +120,10 @@ class Members::Link {
 
 class Members::Call : public sim::OpenCall, public std::enable_shared_from_this<Call> {
  public:
-  Call(std::shared_ptr<core::Connection> connection, CallRequest request, CallEvents events,
-       Counted counted)
-      : connection_(std::move(connection)),
+  Call(Link* link, CallRequest request, CallEvents events, Counted counted)
+      : link_(link),
+        connection_(link->connection()),
+        token_(link->token()),
         request_(std::move(request)),
         events_(std::move(events)),
         counted_(std::move(counted)) {}
@@ -133,9 +162,13 @@ class Members::Call : public sim::OpenCall, public std::enable_shared_from_this<
 
  private:
   void Begin(std::string message) {
-    call_ = connection_->Begin(StartOf(request_, std::move(message)),
+    call_ = connection_->Begin(StartOf(request_, token_, std::move(message)),
                                {.message = [this](std::string text) { OnMessage(std::move(text)); },
-                                .end = [this](const core::CallEnd& end) { OnEnd(EndOf(end)); }});
+                                .end =
+                                    [this](const core::CallEnd& end) {
+                                      if (IsStaleToken(end.status)) link_->OnTokenRejected(token_);
+                                      OnEnd(EndOf(end));
+                                    }});
   }
 
   void OnMessage(std::string message) {
@@ -164,7 +197,9 @@ class Members::Call : public sim::OpenCall, public std::enable_shared_from_this<
     if (const Counted counted = std::exchange(counted_, nullptr)) counted(outcome);
   }
 
+  Link* const link_;
   const std::shared_ptr<core::Connection> connection_;
+  const std::string token_;
   CallRequest request_;
   CallEvents events_;
   Counted counted_;
@@ -179,7 +214,7 @@ class Members::Call : public sim::OpenCall, public std::enable_shared_from_this<
 // ---- All members. ----
 
 Members::Members(const std::vector<std::string>& endpoints, Executor* lane)
-    : lane_(lane), transport_(core::MakeGrpcTransport(lane, {})) {
+    : lane_(lane), transport_(core::MakeGrpcTransport(lane, {.tls = credentials_.tls})) {
   for (const std::string& endpoint : endpoints) {
     links_.push_back(std::make_unique<Link>(this, endpoint));
   }
@@ -201,8 +236,8 @@ std::vector<size_t> Members::Reachable() const {
 
 std::shared_ptr<sim::OpenCall> Members::Begin(size_t position, const CallRequest& request,
                                               CallEvents events, Counted counted) {
-  const auto call = std::make_shared<Call>(links_[position]->connection(), request,
-                                           std::move(events), std::move(counted));
+  const auto call = std::make_shared<Call>(links_[position].get(), request, std::move(events),
+                                           std::move(counted));
   call->Start(lane_);
   return call;
 }

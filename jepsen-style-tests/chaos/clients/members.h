@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "client/transport/transport.h"
+#include "jepsen-style-tests/chaos/clients/login.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/sim/site.h"
 #include "raft/base/executor.h"
@@ -43,6 +44,7 @@ class Members {
   class Call;
 
   Executor* const lane_;
+  const Credentials credentials_ = CredentialsFromEnvironment();
   const std::unique_ptr<core::Transport> transport_;
   absl::Status last_failure_;
   std::vector<std::unique_ptr<Link>> links_;
