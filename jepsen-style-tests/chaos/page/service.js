@@ -12,15 +12,11 @@ const VIOLATION_LINES = { before: 10, after: 5 };
 const SECTION_LINES = { before: 150, after: 50 };
 
 /**
- * Returns the intervals in which a term overlaps a later term of the same key: a deposed leader was still writing.
+ * Adds `replaced_s` to each term: when the next term of its key began. A term that lasts longer is a deposed leader that kept writing.
  * @param {Term[]} terms ordered by their start
  */
-function overlaps(terms) {
-  return [...groups(terms, (term) => term.key).values()].flatMap((ofKey) => ofKey.flatMap((term, index) => {
-    const next = ofKey[index + 1];
-    return next !== undefined && next.from_s < term.to_s ? [{ copy: term.copy, from_s: next.from_s, to_s: term.to_s }] : [];
-  }));
-}
+const withSuccession = (terms) => [...groups(terms, (term) => term.key).values()].flatMap((ofKey) =>
+  ofKey.map((term, index) => ({ ...term, replaced_s: ofKey[index + 1]?.from_s ?? Infinity })));
 
 /**
  * Shows the lines around a moment, with a marker at that moment. Without a moment, it shows the last lines.
@@ -78,14 +74,6 @@ class Service {
     this.involved = new Set(failures(result).flatMap((check) => check.copies));
   }
 
-  /**
-   * Returns true if a fault hit only copies, so that their lanes show all of it.
-   * @param {{members: string[]}} fault
-   */
-  showsAllOf(fault) {
-    return fault.members.length > 0 && fault.members.every((name) => this.copies.includes(name));
-  }
-
   /** @param {number} at_s */
   tell(at_s) {
     const leaders = new Set(spansAt(this.terms, at_s).map((term) => term.copy));
@@ -93,9 +81,9 @@ class Service {
   }
 
   copyLanes() {
-    const stale = overlaps(this.terms);
+    const terms = withSuccession(this.terms);
     const all = this.copies.map((copy) => ({
-      copy, terms: this.terms.filter((term) => term.copy === copy), stale: stale.filter((span) => span.copy === copy),
+      copy, terms: terms.filter((term) => term.copy === copy),
       faults: withText(this.faults.filter((fault) => fault.members.includes(copy)), this.end, (fault) => fault.kind),
       exits: this.exits.filter((exit) => exit.copy === copy),
     }));
@@ -107,13 +95,14 @@ class Service {
 
   /**
    * The terms of a copy, and below them the faults that hit it.
-   * @param {{copy: string, terms: Term[], stale: {from_s: number, to_s: number}[], faults: Span[], exits: {at_s: number}[]}} events
+   * @param {{copy: string, terms: (Term & {replaced_s: number})[], faults: Span[], exits: {at_s: number}[]}} events
    */
-  copyLane({ copy, terms, stale, faults, exits }) {
+  copyLane({ copy, terms, faults, exits }) {
     const led = terms.map((term) => ({ ...term, text: `token ${term.token}` }));
     const layers = [
-      { className: "term", spans: led, row: 0 },
-      { className: "overlap", spans: stale.map((span) => ({ ...span, text: "two leaders" })), row: 0 },
+      { className: "term", spans: led.map((term) => ({ ...term, to_s: Math.min(term.to_s, term.replaced_s) })), row: 0 },
+      { className: "overlap", row: 0, spans: led.filter((term) => term.replaced_s < term.to_s)
+        .map((term) => ({ ...term, from_s: term.replaced_s, text: `stale ${term.text}` })) },
       { className: "hit", spans: faults, row: terms.length ? 1 : 0 },
     ];
     const draw = (/** @type {View} */ view) => [

@@ -109,10 +109,10 @@ class Timeline {
   /** @param {any} result */
   addLanes(result) {
     this.add("Violations", ...this.violations.map(violationLane));
-    this.add("Service: leader (green), two leaders (red), faults (yellow), unexpected exits (✗)", ...this.service?.copyLanes() ?? []);
+    this.add("Service: leader (green), stale leader (red), faults (yellow), unexpected exits (✗)", ...this.service?.copyLanes() ?? []);
     this.add("Service: writes per second", ...this.service?.writeLanes() ?? []);
 
-    const kinds = groups(result.faults.filter((/** @type {any} */ fault) => !this.service?.showsAllOf(fault)), (fault) => fault.kind);
+    const kinds = groups(result.faults, (fault) => fault.kind);
     const recoveries = result.recoveries.filter((/** @type {any} */ one) => !one.interrupted);
     this.add("Faults", ...[...kinds].map(([kind, faults]) => spanLane(kind, "fault",
       withText(faults, this.end, (fault) => fault.members.join(" ") || fault.text), `${faults.length}, for ${lengthOf(faults, this.end)}`)),
