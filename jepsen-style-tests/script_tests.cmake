@@ -38,7 +38,7 @@ foreach(topic IN ITEMS normalise duplicate_keys random_replies)
 endforeach()
 conclave_script_test(crash_gaps_test LABELS unit COMMAND crash/gaps_test.py)
 conclave_script_test(bench_judge_test LABELS unit COMMAND bench/judge_test.py)
-foreach(topic IN ITEMS schedule nemesis judging properties aim run trial report overload)
+foreach(topic IN ITEMS schedule nemesis judging properties aim run trial report overload history)
   conclave_script_test(chaos_${topic}_test LABELS unit COMMAND chaos/${topic}_test.py)
 endforeach()
 
@@ -93,6 +93,7 @@ conclave_script_test(chaos LABELS e2e ci load COMMAND chaos/whole_test.py --prog
 conclave_script_test(chaos_service LABELS e2e ci COMMAND chaos/service_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_server_flags LABELS e2e ci COMMAND chaos/server_flags_test.py $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_power_loss LABELS e2e ci load COMMAND chaos/power_loss_test.py $<TARGET_FILE_DIR:conclave>)
+conclave_script_test(chaos_saved_run LABELS e2e ci COMMAND chaos/saved_run_test.py --programs $<TARGET_FILE_DIR:conclave>)
 conclave_script_test(chaos_clients LABELS e2e ci load
   COMMAND chaos/clients/run_test.py ${server} --clients $<TARGET_FILE:conclave-chaos-clients>)
 conclave_script_test(chaos_verdicts LABELS e2e ci load

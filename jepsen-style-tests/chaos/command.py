@@ -10,10 +10,11 @@ from typing import Any, NoReturn, Sequence
 
 from cluster import MemberFailed
 
-from chaos import output, security, trial_command
+from chaos import judge_command, output, security, trial_command
 from chaos.catalogue import GALLERY, gallery, scenarios, title_of
 from chaos.load import ClientsFailed, workloads_of
 from chaos.display import Display, plain, summary
+from chaos.history import History
 from chaos.kinds import KINDS
 from chaos.properties import PROPERTIES
 from chaos.reduce import Reducer
@@ -51,6 +52,8 @@ def parser() -> argparse.ArgumentParser:
     commands = top.add_subparsers(dest="do", required=True, metavar="COMMAND")
     run = commands.add_parser("run", help="load, faults and verdicts", epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
     schedule = commands.add_parser("schedule", help="print the faults of a seed, for `run --schedule FILE`")
+    judge_command.add_options(commands.add_parser("judge", help="check a run again that `run --history DIR` saved", epilog=EPILOG,
+                                                  formatter_class=argparse.RawDescriptionHelpFormatter))
     commands.add_parser("list", help="print the kinds of faults, the workloads, the scenarios and their properties")
     for command in (run, schedule):
         command.add_argument("--server", help="conclave (default), etcd, or the path of either")
@@ -115,13 +118,16 @@ def run_once(settings: Settings, arguments: argparse.Namespace, infix: str) -> d
     command = settings.command(plan, schedule if settings.has_schedule else None)
     display = Display()
     display.line(f"{plan.title}, {text_of(schedule.seconds)}, {len(schedule.faults)} faults, seed {settings.seed}")
-    result = Run(plan, schedule, display).go()
+    history = History(arguments.history, infix, plan.scenario.path if plan.scenario is not None else None)
+    result = Run(plan, schedule, display, history).go()
     result["command"] = command
+    history.save(result)
     output.write(result, arguments, infix)
     print("\n".join(summary(result)), flush=True)
     reduce_s = seconds_of(arguments.reduce_time)
     if result["verdict"] == "FAIL" and schedule.faults and reduce_s > 0:
         reduce(settings, plan, schedule, result, reduce_s, display)
+        history.save(result)
         output.write(result, arguments, infix)
     if result["verdict"] != "PASS":
         print(f"again: {plain((result['reduced'] or result)['command'])}", flush=True)
@@ -159,7 +165,7 @@ def print_lists(_: argparse.Namespace) -> int:
     return output.PASSED
 
 
-COMMANDS = {"run": run, "schedule": print_schedule, "list": print_lists}
+COMMANDS = {"run": run, "judge": judge_command.run, "schedule": print_schedule, "list": print_lists}
 
 
 def do(words: Sequence[str]) -> int:

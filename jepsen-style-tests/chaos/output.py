@@ -3,8 +3,9 @@
 import argparse
 import json
 import os
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
+from chaos import history
 from chaos.report import write_report
 from chaos.report_index import write_index
 from chaos.run import worst
@@ -13,10 +14,15 @@ PASSED, VIOLATED, UNDECIDED = 0, 1, 2
 STATUS = {"PASS": PASSED, "FAIL": VIOLATED}
 
 
-def add_options(parser: Any) -> None:
-    """Those that say which files."""
+def add_file_options(parser: Any) -> None:
     parser.add_argument("--report", metavar="FILE", help="write a page that shows what happened")
     parser.add_argument("--result", metavar="FILE", help="write the same as JSON")
+
+
+def add_options(parser: Any) -> None:
+    """Adds the options of a run that concern its files."""
+    add_file_options(parser)
+    parser.add_argument("--history", metavar="DIR", help="save the run in a new directory, for `conclave-chaos judge DIR`")
     parser.add_argument("--runs", type=int, default=1, metavar="N", help="one after the other, with the next seeds; the report lists them")
 
 
@@ -35,15 +41,21 @@ def write(result: dict[str, Any], arguments: argparse.Namespace, infix: str) -> 
         write_report(result, with_infix(arguments.report, infix))
 
 
-def run_all(arguments: argparse.Namespace, first_seed: int, once: Callable[[int, str], dict[str, Any]]) -> int:
-    """As many runs as the options ask for; `once` gets the seed and the infix, and returns the result. Returns the exit status."""
-    for output in [path for path in (arguments.report, arguments.result) if path]:
-        open(output, "a", encoding="utf-8").close()  # better refused now than after an hour
-    if arguments.runs == 1:
-        return STATUS.get(once(first_seed, "")["verdict"], UNDECIDED)
+def run_each(arguments: argparse.Namespace, infixes: Sequence[str], once: Callable[[str], dict[str, Any]]) -> int:
+    """Gets the result for each infix from `once`, and lists them in the report unless the infix is "". Returns the exit status."""
     results = []
-    for seed in range(first_seed, first_seed + arguments.runs):
-        results.append((with_infix(arguments.report or "", f"-{seed}"), once(seed, f"-{seed}")))
-        if arguments.report:
+    for infix in infixes:
+        results.append((with_infix(arguments.report or "", infix), once(infix)))
+        if arguments.report and infix:
             write_index(results, arguments.report)
     return STATUS.get(worst([result["verdict"] for _, result in results]), UNDECIDED)
+
+
+def run_all(arguments: argparse.Namespace, first_seed: int, once: Callable[[int, str], dict[str, Any]]) -> int:
+    """As many runs as the options ask for; `once` gets the seed and the infix, and returns the result. Returns the exit status."""
+    if arguments.history is not None:
+        history.create(arguments.history)
+    for output in [path for path in (arguments.report, arguments.result) if path]:
+        open(output, "a", encoding="utf-8").close()  # better refused now than after an hour
+    seeds = {"" if arguments.runs == 1 else f"-{seed}": seed for seed in range(first_seed, first_seed + arguments.runs)}
+    return run_each(arguments, list(seeds), lambda infix: once(seeds[infix], infix))

@@ -10,6 +10,7 @@ from cluster import Binary, Member
 
 from chaos.load import LOOK_EVERY_S, Load, compared
 from chaos.display import Display
+from chaos.history import History
 from chaos.leaders import LeaderWatch
 from chaos.nemesis import Nemesis
 from chaos.overload import Overload
@@ -76,10 +77,11 @@ def worst(verdicts: Sequence[str]) -> str:
 class Run:
     """Everything happens on the thread that calls `go`, for members and programs must be started by one that lives on."""
 
-    def __init__(self, plan: Plan, schedule: Schedule, display: Display):
+    def __init__(self, plan: Plan, schedule: Schedule, display: Display, history: History | None = None):
         self._plan = plan
         self._schedule = schedule
         self._display = display
+        self._history = history or History()
         self._began = time.monotonic()
         self._overload = Overload()
         self._load: Load | None = None
@@ -98,7 +100,7 @@ class Run:
             scenario = self._plan.scenario
             if self._plan.workloads:
                 self._load = stack.enter_context(Load(self._plan.clients, self._target.endpoints, self._plan.workloads, self._plan.seed,
-                                                      self._plan.rate, self._recoveries))
+                                                      self._plan.rate, self._recoveries, self._history.next_load()))
             self._began = time.monotonic()
             stack.enter_context(self._overload.recording(self._clock))
             if self._load is not None:
@@ -123,8 +125,10 @@ class Run:
         properties = [self._overload.applied(one) for one in properties]
         verdict = worst([one["verdict"] for one in (*verdicts, *properties)])
         judged = {one["workload"] for one in verdicts}
-        if verdict == "PASS" and (judged < set(self._plan.workloads) or bool(self._schedule.faults) > bool(self._nemesis.records)):
-            verdict = "INVALID"  # a workload without a verdict, or nothing broke that was to
+        # A run cannot pass if a workload has no verdict, or if none of its faults could be injected.
+        self._history.is_conclusive = not (judged < set(self._plan.workloads) or bool(self._schedule.faults) > bool(self._nemesis.records))
+        if verdict == "PASS" and not self._history.is_conclusive:
+            verdict = "INVALID"
         return {
             "format": 1, "title": f"{self._plan.title}, {text_of(self._schedule.seconds)}", "began": began.strftime("%Y-%m-%dT%H:%M:%SZ"), "seconds": round(seconds, 3),
             "seed": self._plan.seed, "command": "",
@@ -190,6 +194,7 @@ class Run:
             return []
         self._display.line("judging what the clients saw")
         self._load.finish()
+        self._history.add_load(self._began)
         return self._load.verdicts
 
     def _hear(self, within_s: float) -> None:
@@ -226,4 +231,6 @@ class Run:
                           "explanation": "\n".join(self._ended.values()), "checked": len(self._target.members), "unit": "members"})
         if self._calms:
             self._calms[-1][1] = seconds
-        return found + self._service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], self._nemesis.records)
+        of_service = self._service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], self._nemesis.records)
+        self._history.add_service(self._service.evidence, len(found))
+        return found + of_service

@@ -20,6 +20,7 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed
 from cluster.programs import find_beside
 
 from chaos.display import Display
+from chaos.history import History
 from chaos.kinds import KINDS
 from chaos.leaders import LeaderWatch
 from chaos.load import LOOK_EVERY_S, Load, compared
@@ -45,7 +46,7 @@ class Trial:
     those that the scenario needs. Used by the main thread, for members must be started by one that lives on."""
 
     def __init__(self, title: str, server: Binary, beside: str, options: argparse.Namespace, seed: int = 1, keep: bool = False,
-                 display: Display | None = None):
+                 display: Display | None = None, history: History | None = None):
         self.server = server
         self._beside = beside
         self.options = options
@@ -53,6 +54,7 @@ class Trial:
         self.keep = keep
         self._title = title
         self._display = display or Display()
+        self._history = history or History()
         self._began = time.monotonic()
         self._began_at = datetime.datetime.now(datetime.timezone.utc)
         self._cluster: Cluster | None = None
@@ -124,7 +126,7 @@ class Trial:
         assert self._cluster is not None, "load needs a cluster"
         cluster, program = self._cluster, self.program("conclave-chaos-clients")
         self._recoveries = Recoveries(workloads, returns_within_s)
-        with Load(program, cluster.client_endpoints, workloads, self.seed, rate, self._recoveries) as load:
+        with Load(program, cluster.client_endpoints, workloads, self.seed, rate, self._recoveries, self._history.next_load()) as load:
             load.began = self._began
             self._load, ended_s = load, float("inf")
             try:
@@ -134,6 +136,7 @@ class Trial:
                     load.hear(LOOK_EVERY_S)
                 self._recoveries.broken(ended_s := self.clock())
                 load.finish()
+                self._history.add_load(self._began)
             finally:
                 self._load = None
                 self._seconds += [row | {"after_load": True} if row["at_s"] > ended_s + 0.5 else row for row in load.seconds]
@@ -196,8 +199,10 @@ class Trial:
                 self._service = nemesis.service = None
                 self._copies.clear()
             self._end_calm()
+            first = len(self._checks)
             self._checks += service.judge([(healed_s, until_s) for healed_s, until_s in self._calms], nemesis.records)
             self._service_summary = service.summary
+            self._history.add_service(service.evidence, first, {"programs": dict(programs), "properties": list(properties)})
 
     def wait(self, seconds: float) -> None:
         """Lets time go, while clients and programs work."""

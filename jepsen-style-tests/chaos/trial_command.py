@@ -15,6 +15,7 @@ from cluster import Binary
 from chaos import output
 from chaos.catalogue import PYTHON, path_of, title_of
 from chaos.display import Display, plain, summary
+from chaos.history import History
 from chaos.scenario import ScenarioError
 from chaos.settings import find_server
 from chaos.target import Refused
@@ -74,12 +75,17 @@ def run_all(title: str, scenario: Callable[[Trial], None], server: Binary, besid
             command: Sequence[str], verdicts: TextIO) -> int:
     """All runs that the options ask for, with their files; returns the exit status. Verdicts are written to `verdicts`, too."""
     one = ("--runs", "1") if options.runs > 1 else ()
+    saving = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    saving.add_argument("--history")
+    command = saving.parse_known_args(command)[1]  # a repetition cannot use the same directory
 
     def once(seed: int, infix: str) -> dict[str, Any]:
         display = Display()
         display.line(f"{title}, seed {seed}")
-        result = run_once(Trial(title, server, beside, options, seed, options.keep, display), scenario)
+        history = History(options.history, infix)
+        result = run_once(Trial(title, server, beside, options, seed, options.keep, display, history), scenario)
         result["command"] = shlex.join([*command, *one, "--seed", str(seed)])
+        history.save(result)
         output.write(result, options, infix)
         print("\n".join(summary(result)), file=verdicts, flush=True)
         if result["verdict"] != "PASS":
