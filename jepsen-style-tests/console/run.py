@@ -107,7 +107,7 @@ def main() -> int:
                         help="build server/console/site and use its script and styles instead of the server's copies")
     options = parser.parse_args()
     measures = options.task == "figures"
-    signal.alarm(900 if measures else 600)
+    signal.alarm(1100)  # a hang limit for all tasks together, below that of ctest
     for tool in ("node", "npm"):
         if shutil.which(tool) is None:
             skip(f"{tool} is not installed; run scripts/install-deps --full")
