@@ -8,6 +8,7 @@ from typing import Any
 
 NAMES_MAX = 3
 STEADY_LOAD_MIN = 20  # operations a second; under a lighter load, a second without any is no outage
+WAITING_WORKLOADS = {"election", "lock"}  # their clients wait for seconds until an abandoned lease expires
 
 
 @dataclasses.dataclass(frozen=True)
@@ -46,13 +47,13 @@ def load_rows(result: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def silent_seconds(result: dict[str, Any]) -> int | None:
-    """Returns the seconds under load in which no operation succeeded, or None if the load was too light to tell."""
+    """Returns the seconds under load in which no operation succeeded, or None if the load has idle seconds of its own."""
     rows = load_rows(result)
     answered: collections.Counter[int] = collections.Counter()
     for row in rows:
         answered[round(row["at_s"] - rows[0]["at_s"])] += row["ok"]  # all workloads end their seconds at about the same time
     served = [number for number in answered.values() if number]
-    if not rows or (served and statistics.median(served) < STEADY_LOAD_MIN):
+    if {row["workload"] for row in rows} <= WAITING_WORKLOADS or (served and statistics.median(served) < STEADY_LOAD_MIN):
         return None
     return len(answered) - len(served)
 

@@ -178,6 +178,10 @@ class FiguresTest(unittest.TestCase):
         self.assertNotIn("without service", self.facts_of(seconds=5, clients=self.rows(4, 0, 0, 0, 1)))
         self.assertEqual(self.facts_of(seconds=2, clients=self.rows(0, 0))["without service"], "2 s")
 
+    def test_waiting_for_a_lock_is_no_outage(self):
+        rows = [row | {"workload": "lock"} for row in self.rows(90, 0, 0, 90)]
+        self.assertNotIn("without service", self.facts_of(seconds=4, clients=rows))
+
     def test_a_gap_in_one_leaders_term_is_no_change(self):
         leaders = [{"from_s": 2 * number, "to_s": 2 * number + 1, "member": member} for number, member in enumerate(("m0", "m0", "m1"))]
         self.assertEqual(self.facts_of(seconds=9, leaders=leaders)["leader changes"], "1")
