@@ -62,7 +62,7 @@ conclave_scenario_test(crash SCENARIO crash --exchange $<TARGET_FILE:conclave> -
 # ---- tier 2 ----
 
 conclave_script_test(ctl_guard LABELS e2e ci COMMAND ctl/guard_test.py $<TARGET_FILE:conclave-guard-player>)
-foreach(topic IN ITEMS run wait token terminal mirror)
+foreach(topic IN ITEMS run wait token terminal mirror usability)
   conclave_script_test(ctl_${topic} LABELS e2e ci COMMAND ctl/${topic}_test.py ${server} ${ctl})
 endforeach()
 conclave_script_test(ctl_migrate LABELS e2e ci load COMMAND ctl/migrate_test.py ${server} ${ctl})

@@ -13,7 +13,7 @@ conclave_test(ctl_print_test SOURCES go_text_test.cc terminal_text_test.cc typed
   DEPS conclave_ctl_print ONE_THREAD)
 
 conclave_library(conclave_ctl_line
-  SOURCES choose_command.cc context_file.cc key_requests.cc options.cc use_context.cc
+  SOURCES choose_command.cc context_file.cc help/typos.cc key_requests.cc options.cc use_context.cc
   DEPS conclave_client_headers conclave_ctl_print CLI11::CLI11 absl::strings fmt::fmt
   OWN yaml-cpp)
 conclave_test(ctl_line_test SOURCES command_line_test.cc context_file_test.cc use_context_test.cc DEPS conclave_ctl_line ONE_THREAD)
@@ -23,15 +23,21 @@ conclave_library(conclave_ctl_completion
   DEPS conclave_ctl_line)
 conclave_test(ctl_completion_test SOURCES completion/completion_test.cc DEPS conclave_ctl_completion ONE_THREAD)
 
+conclave_library(conclave_ctl_errors
+  SOURCES direct_socket.cc errors/error_text.cc errors/server_probe.cc
+  DEPS conclave_client_tls_context conclave_ctl_print absl::status
+  OWN OpenSSL::SSL OpenSSL::Crypto)
+
 conclave_library(conclave_ctl_top
-  SOURCES top/cluster_view.cc top/metrics_page.cc
-  DEPS conclave_client_tls_context conclave_ctl_line
+  SOURCES status/summary.cc status/summary_output.cc top/cluster_view.cc top/metrics_page.cc
+  DEPS conclave_client_tls_context conclave_ctl_errors conclave_ctl_line
   OWN nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto)
-conclave_test(ctl_top_test SOURCES top/top_test.cc DEPS conclave_ctl_top ONE_THREAD)
+conclave_test(ctl_top_test SOURCES errors/error_text_test.cc status/summary_test.cc top/top_test.cc DEPS conclave_ctl_top ONE_THREAD)
 
 # What asks the store for them.
 conclave_library(conclave_ctl_live
-  SOURCES completion/complete.cc completion/look_up.cc top/members.cc
+  SOURCES completion/complete.cc completion/look_up.cc local_call.cc top/members.cc
+  APART status/status_command.cc  # it uses names that completion also has
   DEPS conclave_client_library conclave_ctl_completion conclave_ctl_top)
 
 conclave_library(conclave_ctl_batches SOURCES mirror/batched_writer.cc DEPS conclave_client_protos absl::status)
@@ -41,7 +47,7 @@ conclave_test(ctl_batches_test SOURCES mirror/batched_writer_test.cc DEPS concla
 conclave_library(conclave_ctl_work
   SOURCES check/load.cc check/resident_memory.cc mirror/destination.cc mirror/patience.cc mirror/same_cluster.cc
     snapshot_file.cc watch_stream.cc
-  DEPS conclave_client_library conclave_ctl_batches conclave_ctl_line
+  DEPS conclave_client_library conclave_ctl_batches conclave_ctl_errors conclave_ctl_line
   OWN absl::flat_hash_set conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
 conclave_library(conclave_ctl_migrate
@@ -62,6 +68,7 @@ conclave_library(conclave_ctl
     lease_commands.cc maintenance_commands.cc manual.cc member_commands.cc migrate_command.cc mirror_command.cc run_tool.cc snapshot_commands.cc tool.cc top_command.cc txn_command.cc
     wait_for_hold.cc watch_command.cc
     config/apply.cc config/delete.cc config/folder.cc config/grant.cc config/list.cc config/stored.cc config/validate.cc
+    help/help.cc help/topics.cc member_names.cc
   APART  # their classes are named like those of the key commands
     config/changing_command.cc
     config/edit.cc
@@ -81,4 +88,5 @@ conclave_library(conclave_ctl
     conclave_ctl_render CLI11::CLI11 absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)
 set_source_files_properties(run_tool.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
+conclave_test(ctl_commands_test SOURCES help/help_test.cc member_names_test.cc DEPS conclave_ctl ONE_THREAD)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)

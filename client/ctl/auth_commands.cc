@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "client/ctl/command.h"
 #include "client/ctl/key_range.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -92,7 +93,7 @@ class AuthDisable : public Command {
 
 // Reads a line that the terminal does not show.
 std::string Ask(const std::string& question) {
-  Print(question);
+  Print(PrintableName(question));
   termios before{};
   const bool terminal = tcgetattr(STDIN_FILENO, &before) == 0;
   termios silent = before;
@@ -126,7 +127,7 @@ class UserAdd : public Command {
   void AddFlags(Flags& flags) override {
     flags.Switch("--interactive", interactive_, "=false: read the password from stdin at once");
     flags.Text("--new-user-password", password_, "the password");
-    flags.Switch("--no-password", no_password_, "the user signs in with a certificate only");
+    flags.Switch("--no-password", no_password_, "the user authenticates with a certificate only");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -177,7 +178,7 @@ void PrintRole(Tool& tool, const std::string& role) {
 class UserGet : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Switch("--detail", detail_, "also what the user's roles permit");
+    flags.Switch("--detail", detail_, "also print the permissions of each role");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -189,7 +190,7 @@ class UserGet : public Command {
       printer.User(request.name(), user);
       return kDone;
     }
-    Print(fmt::format("User: {}\n", request.name()));
+    Print(fmt::format("User: {}\n", PrintableName(request.name())));
     for (const std::string& role : user.roles()) {
       Print("\n");
       PrintRole(tool, role);
@@ -393,23 +394,23 @@ class RoleRevokePermission : public Command {
 }  // namespace
 
 std::vector<CommandEntry> AuthCommands() {
-  return {{"auth status", "", "Tells whether users must sign in", Make<AuthStatus>},
-          {"auth enable", "", "Lets only users in who sign in", Make<AuthEnable>},
-          {"auth disable", "", "Lets everybody in", Make<AuthDisable>},
+  return {{"auth status", "", "Shows whether authentication is enabled", Make<AuthStatus>},
+          {"auth enable", "", "Enables authentication", Make<AuthEnable>},
+          {"auth disable", "", "Disables authentication", Make<AuthDisable>},
           {"user add", "<name>[:<password>]", "Adds a user", Make<UserAdd>},
           {"user delete", "<name>", "Deletes a user", Make<UserDelete>},
           {"user get", "<name>", "Prints the roles of a user", Make<UserGet>},
           {"user list", "", "Lists all users", Make<UserList>},
           {"user passwd", "<name>", "Changes the password of a user", Make<UserPasswd>},
-          {"user grant-role", "<name> <role>", "Gives a user a role", Make<UserGrantRole>},
-          {"user revoke-role", "<name> <role>", "Takes a role from a user", Make<UserRevokeRole>},
+          {"user grant-role", "<name> <role>", "Grants a role to a user", Make<UserGrantRole>},
+          {"user revoke-role", "<name> <role>", "Revokes a role from a user", Make<UserRevokeRole>},
           {"role add", "<role>", "Adds a role", Make<RoleAdd>},
           {"role delete", "<role>", "Deletes a role", Make<RoleDelete>},
-          {"role get", "<role>", "Prints what a role permits", Make<RoleGet>},
+          {"role get", "<role>", "Prints the permissions of a role", Make<RoleGet>},
           {"role list", "", "Lists all roles", Make<RoleList>},
           {"role grant-permission", "<role> read|write|readwrite <key> [endkey]",
-           "Lets a role read or write keys", Make<RoleGrantPermission>},
-          {"role revoke-permission", "<role> <key> [endkey]", "Takes such a permission back",
+           "Grants a role access to keys", Make<RoleGrantPermission>},
+          {"role revoke-permission", "<role> <key> [endkey]", "Revokes a role's access to keys",
            Make<RoleRevokePermission>}};
 }
 

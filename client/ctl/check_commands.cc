@@ -73,7 +73,7 @@ class Check : public Command {
 
   void AddFlags(Flags& flags) override {
     flags.Text("--load", load_, "small, medium, large or xLarge, or their first letters");
-    flags.Text("--prefix", prefix_, "what the keys that it writes begin with");
+    flags.Text("--prefix", prefix_, "prefix of the keys that the check writes");
     flags.Switch("--auto-compact", compact_, "compact the store afterwards");
     flags.Switch("--auto-defrag", defrag_, "defragment the store afterwards");
   }
@@ -170,9 +170,9 @@ class Perf : public Check {
 
   void AddFlags(Flags& flags) override {
     Check::AddFlags(flags);
-    flags.Number("--duration", duration_s_, "seconds that it takes");
-    flags.Number("--clients", clients_, "writes at once, instead of the load's");
-    flags.Number("--limit", per_second_, "writes a second, instead of the load's");
+    flags.WholeSeconds("--duration", duration_s_, "how long to write");
+    flags.Number("--clients", clients_, "number of concurrent writes; overrides --load");
+    flags.Number("--limit", per_second_, "writes per second; overrides --load");
   }
 
   int RunCheck(Tool& tool) override {
@@ -283,8 +283,8 @@ class Datascale : public Check {
 }  // namespace
 
 std::vector<CommandEntry> CheckCommands() {
-  return {{"check perf", "", "Checks whether the cluster keeps up with a load", Make<Perf>},
-          {"check datascale", "", "Tells how much memory data takes at the first endpoint",
+  return {{"check perf", "", "Checks write throughput and latency under load", Make<Perf>},
+          {"check datascale", "", "Measures the memory that keys use at the first endpoint",
            Make<Datascale>}};
 }
 

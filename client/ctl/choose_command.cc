@@ -1,10 +1,12 @@
 #include "client/ctl/choose_command.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>
+#include <utility>
+
+#include "client/ctl/help/typos.h"
 
 namespace conclave::ctl {
 namespace {
@@ -52,18 +54,50 @@ Places FindWords(const std::vector<std::string>& arguments) {
   return places;
 }
 
-// The one among `names` that the word is, or begins.
-std::string Complete(const std::set<std::string>& names, const std::string& word,
-                     const std::string& of) {
+// Abbreviations that were unique in a release, and that newer commands have made ambiguous.
+constexpr std::pair<std::string_view, std::string_view> kKeptAbbreviations[] = {
+    {"s", "snapshot"}, {"config d", "diff"}, {"config g", "get"}, {"config r", "rollback"}};
+
+// What other tools call our commands.
+constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
+    {"set", "put"},         {"delete", "del"},    {"delete", "remove"},  {"delete", "revoke"},
+    {"remove", "del"},      {"remove", "delete"}, {"rm", "del"},         {"rm", "delete"},
+    {"rm", "remove"},       {"ls", "list"},       {"ls", "get"},         {"list", "get"},
+    {"create", "add"},      {"create", "grant"},  {"ttl", "timetolive"}, {"renew", "keep-alive"},
+    {"backup", "snapshot"}, {"info", "status"},   {"health", "status"}};
+
+// Returns the commands that an unknown word may mean. `group` is empty for the first word.
+std::vector<std::string> Guesses(const std::vector<CommandEntry>& commands,
+                                 const std::set<std::string>& names, const std::string& group,
+                                 const std::string& word) {
+  std::vector<std::string> guesses;
+  for (const auto& [synonym, name] : kSynonyms) {
+    if (synonym == word && names.contains(std::string(name))) return {std::string(name)};
+  }
+  for (const CommandEntry& command : commands) {  // "restore" for "snapshot restore"
+    if (group.empty() && command.name.ends_with(" " + word)) guesses.emplace_back(command.name);
+  }
+  return guesses.empty() ? ClosestNames(word, {names.begin(), names.end()}) : guesses;
+}
+
+// Returns the one among `names` that the word is or abbreviates. Throws Failure.
+std::string Complete(const std::vector<CommandEntry>& commands, const std::set<std::string>& names,
+                     const std::string& group, const std::string& word) {
   if (names.contains(word)) return word;
   std::vector<std::string> fitting;
   for (const std::string& name : names) {
-    if (name.starts_with(word)) fitting.push_back(name);
+    if (!word.empty() && name.starts_with(word)) fitting.push_back(name);
   }
   if (fitting.size() == 1) return fitting[0];
-  std::string advice = "`" + of + " --help` lists the commands.";
-  if (!fitting.empty()) advice = fmt::format("It could be {}.", fmt::join(fitting, " or "));
-  throw Failure(kError, fmt::format("unknown command \"{}\" for \"{}\"", word, of), advice);
+  const std::string typed = group.empty() ? word : group + " " + word;
+  for (const auto& [abbreviation, name] : kKeptAbbreviations) {
+    if (abbreviation == typed && std::ranges::count(fitting, name) != 0) return std::string(name);
+  }
+  if (fitting.empty()) fitting = Guesses(commands, names, group, word);
+  const std::string of = group.empty() ? "conclavectl" : "conclavectl " + group;
+  throw Failure(kError,
+                fmt::format("unknown command \"{}\" for \"{}\"{}", word, of, DidYouMean(fitting)),
+                fitting.empty() ? "`" + of + " --help` lists the commands." : "");
 }
 
 }  // namespace
@@ -89,7 +123,7 @@ Chosen ChooseCommand(const std::vector<CommandEntry>& commands,
   }
   std::set<std::string> groups;
   for (const CommandEntry& command : commands) groups.emplace(GroupOf(command.name));
-  const std::string group = Complete(groups, arguments[places.first], "conclavectl");
+  const std::string group = Complete(commands, groups, "", arguments[places.first]);
   std::set<std::string> inner;
   bool stands_alone = false;
   for (const CommandEntry& command : commands) {
@@ -111,7 +145,7 @@ Chosen ChooseCommand(const std::vector<CommandEntry>& commands,
     help_for = group;
     return {};
   }
-  const std::string name = Complete(inner, arguments[places.second], "conclavectl " + group);
+  const std::string name = Complete(commands, inner, group, arguments[places.second]);
   return take(group + " " + name, {places.second, places.first});
 }
 

@@ -7,6 +7,7 @@
 #include "client/ctl/command.h"
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/local_call.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
@@ -21,10 +22,16 @@ class MemberList : public Command {
     if (consistency_ != "l" && consistency_ != "s") {
       throw Failure(kBadFeature, "unknown consistency flag " + Quoted(consistency_));
     }
-    wire::MemberListRequest request;
-    request.set_linearizable(consistency_ == "l");
     Printer& printer = tool.printer();
-    printer.Members(tool.Call<wire::MemberListResponse>("Cluster/MemberList", request));
+    constexpr std::string_view kMethod = "Cluster/MemberList";
+    wire::MemberListRequest linearizable;
+    linearizable.set_linearizable(true);
+    const auto list =
+        consistency_ == "s"
+            ? LocalCall<wire::MemberListResponse>(tool.client(), kMethod)
+            : Tool::CallOn<wire::MemberListResponse>(tool.client(), kMethod, linearizable);
+    if (!list.ok()) tool.Fail(list.status());
+    printer.Members(*list);
     return kDone;
   }
 
@@ -50,8 +57,8 @@ class Health : public EndpointCommand {
     Printer& printer = tool.printer();
     std::vector<std::future<EndpointHealth>> asked;
     for (const std::string& endpoint : Endpoints(tool)) {
-      asked.push_back(
-          std::async(std::launch::async, &Health::Ask, tool.ClientOf(endpoint), endpoint));
+      asked.push_back(std::async(std::launch::async, &Health::Ask, tool.ClientOf(endpoint),
+                                 endpoint, printer.format() != "simple"));
     }
     std::vector<EndpointHealth> answers;
     bool all_well = true;
@@ -66,7 +73,7 @@ class Health : public EndpointCommand {
 
  private:
   // A read that needs a majority. Whoever may not read the key has been told so by one.
-  static EndpointHealth Ask(const Client& client, const std::string& endpoint) {
+  static EndpointHealth Ask(const Client& client, const std::string& endpoint, bool for_scripts) {
     EndpointHealth health;
     health.endpoint = endpoint;
     wire::RangeRequest request;
@@ -75,7 +82,8 @@ class Health : public EndpointCommand {
     const auto answer = Tool::CallOn<wire::RangeResponse>(client, "KV/Range", request);
     health.took = std::chrono::steady_clock::now() - begin;
     if (!answer.ok() && !absl::IsPermissionDenied(answer.status())) {
-      health.error = Tool::TextOf(answer.status());
+      const bool as_etcdctl = for_scripts && absl::IsDeadlineExceeded(answer.status());
+      health.error = as_etcdctl ? "context deadline exceeded" : Tool::TextOf(answer.status());
       return health;
     }
     const auto alarms =
@@ -121,7 +129,7 @@ class HashKv : public EndpointCommand {
  public:
   void AddFlags(Flags& flags) override {
     EndpointCommand::AddFlags(flags);
-    flags.Number("--rev", revision_, "hash what there was up to this revision");
+    flags.Number("--rev", revision_, "hash the data up to this revision");
   }
 
   int Run(Tool& tool, const Words&) override {
@@ -153,8 +161,8 @@ class HashKv : public EndpointCommand {
 
 std::vector<CommandEntry> ClusterCommands() {
   return {{"member list", "", "Lists all members of the cluster", Make<MemberList>},
-          {"endpoint health", "", "Checks that each endpoint can answer", Make<Health>},
-          {"endpoint status", "", "Prints the state of each endpoint", Make<Status>},
+          {"endpoint health", "", "Checks the health of each endpoint", Make<Health>},
+          {"endpoint status", "", "Prints the status of each endpoint", Make<Status>},
           {"endpoint hashkv", "", "Prints a hash of each endpoint's data", Make<HashKv>}};
 }
 

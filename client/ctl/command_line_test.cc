@@ -47,7 +47,8 @@ TEST(ChooseCommandTest, FindsTheNameAmongFlags) {
 TEST(ChooseCommandTest, TheBeginningOfANameWillDo) {
   EXPECT_EQ(Choice("pu a b"), "put: a b");
   EXPECT_EQ(Choice("lea g 10"), "lease grant: 10");
-  EXPECT_EQ(Choice("e x"), "unknown command \"e\" for \"conclavectl\"");
+  EXPECT_EQ(Choice("e x"),
+            "unknown command \"e\" for \"conclavectl\"\nDid you mean \"elect\" or \"endpoint\"?");
   EXPECT_EQ(Choice("foo"), "unknown command \"foo\" for \"conclavectl\"");
   EXPECT_EQ(Choice("lease foo"), "unknown command \"foo\" for \"conclavectl lease\"");
 }
@@ -127,12 +128,18 @@ TEST(ParseFlagsTest, WhatIsWrong) {
   EXPECT_EQ(Parse("--foo=1 a").failure, "1 unknown flag: --foo");
   EXPECT_EQ(Parse("a -x").failure, "1 unknown shorthand flag: 'x' in -x");
   EXPECT_EQ(Parse("--limit x a").failure,
-            "1 invalid argument \"x\" for \"--limit\" flag: strconv.ParseInt: parsing \"x\": "
-            "invalid syntax");
-  EXPECT_EQ(
-      Parse("--command-timeout x a").failure,
-      "1 invalid argument \"x\" for \"--command-timeout\" flag: time: invalid duration \"x\"");
+            "1 invalid argument \"x\" for \"--limit\" flag: expected an integer");
+  EXPECT_EQ(Parse("--command-timeout x a").failure,
+            "1 invalid argument \"x\" for \"--command-timeout\" flag: expected a duration such as "
+            "30s, 5m or 1h30m");
   EXPECT_EQ(Parse("a --limit").failure, "1 flag needs an argument: --limit");
+}
+
+TEST(ParseFlagsTest, SuggestsTheFlagForATypo) {
+  EXPECT_EQ(Parse("--prefx a").failure, "1 unknown flag: --prefx\nDid you mean \"--prefix\"?");
+  EXPECT_TRUE(Parse("--endpoint=x a").failure.ends_with("mean \"--endpoints\"?"));
+  EXPECT_TRUE(Parse("--write a").failure.ends_with("mean \"--write-out\"?"));
+  EXPECT_TRUE(Parse("-prefix a").failure.ends_with("mean \"--prefix\"?"));
 }
 
 TEST(ParseFlagsTest, VariablesStandInForFlags) {

@@ -137,8 +137,8 @@ class Completion : public Command {
 }  // namespace
 
 std::vector<CommandEntry> CompletionCommands() {
-  return {{"completion", "<bash|zsh|fish|powershell>",
-           "Prints what makes a shell complete command lines", Make<Completion>}};
+  return {{"completion", "<bash|zsh|fish|powershell>", "Prints the completion script for a shell",
+           Make<Completion>}};
 }
 
 }  // namespace conclave::ctl

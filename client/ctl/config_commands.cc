@@ -47,8 +47,8 @@ const Json& At(const Json& value, const std::string& pointer) {
 class Get : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Text("--layers", layers_, "with these layers over it, later ones over earlier ones");
-    flags.Number("--version", version_, "as it was in this version");
+    flags.Text("--layers", layers_, "apply these layers in order");
+    flags.Number("--version", version_, "read this version");
   }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
@@ -186,7 +186,7 @@ class Diff : public Command {
 class History : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Number("--limit", limit_, "at most so many, the newest first");
+    flags.Number("--limit", limit_, "list at most this many versions, newest first");
   }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
@@ -261,7 +261,7 @@ std::vector<CommandEntry> ConfigCommands() {
       {"config get", "<name> [/pointer]", "Prints a configuration or a part of it", Make<Get>},
       {"config set", "<name> </pointer> <value>", "Changes one value of a document", MakeConfigSet},
       {"config edit", "<name>", "Changes a document in an editor", MakeConfigEdit},
-      {"config validate", "<file> ...", "Checks documents before they are published",
+      {"config validate", "<file> ...", "Validates documents without publishing them",
        MakeConfigValidate},
       {"config apply", "<path>", "Publishes a folder atomically and shows the differences",
        MakeConfigApply},
@@ -269,20 +269,22 @@ std::vector<CommandEntry> ConfigCommands() {
        MakeConfigList},
       {"config delete", "<name> ...", "Deletes configurations or layers", MakeConfigDelete},
       {"config grant", "<name>", "Lets roles read or change a configuration", MakeConfigGrant},
-      {"config publish", "<file> ...", "Publishes documents, at once or step by step",
+      {"config publish", "<file> ...", "Publishes documents, at once or in stages",
        MakeConfigPublish},
-      {"config diff", "<name> [version [version] | file]", "Shows what has changed", Make<Diff>},
+      {"config diff", "<name> [version [version] | file]",
+       "Compares two versions, or a version and a file", Make<Diff>},
       {"config history", "<name>", "Lists the versions of a configuration", Make<History>},
-      {"config rollback", "<name> [version]", "Brings an older version back", Make<Rollback>},
-      {"config status", "<name>", "Tells which instances run which version", MakeConfigStatus},
+      {"config rollback", "<name> [version]", "Restores an earlier version", Make<Rollback>},
+      {"config status", "<name>", "Shows which version each instance runs", MakeConfigStatus},
       {"config watch", "<name> [-- command ...]", "Prints each new value, or runs a command",
        MakeConfigWatch},
       {"config render", "<name> --to <file>", "Keeps a file up to date and reloads its service",
        MakeConfigRender},
-      {"config schema", "<name> [file]", "Prints or sets what documents must be like",
+      {"config schema", "<name> [file]", "Prints or sets the JSON Schema of a configuration",
        MakeConfigSchema},
       {"config resume", "<name>", "Continues a rollout that has stopped", MakeConfigResume},
-      {"config conduct", "[prefix]", "Moves roll-outs from step to step", MakeConfigConduct}};
+      {"config conduct", "[prefix]", "Runs a controller that advances staged rollouts",
+       MakeConfigConduct}};
 }
 
 }  // namespace conclave::ctl

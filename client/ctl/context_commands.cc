@@ -55,7 +55,7 @@ class ContextList : public Command {
         all.push_back(SettingsOf(context));
         all.back()["current"] = context.name == current;
       }
-      Print(JsonLine(all));
+      PrintJsonText(JsonLine(all));
       return kDone;
     }
     std::size_t width = 0;
@@ -108,7 +108,7 @@ class ContextShow : public Command {
     }
     const nlohmann::ordered_json settings = SettingsOf(*context);
     if (as_json) {
-      Print(JsonLine(settings));
+      PrintJsonText(JsonLine(settings));
       return kDone;
     }
     for (const auto& [key, value] : settings.items()) {
@@ -124,8 +124,7 @@ std::vector<CommandEntry> ContextCommands() {
   return {
       {"context list", "", "Lists the contexts of contexts.yaml", Make<ContextList>},
       {"context show", "[name]", "Prints a context, by default the one in use", Make<ContextShow>},
-      {"context use", "<name>", "Makes a context the one that counts from now on",
-       Make<ContextUse>}};
+      {"context use", "<name>", "Sets the current context", Make<ContextUse>}};
 }
 
 }  // namespace conclave::ctl

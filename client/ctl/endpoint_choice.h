@@ -12,7 +12,7 @@ namespace conclave::ctl {
 class EndpointChoice {
  public:
   void AddFlags(Flags& flags) {
-    flags.Switch("--cluster", cluster_, "ask all members, wherever --endpoints points");
+    flags.Switch("--cluster", cluster_, "use all members of the cluster, not only --endpoints");
   }
 
   std::vector<std::string> Endpoints(Tool& tool) const {

@@ -65,8 +65,7 @@ class FlagEval : public Command {
     flags.Text("--attributes", attributes_,
                "the context as a JSON object; NAME=STRING and NAME:=JSON add to it");
     flags.Text("--config", name_, "the configuration that holds the flags (default flags)");
-    flags.Text("--layers", layers_, "with these layers over it, later ones over earlier ones")
-        ->join(',');
+    flags.Text("--layers", layers_, "apply these layers in order")->join(',');
     flags.Text("--file", file_, "read the flags from this file, without a server");
   }
 

@@ -84,20 +84,17 @@ std::string Decimal(std::uint64_t value, int places) {
 
 // `digits` is the text without a sign that from_chars does not know.
 template <typename Number>
-Number ParseNumber(std::string_view text, std::string_view digits, int base,
-                   std::string_view function) {
+Number ParseNumber(std::string_view text, std::string_view digits, int base) {
   Number value = 0;
   const bool two_signs = text.starts_with("+-");
   const auto [end, error] =
       std::from_chars(digits.data(), digits.data() + digits.size(), value, base);
   if (end != digits.data() + digits.size() || error == std::errc::invalid_argument || two_signs) {
-    throw std::invalid_argument(
-        fmt::format("strconv.{}: parsing {}: invalid syntax", function, Quoted(text)));
+    throw std::invalid_argument(base == 16 ? "expected a hexadecimal number"
+                                           : "expected an integer");
   }
-  if (error == std::errc::result_out_of_range) {
-    throw std::invalid_argument(
-        fmt::format("strconv.{}: parsing {}: value out of range", function, Quoted(text)));
-  }
+  if (error == std::errc::result_out_of_range)
+    throw std::invalid_argument("the number is out of range");
   return value;
 }
 
@@ -154,48 +151,60 @@ void Unescape(std::string_view& rest, std::string& text) {
 
 std::int64_t ParseInt(std::string_view text, int base) {
   const std::string_view digits = text.starts_with('+') ? text.substr(1) : text;
-  return ParseNumber<std::int64_t>(text, digits, base, "ParseInt");
+  return ParseNumber<std::int64_t>(text, digits, base);
 }
 
 std::uint64_t ParseUint(std::string_view text, int base) {
-  return ParseNumber<std::uint64_t>(text, text, base, "ParseUint");
+  return ParseNumber<std::uint64_t>(text, text, base);
 }
 
 std::chrono::nanoseconds ParseDuration(std::string_view text) {
   static constexpr std::pair<std::string_view, double> kUnits[] = {
       {"ns", 1}, {"us", 1e3}, {"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
-  const auto fail = [text](std::string_view why) {
-    return std::invalid_argument(fmt::format("time: {} {}", why, Quoted(text)));
-  };
+  constexpr char kInvalid[] = "expected a duration such as 30s, 5m or 1h30m";
   std::string_view rest = text;
   const bool negative = rest.starts_with('-');
   if (negative || rest.starts_with('+')) rest.remove_prefix(1);
   if (rest == "0") return std::chrono::nanoseconds(0);
-  if (rest.empty()) throw fail("invalid duration");
+  if (rest.empty()) throw std::invalid_argument(kInvalid);
   double total = 0;
   while (!rest.empty()) {
     double value = 0;
     const auto [end, error] =
         std::from_chars(rest.data(), rest.data() + rest.size(), value, std::chars_format::fixed);
-    if (error != std::errc() || rest.starts_with('-')) throw fail("invalid duration");
+    if (error != std::errc() || rest.starts_with('-') || !std::isfinite(value)) {
+      throw std::invalid_argument(kInvalid);
+    }
     rest.remove_prefix(static_cast<std::size_t>(end - rest.data()));
     const std::string_view unit = rest.substr(0, rest.find_first_of("0123456789."));
-    if (unit.empty()) throw fail("missing unit in duration");
+    if (unit.empty()) throw std::invalid_argument("the duration needs a unit, such as s or m");
     double scale = 0;
     for (const auto& [name, size] : kUnits) {
       if (name == unit) scale = size;
     }
     if (scale == 0) {
       throw std::invalid_argument(
-          fmt::format("time: unknown unit {} in duration {}", Quoted(unit), Quoted(text)));
+          fmt::format("unknown unit {}; use ns, us, ms, s, m or h", Quoted(unit)));
     }
     total += value * scale;
     rest.remove_prefix(unit.size());
   }
   if (total >= static_cast<double>(std::numeric_limits<std::int64_t>::max())) {
-    throw fail("invalid duration");
+    throw std::invalid_argument("the duration is out of range");
   }
   return std::chrono::nanoseconds(std::llround(negative ? -total : total));
+}
+
+std::int64_t ParseWholeSeconds(std::string_view text) {
+  if (!text.empty() && text.find_first_not_of("+-0123456789") == std::string_view::npos) {
+    return ParseInt(text, 10);
+  }
+  const bool has_unit = text.find_first_not_of("+-.0123456789") != std::string_view::npos;
+  const std::chrono::nanoseconds duration =
+      ParseDuration(std::string(text) + (has_unit ? "" : "s"));
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(duration);
+  if (seconds != duration) throw std::invalid_argument("expected a whole number of seconds");
+  return seconds.count();
 }
 
 std::string DurationText(std::chrono::nanoseconds duration) {
@@ -231,6 +240,24 @@ std::string Quoted(std::string_view bytes) {
     at += rune.size;
   }
   return text + '"';
+}
+
+std::string VisibleJson(std::string_view json) {
+  std::string text;
+  for (std::size_t at = 0; at < json.size();) {
+    const Rune rune = RuneAt(json, at);
+    const std::uint32_t value = rune.size == 0 ? 0xFFFDU : static_cast<std::uint32_t>(rune.value);
+    if (rune.size != 0 && (IsPrintable(rune.value) || value == '\n')) {
+      text += json.substr(at, rune.size);
+    } else if (value < 0x10000) {
+      text += fmt::format("\\u{:04x}", value);
+    } else {  // a surrogate pair
+      text += fmt::format("\\u{:04x}\\u{:04x}", 0xD800 + ((value - 0x10000) >> 10),
+                          0xDC00 + (value & 0x3FF));
+    }
+    at += rune.size == 0 ? 1 : rune.size;
+  }
+  return text;
 }
 
 std::string Unquoted(std::string_view text) {

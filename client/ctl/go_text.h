@@ -1,5 +1,6 @@
 // Texts as Go's standard library reads and writes them, since scripts know etcdctl's. Pure
-// functions. What they cannot read they throw as std::invalid_argument, in Go's words.
+// functions. What they cannot read they throw as std::invalid_argument, which says what was
+// expected and leaves it to the caller to name the text.
 #pragma once
 
 #include <chrono>
@@ -15,6 +16,10 @@ std::uint64_t ParseUint(std::string_view text, int base);
 // time.ParseDuration and Duration.String: "1m30s", "2.142097ms".
 std::chrono::nanoseconds ParseDuration(std::string_view text);
 std::string DurationText(std::chrono::nanoseconds duration);
+// Returns the seconds of "90" or "1m30s". Rejects a fraction of a second.
+std::int64_t ParseWholeSeconds(std::string_view text);
+// Returns equivalent JSON in which invisible characters are \u escapes. Line breaks stay.
+std::string VisibleJson(std::string_view json);
 // %q: in quotes, with escapes for what cannot be seen.
 std::string Quoted(std::string_view bytes);
 // strconv.Unquote of a text in double quotes.

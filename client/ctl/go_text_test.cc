@@ -23,19 +23,17 @@ TEST(GoTextTest, NumbersAreReadAsGoReadsThem) {
   EXPECT_EQ(ParseInt("457ea29c1f3e7b0f", 16), 0x457ea29c1f3e7b0f);
   EXPECT_EQ(ParseInt("-5", 10), -5);
   EXPECT_EQ(ParseInt("+5", 10), 5);
-  const std::string invalid = "strconv.ParseInt: parsing \"x\": invalid syntax";
+  const std::string invalid = "expected an integer";
   EXPECT_EQ(ErrorOf([] { ParseInt("x", 10); }), invalid);
   EXPECT_NE(ErrorOf([] { ParseInt("", 10); }), "none");
   EXPECT_NE(ErrorOf([] { ParseInt("+-5", 10); }), "none");
   EXPECT_NE(ErrorOf([] { ParseInt("5 ", 10); }), "none");
-  EXPECT_EQ(ErrorOf([] { ParseInt("ffffffffffffffff", 16); }),
-            "strconv.ParseInt: parsing \"ffffffffffffffff\": value out of range");
+  EXPECT_EQ(ErrorOf([] { ParseInt("ffffffffffffffff", 16); }), "the number is out of range");
 }
 
 TEST(GoTextTest, NumbersWithoutASign) {
   EXPECT_EQ(ParseUint("ffffffffffffffff", 16), 0xffffffffffffffff);
-  EXPECT_EQ(ErrorOf([] { ParseUint("-1", 16); }),
-            "strconv.ParseUint: parsing \"-1\": invalid syntax");
+  EXPECT_EQ(ErrorOf([] { ParseUint("-1", 16); }), "expected a hexadecimal number");
   EXPECT_NE(ErrorOf([] { ParseUint("+1", 16); }), "none");
 }
 
@@ -47,14 +45,34 @@ TEST(GoTextTest, Unquotes) {
   }
 }
 
+TEST(GoTextTest, WholeSecondsAreNeverRounded) {
+  EXPECT_EQ(ParseWholeSeconds("90"), 90);
+  EXPECT_EQ(ParseWholeSeconds("-5"), -5);
+  EXPECT_EQ(ParseWholeSeconds("9223372036854775807"), 9223372036854775807);
+  EXPECT_EQ(ParseWholeSeconds("1m30s"), 90);
+  EXPECT_EQ(ParseWholeSeconds("0.1m"), 6);
+  EXPECT_EQ(ParseWholeSeconds("2000ms"), 2);
+  for (const char* const text : {"1.5", "1500ms", "1m0.5s"}) {
+    EXPECT_EQ(ErrorOf([text] { ParseWholeSeconds(text); }), "expected a whole number of seconds");
+  }
+  for (const char* const text : {"", "s", "nans", "1m30", "9999999999h"}) {
+    EXPECT_NE(ErrorOf([text] { ParseWholeSeconds(text); }), "none") << text;
+  }
+}
+
+TEST(GoTextTest, VisibleJsonUsesOnlyEscapesOfJson) {
+  EXPECT_EQ(VisibleJson("[\"\x7f \u009b \U000e0041 \U0001f600 \\\\\"]\n"),
+            "[\"\\u007f \\u009b \\udb40\\udc41 \U0001f600 \\\\\"]\n");
+}
+
 TEST(GoTextTest, Durations) {
   EXPECT_EQ(ParseDuration("1m30s"), std::chrono::seconds(90));
   EXPECT_EQ(ParseDuration("1.5h"), std::chrono::minutes(90));
   EXPECT_EQ(ParseDuration("250ms"), std::chrono::milliseconds(250));
   EXPECT_EQ(ParseDuration("0"), nanoseconds(0));
-  EXPECT_EQ(ErrorOf([] { ParseDuration("x"); }), "time: invalid duration \"x\"");
-  EXPECT_EQ(ErrorOf([] { ParseDuration("5"); }), "time: missing unit in duration \"5\"");
-  EXPECT_EQ(ErrorOf([] { ParseDuration("5d"); }), "time: unknown unit \"d\" in duration \"5d\"");
+  EXPECT_EQ(ErrorOf([] { ParseDuration("x"); }), "expected a duration such as 30s, 5m or 1h30m");
+  EXPECT_EQ(ErrorOf([] { ParseDuration("5"); }), "the duration needs a unit, such as s or m");
+  EXPECT_EQ(ErrorOf([] { ParseDuration("5d"); }), "unknown unit \"d\"; use ns, us, ms, s, m or h");
   EXPECT_EQ(DurationText(nanoseconds(2'142'097)), "2.142097ms");
   EXPECT_EQ(DurationText(nanoseconds(2'058'660)), "2.05866ms");
   EXPECT_EQ(DurationText(nanoseconds(1'500)), "1.5µs");

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "client/ctl/command.h"
+#include "client/ctl/go_text.h"
 #include "client/ctl/guard/guarded_command.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/wait.h"
@@ -110,10 +111,20 @@ void CheckNotNegative(std::string_view flag, std::optional<std::chrono::nanoseco
   }
 }
 
+// Rounds up to whole seconds, with a warning if that changes the duration.
+std::chrono::seconds LeaseSeconds(std::string_view flag, std::chrono::nanoseconds duration) {
+  const auto seconds = std::chrono::ceil<std::chrono::seconds>(duration);
+  if (seconds != duration && duration.count() > 0) {
+    Warn(fmt::format("{} {} is rounded up to {}s, because leases last whole seconds", flag,
+                     DurationText(duration), seconds.count()));
+  }
+  return seconds;
+}
+
 class Elect : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Switch("-l,--listen", listen_, "only tell who leads");
+    flags.Switch("-l,--listen", listen_, "print the leader without campaigning");
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -162,7 +173,7 @@ class Elect : public Command {
 class Lock : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Number("--ttl", ttl_s_, "seconds that the lock outlives this process");
+    flags.WholeSeconds("--ttl", ttl_s_, "time until the lock expires if this process is lost");
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -202,7 +213,7 @@ class Lock : public Command {
 class RunCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Seconds("--ttl", ttl_, "time after which another may hold if this machine is lost");
+    flags.Seconds("--ttl", ttl_, "time until another machine takes over if this one is lost");
     flags.Seconds("--wait", wait_, "give up after this time, such as 30 or 1m30s");
     flags.Number("-E,--conflict-exit-code", conflict_status_, "exit status after giving up");
   }
@@ -212,7 +223,7 @@ class RunCommand : public Command {
       throw Failure(kBadArguments, "`run` takes a name, -- and a command",
                     "For example: conclavectl lock run backups -- rsync -a /data /backup");
     }
-    const auto ttl = TtlOf(std::chrono::ceil<std::chrono::seconds>(*ttl_).count());
+    const auto ttl = TtlOf(LeaseSeconds("--ttl", *ttl_).count());
     CheckNotNegative("--wait", wait_);
     if (conflict_status_ < 0 || conflict_status_ > 255) {
       throw Failure(kBadArguments, "--conflict-exit-code must be between 0 and 255");
@@ -265,6 +276,7 @@ class LockRun : public RunCommand {
     if (try_ && wait_) throw Failure(kBadArguments, "--try and --wait cannot be combined");
     if (try_) wait_.emplace(0);
     CheckNotNegative("--hold-at-least", at_least_);
+    if (at_least_) at_least_ = LeaseSeconds("--hold-at-least", *at_least_);
     return RunCommand::Run(tool, words);
   }
 
@@ -318,7 +330,7 @@ class ElectRun : public RunCommand {
  public:
   void AddFlags(Flags& flags) override {
     RunCommand::AddFlags(flags);
-    flags.Text("--value", value_, "what observers of the election read");
+    flags.Text("--value", value_, "the value that observers of the election see");
   }
 
  protected:
@@ -337,12 +349,13 @@ class ElectRun : public RunCommand {
 }  // namespace
 
 std::vector<CommandEntry> HoldCommands() {
-  return {{"elect", "<name> [proposal]", "Stands for election, or tells who leads", Make<Elect>},
-          {"elect run", "<name> -- command ...", "Runs a command while this process leads",
-           Make<ElectRun>},
-          {"lock", "<name> [command ...]", "Holds a lock until it is interrupted", Make<Lock>},
-          {"lock run", "<name> -- command ...", "Runs a command while it holds the lock",
-           Make<LockRun>}};
+  return {
+      {"elect", "<name> [proposal]", "Campaigns in an election, or prints its leader", Make<Elect>},
+      {"elect run", "<name> -- command ...", "Runs a command on the elected leader only",
+       Make<ElectRun>},
+      {"lock", "<name> [command ...]", "Acquires a lock and holds it until interrupted",
+       Make<Lock>},
+      {"lock run", "<name> -- command ...", "Runs a command while holding a lock", Make<LockRun>}};
 }
 
 }  // namespace conclave::ctl

@@ -82,10 +82,9 @@ class Delete : public Command {
 }  // namespace
 
 std::vector<CommandEntry> KeyCommands() {
-  return {{"get", "<key> [range_end]", "Gets the key or a range of keys", Make<Get>},
-          {"put", "<key> [value]", "Puts the given key; without a value, reads it from stdin",
-           Make<Put>},
-          {"del", "<key> [range_end]", "Removes the key or a range of keys", Make<Delete>}};
+  return {{"get", "<key> [range_end]", "Prints a key or a range of keys", Make<Get>},
+          {"put", "<key> [value]", "Sets a key to a value, or to the standard input", Make<Put>},
+          {"del", "<key> [range_end]", "Deletes a key or a range of keys", Make<Delete>}};
 }
 
 }  // namespace conclave::ctl

@@ -47,16 +47,18 @@ void GetWords::AddFlags(Flags& flags) {
   flags.Text("--consistency", consistency_, "l: linearizable, s: serializable");
   flags.Text("--order", order_, "ASCEND or DESCEND");
   flags.Text("--sort-by", target_, "CREATE, KEY, MODIFY, VALUE or VERSION");
-  flags.Number("--limit", limit_, "at most so many keys");
-  flags.Number("--rev", revision_, "as things were at this revision");
-  flags.Switch("--keys-only", keys_only_, "without values");
-  flags.Switch("--count-only", count_only_, "only how many there are, with --write-out=fields");
+  flags.Number("--limit", limit_, "return at most this many keys");
+  flags.Number("--rev", revision_, "read at this revision");
+  flags.Switch("--keys-only", keys_only_, "print keys without values");
+  flags.Switch("--count-only", count_only_,
+               "print only the number of keys; needs --write-out=fields");
   flags.Number("--min-create-rev", least_create_, "only keys created at this revision or later");
   flags.Number("--max-create-rev", most_create_, "only keys created at this revision or before");
   flags.Number("--min-mod-rev", least_mod_, "only keys changed at this revision or later");
   flags.Number("--max-mod-rev", most_mod_, "only keys not changed after this revision");
-  flags.Switch("--print-value-only", values_only_, "without keys, with --write-out=simple");
-  flags.Switch("--stream", stream_, "let the store send them in parts: for many keys");
+  flags.Switch("--print-value-only", values_only_,
+               "print values without keys; needs --write-out=simple");
+  flags.Switch("--stream", stream_, "stream the response in chunks, for large ranges");
 }
 
 wire::RangeRequest GetWords::Request(const std::vector<std::string>& words) const {
@@ -115,7 +117,7 @@ void GetWords::FillOrder(wire::RangeRequest& request) const {
 
 void PutWords::AddFlags(Flags& flags) {
   flags.Text("--lease", lease_, "attach the key to this lease (hexadecimal)");
-  flags.Switch("--prev-kv", previous_, "print the pair that was there before");
+  flags.Switch("--prev-kv", previous_, "also print the previous key and value");
   flags.Switch("--ignore-value", ignore_value_, "keep the value");
   flags.Switch("--ignore-lease", ignore_lease_, "keep the lease");
 }
@@ -126,8 +128,7 @@ wire::PutRequest PutWords::Request(const std::vector<std::string>& words, bool m
   try {
     request.set_lease(ParseInt(lease_, 16));
   } catch (const std::invalid_argument& error) {
-    throw Failure(kBadArguments,
-                  fmt::format("bad lease ID ({}), expecting ID in Hex", error.what()));
+    throw Failure(kBadArguments, fmt::format("bad lease ID {}: {}", Quoted(lease_), error.what()));
   }
   request.set_prev_kv(previous_);
   request.set_ignore_value(ignore_value_);

@@ -19,8 +19,7 @@ std::int64_t LeaseOf(const std::string& word) {
   try {
     return ParseInt(word, 16);
   } catch (const std::invalid_argument& error) {
-    throw Failure(kBadArguments,
-                  fmt::format("bad lease ID arg ({}), expecting ID in Hex", error.what()));
+    throw Failure(kBadArguments, fmt::format("bad lease ID {}: {}", Quoted(word), error.what()));
   }
 }
 
@@ -36,9 +35,9 @@ class Grant : public Command {
     const std::string ttl = OnlyWord(words, "lease grant command needs TTL argument");
     wire::LeaseGrantRequest request;
     try {
-      request.set_ttl(ParseInt(ttl, 10));
+      request.set_ttl(ParseWholeSeconds(ttl));
     } catch (const std::invalid_argument& error) {
-      throw Failure(kBadArguments, fmt::format("bad TTL ({})", error.what()));
+      throw Failure(kBadArguments, fmt::format("bad TTL {}: {}", Quoted(ttl), error.what()));
     }
     Printer& printer = tool.printer();
     const auto answer =
@@ -66,7 +65,7 @@ class Revoke : public Command {
 class TimeToLive : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Switch("--keys", keys_, "also the keys that are attached to it");
+    flags.Switch("--keys", keys_, "also list the attached keys");
   }
   int Run(Tool& tool, const Words& words) override {
     wire::LeaseTimeToLiveRequest request;
@@ -123,7 +122,7 @@ Co<absl::StatusOr<std::string>> SendKeepAlive(core::Core& core, core::StreamSpec
 class KeepAlive : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Switch("--once", once_, "renew it once instead of until it ends");
+    flags.Switch("--once", once_, "renew the lease once and exit");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -200,11 +199,12 @@ class KeepAlive : public Command {
 }  // namespace
 
 std::vector<CommandEntry> LeaseCommands() {
-  return {{"lease grant", "<ttl>", "Creates a lease of so many seconds", Make<Grant>},
-          {"lease revoke", "<leaseID>", "Ends a lease, and deletes its keys", Make<Revoke>},
-          {"lease timetolive", "<leaseID>", "Tells how long a lease has", Make<TimeToLive>},
-          {"lease list", "", "Lists all leases", Make<List>},
-          {"lease keep-alive", "<leaseID>", "Renews a lease until it is revoked", Make<KeepAlive>}};
+  return {
+      {"lease grant", "<ttl>", "Creates a lease; the TTL is in seconds or has a unit", Make<Grant>},
+      {"lease revoke", "<leaseID>", "Revokes a lease and deletes its keys", Make<Revoke>},
+      {"lease timetolive", "<leaseID>", "Prints the remaining time of a lease", Make<TimeToLive>},
+      {"lease list", "", "Lists all leases", Make<List>},
+      {"lease keep-alive", "<leaseID>", "Renews a lease until it is revoked", Make<KeepAlive>}};
 }
 
 }  // namespace conclave::ctl

@@ -5,10 +5,11 @@
 #include <stdexcept>
 
 #include "absl/strings/str_join.h"
-#include "client/bench/option_help.h"
 #include "client/ctl/command.h"
 #include "client/ctl/endpoint_choice.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/help/help.h"
+#include "client/ctl/member_names.h"
 #include "client/ctl/snapshot_file.h"
 #include "client/ctl/terminal_text.h"
 
@@ -28,7 +29,7 @@ class Compaction : public Command {
     try {
       request.set_revision(ParseInt(all[0], 10));
     } catch (const std::invalid_argument& error) {
-      throw Failure(kError, error.what());
+      throw Failure(kError, fmt::format("bad revision {}: {}", Quoted(all[0]), error.what()));
     }
     request.set_physical(physical_);
     tool.printer();
@@ -74,11 +75,7 @@ class MoveLeader : public Command {
     const std::vector<std::string> all = words.All();
     if (all.size() != 1) throw Failure(kBadArguments, "move-leader command needs 1 argument");
     wire::MoveLeaderRequest request;
-    try {
-      request.set_targetid(ParseUint(all[0], 16));
-    } catch (const std::invalid_argument& error) {
-      throw Failure(kBadArguments, error.what());
-    }
+    request.set_targetid(ResolveMemberId(tool, all[0]));
     Printer& printer = tool.printer();
     const std::vector<std::string> endpoints = EndpointsOf(tool.options());
     for (const std::string& endpoint : endpoints) {
@@ -97,7 +94,7 @@ class MoveLeader : public Command {
     }
     throw Failure(kBadArguments,
                   fmt::format("no leader endpoint given at [{}]", absl::StrJoin(endpoints, " ")),
-                  "Only the leader can give its place away: name all members in --endpoints.");
+                  "Only the leader can transfer leadership. Name all members in --endpoints.");
   }
 };
 
@@ -235,14 +232,9 @@ class DowngradeCancel : public DowngradeCommand {
 class Options : public Command {
  public:
   int Run(Tool&, const Words&) override {
-    GlobalOptions options;
-    CLI::App app;
-    app.formatter(std::make_shared<client::OptionHelp>());
-    AddGlobalFlags(app, options);
-    const std::string help = app.help();
-    const std::size_t flags = help.find("Options:\n");
-    Print("The following options can be passed to any command:\n\n" +
-          (flags == std::string::npos ? help : help.substr(flags + 9)));
+    Print(
+        "The following options can be passed to any command:\n\n" + HelpColumns(GlobalFlagRows()) +
+        "\nEach can also be an environment variable, such as ETCDCTL_ENDPOINTS for --endpoints.\n");
     return kDone;
   }
 };
@@ -251,18 +243,18 @@ class Options : public Command {
 
 std::vector<CommandEntry> MaintenanceCommands() {
   return {
-      {"compaction", "<revision>", "Forgets what keys held before a revision", Make<Compaction>},
-      {"defrag", "", "Gives disk space that members do not use back", Make<Defrag>},
-      {"move-leader", "<memberID>", "Lets another member lead", Make<MoveLeader>},
+      {"compaction", "<revision>", "Discards the history before a revision", Make<Compaction>},
+      {"defrag", "", "Releases unused disk space", Make<Defrag>},
+      {"move-leader", "<member>", "Transfers leadership to another member", Make<MoveLeader>},
       {"alarm list", "", "Lists all alarms", Make<AlarmList>},
-      {"alarm disarm", "", "Disarms all alarms", Make<AlarmDisarm>},
+      {"alarm disarm", "", "Clears all alarms", Make<AlarmDisarm>},
       {"snapshot save", "<filename>", "Saves all data of a member to a file", Make<SnapshotSave>},
-      {"downgrade validate", "<TARGET_VERSION>", "Tells whether that version can follow",
-       Make<DowngradeValidate>},
-      {"downgrade enable", "<TARGET_VERSION>", "Prepares the cluster for that older version",
+      {"downgrade validate", "<TARGET_VERSION>",
+       "Checks whether a downgrade to a version is possible", Make<DowngradeValidate>},
+      {"downgrade enable", "<TARGET_VERSION>", "Starts a downgrade to a version",
        Make<DowngradeEnable>},
-      {"downgrade cancel", "", "Ends a downgrade that is under way", Make<DowngradeCancel>},
-      {"options", "", "Lists the flags that all commands have", Make<Options>}};
+      {"downgrade cancel", "", "Cancels a downgrade", Make<DowngradeCancel>},
+      {"options", "", "Lists the global flags", Make<Options>}};
 }
 
 }  // namespace conclave::ctl

@@ -4,7 +4,9 @@
 
 #include <utility>
 
-#include "client/bench/option_help.h"
+#include "absl/strings/str_replace.h"
+#include "client/ctl/help/help.h"
+#include "client/ctl/help/topics.h"
 
 namespace conclave::ctl {
 namespace {
@@ -29,14 +31,9 @@ std::string Item(std::string_view head, std::string_view text) {
   return fmt::format(".TP\n\\fB{}\\fR\n{}\n", Roff(head), Roff(text));
 }
 
-std::string FlagsOf(const CLI::App& app) {
-  const client::OptionHelp help;
+std::string FlagsOf(const HelpRows& flags) {
   std::string text;
-  for (const CLI::Option* const option : app.get_options()) {
-    if (option->get_group().empty()) continue;
-    text += Item(option->get_name(false, true) + help.make_option_opts(option),
-                 help.make_option_desc(option));
-  }
+  for (const auto& [name, description] : flags) text += Item(name, description);
   return text;
 }
 
@@ -45,12 +42,11 @@ std::string CommandsOf(const std::vector<CommandEntry>& commands) {
   for (const CommandEntry& entry : commands) {
     text += fmt::format(".SS \"{}{}{}\"\n{}.\n", Roff(entry.name), entry.words.empty() ? "" : " ",
                         Roff(entry.words), Roff(entry.summary));
-    CLI::App app;
-    app.set_help_flag();
-    Flags flags(app);
-    const std::unique_ptr<Command> command = entry.make();
-    command->AddFlags(flags);
-    text += FlagsOf(app);
+    text += ".PP\n.RS\n.nf\n";
+    for (const std::string_view example : ExamplesOf(entry.name)) {
+      text += absl::StrReplaceAll(Roff(example), {{"'", "\\(aq"}}) + "\n";
+    }
+    text += ".fi\n.RE\n" + FlagsOf(FlagRows(entry));
   }
   return text;
 }
@@ -69,6 +65,8 @@ constexpr std::pair<std::string_view, std::string_view> kStatuses[] = {
     {"3", "Input cannot be read."},
     {"4", "A value is not supported."},
     {"5", "The watch was ended by the store, or the hold of `run` was lost."},
+    {"7", "`status` found the cluster degraded."},
+    {"8", "`status` found that the cluster rejects writes."},
     {"75", "`run --try` or `run --wait` did not get the lock. See --conflict-exit-code."},
     {"128", "The arguments are wrong."}};
 
@@ -95,10 +93,7 @@ std::string ManualPage(const std::vector<CommandEntry>& commands, std::string_vi
           "either. The beginning of a command's name will do if no other command has it. Flags may "
           "stand anywhere before a --; words that begin with a dash go behind it."));
   page += ".SH COMMANDS\n" + CommandsOf(commands);
-  GlobalOptions options;
-  CLI::App app;
-  AddGlobalFlags(app, options);
-  page += ".SH \"FLAGS OF ALL COMMANDS\"\n" + FlagsOf(app);
+  page += ".SH \"FLAGS OF ALL COMMANDS\"\n" + FlagsOf(GlobalFlagRows());
   page += ".SH ENVIRONMENT\n";
   for (const auto& [name, text] : kVariables) page += Item(name, text);
   page += ".SH FILES\n" + Item("~/.config/conclave/contexts.yaml",

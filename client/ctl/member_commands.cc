@@ -1,25 +1,21 @@
 #include <fmt/format.h>
 
-#include <stdexcept>
-
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/member_names.h"
 
 namespace conclave::ctl {
 namespace {
 
-std::uint64_t MemberOf(const Words& words) {
+std::uint64_t MemberOf(Tool& tool, const Words& words) {
   const std::vector<std::string> all = words.All();
-  if (all.size() != 1) throw Failure(kBadArguments, "member ID is not provided");
-  try {
-    return ParseUint(all[0], 16);
-  } catch (const std::invalid_argument& error) {
-    throw Failure(kBadArguments,
-                  fmt::format("bad member ID arg ({}), expecting ID in Hex", error.what()));
-  }
+  if (all.size() != 1)
+    throw Failure(kBadArguments, "member ID is not provided",
+                  "Name one member by its name or its ID.");
+  return ResolveMemberId(tool, all[0]);
 }
 
 // Refuses what members could not use, before the store has a say.
@@ -54,8 +50,8 @@ std::vector<std::string> UrlsOf(const std::string& text) {
 class MemberAdd : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Text("--peer-urls", urls_, "where other members reach it, separated by commas");
-    flags.Switch("--learner", learner_, "let it catch up before it votes");
+    flags.Text("--peer-urls", urls_, "its peer URLs, separated by commas");
+    flags.Switch("--learner", learner_, "add it as a learner, which does not vote");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -104,7 +100,7 @@ class MemberRemove : public Command {
  public:
   int Run(Tool& tool, const Words& words) override {
     wire::MemberRemoveRequest request;
-    request.set_id(MemberOf(words));
+    request.set_id(MemberOf(tool, words));
     ChangeMembers(tool, "Cluster/MemberRemove", "removed from", request.id(), request);
     return kDone;
   }
@@ -113,11 +109,11 @@ class MemberRemove : public Command {
 class MemberUpdate : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Text("--peer-urls", urls_, "where other members reach it now, separated by commas");
+    flags.Text("--peer-urls", urls_, "its new peer URLs, separated by commas");
   }
   int Run(Tool& tool, const Words& words) override {
     wire::MemberUpdateRequest request;
-    request.set_id(MemberOf(words));
+    request.set_id(MemberOf(tool, words));
     for (std::string& url : UrlsOf(urls_)) request.add_peerurls(std::move(url));
     ChangeMembers(tool, "Cluster/MemberUpdate", "updated in", request.id(), request);
     return kDone;
@@ -131,7 +127,7 @@ class MemberPromote : public Command {
  public:
   int Run(Tool& tool, const Words& words) override {
     wire::MemberPromoteRequest request;
-    request.set_id(MemberOf(words));
+    request.set_id(MemberOf(tool, words));
     ChangeMembers(tool, "Cluster/MemberPromote", "promoted in", request.id(), request);
     return kDone;
   }
@@ -141,10 +137,10 @@ class MemberPromote : public Command {
 
 std::vector<CommandEntry> MemberCommands() {
   return {
-      {"member add", "<memberName>", "Adds a member, and says how to start it", Make<MemberAdd>},
-      {"member remove", "<memberID>", "Removes a member for good", Make<MemberRemove>},
-      {"member update", "<memberID>", "Changes where a member is reached", Make<MemberUpdate>},
-      {"member promote", "<memberID>", "Lets a learner vote", Make<MemberPromote>}};
+      {"member add", "<name>", "Adds a member and prints its startup settings", Make<MemberAdd>},
+      {"member remove", "<member>", "Removes a member, given by name or ID", Make<MemberRemove>},
+      {"member update", "<member>", "Changes the peer URLs of a member", Make<MemberUpdate>},
+      {"member promote", "<member>", "Promotes a learner to a voting member", Make<MemberPromote>}};
 }
 
 }  // namespace conclave::ctl

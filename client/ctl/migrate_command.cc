@@ -13,17 +13,17 @@ class Migrate : public Command {
 
   void AddFlags(Flags& flags) override {
     flags.Text("--from", source_.endpoints, "members of the cluster to copy, separated by commas");
-    flags.Text("--from-cacert", source_.ca_file,
-               "trust its members with certificates of this authority");
-    flags.Text("--from-cert", source_.cert_file, "the certificate to show there");
+    flags.Text("--from-cacert", source_.ca_file, "CA certificate that verifies the source");
+    flags.Text("--from-cert", source_.cert_file, "client certificate for that cluster");
     flags.Text("--from-key", source_.key_file, "the key of --from-cert");
     flags.Switch("--from-insecure-transport", source_.insecure_transport,
                  "=false: TLS also if --from does not say https");
     flags.Text("--from-user", source_.user, "NAME[:PASSWORD] there");
     flags.Text("--from-password", source_.password, "that user's password");
-    flags.Switch("--until-switched", until_switched_, "end once clients use the destination");
+    flags.Switch("--until-switched", until_switched_, "exit once clients use the destination");
     flags.Switch("--no-users", no_users_, "copy no users and roles");
-    flags.Switch("--replace", replace_, "also to a destination with other keys, which go");
+    flags.Switch("--replace", replace_,
+                 "accept a destination that has other keys, and delete them");
     flags.Switch("--keep-lease-expiry", keep_lease_expiry_,
                  "copy the remaining time of leases as their TTL");
   }
@@ -38,6 +38,8 @@ class Migrate : public Command {
     // These may ask for passwords, which Ctrl-C must end.
     const ClientOptions source = ClientOptionsOf(source_);
     const ClientOptions destination = ClientOptionsOf(tool.options());
+    AllowProbes(source.endpoints);
+    AllowProbes(destination.endpoints);
     Interrupts interrupts;
     return Migration(Client(source), Client(destination),
                      {.source = source_.endpoints,
@@ -62,7 +64,7 @@ class Migrate : public Command {
 }  // namespace
 
 std::vector<CommandEntry> MigrateCommands() {
-  return {{"migrate", "", "Copies a cluster to an empty one, and follows it until you switch",
+  return {{"migrate", "", "Moves keys, leases and users from another cluster to this one",
            Make<Migrate>}};
 }
 

@@ -203,11 +203,12 @@ class MakeMirror : public Command {
     flags.Text("--prefix", prefix_, "mirror keys that begin with this");
     flags.Number("--rev", revision_, "mirror changes from this revision on only");
     flags.Number("--max-txn-ops", operations_max_, "changes in a transaction at the destination");
-    flags.Text("--dest-prefix", destination_prefix_, "what copies begin with instead of --prefix");
-    flags.Switch("--no-dest-prefix", no_destination_prefix_, "copies begin with nothing instead");
+    flags.Text("--dest-prefix", destination_prefix_,
+               "replace --prefix with this at the destination");
+    flags.Switch("--no-dest-prefix", no_destination_prefix_, "remove --prefix at the destination");
     flags.Text("--dest-cacert", destination_.ca_file,
-               "trust destinations with certificates of this authority");
-    flags.Text("--dest-cert", destination_.cert_file, "the certificate to show there");
+               "CA certificate that verifies the destination");
+    flags.Text("--dest-cert", destination_.cert_file, "client certificate for that cluster");
     flags.Text("--dest-key", destination_.key_file, "the key of --dest-cert");
     flags.Switch("--dest-insecure-transport", destination_.insecure_transport,
                  "=false: TLS also if the destination does not say https");
@@ -226,17 +227,18 @@ class MakeMirror : public Command {
                     "one");
     }
     if (operations_max_ < 0) {
-      throw Failure(kError, fmt::format("invalid argument \"{0}\" for \"--max-txn-ops\" flag: "
-                                        "strconv.ParseUint: parsing \"{0}\": invalid syntax",
+      throw Failure(kError, fmt::format("invalid argument \"{}\" for \"--max-txn-ops\" flag: "
+                                        "the number is out of range",
                                         operations_max_));
     }
     if (!no_destination_prefix_ && destination_prefix_.empty()) destination_prefix_ = prefix_;
     destination_.endpoints = all[0];
     destination_.command_timeout = tool.options().command_timeout;
     destination_.debug = tool.options().debug;
-    Mirror(tool.client(),
-           Destination(Client(ClientOptionsOf(destination_)),
-                       static_cast<std::size_t>(operations_max_)),
+    const Client& source = tool.client();
+    const ClientOptions destination = ClientOptionsOf(destination_);
+    AllowProbes(destination.endpoints);
+    Mirror(source, Destination(Client(destination), static_cast<std::size_t>(operations_max_)),
            prefix_, destination_prefix_)
         .Run(revision_);
   }
@@ -253,7 +255,7 @@ class MakeMirror : public Command {
 }  // namespace
 
 std::vector<CommandEntry> MirrorCommands() {
-  return {{"make-mirror", "<destination>", "Keeps another cluster's keys the same as these",
+  return {{"make-mirror", "<destination>", "Copies keys to another cluster, continuously",
            Make<MakeMirror>}};
 }
 

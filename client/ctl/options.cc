@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <functional>
 #include <iostream>
+#include <iterator>
 #include <stdexcept>
 #include <string_view>
 
@@ -17,6 +18,7 @@
 #include "absl/strings/str_split.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/help/typos.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
 
@@ -59,6 +61,24 @@ std::string VariableOf(std::string_view flag) {
 bool TakesValue(const CLI::App& app, const std::string& flag) {
   const CLI::Option* const option = app.get_option_no_throw(flag);
   return option != nullptr && option->get_expected_max() != 0;
+}
+
+// Returns a suggestion for an unknown flag such as "--prefx", "--endpoint" or "-prefix".
+std::string SuggestFlag(const CLI::App& app, const std::string& flag) {
+  const std::string word = flag.substr(std::min(flag.size(), flag.find_first_not_of('-')));
+  std::vector<std::string> names;
+  for (const CLI::Option* const option : app.get_options()) {
+    if (option->get_group().empty()) continue;  // hidden
+    names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
+  }
+  std::vector<std::string> meant = ClosestNames(word, names);
+  if (meant.empty() && word.size() > 2) {
+    std::ranges::copy_if(names, std::back_inserter(meant), [&word](const std::string& name) {
+      return name.starts_with(word) || word.starts_with(name);
+    });
+  }
+  for (std::string& name : meant) name.insert(0, "--");
+  return DidYouMean(meant);
 }
 
 std::string AskPassword() {
@@ -116,17 +136,27 @@ CLI::Option* Flags::Number(const std::string& name, std::int64_t& value, const s
 CLI::Option* Flags::Duration(const std::string& name, std::chrono::nanoseconds& value,
                              const std::string& help) {
   return AddRead(app_, name, help, DurationText(value),
-                 [&value](const std::string& text) { value = ParseDuration(text); });
+                 [&value](const std::string& text) { value = ParseDuration(text); })
+      ->type_name("DURATION");
 }
 
 CLI::Option* Flags::Seconds(const std::string& name, std::optional<std::chrono::nanoseconds>& value,
                             const std::string& help) {
-  return AddRead(
-      app_, name, help, value ? DurationText(*value) : "", [&value](const std::string& text) {
-        const bool is_number =
-            !text.empty() && text.find_first_not_of("+-.0123456789") == std::string::npos;
-        value = ParseDuration(is_number ? text + "s" : text);
-      });
+  return AddRead(app_, name, help, value ? DurationText(*value) : "",
+                 [&value](const std::string& text) {
+                   const bool is_number =
+                       !text.empty() &&
+                       text.find_first_not_of("+-.0123456789") == std::string::npos;
+                   value = ParseDuration(is_number ? text + "s" : text);
+                 })
+      ->type_name("DURATION");
+}
+
+CLI::Option* Flags::WholeSeconds(const std::string& name, std::int64_t& value,
+                                 const std::string& help) {
+  return AddRead(app_, name, help, std::to_string(value) + "s",
+                 [&value](const std::string& text) { value = ParseWholeSeconds(text); })
+      ->type_name("DURATION");
 }
 
 Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments) {
@@ -166,31 +196,37 @@ Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments) {
   words.before = app.remaining();
   for (const std::string& word : words.before) {
     if (word.size() < 2 || word[0] != '-') continue;
-    throw Failure(kError,
-                  word[1] == '-' ? "unknown flag: " + word.substr(0, word.find('='))
-                                 : fmt::format("unknown shorthand flag: '{}' in {}", word[1], word),
-                  advice + " Words that begin with - go behind a --.");
+    const std::string flag = word.substr(0, word.find('='));
+    const std::string text = word[1] == '-'
+                                 ? "unknown flag: " + flag
+                                 : fmt::format("unknown shorthand flag: '{}' in {}", word[1], word);
+    const std::string suggestion = SuggestFlag(app, flag);
+    throw Failure(
+        kError, text + suggestion,
+        suggestion.empty() ? advice + " Put arguments that begin with - after a --." : "");
   }
   return words;
 }
 
 void AddGlobalFlags(CLI::App& app, GlobalOptions& options) {
   Flags flags(app);
-  flags.Text("--endpoints", options.endpoints, "members to ask, separated by commas")->join(',');
-  flags.Text("--context", options.context, "take what is not given from this context");
+  flags.Text("--endpoints", options.endpoints, "client addresses of members, separated by commas")
+      ->join(',');
+  flags.Text("--context", options.context, "use the connection settings of this context");
   flags.Text("-w,--write-out", options.format, "fields, json, protobuf, simple or table");
   flags.Switch("--hex", options.hex, "print byte strings and IDs in hexadecimal");
   flags.Duration("--command-timeout", options.command_timeout, "time limit of short commands");
-  flags.Duration("--dial-timeout", options.dial_timeout, "time limit of the connection of a watch");
+  flags.Duration("--dial-timeout", options.dial_timeout, "time limit for connecting a watch");
   flags.Text("--user", options.user, "NAME[:PASSWORD]; the password is asked for if it is missing");
   flags.Text("--password", options.password, "the user's password");
-  flags.Text("--auth-jwt-token", options.token, "a token to show instead of user and password");
-  flags.Text("--cacert", options.ca_file, "trust servers with certificates of this authority");
-  flags.Text("--cert", options.cert_file, "this client's certificate");
-  flags.Text("--key", options.key_file, "the key of --cert");
+  flags.Text("--auth-jwt-token", options.token,
+             "authenticate with this token instead of a password");
+  flags.Text("--cacert", options.ca_file, "CA certificate that verifies the servers");
+  flags.Text("--cert", options.cert_file, "client certificate");
+  flags.Text("--key", options.key_file, "private key of --cert");
   flags.Switch("--insecure-transport", options.insecure_transport,
-               "=false: TLS also for endpoints that do not say https");
-  flags.Switch("--debug", options.debug, "tell of each call on the standard error");
+               "=false: use TLS for endpoints without a scheme");
+  flags.Switch("--debug", options.debug, "log each call to the standard error");
   // Known, so that scripts for etcdctl run: refused if it matters, without effect if not.
   const std::string hidden;  // CLI11 lists no option that is in the group ""
   flags.Switch("--insecure-skip-tls-verify", options.insecure_skip_verify, "")->group(hidden);
@@ -243,8 +279,7 @@ std::string AddressOf(const GlobalOptions& options, const std::string& endpoint)
 ClientOptions ClientOptionsOf(const GlobalOptions& options) {
   if (options.insecure_skip_verify) {
     throw Failure(kBadFeature, "--insecure-skip-tls-verify is not supported",
-                  "Servers are always verified. Name the authority of their certificates with "
-                  "--cacert.");
+                  "Servers are always verified. Pass their CA's certificate with --cacert.");
   }
   if (!options.discovery_domain.empty()) {
     throw Failure(kBadFeature, "--discovery-srv is not supported",

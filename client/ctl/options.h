@@ -51,7 +51,7 @@ struct GlobalOptions {
   } unused;
 };
 
-// One command line's flags. What cannot be read ends the parser with Go's words.
+// One command line's flags. A value that cannot be read ends the parser.
 class Flags {
  public:
   explicit Flags(CLI::App& app) : app_(app) {}
@@ -67,6 +67,8 @@ class Flags {
   // Adds a duration that may also be a number of seconds: "10", "10s", "1m30s".
   CLI::Option* Seconds(const std::string& name, std::optional<std::chrono::nanoseconds>& value,
                        const std::string& help);
+  // As Seconds, but rejects a fraction of a second.
+  CLI::Option* WholeSeconds(const std::string& name, std::int64_t& value, const std::string& help);
 
  private:
   CLI::App& app_;

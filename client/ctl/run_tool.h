@@ -5,7 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "client/ctl/command.h"
+
 namespace conclave::ctl {
+
+// Returns every command of the tool.
+std::vector<CommandEntry> AllCommands();
 
 // `arguments` are those of main, without the program's name.
 int RunTool(const std::vector<std::string>& arguments);

@@ -110,7 +110,7 @@ class SnapshotRestore : public Command {
                  "end watches that go back before the restore; with --bump-revision");
     flags.Switch("--skip-hash-check", skip_hash_check_,
                  "for a db file that was copied out of a data directory");
-    flags.Number("--initial-memory-map-size", memory_map_size_, "of no effect here");
+    flags.Number("--initial-memory-map-size", memory_map_size_, "has no effect");
   }
 
   int Run(Tool&, const Words& words) override {
@@ -153,10 +153,10 @@ class SnapshotRestore : public Command {
 }  // namespace
 
 std::vector<CommandEntry> SnapshotCommands() {
-  return {{"snapshot status", "<filename>", "Verifies a snapshot file and tells what it holds",
-           Make<SnapshotStatus>},
-          {"snapshot restore", "<filename>",
-           "Makes the data directory of a new member of a snapshot", Make<SnapshotRestore>}};
+  return {{"snapshot status", "<filename>",
+           "Verifies a snapshot file and prints its size and revision", Make<SnapshotStatus>},
+          {"snapshot restore", "<filename>", "Creates a member's data directory from a snapshot",
+           Make<SnapshotRestore>}};
 }
 
 }  // namespace conclave::ctl

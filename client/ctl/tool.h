@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/ctl/errors/server_probe.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/options.h"
 #include "client/ctl/print/printer.h"
@@ -67,7 +68,7 @@ class Tool {
     return response;
   }
 
-  // As etcdctl words it.
+  // Returns the cause of a failed call in plain words. May block to diagnose a TLS error.
   static std::string TextOf(const absl::Status& status);
   // Ends the command with what the store, or the way to it, had to say. `around` may wrap the text:
   // "failed to grant lease ({})".
@@ -79,6 +80,7 @@ class Tool {
     if (!client_options_) client_options_ = ClientOptionsOf(options_);  // may ask for a password
     ClientOptions options = *client_options_;
     if (!endpoint.empty()) options.endpoints = {AddressOf(options_, endpoint)};
+    AllowProbes(options.endpoints);
     return options;
   }
 

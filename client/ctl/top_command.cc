@@ -9,6 +9,7 @@
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/signals.h"
+#include "client/ctl/status/status_command.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/top/cluster_view.h"
 #include "client/ctl/top/members.h"
@@ -50,8 +51,8 @@ class SingleKeys {
 class Top : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Duration("--interval", interval_, "time from one look at the members to the next");
-    flags.Number("--count", count_, "end after so many; without a terminal after one");
+    flags.Duration("--interval", interval_, "time between samples");
+    flags.Number("--count", count_, "exit after this many samples; default 1 without a terminal");
   }
 
   int Run(Tool& tool, const Words&) override {
@@ -84,11 +85,10 @@ class Top : public Command {
       std::vector<MemberSample> now = members.Look(interrupted);
       const ClusterView view = Compare(before, now);
       if (view.answering == 0) {
-        tool.Fail(absl::UnavailableError(now.empty() ? "no members" : now[0].error), kBadConnection,
-                  "no member answers: {}");
+        throw Failure(kBadConnection, "no member answers: " + now.at(0).error, now.at(0).advice);
       }
       if (as_json) {
-        ctl::Print(JsonOf(view));
+        PrintJsonText(JsonOf(view));
       } else {
         LiveText(LiveText::Place::kInline).Show(LinesOf(view));
       }
@@ -135,7 +135,8 @@ class Top : public Command {
 }  // namespace
 
 std::vector<CommandEntry> TopCommands() {
-  return {{"top", "", "Shows how the members are, again and again", Make<Top>}};
+  return {{"status", "", "Summarizes the health of the cluster", MakeStatusCommand},
+          {"top", "", "Shows the load of each member, continuously", Make<Top>}};
 }
 
 }  // namespace conclave::ctl

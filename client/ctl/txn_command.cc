@@ -74,7 +74,7 @@ wire::RequestOp ParseOperation(const std::string& line) {
 class Txn : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Switch("-i,--interactive", interactive_, "say what is read next");
+    flags.Switch("-i,--interactive", interactive_, "prompt for each part of the transaction");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -102,8 +102,7 @@ class Txn : public Command {
 }  // namespace
 
 std::vector<CommandEntry> TxnCommands() {
-  return {{"txn", "", "Reads conditions and requests from stdin, and carries them out as one",
-           Make<Txn>}};
+  return {{"txn", "", "Runs a transaction from the standard input", Make<Txn>}};
 }
 
 }  // namespace conclave::ctl

@@ -232,8 +232,8 @@ class Watch : public Command {
     flags.Switch("-i,--interactive", interactive_, "read watches from the standard input");
     flags.Switch("--prefix", prefix_, "watch all keys that begin with <key>");
     flags.Number("--rev", revision_, "begin at this revision");
-    flags.Switch("--prev-kv", previous_, "print the pair that was there before");
-    flags.Switch("--progress-notify", progress_, "tell now and then how far it is");
+    flags.Switch("--prev-kv", previous_, "also print the previous key and value");
+    flags.Switch("--progress-notify", progress_, "print the current revision periodically");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -355,7 +355,7 @@ class Watch : public Command {
 
 std::vector<CommandEntry> WatchCommands() {
   return {{"watch", "[key [range_end]] [-- command ...]",
-           "Prints changes as they happen, and runs the command for each", Make<Watch>}};
+           "Prints changes to keys, or runs a command for each", Make<Watch>}};
 }
 
 }  // namespace conclave::ctl

@@ -358,6 +358,15 @@ class EscapeTest(TerminalTest):
             self.assertIn(self.ESCAPED, self.shown(*command))
         self.assertIn(r"\u009b\u202eü", self.shown("user", "list", "-w", "json"))
 
+    def test_names_stay_on_one_line_and_json_stays_valid(self) -> None:
+        name = "a\nb\x7f\U000e0041"
+        self.addCleanup(self.ctl, "role", "delete", name)
+        self.addCleanup(self.ctl, "user", "delete", name)
+        for command in (["role", "add", name], ["user", "add", name, "--no-password"], ["user", "grant-role", name, name],
+                        ["user", "get", name, "--detail"]):
+            self.assertNotIn("a\nb", self.shown(*command))
+        self.assertIn(name, json.loads(self.shown("user", "list", "-w", "json"))["users"])
+
     def test_member_names(self) -> None:
         def rename(member) -> None:
             member.cluster_flags = [f"--name={self.CONTROLS}", f"--initial-cluster={self.CONTROLS}={member.peer_url}"]

@@ -60,6 +60,18 @@ ALWAYS = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
     (r"^[┌├└].*\n", ""),
     ("│", "|"),
 )]
+# Where etcdctl prints an error of Go's library, conclavectl has its own words (docs/conclavectl.md). Compared are the kind
+# of error, the rejected text, the flag and the exit status.
+NOT_PARSED = r'strconv\.Parse\w+: parsing (".*"): (?:invalid syntax|value out of range)'
+NOT_A_NUMBER = r"(?:expected an? (?:integer|hexadecimal number|duration .*)|the number is out of range|unknown unit .*)"
+REWORDED = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
+    (rf'^(Error: invalid argument ".*" for ".*" flag): (?:{NOT_PARSED}|time: .*|{NOT_A_NUMBER})$', r"\1: <bad value>"),
+    (rf"^Error: (?:bad [\w ]+ \()?{NOT_PARSED}(?:\)(?:, expecting ID in Hex)?)?$", r"Error: <bad argument> \1"),
+    (rf'^Error: bad (?:TTL|lease ID|revision) (".*"): {NOT_A_NUMBER}$', r"Error: <bad argument> \1"),
+    (r'^Error: no member has the name or ID (".*"); the members are .*$', r"Error: <bad argument> \1"),
+    (r"^Error: (?:context canceled|the request was canceled)$", "Error: <canceled>"),
+    (r'^Did you mean ".*"\?\n', ""),
+)]
 # Sizes, terms and indexes are the servers' own. For 3.4, whose columns are others, Normaliser knows them.
 OWN_NUMBERS = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
     (r"[\d.]+ [kM]?B, [\d.]+ [kM]?B, \d+%,", "<own>,"),
@@ -139,7 +151,7 @@ def without(meant: dict[str, str], case: Case) -> Case:
 def compare(server: str, tools: list[str], newest: bool, topics: list[str], verbose: bool, timing: bool) -> bool:
     """Whether both tools say the same."""
     began = time.monotonic()
-    rules = ALWAYS + (OWN_NUMBERS if newest else NEWER)
+    rules = ALWAYS + REWORDED + (OWN_NUMBERS if newest else NEWER)
     chosen = [(topic, without(MEANT if newest else MEANT | MEANT_OLD, case)) for topic, case in cases_of(topics, timing)]
     binary = Binary.of(server)
     comparison = Comparison(verbose)

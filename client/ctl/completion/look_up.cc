@@ -111,13 +111,14 @@ std::vector<Candidate> Holds(Tool& tool) {
   return found;
 }
 
-std::vector<Candidate> Members(Tool& tool) {
+std::vector<Candidate> Members(Tool& tool, const std::string& begun) {
   const auto answer = Tool::CallOn<wire::MemberListResponse>(tool.client(), "Cluster/MemberList",
                                                              wire::MemberListRequest());
   std::vector<Candidate> found;
   if (!answer.ok()) return found;
   for (const wire::Member& member : answer->members()) {
     found.push_back({fmt::format("{:x}", member.id()), Visible(member.name())});
+    if (!begun.empty()) found.push_back({member.name()});  // an empty word lists each member once
   }
   return found;
 }
@@ -150,7 +151,7 @@ std::vector<Candidate> AllOf(Tool& tool, Wanted wanted, const std::string& begun
     case Wanted::kHolds:
       return Holds(tool);
     case Wanted::kMembers:
-      return Members(tool);
+      return Members(tool, begun);
     case Wanted::kUsers:
       return AuthNames<wire::AuthUserListResponse, wire::AuthUserListRequest>(
           tool, "Auth/UserList", [](const auto& answer) { return answer.users(); });

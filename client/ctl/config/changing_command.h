@@ -24,8 +24,8 @@ class ChangingCommand : public Command {
 
  protected:
   void AddLogFlags(Flags& flags) {
-    flags.Text("-m,--message", reason_, "why, for the log");
-    flags.Text("--author", author_, "who, for the log");
+    flags.Text("-m,--message", reason_, "the reason, for the history");
+    flags.Text("--author", author_, "the author, for the history");
   }
   // Returns an update that has the values of the flags, and no texts yet.
   ConfigUpdate Update() const {

@@ -90,7 +90,7 @@ class Edit : public ChangingCommand {
  public:
   void AddFlags(Flags& flags) override {
     ChangingCommand::AddFlags(flags);
-    flags.Switch("-y,--yes", yes_, "publish without a question");
+    flags.Switch("-y,--yes", yes_, "publish without asking for confirmation");
     flags.Text("--format", format_, kFormatHelp);
   }
 

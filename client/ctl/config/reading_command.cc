@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "client/config/consumer.h"
 #include "client/ctl/config/texts.h"
@@ -35,6 +37,16 @@ ConfigLabels LabelsOfFlag(const std::string& flag) {
     }
   }
   return labels;
+}
+
+// Rewords the connection errors among the lines of a reader's state.
+std::string PlainTrouble(const std::string& trouble) {
+  std::vector<std::string> lines = absl::StrSplit(trouble, '\n');
+  for (std::string& line : lines) {
+    if (absl::StrContains(line, "cannot connect to "))
+      line = Tool::TextOf(absl::UnavailableError(line));
+  }
+  return absl::StrJoin(lines, "\n");
 }
 
 void WarnLines(std::string_view text) { PrintError("Warning: {}\n", VisibleLines(text)); }
@@ -78,7 +90,7 @@ class ReadingCommand::Adapter : public config::Consumer {
     // Before the first read these are mistakes in the command line. Later ones may be repaired.
     const bool is_mistake = absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error) ||
                             absl::IsUnauthenticated(error);
-    if (is_mistake && !was_read) Fail(Failure(kError, std::string(error.message())));
+    if (is_mistake && !was_read) Fail(Failure(kError, Tool::TextOf(error)));
   }
 
   // Returns a descriptor that is readable after a failure that ends the command.
@@ -106,7 +118,7 @@ class ReadingCommand::Adapter : public config::Consumer {
 };
 
 void ReadingCommand::AddFlags(Flags& flags) {
-  flags.Text("--layers", layers_, "with these layers over it, later ones over earlier ones");
+  flags.Text("--layers", layers_, "apply these layers in order");
   flags.Text("--instance", instance_, "name in `config status` and rollouts; default: host name");
   flags.Text("--labels", labels_, "labels for rollouts, such as region=eu,tier=web");
   flags.Text("--cache-dir", cache_dir_,
@@ -154,7 +166,8 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
   }
   for (std::string warned; reader && !once;) {
     const std::string trouble = reader->state().trouble;
-    if (std::exchange(warned, trouble) != trouble && !trouble.empty()) WarnLines(trouble);
+    if (std::exchange(warned, trouble) != trouble && !trouble.empty())
+      WarnLines(PlainTrouble(trouble));
     if (poll(events.data(), 2, kStatePollMs) > 0) break;
   }
   if (const std::optional<Failure> failure = adapter->Close()) throw Failure(*failure);
@@ -167,7 +180,7 @@ int ReadingCommand::ApplyOnce(const internal::ConfigHandle& reader, const std::s
                               const Signals& signals) {
   const ConfigState state = reader.state();
   const bool unreachable = state.source == ConfigSource::kFallback && !state.refused;
-  if (!unreachable && !state.trouble.empty()) WarnLines(state.trouble);
+  if (!unreachable && !state.trouble.empty()) WarnLines(PlainTrouble(state.trouble));
   const absl::Status applied =
       Apply(*std::static_pointer_cast<const std::string>(reader.Get()), signals);
   if (!applied.ok()) {
@@ -175,10 +188,10 @@ int ReadingCommand::ApplyOnce(const internal::ConfigHandle& reader, const std::s
                   std::string(applied.message()));
   }
   if (unreachable) {
-    throw Failure(
-        kBadConnection,
-        fmt::format("cannot read {}, and no cached version is usable: {}", name,
-                    state.trouble.empty() ? "no server answered in time" : state.trouble));
+    throw Failure(kBadConnection,
+                  fmt::format("cannot read {}, and no cached version is usable: {}", name,
+                              state.trouble.empty() ? "no server answered in time"
+                                                    : PlainTrouble(state.trouble)));
   }
   if (state.refused) throw Failure(kInvalidInput, state.refused->reason);
   return kDone;

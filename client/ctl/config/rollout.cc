@@ -127,7 +127,7 @@ class ConductAll : public Command {
   void Begin(const ConfigStore& store, const KeyValue& pair, bool json) {
     const std::string name = pair.key.substr(config::StageKey("").size());
     const absl::StatusOr<config::Stage> stage = config::ParseStage(pair.value);
-    if (!stage.ok()) return Log(json, name, std::string(stage.status().message()));
+    if (!stage.ok()) return Log(json, name, Tool::TextOf(stage.status()));
     const std::pair rollout(name, stage->version.number);
     {
       const std::lock_guard lock(running_->mutex);
@@ -140,7 +140,7 @@ class ConductAll : public Command {
     store.RunRollout(name, {.version = rollout.second, .wait = std::nullopt, .waiting = waiting})
         .Then([running = running_, rollout, json](const absl::StatusOr<std::string>& outcome) {
           Log(json, rollout.first,
-              !outcome.ok()      ? std::string(outcome.status().message())
+              !outcome.ok()      ? Tool::TextOf(outcome.status())
               : outcome->empty() ? "all instances take it now"
                                  : "given up: " + *outcome);
           const std::lock_guard lock(running->mutex);

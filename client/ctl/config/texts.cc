@@ -18,6 +18,7 @@
 #include "client/config/text/document.h"
 #include "client/config/text/encoding.h"
 #include "client/config/text/format.h"
+#include "client/ctl/errors/error_text.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
@@ -170,8 +171,8 @@ void PrintLines(const std::vector<std::string>& lines) {
 }
 
 void PrintJson(const nlohmann::json& value) {
-  Print(value.dump(2, ' ', /*ensure_ascii=*/false, nlohmann::json::error_handler_t::replace) +
-        "\n");
+  PrintJsonText(
+      value.dump(2, ' ', /*ensure_ascii=*/false, nlohmann::json::error_handler_t::replace) + "\n");
 }
 
 std::string Describe(const ConfigVersion& version) {
@@ -199,12 +200,10 @@ bool WantsJson(const Tool& tool) {
 }
 
 void FailConfig(const absl::Status& status) {
-  const std::string text(status.message());
-  if (absl::IsInvalidArgument(status)) throw Failure(kInvalidInput, text);
-  if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) {
-    throw Failure(kBadConnection, text);
-  }
-  throw Failure(kError, text);
+  if (absl::IsInvalidArgument(status)) throw Failure(kInvalidInput, std::string(status.message()));
+  const ErrorText text = ExplainError(status);
+  const bool unreachable = absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
+  throw Failure(unreachable ? kBadConnection : kError, text.cause, text.advice);
 }
 
 ConfigDetails ReadConfig(const ConfigStore& store, const std::string& name) {

@@ -80,7 +80,7 @@ class ConfigValidate : public Command {
   std::vector<ConfigResult> DryRun(Tool& tool, const ConfigUpdate& update) {
     auto results = ConfigStore(tool.client()).Apply(update).Wait();
     if (absl::IsUnavailable(results.status()) || absl::IsDeadlineExceeded(results.status())) {
-      throw Failure(kBadConnection, std::string(results.status().message()),
+      throw Failure(kBadConnection, Tool::TextOf(results.status()),
                     "With --offline, only the files are checked and no server is needed.");
     }
     if (absl::IsInvalidArgument(results.status())) {

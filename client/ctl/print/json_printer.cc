@@ -28,13 +28,13 @@ void SetStrings(Json& object, const char* name, const Strings& strings) {
 
 void PrintJson(const Json& json) {
   // Go writes what HTML could misread as numbers. These characters stand in strings only.
-  Print(absl::StrReplaceAll(json.dump(-1, ' ', false, Json::error_handler_t::replace),
-                            {{"<", "\\u003c"},
-                             {">", "\\u003e"},
-                             {"&", "\\u0026"},
-                             {"\u2028", "\\u2028"},
-                             {"\u2029", "\\u2029"}}) +
-        "\n");
+  PrintJsonText(absl::StrReplaceAll(json.dump(-1, ' ', false, Json::error_handler_t::replace),
+                                    {{"<", "\\u003c"},
+                                     {">", "\\u003e"},
+                                     {"&", "\\u0026"},
+                                     {"\u2028", "\\u2028"},
+                                     {"\u2029", "\\u2029"}}) +
+                "\n");
 }
 
 void SetHeader(Json& object, const wire::ResponseHeader& header) {

@@ -38,6 +38,11 @@ void Print(std::string_view text) {
   PrintUnescaped(text);
 }
 
+void PrintJsonText(std::string_view json) {
+  if (isatty(STDOUT_FILENO) == 1) return PrintUnescaped(VisibleJson(json));
+  PrintUnescaped(json);
+}
+
 void PrintUnescaped(std::string_view text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
   if (std::fflush(stdout) != 0) throw Failure(kIo, "cannot write to the standard output");

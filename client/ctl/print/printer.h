@@ -110,6 +110,8 @@ std::unique_ptr<Printer> MakeTablePrinter();
 void Print(std::string_view text);
 // Like Print, but never escapes. For Coloured text, in which users' text must be Visible already.
 void PrintUnescaped(std::string_view text);
+// Writes JSON as Print does, but with escapes that JSON allows.
+void PrintJsonText(std::string_view json);
 
 std::string_view NameOf(wire::AlarmType alarm);
 

@@ -105,7 +105,7 @@ class SimplePrinter : public Printer {
   }
 
   void AuthChanged(std::string_view text, const wire::AuthEnableResponse&) override {
-    PrintLine(text);
+    PrintLine(PrintableName(text));
   }
   void AuthStatus(const wire::AuthStatusResponse& answer) override {
     Print(fmt::format("Authentication Status: {}\nAuthRevision: {}\n", answer.enabled(),

@@ -76,10 +76,12 @@ std::vector<Cell> CellsOf(const MemberView& member) {
 }
 
 std::string NoteOf(const MemberSample& sample) {
-  // The cause stands at the end of what grpc++ says.
-  const std::size_t cause = sample.error.rfind(": ");
   if (!sample.status) {
-    return Visible(cause == std::string::npos ? sample.error : sample.error.substr(cause + 2));
+    // The row names the member already.
+    const std::size_t cause = sample.error.find(": ");
+    const bool has_prefix =
+        sample.error.starts_with("cannot connect") && cause != std::string::npos;
+    return Visible(has_prefix ? sample.error.substr(cause + 2) : sample.error);
   }
   return Visible(absl::StrJoin(sample.status->errors(), ", "));
 }

@@ -20,6 +20,8 @@ struct MemberSample {
   std::string endpoint = "";
   std::optional<wire::StatusResponse> status = {};  // none: `error` says why
   std::string error = "";
+  std::string advice = "";                  // about the error
+  bool is_learner = false;                  // according to the member list
   std::optional<MemberCounts> counts = {};  // none: it offers no metrics
   std::chrono::nanoseconds took{0};         // the call for its status
   std::chrono::steady_clock::time_point at = {};

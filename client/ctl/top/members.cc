@@ -1,26 +1,29 @@
 #include "client/ctl/top/members.h"
 
+#include <algorithm>
 #include <thread>
 #include <utility>
+
+#include "client/ctl/errors/error_text.h"
+#include "client/ctl/local_call.h"
 
 namespace conclave::ctl {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// For each call. A member that needs longer does not answer, as far as people care.
-constexpr std::chrono::milliseconds kPatience(1000);
 constexpr std::chrono::milliseconds kAnswerMargin(500);  // an error takes somewhat longer
 constexpr std::chrono::milliseconds kStep(10);
 
 MemberSample Ask(const Client& client, const std::string& address, const TlsOptions& tls) {
   MemberSample sample;
   sample.at = Clock::now();
-  auto status =
-      Tool::CallOn<wire::StatusResponse>(client, "Maintenance/Status", wire::StatusRequest());
+  auto status = LocalCall<wire::StatusResponse>(client, "Maintenance/Status");
   sample.took = Clock::now() - sample.at;
   if (!status.ok()) {
-    sample.error = std::string(status.status().message());
+    ErrorText text = ExplainError(status.status());
+    sample.error = std::move(text.cause);
+    sample.advice = std::move(text.advice);
     return sample;
   }
   sample.id = status->header().member_id();
@@ -36,8 +39,9 @@ bool IsReady(const std::future<T>& future) {
 
 }  // namespace
 
-Members::Members(Tool& tool)
+Members::Members(Tool& tool, std::chrono::milliseconds timeout)
     : tool_(tool),
+      timeout_(timeout),
       tls_{.ca_file = tool.options().ca_file,
            .cert_file = tool.options().cert_file,
            .key_file = tool.options().key_file},
@@ -47,21 +51,28 @@ Members::Members(Tool& tool)
 
 void Members::Add(const std::string& endpoint) {
   if (probes_.contains(endpoint)) return;
-  probes_.emplace(endpoint, Probe{.client = tool_.ClientOf(endpoint).WithTimeout(kPatience),
+  probes_.emplace(endpoint, Probe{.client = tool_.ClientOf(endpoint).WithTimeout(timeout_),
                                   .address = AddressOf(tool_.options(), endpoint),
-                                  .last = {.endpoint = endpoint, .error = "not asked yet"}});
+                                  .last = {.endpoint = endpoint, .error = "timed out"}});
+}
+
+void Members::AskForList() {
+  if (list_asked_.valid()) return;
+  list_asked_ = std::async(std::launch::async, [client = AnyClient()] {
+    return LocalCall<wire::MemberListResponse>(client, "Cluster/MemberList");
+  });
 }
 
 std::vector<MemberSample> Members::Look(const std::function<bool()>& interrupted) {
-  if (!list_asked_.valid()) {
-    // Not linearizable: there may be no leader.
-    list_asked_ = std::async(std::launch::async, [client = AnyClient()] {
-      return Tool::CallOn<wire::MemberListResponse>(client, "Cluster/MemberList",
-                                                    wire::MemberListRequest());
-    });
-  }
+  AskForList();
   for (auto& [endpoint, probe] : probes_) Start(probe);
   Wait(interrupted);
+  const auto answered = [](const auto& probe) { return probe.second.last.status.has_value(); };
+  if (list_.empty() && std::ranges::any_of(probes_, answered)) {
+    // Without a quorum, only a client with a single endpoint can authenticate.
+    AskForList();
+    Wait(interrupted);
+  }
   const std::size_t known = probes_.size();
   std::vector<MemberSample> samples = Samples();
   if (probes_.size() == known) return samples;
@@ -73,12 +84,27 @@ std::vector<MemberSample> Members::Look(const std::function<bool()>& interrupted
   return Samples();
 }
 
+std::vector<MemberSample> Members::Refresh() {
+  for (auto& [endpoint, probe] : probes_) {
+    if (probe.last.status) Start(probe);
+  }
+  Wait([] { return false; });
+  return Samples();
+}
+
+std::vector<MemberSample> Members::NamedSamples() const {
+  std::vector<MemberSample> samples;
+  samples.reserve(named_.size());
+  for (const std::string& endpoint : named_) samples.push_back(probes_.at(endpoint).last);
+  return samples;
+}
+
 // Of a member that has answered, for those that the user named may be gone.
 Client Members::AnyClient() const {
   for (const auto& [endpoint, probe] : probes_) {
-    if (probe.last.status) return probe.client;
+    if (probe.last.status && !probe.last.status->islearner()) return probe.client;
   }
-  return tool_.client().WithTimeout(kPatience);
+  return tool_.client().WithTimeout(timeout_);
 }
 
 void Members::Start(Probe& probe) const {
@@ -87,7 +113,7 @@ void Members::Start(Probe& probe) const {
 }
 
 void Members::Wait(const std::function<bool()>& interrupted) {
-  const auto deadline = Clock::now() + kPatience + kAnswerMargin;
+  const auto deadline = Clock::now() + timeout_ + std::max(kAnswerMargin, timeout_ / 2);
   while (!interrupted()) {
     bool all = true;
     for (auto& [endpoint, probe] : probes_) {
@@ -136,16 +162,22 @@ std::vector<MemberSample> Members::Samples() {
     } else if (member.clienturls().empty()) {
       sample.error = "not started yet";
     } else {
-      Add(member.clienturls(0));
-      sample = probes_.at(member.clienturls(0)).last;
+      // Do not wait twice for an endpoint that the user named without its scheme.
+      const std::string& url = member.clienturls(0);
+      const auto named = std::ranges::find_if(named_, [this, &url](const std::string& endpoint) {
+        return url == "http://" + probes_.at(endpoint).address ||
+               url == probes_.at(endpoint).address;
+      });
+      const std::string& endpoint = named == named_.end() ? url : *named;
+      Add(endpoint);
+      sample = probes_.at(endpoint).last;
     }
     sample.id = member.id();
     sample.name = member.name();
+    sample.is_learner = member.islearner();
     samples.push_back(std::move(sample));
   }
-  if (!samples.empty()) return samples;
-  for (const std::string& endpoint : named_) samples.push_back(probes_.at(endpoint).last);
-  return samples;
+  return samples.empty() ? NamedSamples() : samples;
 }
 
 }  // namespace conclave::ctl

@@ -16,11 +16,23 @@ namespace conclave::ctl {
 
 class Members {
  public:
-  explicit Members(Tool& tool);
+  // A member that takes longer than `timeout` for a call counts as not answering.
+  explicit Members(Tool& tool, std::chrono::milliseconds timeout = std::chrono::seconds(1));
 
   // Those of the cluster's list, or the endpoints of the command line while nobody can tell it.
   // Returns early once `interrupted` says so; it is asked often.
   std::vector<MemberSample> Look(const std::function<bool()>& interrupted);
+  // Asks the members that have answered again, all at once, so that their log indexes compare.
+  std::vector<MemberSample> Refresh();
+
+  // Returns the last sample of each endpoint of the command line.
+  std::vector<MemberSample> NamedSamples() const;
+  // Returns true once a member has sent the member list.
+  bool has_list() const { return !list_.empty(); }
+  // Returns the client through which a sample with a status was taken.
+  const Client& ClientOf(const MemberSample& sample) const {
+    return probes_.at(sample.endpoint).client;
+  }
 
  private:
   // An endpoint, with the answer that is awaited and the last one.
@@ -33,6 +45,7 @@ class Members {
 
   void Add(const std::string& endpoint);
   Client AnyClient() const;
+  void AskForList();
   void Start(Probe& probe) const;
   // For what has been asked, but not for long.
   void Wait(const std::function<bool()>& interrupted);
@@ -41,6 +54,7 @@ class Members {
   std::vector<MemberSample> Samples();
 
   Tool& tool_;
+  const std::chrono::milliseconds timeout_;
   const TlsOptions tls_;
   std::map<std::string, Probe> probes_;  // by endpoint, as it was written
   std::vector<std::string> named_;       // of the command line, in order

@@ -10,13 +10,16 @@
 
 namespace conclave::ctl {
 
-// Since the member started, but for `watchers`.
+// Since the member started, up to `sync_seconds`. The rest are current values.
 struct MemberCounts {
   double reads = 0;   // ranges, those of transactions too
   double writes = 0;  // puts and deletions
   double syncs = 0;   // of the log, and the seconds they took
   double sync_seconds = 0;
   double watchers = 0;
+  double store_bytes = 0;  // that count against the quota
+  double quota_bytes = 0;
+  std::string conclave_version = "";  // empty for etcd
 };
 
 // None if it is no such page.

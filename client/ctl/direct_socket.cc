@@ -1,0 +1,90 @@
+#include "client/ctl/direct_socket.h"
+
+#include <fmt/format.h>
+#include <netdb.h>
+#include <openssl/ssl.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <array>
+#include <chrono>
+#include <csignal>
+#include <memory>
+
+namespace conclave::ctl {
+namespace {
+
+constexpr std::size_t kResponseBytesMax = 16 << 20;
+constexpr std::chrono::seconds kSocketTimeout(1);
+
+}  // namespace
+
+std::optional<SocketAddress> ParseSocketAddress(std::string_view endpoint) {
+  SocketAddress address;
+  const std::size_t scheme = endpoint.find("://");
+  if (scheme != std::string_view::npos) {
+    const std::string_view name = endpoint.substr(0, scheme);
+    if (name != "http" && name != "https") return std::nullopt;
+    address.tls = name == "https";
+    endpoint.remove_prefix(scheme + 3);
+  }
+  endpoint = endpoint.substr(0, endpoint.find('/'));
+  const std::size_t colon = endpoint.rfind(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  address.port = endpoint.substr(colon + 1);
+  std::string_view host = endpoint.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  address.host = host;
+  return address;
+}
+
+DirectSocket::DirectSocket(const SocketAddress& address) {
+  addrinfo wanted{};
+  wanted.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (getaddrinfo(address.host.c_str(), address.port.c_str(), &wanted, &found) != 0) return;
+  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(found, freeaddrinfo);
+  for (const addrinfo* each = found; each != nullptr && fd_ < 0; each = each->ai_next) {
+    fd_ = socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const timeval limit{kSocketTimeout.count(), 0};
+    setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+    setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+    if (connect(fd_, each->ai_addr, each->ai_addrlen) != 0) Close();
+  }
+}
+
+void DirectSocket::Close() {
+  if (fd_ >= 0) close(fd_);
+  fd_ = -1;
+}
+
+void BlockSigpipe() {
+  sigset_t broken;
+  sigemptyset(&broken);
+  sigaddset(&broken, SIGPIPE);
+  pthread_sigmask(SIG_BLOCK, &broken, nullptr);
+}
+
+std::string HttpGet(const DirectSocket& socket, ssl_st* tls, const SocketAddress& address,
+                    std::string_view path) {
+  // With HTTP/1.0 the response is not chunked, and the server closes the connection after it.
+  const std::string request =
+      fmt::format("GET {} HTTP/1.0\r\nHost: {}:{}\r\n\r\n", path, address.host, address.port);
+  const auto size = static_cast<int>(request.size());
+  const bool sent = tls == nullptr ? send(socket.fd(), request.data(), request.size(),
+                                          MSG_NOSIGNAL) == static_cast<ssize_t>(request.size())
+                                   : SSL_write(tls, request.data(), size) == size;
+  std::string answer;
+  std::array<char, 65536> part{};
+  const auto deadline = std::chrono::steady_clock::now() + kSocketTimeout;
+  while (sent && answer.size() < kResponseBytesMax && std::chrono::steady_clock::now() < deadline) {
+    const ssize_t got = tls == nullptr ? recv(socket.fd(), part.data(), part.size(), 0)
+                                       : SSL_read(tls, part.data(), static_cast<int>(part.size()));
+    if (got <= 0) return answer;
+    answer.append(part.data(), static_cast<std::size_t>(got));
+  }
+  return "";
+}
+
+}  // namespace conclave::ctl
