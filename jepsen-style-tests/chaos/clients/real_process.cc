@@ -4,6 +4,7 @@
 
 #include "client/core/runtime.h"
 #include "client/transport/grpc_transport.h"
+#include "jepsen-style-tests/chaos/clients/login.h"
 
 namespace conclave::chaos {
 
@@ -34,7 +35,7 @@ RealProcess::RealProcess(std::vector<std::string> endpoints, Executor* lane, sim
       random_(options.random),
       disk_(options.disk == nullptr ? &own_disk_ : options.disk),
       lane_(lane),
-      transport_(core::MakeGrpcTransport(&lane_, {})) {}
+      transport_(core::MakeGrpcTransport(&lane_, {.tls = CredentialsFromEnvironment().tls})) {}
 
 RealProcess::~RealProcess() {
   lane_.End();
@@ -46,8 +47,14 @@ RealProcess::~RealProcess() {
 }
 
 conclave::Client RealProcess::NewClient(std::function<void(const CallRecord&)> observer) {
+  const Credentials credentials = CredentialsFromEnvironment();
   ClientOptions options;
-  options.endpoints = endpoints_;
+  for (const std::string& endpoint : endpoints_) {
+    options.endpoints.push_back((credentials.uses_tls ? "https://" : "") + endpoint);
+  }
+  options.tls = credentials.tls;
+  options.user = credentials.user;
+  options.password = credentials.password;
   options.observer = [observer = std::move(observer), counted = counted_](const CallRecord& call) {
     counted(call);
     if (observer) observer(call);
