@@ -54,7 +54,7 @@ def write_for_ever(protocol: str, port: str, *files: str) -> None:
 
 
 def outcomes(program: Program, outcome: str) -> list[str]:
-    return [line.split()[1] for _, line in list(program.lines) if line.startswith(outcome)]
+    return [line.split()[1] for _, line in program.lines if line.startswith(outcome)]
 
 
 def wait_for_more(program: Program, outcome: str, count: int = 3) -> None:
@@ -80,7 +80,7 @@ class LinkFaultsTest(unittest.TestCase):
         for name, protocol in (*zip(PROTOCOLS, PROTOCOLS, strict=True), ("bystander", "http")):
             command = ["sh", "-c", '"$@" & wait', "sh", sys.executable, __file__, "--write", protocol, str(cls.member.advertised_client_port), *files]
             programs.append(Program(name, command, cls.cluster.environment | QUICK_RECONNECT | {"NAME": name}, cls.cluster.directory, time.monotonic))
-            cls.addClassCleanup(programs[-1].close)
+            cls.addClassCleanup(programs[-1].kill)
             programs[-1].start()
         *cls.writers, cls.bystander = programs
 

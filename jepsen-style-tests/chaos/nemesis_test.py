@@ -79,6 +79,13 @@ class NemesisTest(unittest.TestCase):
         bench = Bench(Fault("partition", 1, 1, ("m0",)), Fault("kill", 1.5, 3, ("m1",)))
         self.assertEqual(bench.play()[-2:], ["4.5 heal", "4.5 healed False"])
 
+    def test_a_killed_program_stays_down_when_a_fault_of_its_links_ends(self):
+        bench = Bench(Fault("kill-program", 1, 5, ("worker-1",)), Fault("cut-program", 2, 1, ("worker-1",)))
+        bench.now_s = 4
+        bench.nemesis.advance()
+        self.assertIn("4 cut_program worker-1 False", bench.calls)
+        self.assertEqual(bench.nemesis.down, {"worker-1"})
+
     def test_one_way(self):
         bench = Bench(Fault("partition", 1, 1, ("m0",), one_way=True), Fault("cut", 5, 1, ("m0", "m2"), one_way=True))
         self.assertIn("1 cut m0 m2 one_way", bench.play())
