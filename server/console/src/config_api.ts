@@ -1,9 +1,10 @@
 // The member's calls for configurations (docs/configuration-api.md). The member validates and publishes with the code that
 // `conclavectl config` uses. This file only fills in the fields that JSON leaves out, and converts numbers.
-import { call, Unreachable } from "./api";
+import { call } from "./api";
 import type { Changes, Documents, Labels } from "./config_input";
 import { layerOf } from "./config_input";
 import { compareNames } from "./words";
+import { writeCall } from "./write_call";
 
 const VERSIONS_PER_CALL = 20;
 
@@ -240,15 +241,6 @@ export interface Change {
   reason: string;
 }
 
-async function write(method: string, request: object): Promise<void> {
-  try {
-    await call(method, request);
-  } catch (error) {
-    if (error instanceof Unreachable) throw new Unreachable(`${error.message} The change may have been made even so.`);
-    throw error;
-  }
-}
-
 export interface Publication extends Change {
   texts: Changes;
   /** Empty: the format stays. */
@@ -260,7 +252,7 @@ export interface Publication extends Change {
 }
 
 export function publish(name: string, { texts, format, basedOn, ...rest }: Publication): Promise<void> {
-  return write("config/publish", {
+  return writeCall("config/publish", {
     ...rest,
     texts: Object.fromEntries(Object.entries(texts).filter(([, text]) => text !== null)),
     delete_texts: Object.keys(texts).filter((document) => texts[document] === null),
@@ -278,16 +270,16 @@ export async function previousVersion({ name, revision }: Reading): Promise<Pick
 }
 
 export function restore({ name, revision }: Reading, version: number, change: Change): Promise<void> {
-  return write("config/rollback", { name, version, based_on: revision, ...change });
+  return writeCall("config/rollback", { name, version, based_on: revision, ...change });
 }
 
 /** Ends the rollout of this version, so that all instances return to the version in force. */
 export function abandon(name: string, version: number, change: Change): Promise<void> {
-  return write("config/rollback", { name, abandon: version, ...change });
+  return writeCall("config/rollback", { name, abandon: version, ...change });
 }
 
 /** Replaces the schema `seen` with `schema`. null stands for none. */
 export async function setSchema(name: string, schema: string | null, seen: string | null): Promise<void> {
   if ((await readConfiguration(name)).schema !== seen) throw new Error("The schema was not set, because it was changed after you started editing.");
-  await write("config/publish", schema === null ? { delete_schemas: [name] } : { schemas: { [name]: schema } });
+  await writeCall("config/publish", schema === null ? { delete_schemas: [name] } : { schemas: { [name]: schema } });
 }

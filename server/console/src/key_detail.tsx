@@ -17,6 +17,7 @@ import { Choice, DialogForm, Failure, Notice } from "./ui";
 import { ValueView } from "./value_view";
 import { watch } from "./watching";
 import { showCount, showId } from "./words";
+import { writeCall } from "./write_call";
 
 const SHOW_EVERY_MS = 200;
 const RETRY_MS = 1_000;
@@ -193,7 +194,7 @@ function DeleteKey({ kv, onClose }: { kv: KeyValue; onClose: () => void }): JSX.
   const action = useAction();
   const [known, setKnown] = useState(kv);
   const remove = async (): Promise<void> => {
-    const response = await call<TxnResponse>("kv/txn", {
+    const response = await writeCall<TxnResponse>("kv/txn", {
       compare: [{ key: known.key, target: "MOD", mod_revision: known.mod_revision }],
       success: [{ request_delete_range: { key: known.key } }],
       failure: [{ request_range: { key: known.key } }],

@@ -1,7 +1,6 @@
 // Edits a new or existing key. A save writes nothing if the key has changed since the edit began, however long ago that was.
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { call } from "./api";
 import type { Bytes } from "./bytes";
 import { fromBase64, fromHex, readKey, showKey, toBase64, toBytes, toHex, toText } from "./bytes";
 import { useStoredDraft } from "./drafts";
@@ -16,6 +15,7 @@ import { useAction } from "./store";
 import { Failure, Field, Notice, TextField } from "./ui";
 import { Difference } from "./value_view";
 import { showCount } from "./words";
+import { writeCall } from "./write_call";
 
 const RANGES_NAMED = 5;
 
@@ -79,7 +79,7 @@ interface Conflict {
 /** Writes the key if it is still at `base`, and returns null. Otherwise writes nothing. */
 export async function writeKey(key: Bytes, value: Bytes, base: Base): Promise<Conflict | null> {
   const name = toBase64(key);
-  const response = await call<TxnResponse>("kv/txn", {
+  const response = await writeCall<TxnResponse>("kv/txn", {
     compare: [{ key: name, target: "MOD", result: "EQUAL", mod_revision: base.revision }],
     success: [{ request_put: { key: name, value: toBase64(value), ignore_lease: base.isLeased } }],
     failure: [{ request_range: { key: name } }],

@@ -1,7 +1,7 @@
 // All keys with one prefix: their number and size, and the actions that export or delete them.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { call, rangeOf, Unreachable } from "./api";
+import { rangeOf } from "./api";
 import type { Bytes } from "./bytes";
 import { showKey } from "./bytes";
 import { DeletedKeys } from "./key_deleted";
@@ -15,6 +15,7 @@ import { usePermissions } from "./permissions";
 import { useAction, useJob } from "./store";
 import { DialogForm, Failure, Notice, TextField } from "./ui";
 import { plural, showCount, showSize } from "./words";
+import { writeCall } from "./write_call";
 
 /** A folder is measured up to these limits when it is opened, and completely on request. */
 const QUICK_KEYS = 20_000;
@@ -22,6 +23,8 @@ const QUICK_BYTES = 16 << 20;
 const EXPORT_BYTES_MAX = 512 << 20;
 /** Deleting this many keys requires typing the prefix. */
 const MANY_KEYS = 100;
+/** The member rejects a transaction that compares more keys (docs/ranges.md). */
+const DELETE_KEYS_MAX = 100_000;
 
 export function KeyFolder({ prefix, onClose }: { prefix: Bytes; onClose: () => void }): JSX.Element {
   const may = usePermissions();
@@ -174,11 +177,9 @@ function Export({ prefix, ranges }: { prefix: Bytes; ranges: KeyRange[] }): JSX.
 async function deleteCounted({ from, end }: KeyRange, revision: number): Promise<string | null> {
   type Answer = { header: Header; succeeded?: boolean; responses?: { response_delete_range?: { deleted?: string } }[] };
   const range = rangeOf(from, end);
-  const answer = await call<Answer>("kv/txn", {
+  const answer = await writeCall<Answer>("kv/txn", {
     compare: [{ ...range, target: "CREATE", result: "LESS", create_revision: String(revision + 1) }],
     success: [{ request_delete_range: range }],
-  }).catch((error: unknown) => {
-    throw error instanceof Unreachable ? new Unreachable(`${error.message} The keys may have been deleted even so.`) : error;
   });
   if (!answer.succeeded) return null;
   const deleted = Number(answer.responses?.[0]?.response_delete_range?.deleted ?? 0);
@@ -203,16 +204,25 @@ function DeleteFolder({ prefix, onDeleted, onClose }: { prefix: Bytes; onDeleted
   };
   const count = counted?.count ?? 0;
   const keys = plural(count, "key");
-  const isBlocked = count === 0 || (count >= MANY_KEYS && typed !== showKey(prefix));
+  const isTooLarge = count > DELETE_KEYS_MAX;
+  const isBlocked = count === 0 || isTooLarge || (count >= MANY_KEYS && typed !== showKey(prefix));
   return (
     <DialogForm title="Delete the folder" submit={counted ? `Delete ${keys}` : "Delete"} danger isBlocked={isBlocked} action={action} onSubmit={remove} onClose={onClose}>
-      {counted && (
+      {isTooLarge && (
+        <Notice mood="warn" title={`The folder has ${keys}`}>
+          <p>
+            The console deletes at most {showCount(DELETE_KEYS_MAX)} keys at a time. Delete its subfolders first, or use{" "}
+            <code>conclavectl del --prefix</code>.
+          </p>
+        </Notice>
+      )}
+      {counted && !isTooLarge && (
         <p>
           This deletes <strong>{keys}</strong> with the prefix <span class="mono break">{showKey(prefix)}</span>, including subfolders. You can
           restore them one at a time until the revision is compacted.
         </p>
       )}
-      {count >= MANY_KEYS && <TextField label="Type the prefix to confirm" value={typed} onInput={setTyped} mono />}
+      {count >= MANY_KEYS && !isTooLarge && <TextField label="Type the prefix to confirm" value={typed} onInput={setTyped} mono />}
     </DialogForm>
   );
 }

@@ -129,6 +129,13 @@ export async function managesFolders(browser: Browser): Promise<void> {
   await screenshot(page, "folder");
   await reportsCompactionDuringExport(page);
 
+  await page.route("**/v3/kv/range", (route) =>
+    route.request().postDataJSON().count_only ? route.fulfill({ json: { header: { revision: "9" }, count: "100001" } }) : route.continue(),
+  );
+  await press(page, "Delete folder…");
+  await see(page, "The console deletes at most 100,000 keys at a time");
+  await press(page, "Cancel");
+  await page.unrouteAll();
   await press(page, "Delete folder…");
   assert.equal(await page.getByRole("button", { name: "Delete 152 keys" }).isDisabled(), true);
   await fill(page, "Type the prefix to confirm", "app/");
@@ -137,6 +144,9 @@ export async function managesFolders(browser: Browser): Promise<void> {
   await see(page, "Nothing was deleted, because keys were added");
   await screenshot(page, "delete-folder");
   assert.equal(await valueOf("app/late"), "not counted");
+  await page.route("**/v3/kv/txn", (route) => route.fulfill({ status: 503, json: { message: "etcdserver: request timed out", code: 14 } }), { times: 1 });
+  await press(page, "Delete 153 keys");
+  await see(page, "Request timed out. The change may still take effect.");
   await press(page, "Delete 153 keys");
   await see(page, "Deleted 153 keys");
   await page.getByRole("treeitem", { name: "app/", exact: true }).waitFor({ state: "detached" });
