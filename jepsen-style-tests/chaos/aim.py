@@ -99,8 +99,9 @@ class Leadership:
                 found = ask_any(self._addresses, "kv/range", 0, min_create_revision=token, max_create_revision=token, **prefix_range(""))
             except NoAnswer:
                 return False
-            name = named_in(" ".join(f"{decoded(pair['key'])} {decoded(pair.get('value', ''))}"
-                                     for pair in found.get("kvs", ()) if "lease" in pair or len(found["kvs"]) == 1), names)
+            pairs = [pair for pair in found.get("kvs", ()) if "lease" in pair or len(found["kvs"]) == 1]
+            name = (named_in(" ".join(decoded(pair.get("value", "")) for pair in pairs), names)
+                    or next((last for pair in pairs if (last := decoded(pair["key"]).rpartition("/")[2]) in names and "-" in last), None))
         if name is not None:
             self.owners.setdefault(token, name)
         return True
@@ -153,17 +154,19 @@ class Aim:
         self._leadership.wait_for_leader()
         return self._leadership.find(self._running(down), self._read_lease_s()) or next(self._guesses).name
 
-    def lease_outlived(self, silenced: set[str]) -> Callable[[], bool]:
+    def lease_outlived(self, hit: set[str], down: set[str]) -> Callable[[], bool]:
         """To be called just before a fault hits these copies. Returns a function that says whether another copy has taken over, or at least
         their leases have expired."""
         leadership = self._leadership
         token = leadership.token() if leadership is not None else None
         lease_s = self._read_lease_s()
+        if leadership is not None:
+            leadership.find(self._running(down), lease_s)  # a hand-over counts only if the old leader is known
         deadline = time.monotonic() + lease_s + (TAKE_OVER_S if leadership is not None else 0.5)
 
         def is_outlived() -> bool:
             if leadership is not None and token is not None and (leadership.token() or token) > token:
-                leadership.find(self._running(silenced), lease_s)  # for the report
+                leadership.find(self._running(hit | down), lease_s)  # for the report
                 return True
             return time.monotonic() >= deadline
         return is_outlived

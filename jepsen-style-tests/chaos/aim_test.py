@@ -75,15 +75,15 @@ class AimTest(unittest.TestCase):
     def test_waits_for_a_successor_or_the_longest_lease(self):
         world = World(self, 2, "w-1")
         world.sleep(1)
-        is_outlived = world.aim.lease_outlived({"w-1"})
+        is_outlived = world.aim.lease_outlived({"w-1"}, set())
         world.sleep(10)
         self.assertFalse(is_outlived())
         world.sleep(aim.TAKE_OVER_S)
         self.assertTrue(is_outlived())
-        is_outlived = world.aim.lease_outlived({"w-1"})
+        is_outlived = world.aim.lease_outlived({"w-1"}, set())
         world.leader, world.value = "w-2", "by 9"
         world.sleep(1)
-        self.assertEqual((is_outlived(), world.leadership.owners), (True, {9: "w-2"}))
+        self.assertEqual((is_outlived(), world.leadership.owners), (True, {7: "w-1", 9: "w-2"}))
 
     def test_the_schedule_stands_still_until_the_lease_has_expired(self):
         bench = Bench(Fault("pause-program", 1, 2, ("leading-copy",), past_lease=True), Fault("kill", 5, 1, ("m0",)))
@@ -96,10 +96,10 @@ class AimTest(unittest.TestCase):
 
 
 class RoundsTest(unittest.TestCase):
-    def drawn(self, name, seed, kinds=KINDS):
+    def drawn(self, name, seed, kinds=KINDS, seconds=90):
         loaded = scenario.load(catalogue.path_of(name))
         copies = [copy for program in loaded.programs for copy in program.names()]
-        schedule = draw(seed, 90, MEMBERS, kinds, 7, copies, service_rounds(seed, loaded, kinds))
+        schedule = draw(seed, seconds, MEMBERS, kinds, 7, copies, service_rounds(seed, loaded, kinds))
         self.assertEqual(Schedule.parse(schedule.to_text(), MEMBERS, copies), schedule)
         return schedule.faults
 
@@ -112,6 +112,9 @@ class RoundsTest(unittest.TestCase):
         _, away, compact, *_ = self.drawn("no-compaction-recovery", 1)
         self.assertEqual((away.kind, compact.kind), ("disconnect-program", "compact"))
         self.assertTrue(away.at_s < compact.at_s < away.end_s and away.members[0].startswith("router"))
+
+    def test_a_short_run_keeps_time_for_random_faults(self):
+        self.assertIn("kill", [fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "pause-program", "cut-program", "kill-program"], 30)])
 
     def test_only_the_chosen_kinds_are_used(self):
         self.assertEqual({fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "cut-program"])}, {"kill", "cut-program"})

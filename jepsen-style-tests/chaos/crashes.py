@@ -10,8 +10,7 @@ LOOP_EXITS = 3
 
 
 def _failure(evidence: Evidence, copy: str, life: Life, text: str) -> Outcome:
-    errors = [line for line in evidence.errors.get(copy, ()) if life.from_s <= line[0]]
-    last = [(at_s, shortened(line)) for at_s, line in errors if at_s <= life.to_s][-3:]
+    last = [(at_s, shortened(line)) for at_s, line in evidence.errors.get(copy, ()) if life.from_s <= at_s <= life.to_s][-3:]
     return Outcome("FAIL", f"{copy} {text} with status {life.status}" + (f": {last[-1][1]}" if last else ""), len(evidence.lives), "programs",
                    life.to_s, [copy], last)
 
@@ -22,13 +21,15 @@ def _loop(lives: Sequence[Life], evidence: Evidence, lease_s: float) -> Sequence
     first_fault_s = min((fault["from_s"] for fault in evidence.faults), default=lives[-1].to_s)
     calms = [(0.0, first_fault_s), *evidence.calms]
     series: list[Life] = []
+    calm_exits, calm_s = 0, 0.0  # of the series
     for life in lives:
         if life.to_s - life.from_s >= SHORT_LIFE_S or life.status == 0 or (life.status is None and life is not lives[-1] and series):
-            series = []
+            series, calm_exits, calm_s = [], 0, 0.0
         elif life.status is not None:
+            calm_s += sum(overlap_s(calm, (series[-1].to_s if series else life.from_s, life.to_s)) for calm in calms)
+            calm_exits += any(from_s <= life.to_s <= to_s for from_s, to_s in calms)
             series.append(life)
-        in_calm = [one for one in series if any(from_s <= one.to_s <= to_s for from_s, to_s in calms)]
-        if len(in_calm) >= LOOP_EXITS and sum(overlap_s(calm, (series[0].from_s, life.to_s)) for calm in calms) > lease_s + 2 * SHORT_LIFE_S:
+        if calm_exits >= LOOP_EXITS and calm_s > lease_s + 2 * SHORT_LIFE_S:
             return series
     exits = [life for life in lives if life.status]
     never_up = all(life.status != 0 and life.to_s - life.from_s < SHORT_LIFE_S for life in lives)

@@ -54,9 +54,16 @@ class Evidence:
     errors: Mapping[str, Sequence[Line]] = dataclasses.field(default_factory=dict)  # standard error, by copy
     lives: Mapping[str, Sequence[Life]] = dataclasses.field(default_factory=dict)  # by copy
     leaders: Mapping[str, Mapping[int, str]] = dataclasses.field(default_factory=dict)  # by key, the copy of each known token
+    truncated: Sequence[str] = ()  # the copies whose earliest lines were dropped
 
     def copies_of(self, program: str) -> list[str]:
         return [name for name in self.lines if re.fullmatch(re.escape(program) + r"(-\d+)?", name)]
+
+    def with_output_of(self, copies: Sequence[str]) -> "Evidence":
+        """Returns the record without the faults and calms for which the output of these copies was dropped."""
+        from_s = max((self.lines[copy][0][0] for copy in copies if copy in self.truncated), default=0.0)
+        return dataclasses.replace(self, faults=[fault for fault in self.faults if fault["from_s"] >= from_s],
+                                   calms=[(max(healed_s, from_s), until_s) for healed_s, until_s in self.calms if until_s > from_s])
 
     def writes_of(self, keys: Keys) -> list[tuple[str, Write]]:
         """Returns the keys with their writes, in the order of revisions."""
@@ -70,7 +77,7 @@ class Evidence:
 
     def to_dict(self) -> dict[str, Any]:
         return {
-            "format": 1, "lines": self.lines, "errors": self.errors, "calms": self.calms, "faults": self.faults,
+            "format": 1, "lines": self.lines, "errors": self.errors, "calms": self.calms, "faults": self.faults, "truncated": self.truncated,
             "writes": {key: [dataclasses.astuple(write) for write in writes] for key, writes in self.writes.items()},
             "recorded": [dataclasses.astuple(keys) for keys in self.recorded],
             "lives": {copy: [dataclasses.astuple(life) for life in lives] for copy, lives in self.lives.items()},
@@ -90,7 +97,7 @@ class Evidence:
                 [(float(begin), float(end)) for begin, end in fields["calms"]], {}, list(fields["faults"]),
                 [Keys(*keys) for keys in fields["recorded"]], lines("errors"),
                 {copy: [Life(*life) for life in lives] for copy, lives in fields["lives"].items()},
-                {key: dict(copies) for key, copies in fields["leaders"].items()})
+                {key: dict(copies) for key, copies in fields["leaders"].items()}, list(fields["truncated"]))
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             raise ValueError(f"the record of the service is damaged: {error!r}") from None
 

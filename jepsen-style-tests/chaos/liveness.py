@@ -1,6 +1,7 @@
 """Properties that a user's service may violate during a fault, but only for a limited time once no fault is in force."""
 
 import bisect
+import collections
 import dataclasses
 import json
 import math
@@ -11,6 +12,7 @@ from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, shortened
 from chaos.overload import AMPLE_S
 from chaos.safety import count_during
 
+IN_FLIGHT_S = 0.5  # a write so soon after a heal may have been sent during the fault
 NO_CALM = "no heal was followed by enough time without faults"
 
 
@@ -56,13 +58,19 @@ class Recovers:
     within: float = 5.0
     name = "the service returns"
 
+    def proves_recovery(self, written_s: float, healed_s: float) -> bool:
+        return written_s >= healed_s + min(IN_FLIGHT_S, self.within / 2)
+
     def judge(self, evidence: Evidence) -> Outcome:
         times_s = [write.at_s for write in evidence.writes.get(self.key, ()) if write.value is not None] + [math.inf]
         waits = [(calm, times_s[bisect.bisect_left(times_s, calm[0])]) for calm in evidence.calms]
         lapses = [Lapse(calm[0], at_s, "no write") for calm, at_s in waits]
-        violation = _violation(lapses, evidence, self.within, len(waits), "heals")
+        if violation := _violation(lapses, evidence, self.within, len(waits), "heals"):
+            return violation
         took = [at_s - calm[0] for calm, at_s in waits if at_s <= calm[1]]
-        return violation or Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else NO_CALM, len(took), "heals")
+        if waits and waits[-1][1] < math.inf and not self.proves_recovery(times_s[-2], waits[-1][0][0]):
+            return Outcome("UNKNOWN", "the writes stopped right after the last heal, so they may have been sent before it", len(took), "heals")
+        return Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else NO_CALM, len(took), "heals")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,6 +84,7 @@ class Agrees:
 
     def judge(self, evidence: Evidence) -> Outcome:
         copies = evidence.copies_of(self.program)
+        evidence = evidence.with_output_of(copies)
         checked = len(_long_calms(evidence, self.within)) * len(copies)
         if violation := _violation(self._lapses(evidence, copies), evidence, self.within, checked, "last lines"):
             return violation
@@ -94,14 +103,17 @@ class Agrees:
         changes += [(until_s, "", None) for _, until_s in evidence.calms]  # to report the lines at the end of a calm
         last: dict[str, tuple[float, str | None]] = dict.fromkeys(copies, (0.0, None))
         answers = {copy: self._answer(None) for copy in copies}
-        since_s: float | None = max((lines[0][0] for copy in copies if (lines := evidence.lines[copy])), default=0.0)
+        counts = collections.Counter(answers.values())
+        since_s: float | None = 0.0
         lapse = None
         for at_s, copy, text in sorted(changes, key=lambda change: change[0]):
-            if since_s is not None and not (lapse and _misses(lapse, evidence.calms, self.within)):
-                lapse = self._describe(since_s, at_s, last, answers) if at_s - since_s >= self.within else None
+            if since_s is not None and lapse is None and _misses(Lapse(since_s, at_s, ""), evidence.calms, self.within):
+                lapse = self._describe(since_s, at_s, last, answers)
             if copy:
+                counts[answers[copy]] -= 1
                 last[copy], answers[copy] = (at_s, text), self._answer(text)
-            if None in answers.values() or len(set(answers.values())) > 1:
+                counts[answers[copy]] += 1
+            if counts[None] or counts[answers[copies[0]]] < len(copies):
                 since_s = at_s if since_s is None else since_s
                 continue
             if lapse is not None:
@@ -131,14 +143,17 @@ class Cache:
     def judge(self, evidence: Evidence) -> Outcome:
         changes = [(write.at_s, key, write.value) for key, write in evidence.writes_of(Keys(self.prefix, is_prefix=True))]
         copies = evidence.copies_of(self.program)
+        evidence = evidence.with_output_of(copies)
         lapses: list[Lapse] = []
         for copy in copies:
             printed = [(at_s, match[1]) for at_s, text in evidence.lines[copy] if (match := re.search(self.line, text))]
             if not printed:
                 return Outcome("UNKNOWN", f"{copy} printed no line that matches {self.line}", 0, "changes")
-            printed += [(life.from_s, "{}") for life in evidence.lives.get(copy, ()) if life.from_s > printed[0][0]]
+            known_from_s = printed[0][0] if copy in evidence.truncated else 0.0
+            starts_s = [0.0, *(life.from_s for life in evidence.lives.get(copy, ()))]
+            printed += [(at_s, "{}") for at_s in starts_s if at_s >= known_from_s]
             try:
-                lapses += self._lapses(copy, sorted(printed), changes)
+                lapses += (lapse for lapse in self._lapses(copy, sorted(printed), changes) if lapse.to_s - lapse.from_s >= self.within)
             except ValueError as error:
                 return Outcome("UNKNOWN", f"{copy} printed a cache that is not a JSON object: {error}", 0, "changes")
         if violation := _violation(lapses, evidence, self.within, len(changes), "changes"):
@@ -170,15 +185,17 @@ class Cache:
             if key is None:
                 before, cache = cache, self._parse(value or "")
                 touched = {key for key, _ in before.items() ^ cache.items()}
-                yield from (dataclasses.replace(stale.pop(key), to_s=at_s) for key in touched & stale.keys())
+                ended = {key: stale.pop(key) for key in touched & stale.keys()}
+                yield from (dataclasses.replace(lapse, to_s=at_s) for lapse in ended.values())
             else:
-                replaced_s[key, store.get(key)], store[key], touched = at_s, value, {key}
+                replaced_s[key, store.get(key)], store[key], touched, ended = at_s, value, {key}, {}
             for one in touched:
                 cached, stored = cache.get(one), store.get(one)
                 if cached == stored and one in stale:
                     yield dataclasses.replace(stale.pop(one), to_s=at_s)
                 elif cached != stored and one not in stale:
-                    since_s = at_s if cached is None else replaced_s.get((one, cached), at_s)
+                    # A cache that was up to date may be ahead of the record, with a value that the key has had before.
+                    since_s = max(ended[one].from_s, replaced_s.get((one, cached), at_s)) if one in ended else at_s
                     shown = f"{one} is {_quoted(stored)} in the store, and {_quoted(cached)} in the cache of {copy}"
                     stale[one] = Lapse(max(since_s, printed[0][0]), math.inf, f"{one} was out of date in {copy}", [copy], [(at_s, shown)])
         yield from stale.values()

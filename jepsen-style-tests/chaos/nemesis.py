@@ -147,7 +147,7 @@ class Nemesis:
                   self._versions, self.service.recorded_revision if self.service is not None else lambda: None)
         hit_names = [target.name for target in targets]
         if fault.past_lease and self.service is not None:
-            self._lease_wait = began_s, self.service.aim.lease_outlived({*hit_names, *self._down})
+            self._lease_wait = began_s, self.service.aim.lease_outlived(set(hit_names), self._down)
         text = kind.tells(hit) + (", for longer than a lease" if fault.past_lease else "")
         if kind.name in _NEED_RUNNING:
             self._down.update(hit_names)

@@ -15,7 +15,7 @@ LINES_MAX = 100_000  # kept of each stream of each copy, the latest ones
 CHARACTERS_MAX = 32 << 20  # likewise
 LINE_MAX = 4 << 20  # longer lines are split
 RESTART_AFTER_S = 0.5
-STOPS_WITHIN_S = 5.0
+READ_WITHIN_S = 0.25  # for the rest of the output; a process that has left the group may keep a pipe open
 
 
 class _Output:
@@ -27,6 +27,7 @@ class _Output:
         self._lock = threading.Lock()
         self._lines: collections.deque[Line] = collections.deque()
         self._characters = 0
+        self.is_truncated = False
 
     def lines(self) -> list[Line]:
         with self._lock:
@@ -46,6 +47,7 @@ class _Output:
             self._characters += len(line)
             while len(self._lines) > LINES_MAX or self._characters > CHARACTERS_MAX:
                 self._characters -= len(self._lines.popleft()[1])
+                self.is_truncated = True
 
 
 class Program:
@@ -73,6 +75,11 @@ class Program:
     @property
     def lines(self) -> list[Line]:
         return self._output.lines()
+
+    @property
+    def is_truncated(self) -> bool:
+        """Whether the earliest of its `lines` were dropped."""
+        return self._output.is_truncated
 
     @property
     def errors(self) -> list[Line]:
@@ -132,7 +139,7 @@ class Program:
         self.signal(signal.SIGKILL)
         self._process.wait()
         for reader in self._readers:
-            reader.join(STOPS_WITHIN_S)
+            reader.join(READ_WITHIN_S)
         self._ended.append(Life(self._started_s, self._clock(), status))
         self._started_s = None
 

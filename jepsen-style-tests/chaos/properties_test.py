@@ -52,8 +52,10 @@ class SafetyTest(JudgedTest):
         self.assertNotIn("latency", found)
 
     def test_one_leader_passes_only_if_a_replaced_leader_came_back(self):
-        def under(*faults):
-            return values("by 7", None, "by 9", "by 9", faults=faults, leaders=self.LEADERS)
+        def under(*faults, leaders=self.LEADERS, until_s=9):
+            return values("by 7", None, "by 9", "by 9", faults=faults, leaders=leaders, lives={"w-1": [Life(0, until_s)]})
+        self.expect("UNKNOWN", "could not be identified", self.LEADER, under(fault("pause-program", 0.5, 2.5, "w-1"), leaders={}))
+        self.expect("UNKNOWN", "no leader came back", self.LEADER, under(fault("cut-program", 0.5, 2.5, "w-1"), until_s=1))
         self.expect("PASS", "1 hand-overs", self.LEADER, under(fault("pause-program", 0.5, 2.5, "w-1")))
         for other in (fault("kill-program", 0.5, 2.5, "w-1"), fault("pause-program", 0.5, 2.5, "w-3"), fault("cut-program", 0.5, 0.9, "w-1"),
                       fault("pause-program", 0.5, 3.5, "w-1")):
@@ -101,6 +103,7 @@ class LivenessTest(JudgedTest):
     def test_recovers(self):
         wanted = Recovers("k", within=1)
         self.expect("PASS", "0.50 s at most", wanted, values("a", "b", calms=[(0.5, 1.2), (1.5, 1.8)]))
+        self.expect("UNKNOWN", "sent before it", wanted, values("a", "b", calms=[(0.98, 9)]))
         self.expect("UNKNOWN", "no heal", wanted, values("a", calms=[(0.5, 0.9)]))
         self.expect("FAIL", "no write", wanted, values("a", None, calms=[(0.5, 10)]))
 
@@ -125,6 +128,17 @@ class LivenessTest(JudgedTest):
         self.expect("FAIL", "n-2 did not match", wanted, values(lines=lines | {"n-2": []}, calms=[(1, 6)]))
         self.expect("FAIL", "n-2 did not match", wanted, values(lines=lines, calms=[(1, 6)], lives={"n-2": [Life(0, 3), Life(3, 6)]}))
         self.expect("UNKNOWN", "only one copy", Agrees("n", "(a) b", 2), values(lines={"n": lines["n-1"]}, calms=[(1, 6)]))
+
+    def test_late_output_fails_and_dropped_output_does_not_count(self):
+        lines, calms = {"n-1": [(30, "ok")], "n-2": [(0.5, "ok")]}, [(1, 9), (29, 31)]
+        self.expect("FAIL", "n-1 did not match", Agrees("n", "ok", 2), values(lines=lines, calms=calms))
+        self.expect("UNKNOWN", "no heal", Agrees("n", "ok", 2), values(lines=lines, calms=calms, truncated=["n-1"]))
+        self.expect("FAIL", "k/b", Cache("c", "k/", within=2), self.cached((15, {"b": "2"})))
+        self.expect("UNKNOWN", "disconnect-program", Cache("c", "k/", within=2), self.cached((15, {"b": "2"}), truncated=["c"]))
+
+    def test_a_cache_may_be_ahead_of_the_record(self):
+        changes = [(1, "k/a", "up"), (3, "k/a", "down"), (15.001, "k/a", "up")]
+        self.expect("PASS", "", Cache("c", "k/", within=2), self.cached((1, {"a": "up"}), (4, {"a": "down"}), (15, {"a": "up"}), changes=changes))
 
     def cached(self, *snapshots, changes=((1, "k/a", "1"), (3, "k/b", "2"), (3.5, "k/a", None)), **more):
         lines = {"c": [(at_s, "cache " + json.dumps(entries)) for at_s, entries in snapshots]}

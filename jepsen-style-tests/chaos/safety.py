@@ -41,6 +41,12 @@ def count_during(times_s: Sequence[float], faults: Sequence[Interval]) -> int:
     return sum(bisect.bisect_right(times_s, to_s) - bisect.bisect_left(times_s, from_s) for from_s, to_s in faults)
 
 
+def _came_back(copy: str, replaced_s: float, last_write_s: float, evidence: Evidence) -> bool:
+    """Returns whether one process of the copy was silenced when it was replaced, and outlived that fault."""
+    return any(life.from_s <= from_s <= replaced_s <= to_s < last_write_s and to_s <= life.to_s
+               for from_s, to_s in evidence.faults_of(SILENCING, [copy]) for life in evidence.lives.get(copy, ()))
+
+
 @dataclasses.dataclass(frozen=True)
 class OneLeader:
     """Each value of the key contains the fencing token of its writer, and no lower token follows a higher one."""
@@ -64,12 +70,13 @@ class OneLeader:
                                [_shown(self.key, last, leaders.get(old)), _shown(self.key, write, leaders.get(new))])
             if new > old:
                 hand_overs += 1
-                faults = evidence.faults_of(SILENCING, [leaders[old]] if old in leaders else None)
-                deposed += any(from_s <= write.at_s <= to_s < tokens[-1][0].at_s for from_s, to_s in faults)
+                deposed += old in leaders and _came_back(leaders[old], write.at_s, tokens[-1][0].at_s, evidence)
         missing = _unreadable(self.token, writes)
         if not missing and not deposed:
             missing = (f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
                        "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy")
+            if hand_overs and not leaders:
+                missing = "the leading copy could not be identified; put {name} into the values of the key, or aim a fault at leading-copy"
         return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back",
                        len(tokens), "writes")
 

@@ -132,7 +132,7 @@ def _property(fields: Any, programs: set[str], directory: str) -> Property:
     settings = dict(_fields(kind, settings, needed, tuple(field.name for field in known if field.name not in needed)))
     for name in settings.keys() & {"within", "lease"}:
         settings[name] = seconds_of(settings[name])
-    for name in settings.keys() & {"key", "prefix"}:
+    for name in settings.keys() & {"key", "prefix", "program"}:
         if not isinstance(settings[name], str) or (name == "key" and not settings[name]):
             raise ScenarioError(f"{kind}: `{name}` is {settings[name]!r} (expected text; put a number in quotes)")
     for name, groups in PATTERNS.items():

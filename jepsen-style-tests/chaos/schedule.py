@@ -3,7 +3,7 @@
 import dataclasses
 import itertools
 import json
-from typing import Any, Iterable, Sequence
+from typing import Any, Collection, Iterable, Sequence
 
 import yaml
 
@@ -107,12 +107,12 @@ class _Deck:
         self._kinds = kinds
         self._left: list[Kind] = []
 
-    def deal(self, beside: bool) -> Kind | None:
-        """With `beside` none that must be alone, which may leave nothing."""
+    def deal(self, beside: bool, among: Collection[str] = ()) -> Kind | None:
+        """With `beside` none that must be alone, which may leave nothing. Unless `among` is empty, only one of those."""
         for refill in (False, True):
             self._left += self._dice.some(self._kinds, len(self._kinds)) if refill or not self._left else []
             for kind in self._left:
-                if not (beside and kind.alone):
+                if not (beside and kind.alone) and (not among or kind.name in among):
                     self._left.remove(kind)
                     return kind
         return None
@@ -134,22 +134,24 @@ def _with_outage(faults: list[Fault], members: Sequence[str]) -> list[Fault]:
 def draw(seed: int, seconds: float, members: Sequence[str], kinds: Iterable[str], rest_s: float,
          programs: Sequence[str] = (), rounds: Sequence[Sequence[Fault]] = ()) -> Schedule:
     """Rounds of one to three faults of these kinds, which must be possible. Each round ends with everything healed, and `rest_s` without faults follow it, in which
-    service is to return. The given `rounds` come first, and later one of them after every two drawn rounds."""
+    service is to return. The given `rounds` come first, unless they would take up the whole time, and later one of them after every two drawn rounds."""
     dice = Dice(seed)
     kinds = list(kinds)
     deck = _Deck(dice, [KINDS[kind] for kind in kinds])
     faults: list[Fault] = []
     begin = LEAD_IN_S
-    planned = itertools.chain(rounds, itertools.cycle([one for given in rounds or [()] for one in ((), (), given)]))
+    opening = list(rounds)
+    first_drawn = [kind for kind in kinds if rounds and KINDS[kind].hits != "program" and kind != "compact"]  # the cluster gets a fault too
+    later = itertools.cycle([one for given in rounds or [()] for one in ((), (), given)])
     while (longest := seconds - rest_s - begin) >= SHORTEST_S:
-        given = next(planned)
+        given = opening.pop(0) if opening and (not faults or begin < seconds * 0.6) else next(later)
         if given and (length := max(fault.end_s for fault in given)) <= longest:
             faults += [dataclasses.replace(fault, at_s=round(begin + fault.at_s, 3)) for fault in given]
             begin += length + rest_s + dice.between(0, 1)
             continue
         end = begin + min(dice.pick(ROUNDS_S), longest)
         for number in range(dice.pick(FAULTS_AT_ONCE)):
-            kind = deck.deal(beside=number > 0)
+            kind, first_drawn = deck.deal(beside=number > 0, among=first_drawn), []
             if kind is None:
                 break
             at = begin if number == 0 else dice.between(begin, end - SHORTEST_S / 2)

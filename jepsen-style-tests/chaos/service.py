@@ -62,8 +62,8 @@ class Service:
 
     def is_settled(self, healed_s: float) -> bool:
         """Returns whether the properties can be judged: their key is written again, or else their time limit is over."""
-        return all(any(write.at_s >= healed_s for write in self._witness.latest(wanted.key, 1)) if isinstance(wanted, Recovers)
-                   else self._clock() >= healed_s + wanted.within for wanted in self._properties)
+        return all(any(write.value is not None and wanted.proves_recovery(write.at_s, healed_s) for write in self._witness.latest(wanted.key, 2))
+                   if isinstance(wanted, Recovers) else self._clock() >= healed_s + wanted.within for wanted in self._properties)
 
     def judge(self, calms: Sequence[tuple[float, float]], faults: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
         """Returns the verdicts as the result has them. `calms` are the times from a heal to the next fault or the end."""
@@ -73,7 +73,8 @@ class Service:
         lives = {copy.name: copy.lives for copy in self.copies}
         self.evidence = Evidence(
             self._witness.writes(), {copy.name: copy.lines for copy in self.copies}, calms, self._environment, faults, recorded,
-            {copy.name: copy.errors for copy in self.copies}, lives, {one.wanted.key: dict(one.owners) for one in self._leaderships})
+            {copy.name: copy.errors for copy in self.copies}, lives, {one.wanted.key: dict(one.owners) for one in self._leaderships},
+            [copy.name for copy in self.copies if copy.is_truncated])
         found = judge_all(self._properties, self.evidence)
         exits = crashes.judge_exits(self.evidence, self._programs.restarted, longest_lease_s(self._addresses) or 0.0)
         found.append(exits.to_dict(crashes.NAME))

@@ -61,6 +61,7 @@ class ServiceTest(unittest.TestCase):
         program = Program("w", ["sh", "-c", "echo out; echo err >&2; sleep 600 & exit 7"], {}, self.folder, time.monotonic)
         program.start()
         wait_until(lambda: not program.is_running(), HANG_LIMIT_S, "its exit")
+        wait_until(lambda: program.lines and program.errors, HANG_LIMIT_S, "its output")
         self.assertEqual(([life.status for life in program.lives], program.lines[0][1], program.errors[0][1]), ([7], "out", "err"))
 
     def test_a_compaction_leaves_a_gap_only_in_keys_that_changed_unseen(self):

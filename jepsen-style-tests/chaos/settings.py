@@ -16,8 +16,9 @@ from cluster.programs import find_beside
 
 from chaos.catalogue import PYTHON, path_of
 from chaos.load import workloads_of
-from chaos.kinds import KINDS, Kind
+from chaos.kinds import KINDS, LEADING_COPY, Kind
 from chaos.run import Plan, rest_after_heal_s
+from chaos.safety import OneLeader
 from chaos.scenario import Scenario, load
 from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw
 from chaos.security import Security, command_words
@@ -28,7 +29,7 @@ from chaos.times import seconds_of, text_of
 
 MEMBERS_MAX = 9
 DEFAULT_S = 60
-RANDOM_FAULTS_S = 30
+RANDOM_ROUNDS, ROUND_S = 3, 4.0  # about as many follow those for a service, by default
 
 
 def find_server(name: str) -> Binary:
@@ -89,7 +90,8 @@ class Settings:
     def seconds(self) -> float:
         """By default there is time for all rounds that test the user's service, and then for random faults."""
         rounds_s = sum(max(fault.end_s for fault in faults) + self.rest_s + 1 for faults in self._service_rounds())
-        return seconds_of(self._get("time", max(DEFAULT_S, math.ceil(rounds_s + RANDOM_FAULTS_S))))
+        random_s = RANDOM_ROUNDS * (self.rest_s + ROUND_S) if rounds_s else 0
+        return seconds_of(self._get("time", max(DEFAULT_S, math.ceil(rounds_s + random_s))))
 
     def _service_rounds(self) -> list[list[Fault]]:
         return service_rounds(self.seed, self.scenario, self.kinds) if self.scenario is not None else []
@@ -168,6 +170,9 @@ class Settings:
             with open(text, encoding="utf-8") as file:
                 text = file.read()
         schedule = Schedule.parse(text if isinstance(text, str) else json.dumps(text), self.member_names, self.program_names)
+        has_leader = self.scenario is not None and any(isinstance(wanted, OneLeader) for wanted in self.scenario.properties)
+        if not has_leader and any(LEADING_COPY in fault.members for fault in schedule.faults):
+            raise Refused(f"cannot aim at {LEADING_COPY}: the scenario has no property one-leader")
         for name in dict.fromkeys(fault.kind for fault in schedule.faults):
             reason = self._why_not(KINDS[name])
             if reason is not None:
