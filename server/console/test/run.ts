@@ -102,7 +102,7 @@ async function findsKeys(browser: Browser): Promise<void> {
 async function seesWhoHolds(browser: Browser): Promise<void> {
   await stand("jobs-leader", "host-7", "7001");
   await stand("jobs-leader", "host-8", "7002");
-  const page = await openPage(browser, 0, "#/queues", { height: 380 });
+  const page = await openPage(browser, 0, "#/queues", { height: 430 });
   const card = page.getByRole("region", { name: "jobs-leader" });
   await card.getByRole("rowheader", { name: /host-7/ }).waitFor();
   await card.getByText("1 candidate waits").click();
