@@ -23,6 +23,7 @@ namespace conclave::sim {
 namespace {
 
 constexpr uint64_t kOkMin = 3;  // of acquisitions, and of updates
+constexpr size_t kClientsForTwoLocks = 4;
 
 class Lock : public Workload {
  public:
@@ -36,6 +37,8 @@ class Lock : public Workload {
         locks_(random().Between(1, 2)) {}
 
   void Start() override {
+    // A real run passes only if a lock was contended, which few clients must reach quickly too.
+    if (!site().is_simulated() && clients() < kClientsForTwoLocks) locks_ = 1;
     SpawnClients(&Lock::Client);
     if (random().OneIn(2)) Spawn(Operator(NewSession()));
   }
@@ -60,7 +63,7 @@ class Lock : public Workload {
   const bool election_;
   const ProcessMaker new_process_;
   const LockTimes times_;
-  const uint64_t locks_;
+  uint64_t locks_;
   checker::LockHistory& locks_history_ = evidence().locks;
   uint64_t ok_updates_ = 0;
 };
