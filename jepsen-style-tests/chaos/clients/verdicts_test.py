@@ -9,6 +9,7 @@ import argparse
 import contextlib
 import functools
 import os
+import re
 import sys
 import tempfile
 import time
@@ -21,8 +22,9 @@ from chaos.clients.faulty_proxy import FaultyProxy, OneWrongEvent
 from chaos.load import ClientsFailed, Load, judged_again, workloads_of
 from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until
 
-# For each workload: a part of the keys whose puts are dropped, and how many. A client that times out does not get the acknowledgement.
-DROPPED = {"append": (b"/append/", 20), "bank": (b"/bank/", 20), "config": (b"config/", 10), "election": (b"/fenced/", 2),
+# For each workload: a pattern for the keys whose puts are dropped, and how many. A client that times out does not get the acknowledgement.
+# Rollouts of config are dropped too, because one that starts can keep its operator busy for 20 s.
+DROPPED = {"append": (b"/append/", 20), "bank": (b"/bank/", 20), "config": (b"config(.stage)?/", 20), "election": (b"/fenced/", 2),
            "lease": (b"/lease/", 5), "lock": (b"/fenced/", 2), "register": (b"/register/", 40), "watch": (b"/watch/", 10),
            "write-once": (b"/write-once/", 10)}
 
@@ -38,15 +40,15 @@ def load_of(program, endpoints, workloads, rate=50):
 
 
 def dropped_writes_fail(program, member, workload):
-    part, count = DROPPED[workload]
+    pattern, count = DROPPED[workload]
     with FaultyProxy(member) as proxy, load_of(program, [proxy.address], [workload]) as load:
         seen = []
 
         def drops(txn):
-            if not any(part in op.request_put.key for outer in txn.success for op in (outer, *outer.request_txn.success)):
+            if not any(re.search(pattern, op.request_put.key) for outer in txn.success for op in (outer, *outer.request_txn.success)):
                 return False
             seen.append(txn)
-            return len(seen) > 2 and proxy.dropped < count  # the first writes set the workload up
+            return len(seen) > 1 and proxy.dropped < count  # the first write sets the workload up
 
         proxy.drops = drops
         wait_until(lambda: proxy.dropped >= count, HANG_LIMIT_S, f"{count} dropped writes of {workload}")
