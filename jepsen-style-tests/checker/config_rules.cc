@@ -131,7 +131,7 @@ class ConfigRules {
       return;
     }
     const int64_t before = put == changes_.begin() ? 0 : *std::prev(put);
-    if (before == publication.based_on) return;
+    if (publication.based_on == 0 || before == publication.based_on) return;
     report_.Fail(
         "config-lost-change",
         fmt::format("process {} had seen the change at {} and put {} at {}, over the "

@@ -28,7 +28,7 @@ struct ConfigObservation {
 // An acknowledged publish of a document.
 struct ConfigPublication {
   uint64_t process = 0;  // the client, for explanations
-  int64_t based_on = 0;  // revision of the last change that its author had seen
+  int64_t based_on = 0;  // revision of the last change that its author had seen; 0 if none
   std::string text;      // unique among all publications
   int64_t called_ns = 0;
   int64_t returned_ns = kNeverReturned;

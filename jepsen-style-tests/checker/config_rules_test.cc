@@ -40,6 +40,20 @@ TEST(ConfigRulesTest, AnAcknowledgedPublishMustChangeTheDocumentUnlessItIsARollo
   EXPECT_EQ(anomaly(/*at_once=*/false), "");
 }
 
+TEST(ConfigRulesTest, AFirstPublishIsCheckedOnlyForItsEffect) {
+  EventLog log;
+  log.Add(2, {{.key = "config/app", .value = R"({"n":1})", .create_revision = 2, .version = 1}},
+          20);
+  log.Add(3, {{.key = "config/app", .value = R"({"n":2})", .create_revision = 2, .version = 2}},
+          30);
+  const auto anomaly = [&](const std::string& text) {
+    const ConfigPublication first{.based_on = 0, .text = text, .at_once = true};
+    return CheckConfigs({.name = "app", .observations = {}, .publications = {first}}, log).anomaly;
+  };
+  EXPECT_EQ(anomaly(R"({"n":2})"), "");
+  EXPECT_EQ(anomaly(R"({"n":3})"), "config-lost-publish");
+}
+
 TEST(ConfigRulesTest, ARolloutNeedsAReaderOfEachChangedLayerUnlessItIsForced) {
   const auto anomaly = [](const std::string& stage, const std::string& report) {
     EventLog log;

@@ -186,8 +186,8 @@ Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
   Future<std::map<std::string, int64_t>> publish = store.Publish(
       TextsOf(name_, text, session.random().OneIn(2)), ChangeOf(based_on, staged, mistyped));
   const absl::StatusOr<std::map<std::string, int64_t>> published = co_await publish;
-  // Only who has seen the last change can be held to it.
-  if (published.ok() && based_on != 0) {
+  // A first publish can only be checked for its effect, which the simulator's oracle does already.
+  if (published.ok() && (based_on != 0 || !site().is_simulated())) {
     history_.publications.push_back({.process = session.client(),
                                      .based_on = based_on,
                                      .text = text,
