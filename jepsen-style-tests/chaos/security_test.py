@@ -68,7 +68,7 @@ class RunningClusterTest(unittest.TestCase):
         security = Security(Credentials(tls=True, user="admin", password=PASSWORD))
         cls.target = cls.enterClassContext(started(Binary.of(os.path.join(PROGRAMS, "conclave")), 1, False, security=security))
         cls.address = cls.target.addresses["m0"]
-        cls.words = ["--endpoints", cls.address, "--workload", "register,config", "--faults", "none", "--time", "1s"]
+        cls.words = ["--endpoints", cls.address, "--workload", "register,election", "--faults", "none", "--time", "1s"]
         cls.files = [f"--{name}={cls.target.environment[f'ETCDCTL_{name.upper()}']}" for name in ("cacert", "cert", "key")]
 
     def invalidate_tokens(self) -> None:
