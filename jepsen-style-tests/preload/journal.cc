@@ -90,7 +90,7 @@ bool WriteFully(int fd, const void* bytes, int64_t size, int64_t offset) {
 bool AppendChunks(int fd, int64_t begin, int64_t end, int log, ContentHeader& header) {
   if (begin >= end) return true;
   // The member's own descriptor may be write-only.
-  const Descriptor file(AT_FDCWD, "/proc/self/fd/" + std::to_string(fd), O_RDONLY);
+  const Descriptor file(AT_FDCWD, "/proc/self/fd/" + std::to_string(fd), O_RDONLY | O_NOATIME);
   if (file.fd() < 0) return false;
   std::string bytes;
   for (int64_t offset = begin; offset < end; offset += kChunkBytes) {
@@ -127,11 +127,24 @@ void DiscardContent(ino_t inode) {
   ReportUnless(log.fd() < 0 ? errno == ENOENT : WriteFully(log.fd(), &synced, sizeof(synced), 0));
 }
 
+// Fills in the type, inode, size and link count. Does not read the timestamps, because Linux then
+// updates them on the next write, and the next sync may have to write the inode too.
+bool StatWithoutTimes(int fd, struct stat& file) {
+  struct statx found {};
+  constexpr unsigned kFields = STATX_TYPE | STATX_INO | STATX_SIZE | STATX_NLINK;
+  if (::statx(fd, "", AT_EMPTY_PATH, kFields, &found) != 0) return ::fstat(fd, &file) == 0;
+  file.st_mode = found.stx_mode;
+  file.st_ino = found.stx_ino;
+  file.st_size = static_cast<off_t>(found.stx_size);
+  file.st_nlink = found.stx_nlink;
+  return true;
+}
+
 // Locks the file and fills in `file`. Returns no lock if the file is not tracked.
 std::unique_lock<std::mutex> LockTrackedFile(int fd, struct stat& file) {
-  if (::fstat(fd, &file) != 0 || !S_ISREG(file.st_mode) || !IsOnFaultyDisk(fd)) return {};
+  if (!StatWithoutTimes(fd, file) || !S_ISREG(file.st_mode) || !IsOnFaultyDisk(fd)) return {};
   std::unique_lock<std::mutex> lock = LockContent(file.st_ino);
-  if (::fstat(fd, &file) != 0 || file.st_nlink == 0) return {};
+  if (!StatWithoutTimes(fd, file) || file.st_nlink == 0) return {};
   return lock;
 }
 
@@ -313,7 +326,7 @@ void AfterSync(int fd) {
   if (!IsJournalEnabled()) return;
   const ErrnoRestorer restorer;
   struct stat synced {};
-  if (::fstat(fd, &synced) != 0 || !IsOnFaultyDisk(fd)) return;
+  if (!StatWithoutTimes(fd, synced) || !IsOnFaultyDisk(fd)) return;
   if (S_ISDIR(synced.st_mode)) {
     const std::lock_guard<std::mutex> lock(names_mutex);
     DiscardNames(synced.st_ino);
