@@ -182,6 +182,17 @@ class StatusTest(UsabilityTest):
     def test_etcd(self) -> None:
         self.check_loss_of_members(self.cluster(3, "etcd", flags=("--bcrypt-cost=4",)), "etcd")
 
+    def test_a_member_does_not_answer_for_another_at_a_shared_address(self) -> None:
+        cluster = self.cluster(3)
+        first, second, _ = cluster.members
+        second.kill()
+        second.advertised_client_port = first.client_port
+        second.start()
+        self.until(f"m1, {second.peer_url}, http://{first.client_address}", "member", "list")
+        second.kill()
+        degraded = self.status("another member answers at its address", 7, "--endpoints", first.client_address)
+        self.assertEqual([member["role"] for member in degraded["members"] if member["name"] == second.name], ["unreachable"])
+
     def test_no_member_answers(self) -> None:
         unknown = self.status("connection refused", 2)
         self.assertEqual((unknown["health"], unknown["leader"]), ("unknown", None))

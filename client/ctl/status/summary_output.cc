@@ -91,7 +91,7 @@ std::string SummaryText(const ClusterSummary& summary) {
     text += fmt::format(
         "Leader:          {} (term {})\nRevision:        {}\nAlarms:          {}\n"
         "Authentication:  {}\n\n{}",
-        view.leader.empty() ? std::string("none") : view.leader, view.term, view.revision,
+        view.leader.empty() ? std::string("none") : Visible(view.leader), view.term, view.revision,
         fmt::join(alarms, ", "), authentication, MemberTable(view.members));
   }
   return summary.problems.empty() ? text : text + "\n" + ProblemList(summary.problems);

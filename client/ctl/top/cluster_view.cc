@@ -100,9 +100,10 @@ std::string RowOf(const std::vector<Cell>& cells, const std::vector<std::size_t>
 }
 
 std::string HeadOf(const ClusterView& view) {
-  const std::string leader = view.leader.empty()
-                                 ? Coloured(STDOUT_FILENO, Colour::kRed, "no leader")
-                                 : "leader " + Coloured(STDOUT_FILENO, Colour::kGreen, view.leader);
+  const std::string leader =
+      view.leader.empty()
+          ? Coloured(STDOUT_FILENO, Colour::kRed, "no leader")
+          : "leader " + Coloured(STDOUT_FILENO, Colour::kGreen, Visible(view.leader));
   const std::string answering =
       fmt::format("{} of {} members answer", view.answering, view.members.size());
   const bool all = view.answering == view.members.size();
@@ -150,7 +151,8 @@ ClusterView Compare(const std::vector<MemberSample>& before, const std::vector<M
       row.lag = newest - std::min(newest, member.status->raftappliedindex());
       if (const MemberSample* const earlier = SameIn(before, member)) AddRates(*earlier, row);
     }
-    if (leader != 0 && member.id == leader) view.leader = NameOf(member);
+    if (leader != 0 && member.id == leader)
+      view.leader = member.name.empty() ? member.endpoint : member.name;
     view.members.push_back(std::move(row));
   }
   if (leader != 0 && view.leader.empty()) view.leader = fmt::format("{:x}", leader);

@@ -171,6 +171,12 @@ std::vector<MemberSample> Members::Samples() {
       const std::string& endpoint = named == named_.end() ? url : *named;
       Add(endpoint);
       sample = probes_.at(endpoint).last;
+      // Members may advertise one address, such as a load balancer's.
+      if (sample.status && sample.status->header().member_id() != member.id()) {
+        sample = MemberSample();
+        sample.endpoint = endpoint;
+        sample.error = "another member answers at its address";
+      }
     }
     sample.id = member.id();
     sample.name = member.name();
