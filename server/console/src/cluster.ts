@@ -1,5 +1,6 @@
 // What the console knows of the cluster, and what it advises.
-import { call, Refused, signInWanted } from "./api";
+import { call, Refused, signInWanted, user } from "./api";
+import { adoptDrafts } from "./drafts";
 import type { Cluster } from "./health";
 import { isThere, lacksQuorum, nameOf, problemOf, quorumOf } from "./health";
 import type { Member, MembersStatusResponse, MemberStatus, Status } from "./messages";
@@ -26,6 +27,7 @@ function noteRevisions(members: MemberStatus[], askedAt: number): number {
 
 export async function refreshCluster(signal?: AbortSignal): Promise<void> {
   const askedAt = performance.now();
+  const isAnonymous = user.value === null;
   let response: MembersStatusResponse;
   try {
     response = await call<MembersStatusResponse>("cluster/member/status", {}, signal);
@@ -35,6 +37,7 @@ export async function refreshCluster(signal?: AbortSignal): Promise<void> {
   }
   refusal.set("");
   signInWanted.set(""); // whoever may ask this has signed in, or need not
+  if (isAnonymous) adoptDrafts();
   const members = response.members ?? [];
   members.sort((a, b) => compareNames(nameOf(a.member), nameOf(b.member)));
   const own = members.find((of) => of.member.ID === response.header.member_id);

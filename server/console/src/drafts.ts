@@ -53,6 +53,11 @@ export function discardAllDrafts(): void {
   store([]);
 }
 
+/** Shows the drafts of an expired login again once the cluster needs no login. */
+export function adoptDrafts(): void {
+  if (user.value === null && drafts.value.owner !== null) store(drafts.value.all);
+}
+
 user.subscribe(() => user.value !== null && store(ownDrafts()));
 
 // Session storage ends with the tab, and browsers do not tell closing from reloading.

@@ -107,6 +107,9 @@ export function MissingKey({ name }: { name: Bytes }): JSX.Element {
   useEffect(() => job.run(async (signal) => setPast(await readPast(name, signal))), []);
   const last = past?.last;
   const restore = async (): Promise<void> => {
+    const current = await readPast(name, new AbortController().signal);
+    setPast(current);
+    if (current.last?.mod_revision !== last?.mod_revision) throw new Error("Nothing was restored, because the key's history has changed.");
     const conflict = await writeKey(name, fromBase64(last?.value), { revision: "0", isLeased: false });
     if (conflict !== null) throw new Error("Nothing was restored, because the key has been created again.");
   };

@@ -100,11 +100,11 @@ export function RemoveMember({ now, of, onClose }: OfMember): JSX.Element {
   };
   return (
     <DialogForm title={`Remove ${name}`} submit={`Remove ${name}`} danger action={action} onSubmit={remove} onClose={onClose}>
-      <Meaning before={votersOf(now.members)} after={votersOf(now.members.filter((other) => other !== of))} />
+      <Meaning before={votersOf(now.members)} after={votersOf(now.members.filter((other) => other.member.ID !== of.member.ID))} />
       <p>
         Its process exits, and it cannot rejoin with its current data. To use the machine again, add it as a new member.
         {of.member.ID === now.leader && " It is the leader, so another member takes over first."}
-        {of === now.own && " It serves this page, so continue in another member's console."}
+        {of.member.ID === now.own?.member.ID && " It serves this page, so continue in another member's console."}
       </p>
     </DialogForm>
   );

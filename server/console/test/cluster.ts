@@ -46,6 +46,10 @@ export async function advisesOnALostQuorum(browser: Browser): Promise<void> {
   for (const member of members) for (const url of [...member.peerURLs, ...member.clientURLs]) await see(page, url);
   await order("kill 1");
   await see(page, "remove it and add a new member");
+  await press(page, "Remove m2");
+  for (let poll = 0; poll < 2; poll++) await page.waitForResponse(/member\/status/);
+  await see(page, "The cluster would lose its quorum");
+  await press(page, "Cancel");
   await order("kill 2");
   const emergency = page.locator(".emergency[role=alert]");
   await see(emergency, "m0 reaches 1 of 3 voting members");

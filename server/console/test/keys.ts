@@ -187,6 +187,14 @@ export async function restoresDeletedKeys(browser: Browser): Promise<void> {
   await page.getByRole("button", { name: "Edit", exact: true }).waitFor();
   assert.equal((await post<{ kvs: { value: string }[] }>("kv/range", { key: base64("old/twice") })).kvs[0]!.value, BINARY);
 
+  // The key comes and goes so quickly that the page still offers the value before that.
+  await remove("old/twice");
+  await see(page, "Restore this value");
+  await put("old/twice", "short life");
+  await remove("old/twice");
+  await press(page, "Restore this value");
+  await see(page, "short life");
+
   // Behind a proxy without WebSockets, the page cannot know whether the replay has ended.
   await put("old/proxied", "found by POST");
   await remove("old/proxied");
