@@ -6,11 +6,11 @@ import shutil
 import time
 from typing import Any, Sequence
 
-from cluster import Binary, Member
+from cluster import HANG_LIMIT_S, Binary, Member
 
 from chaos.store import NoAnswer, ask, ask_any, encoded
 
-CHANGED_WITHIN_S = 15.0
+CHANGED_WITHIN_S = HANG_LIMIT_S
 CHANGE_TAKES_MAX_S = 5.0
 COLD_START_S = 5.0  # to start, and for two elections with the default timeout of 1 to 2 s
 

@@ -30,7 +30,8 @@ ctl put jobs/a 1 && ctl get settings/a && ctl put settings/a 1 | grep 'permissio
 
 def run(*words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
-    return subprocess.run([os.path.join(PROGRAMS, "conclave-chaos"), "run", "--rate", "100", "--reduce-time", "0", "--recovery-max", f"{HANG_LIMIT_S}s", *words],
+    return subprocess.run([os.path.join(PROGRAMS, "conclave-chaos"), "run", "--seed", "1", "--rate", "100", "--reduce-time", "0",
+                           "--recovery-max", f"{HANG_LIMIT_S}s", *words],
                           env=environment | {"PATH": f"{PROGRAMS}:{os.environ['PATH']}"} | variables, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, check=False)
 

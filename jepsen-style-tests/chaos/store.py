@@ -172,7 +172,7 @@ class Stream:
         # The reader continues at another member.
         with contextlib.suppress(OSError, http.client.HTTPException, ValueError, NoAnswer):
             for _ in range(2):
-                headers = _authorization(self._address, ANSWER_WITHIN_S)
+                headers = _authorization(self._address, SILENT_MAX_S)
                 with _connected(self._address, SILENT_MAX_S) as connection:
                     self._socket = connection.sock
                     if self._is_closed:

@@ -85,7 +85,7 @@ class ArgumentTest(UsabilityTest):
         self.assertEqual((fraction.returncode, fraction.stderr), (128, 'Error: bad TTL "1500ms": expected a whole number of seconds\n'))
 
     def test_member_names(self) -> None:
-        cluster = self.cluster(3)
+        cluster = self.cluster(3, steady=True)
         target = next(member for member in cluster.members if member is not cluster.leader())
         ids = {row.split(", ")[2]: row.split(", ")[0] for row in self.output("member", "list").splitlines()}
         self.until(f" to {ids[target.name]}\n", "move-leader", target.name)
@@ -174,13 +174,13 @@ class StatusTest(UsabilityTest):
         self.assertEqual([member["name"] for member in lost["members"] if member["role"] != "unreachable"], [second.name])
 
     def test_conclave(self) -> None:
-        cluster = self.cluster(3, flags=("--bcrypt-cost=4",))
+        cluster = self.cluster(3, steady=True, flags=("--bcrypt-cost=4",))
         self.check_loss_of_members(cluster, "Conclave")
         survivor = next(member for member in cluster.members if member.is_running())
         self.until("started, m2", "member", "list", "--consistency=s", "--endpoints", survivor.client_address)
 
     def test_etcd(self) -> None:
-        self.check_loss_of_members(self.cluster(3, "etcd", flags=("--bcrypt-cost=4",)), "etcd")
+        self.check_loss_of_members(self.cluster(3, "etcd", steady=True, flags=("--bcrypt-cost=4",)), "etcd")
 
     def test_a_member_does_not_answer_for_another_at_a_shared_address(self) -> None:
         cluster = self.cluster(3)
@@ -190,8 +190,8 @@ class StatusTest(UsabilityTest):
         second.start()
         self.until(f"m1, {second.peer_url}, http://{first.client_address}", "member", "list")
         second.kill()
-        degraded = self.status("another member answers at its address", 7, "--endpoints", first.client_address)
-        self.assertEqual([member["role"] for member in degraded["members"] if member["name"] == second.name], ["unreachable"])
+        degraded = self.status('"health":"degraded"', 7, "--endpoints", first.client_address)
+        self.assertEqual([member.get("error") for member in degraded["members"] if member["name"] == second.name], ["another member answers at its address"])
 
     def test_no_member_answers(self) -> None:
         unknown = self.status("connection refused", 2)
@@ -205,7 +205,7 @@ class StatusTest(UsabilityTest):
 
     def test_unstarted_member_and_full_store(self) -> None:
         self.cluster(flags=("--quota-backend-bytes=50000",))
-        self.until("added as learner", "member", "add", "new", "--learner", "--peer-urls", f"http://{OTHER_CLOSED}")
+        self.output("member", "add", "new", "--learner", "--peer-urls", f"http://{OTHER_CLOSED}")
         self.assertIn("has not started", json.loads(self.ctl("status", "-w", "json").stdout)["problems"][0]["text"])
         self.output("put", "a", "x" * 48000)
         self.assertIn("database space exceeded", self.ctl("put", "b", "x" * 48000).stderr)

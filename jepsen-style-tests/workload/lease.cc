@@ -1,5 +1,6 @@
 #include "jepsen-style-tests/workload/lease.h"
 
+#include <functional>
 #include <string>
 
 #include "jepsen-style-tests/workload/portable_workloads.h"
@@ -11,9 +12,15 @@ namespace {
 
 constexpr uint64_t kKeys = 8;
 constexpr uint64_t kOkGrantsMin = 3;
-// Ids that clients choose are above those of other workloads.
-constexpr uint64_t kFirstChosenId = uint64_t{1} << 40;
 constexpr int64_t kExpiringTtlS = 2;
+
+// Returns the first of the IDs that clients choose. They are above those of other workloads, and
+// differ between runs that share a cluster.
+uint64_t FirstChosenId(const std::string& run_prefix) {
+  constexpr uint64_t kRanges = uint64_t{1} << 20;
+  const uint64_t range = run_prefix.empty() ? 0 : std::hash<std::string>()(run_prefix) % kRanges;
+  return (range + 1) << 40;
+}
 
 }  // namespace
 
@@ -47,7 +54,7 @@ Co<void> Lease::Client(Session& session) {
   while (loading()) {
     int64_t id = 0;
     if (session.random().OneIn(2)) {
-      id = static_cast<int64_t>(kFirstChosenId + session.UniqueNumber());
+      id = static_cast<int64_t>(FirstChosenId(FullKey("")) + session.UniqueNumber());
     }
     const auto ttl_s = static_cast<int64_t>(session.random().Between(1, kTtlMaxS));
     const auto grant = co_await session.LeaseGrant(id, ttl_s);
