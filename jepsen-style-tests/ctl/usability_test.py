@@ -172,6 +172,10 @@ class StatusTest(UsabilityTest):
         leader.kill()
         lost = self.status("No quorum: 1 of 3 voting members", 8)
         self.assertEqual([member["name"] for member in lost["members"] if member["role"] != "unreachable"], [second.name])
+        if product == "Conclave":
+            del self.environment["ETCDCTL_USER"]
+            self.until("pass --user", "status", "--endpoints", second.client_address)
+            self.environment["ETCDCTL_USER"] = "ada:p"
 
     def test_conclave(self) -> None:
         cluster = self.cluster(3, steady=True, flags=("--bcrypt-cost=4",))

@@ -82,7 +82,7 @@ constexpr std::pair<std::string_view, std::string_view> kCommandExamples[] = {
     {"alarm disarm", "conclavectl alarm disarm"},
     {"compaction", "conclavectl compaction 42"},
     {"defrag", "conclavectl defrag --cluster"},
-    {"snapshot save", "conclavectl snapshot save backup.db"},
+    {"snapshot save", "conclavectl snapshot save backup.db --endpoints db1:2379"},
     {"snapshot save", "conclavectl snapshot save backup.db.gz --endpoints db1:2379"},
     {"snapshot status", "conclavectl snapshot status backup.db -w table"},
     {"snapshot restore", "conclavectl snapshot restore backup.db --data-dir restored.etcd"},

@@ -15,6 +15,10 @@
 namespace conclave::ctl {
 namespace {
 
+constexpr const char* kTimeoutAdvice =
+    "If authentication is enabled, pass --user, because a member without a quorum answers no other "
+    "caller. Otherwise check the member's log, or allow more time with --command-timeout.";
+
 constexpr std::uint64_t kLagLimit =
     5000;  // etcd rejects requests at a member that is this far back
 constexpr double kQuotaWarningShare = 0.8;
@@ -186,9 +190,11 @@ ClusterSummary Summarize(const ClusterFacts& facts) {
     summary.health = ClusterHealth::kUnknown;
     for (const MemberSample& endpoint : facts.endpoints) {
       const bool names_it = endpoint.error.find(endpoint.endpoint) != std::string::npos;
+      // The usual advice after a timeout is to run this command.
+      const bool is_circular = endpoint.advice.find("conclavectl status") != std::string::npos;
       summary.problems.push_back({ClusterHealth::kUnknown,
                                   (names_it ? "" : endpoint.endpoint + ": ") + endpoint.error + ".",
-                                  endpoint.advice});
+                                  is_circular ? kTimeoutAdvice : endpoint.advice});
     }
     return summary;
   }

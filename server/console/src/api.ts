@@ -120,6 +120,7 @@ export function refusalOf(status: number, text: string): Refused {
   } catch {
     // The member's router answers in plain text, and a proxy in HTML.
     if (status === 403 && text.includes("--cors")) return new Refused(UNKNOWN_NAME, 2);
+    if (status === 413) return new Refused("The request is too large for the member or a reverse proxy (nginx: client_max_body_size).", 8);
     if (status === 404) return new Refused(OTHER_RELEASE, 12);
     return new Refused(/^\s*(<|$)/.test(text) ? `The request failed with HTTP status ${status}.` : text.trim(), 2);
   }

@@ -40,10 +40,17 @@ function hex(byte: number): string {
   return byte.toString(16).padStart(2, "0");
 }
 
-const HIDDEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\\]/u;
+const HIDDEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\\]|(?! )\p{Zs}/u;
 
 /** A key as people read and type it: what cannot be seen is written as \xNN, a backslash twice. */
 export function showKey(key: Bytes): string {
+  // A space is visible only if it is alone, and within a part of the path.
+  return escaped(key).replace(/ +/g, (spaces, at: number, all: string) =>
+    /^[^/] [^/]$/.test(all.slice(Math.max(0, at - 1), at + spaces.length + 1)) ? spaces : "\\x20".repeat(spaces.length),
+  );
+}
+
+function escaped(key: Bytes): string {
   const text = toText(key);
   if (text === null) {
     return key.replace(/[^\x20-\x5b\x5d-\x7e]/g, (char) => (char === "\\" ? "\\\\" : `\\x${hex(char.charCodeAt(0))}`));

@@ -10,6 +10,7 @@ import { compareNames, plural, showId, showSize } from "./words";
 
 /** A member counts as lagging if it lacks a revision that another member had this long ago. */
 const LAG_MS = 1_500;
+const SIGN_IN_WITHOUT_QUORUM = "This member cannot reach a quorum. Sign in to see its status and the steps to recover.";
 
 /** null until the member has answered for the first time. */
 export const cluster = new Store<Cluster | null>(null);
@@ -33,6 +34,8 @@ export async function refreshCluster(signal?: AbortSignal): Promise<void> {
     response = await call<MembersStatusResponse>("cluster/member/status", {}, signal);
   } catch (error) {
     if (error instanceof Refused) refusal.set(error.message);
+    // This call needs no quorum, but a member rejects a caller only after the leader has confirmed that.
+    if (error instanceof Refused && /timed out|has no leader/.test(error.message)) signInWanted.set(SIGN_IN_WITHOUT_QUORUM);
     throw error;
   }
   refusal.set("");

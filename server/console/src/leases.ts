@@ -53,7 +53,7 @@ export async function readLease(id: string, withKeys: boolean): Promise<Lease> {
  */
 export async function* findLeases(may: Permissions, query: string): AsyncGenerator<Step> {
   const prefix = readKey(query);
-  const matchesId = (hex: string): boolean => hex.includes(query.toLowerCase());
+  const matchesId = (hex: string): boolean => hex.includes(query.toLowerCase().replace(/^0x/, "")) || leaseFromHex(hex) === query;
   const canList = may.canRead(ALL_KEYS);
   if (canList) {
     const ids = (await listLeases()).map(leaseToHex);

@@ -71,10 +71,11 @@ function HowToStart(props: { member: Member; members: Member[]; onClose: () => v
   const own = (member.peerURLs ?? []).join(",");
   return (
     <Dialog title="Start the new member" onClose={props.onClose}>
-      <p>Start it with an empty data directory, and replace NAME with a unique name:</p>
+      <p>Start it with an empty data directory, and replace NAME with a unique name and CLIENT_URL with its address for clients:</p>
       <pre class="mono wrap">
         {`conclave --name NAME --initial-cluster-state existing \\\n  --initial-cluster ${all.join(",")} \\\n` +
-          `  --initial-advertise-peer-urls ${own} --listen-peer-urls ${own}`}
+          `  --initial-advertise-peer-urls ${own} --listen-peer-urls ${own} \\\n` +
+          "  --advertise-client-urls CLIENT_URL --listen-client-urls CLIENT_URL"}
       </pre>
       <div class="buttons end">
         <button class="primary" onClick={props.onClose}>

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import type { Browser, Page } from "playwright-core";
+import { enableAuthentication, signIn } from "./accounts";
 import { base64, newCluster, openPage, order, post, put, settings } from "./browser";
 import { press, retried, screenshot, see } from "./doing";
 
@@ -35,6 +36,16 @@ async function downloadSnapshot(page: Page): Promise<string> {
   await download.saveAs(file);
   await press(page, "Done");
   return file;
+}
+
+export async function offersASignInWithoutAQuorum(browser: Browser): Promise<void> {
+  await enableAuthentication();
+  await order("kill 1");
+  await order("kill 2");
+  const page = await openPage(browser, 0, "");
+  await see(page, "This member cannot reach a quorum. Sign in");
+  await signIn(page, "root");
+  await see(page.locator(".emergency[role=alert]"), "m0 reaches 1 of 3 voting members");
 }
 
 export async function advisesOnALostQuorum(browser: Browser): Promise<void> {

@@ -10,6 +10,7 @@ import { claimsOnlyWhatTheMemberKnows } from "./health_units";
 
 function keysAreShownAndReadBack(): void {
   assert.equal(showKey("config/port"), "config/port");
+  assert.equal(showKey(" a b  c/ d /e "), "\\x20a b\\x20\\x20c/\\x20d\\x20/e\\x20");
   assert.equal(showKey(toBytes("größe/日本")), "größe/日本");
   assert.equal(showKey("a\\b\n\xff"), "a\\\\b\\x0a\\xff");
   assert.equal(showKey(toBytes("a\u202eb")), "a\\xe2\\x80\\xaeb", "text that would turn the line around");
