@@ -19,6 +19,7 @@ LEASE_ASSUMED_S = 15.0  # of a leader that uses no lease of the store
 LEASES_READ_MAX = 200
 TAKE_OVER_S = 3.0  # how long a successor may need once the lease has expired
 LEADER_WITHIN_S = 10.0  # for the first write of a service that has just started
+LEASE_WITHIN_S = 1.0  # for the first lease to appear
 PROBE_MIN_S = 0.5
 RECENT = 20  # writes
 
@@ -143,7 +144,7 @@ class Aim:
         self._leadership = leaderships[0] if leaderships else None
         self._addresses = addresses
         self._copies = copies
-        self._lease_s: float | None = None  # the last one seen
+        self._lease_s: float | None = None  # the longest one seen
         self._guesses = itertools.cycle(copies)
 
     def leading_copy(self, down: set[str]) -> str:
@@ -154,12 +155,14 @@ class Aim:
         self._leadership.wait_for_leader()
         return self._leadership.find(self._running(down), self._read_lease_s()) or next(self._guesses).name
 
-    def lease_outlived(self, hit: set[str], down: set[str]) -> Callable[[], bool]:
+    def lease_outlived(self, hit: set[str], down: set[str]) -> Callable[[], bool] | None:
         """To be called just before a fault hits these copies. Returns a function that says whether another copy has taken over, or at least
-        their leases have expired."""
+        their leases have expired. Returns None if there are no leases to wait for."""
         leadership = self._leadership
         token = leadership.token() if leadership is not None else None
         lease_s = self._read_lease_s()
+        if not lease_s:
+            return None
         if leadership is not None:
             leadership.find(self._running(down), lease_s)  # a hand-over counts only if the old leader is known
         deadline = time.monotonic() + lease_s + (TAKE_OVER_S if leadership is not None else 0.5)
@@ -177,5 +180,9 @@ class Aim:
     def _read_lease_s(self) -> float:
         if self._leadership is not None and self._leadership.wanted.lease:
             return self._leadership.wanted.lease
-        self._lease_s = longest_lease_s(self._addresses) or self._lease_s
+        # A service may take a lease only for each short use of a lock.
+        deadline = time.monotonic() + LEASE_WITHIN_S
+        while (seen := longest_lease_s(self._addresses)) is None and self._lease_s is None and time.monotonic() < deadline:
+            time.sleep(0.02)
+        self._lease_s = max(filter(None, (seen, self._lease_s)), default=None)
         return self._lease_s or (LEASE_ASSUMED_S if self._leadership is not None else 0.0)

@@ -85,6 +85,18 @@ class AimTest(unittest.TestCase):
         world.sleep(1)
         self.assertEqual((is_outlived(), world.leadership.owners), (True, {7: "w-1", 9: "w-2"}))
 
+    def test_remembers_a_lease_that_exists_only_now_and_then(self):
+        world = World(self, 2, None)
+        without_leader = aim.Aim([], [], world.copies)
+        ttls, world.ttls = world.ttls, []
+        self.assertIsNone(without_leader.lease_outlived({"w-1"}, set()))
+        world.ttls = ttls
+        without_leader.lease_outlived({"w-1"}, set())
+        world.ttls = []
+        is_outlived = without_leader.lease_outlived({"w-1"}, set())
+        world.sleep(10)
+        self.assertFalse(is_outlived())
+
     def test_the_schedule_stands_still_until_the_lease_has_expired(self):
         bench = Bench(Fault("pause-program", 1, 2, ("leading-copy",), past_lease=True), Fault("kill", 5, 1, ("m0",)))
         bench.nemesis.service = mock.Mock()

@@ -29,7 +29,7 @@ def evidence(*values):
     """The key `count` is written at 1 s, 5 s, 9 s, ..., and a fault is healed at 2 s."""
     writes = [Write(1.0 + 4 * number, number + 2, value) for number, value in enumerate(values)]
     return Evidence({"count": writes}, {"worker": [(4.9, "counting")]}, [(2.0, 10.0)], {},
-                    [{"kind": "kill", "from_s": 1.5, "to_s": 2.0, "members": ["m0"]}], [Keys("count")])
+                    [{"kind": "pause-program", "from_s": 1.5, "to_s": 2.0, "members": ["m0"]}], [Keys("count")])
 
 
 class JudgeTest(unittest.TestCase):

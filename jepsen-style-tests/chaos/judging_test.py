@@ -113,6 +113,8 @@ class ScenarioTest(unittest.TestCase):
                 ("programs: {worker: {command: worker, env: {DEBUG: yes}}}\nproperties: []", "DEBUG in quotes"),
                 (programs + "properties: [{one-leader: {key: 7}}]", "`key` is 7"),
                 (programs + "properties: [{cache: {program: worker, prefix: p, line: cache}}]", "no group"),
+                (programs + "properties: []\nproperties: []", "line 3: duplicate key `properties`"),
+                (programs + "propertys: []", "unknown `propertys`"),
                 ("programs: [", "while parsing"),
                 ("- x", "expected programs")):
             with self.subTest(text), self.assertRaisesRegex(ScenarioError, named):

@@ -16,6 +16,7 @@ from chaos.dice import Dice
 LEADER = "leader"
 FOLLOWERS = tuple(f"follower{number}" for number in range(1, 10))
 LEADING_COPY = "leading-copy"  # of the user's programs
+NAMES_MAX = 5  # in the text about a fault
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,7 +34,8 @@ class Hit:
 
     @property
     def names(self) -> str:
-        return " and ".join(target.name for target in self.targets)
+        names = [target.name for target in self.targets]
+        return " and ".join(names) if len(names) <= NAMES_MAX else f"{', '.join(names[:NAMES_MAX - 1])} and {len(names) - NAMES_MAX + 1} more"
 
 
 Action = Callable[[Hit], None]

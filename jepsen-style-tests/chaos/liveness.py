@@ -25,10 +25,19 @@ class Lapse:
     text: str
     copies: Sequence[str] = ()
     events: Sequence[Line] = ()
+    is_stuck: bool = False  # the service made other progress meanwhile, so it was not merely slow
 
 
 def _long_calms(evidence: Evidence, within: float) -> list[Interval]:
     return [calm for calm in evidence.calms if calm[1] - calm[0] >= within]
+
+
+def _dropped_output(evidence: Evidence, copies: Sequence[str], checked: int, unit: str) -> Outcome | None:
+    copy = next((copy for copy in copies if copy in evidence.truncated), None)
+    if copy is None:
+        return None
+    return Outcome("UNKNOWN", f"{copy} printed too much, so the time before {evidence.lines[copy][0][0]:.0f} s was not checked; "
+                   "print less often, or use a shorter --time", checked, unit)
 
 
 def _misses(lapse: Lapse, calms: Sequence[Interval], within: float) -> list[Interval]:
@@ -44,7 +53,7 @@ def _violation(lapses: Iterable[Lapse], evidence: Evidence, within: float, check
     late = [(lapse, misses) for lapse in lapses if (misses := _misses(lapse, evidence.calms, within))]
     if not late:
         return None
-    is_stuck = any(sum(to_s - from_s for from_s, to_s in misses) >= AMPLE_S for _, misses in late)
+    is_stuck = any(lapse.is_stuck or sum(to_s - from_s for from_s, to_s in misses) >= AMPLE_S for lapse, misses in late)
     lapse, from_s = min(((lapse, misses[0][0]) for lapse, misses in late), key=lambda one: one[1])
     return Outcome("FAIL", f"{lapse.text} for more than {within:g} s without a fault, from {from_s:.1f} s on", checked, unit, from_s + within,
                    lapse.copies, lapse.events, () if is_stuck else sorted({miss for _, misses in late for miss in misses}))
@@ -88,6 +97,8 @@ class Agrees:
         checked = len(_long_calms(evidence, self.within)) * len(copies)
         if violation := _violation(self._lapses(evidence, copies), evidence, self.within, checked, "last lines"):
             return violation
+        if dropped := _dropped_output(evidence, copies, checked, "last lines"):
+            return dropped
         if len(copies) == 1 and re.compile(self.line).groups:
             return Outcome("UNKNOWN", "there is only one copy, so nothing was compared", checked, "last lines")
         return Outcome("PASS" if checked else "UNKNOWN", "" if checked else NO_CALM, checked, "last lines")
@@ -158,6 +169,8 @@ class Cache:
                 return Outcome("UNKNOWN", f"{copy} printed a cache that is not a JSON object: {error}", 0, "changes")
         if violation := _violation(lapses, evidence, self.within, len(changes), "changes"):
             return violation
+        if dropped := _dropped_output(evidence, copies, len(changes), "changes"):
+            return dropped
         last_check_s = max((healed_s for healed_s, _ in _long_calms(evidence, self.within)), default=-1.0)
         faults = [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s]
         missed = count_during(sorted(at_s for at_s, _, _ in changes), faults)
@@ -180,25 +193,31 @@ class Cache:
         cache: dict[str, str] = {}
         replaced_s: dict[tuple[str, str | None], float] = {}
         stale: dict[str, Lapse] = {}
+        applied_s = 0.0  # when the store got the newest change that the cache has applied
+
+        def end(lapse: Lapse, to_s: float) -> Lapse:
+            return dataclasses.replace(lapse, to_s=to_s, is_stuck=applied_s > lapse.from_s + self.within)
+
         events = [*changes, *((at_s, None, text) for at_s, text in printed)]
         for at_s, key, value in sorted(events, key=lambda event: event[0]):
             if key is None:
                 before, cache = cache, self._parse(value or "")
-                touched = {key for key, _ in before.items() ^ cache.items()}
-                ended = {key: stale.pop(key) for key in touched & stale.keys()}
-                yield from (dataclasses.replace(lapse, to_s=at_s) for lapse in ended.values())
+                touched = sorted({key for key, _ in before.items() ^ cache.items()})
+                ended = {key: stale.pop(key) for key in touched if key in stale}
+                yield from (end(lapse, at_s) for lapse in ended.values())
+                applied_s = max([applied_s, *(lapse.from_s for key, lapse in ended.items() if cache.get(key) == store.get(key))])
             else:
-                replaced_s[key, store.get(key)], store[key], touched, ended = at_s, value, {key}, {}
+                replaced_s[key, store.get(key)], store[key], touched, ended = at_s, value, [key], {}
             for one in touched:
                 cached, stored = cache.get(one), store.get(one)
                 if cached == stored and one in stale:
-                    yield dataclasses.replace(stale.pop(one), to_s=at_s)
+                    yield end(stale.pop(one), at_s)
                 elif cached != stored and one not in stale:
                     # A cache that was up to date may be ahead of the record, with a value that the key has had before.
                     since_s = max(ended[one].from_s, replaced_s.get((one, cached), at_s)) if one in ended else at_s
                     shown = f"{one} is {_quoted(stored)} in the store, and {_quoted(cached)} in the cache of {copy}"
                     stale[one] = Lapse(max(since_s, printed[0][0]), math.inf, f"{one} was out of date in {copy}", [copy], [(at_s, shown)])
-        yield from stale.values()
+        yield from (end(lapse, math.inf) for lapse in stale.values())
 
 
 def _quoted(value: str | None) -> str:

@@ -129,7 +129,7 @@ class Nemesis:
         everybody = self._programs if kind.hits == "program" else self._members
         began_s = self._clock()
         ends_calm = not self._in_force
-        is_aimed = LEADING_COPY in fault.members
+        is_aimed = LEADING_COPY in fault.members or fault.past_lease
         if ends_calm and is_aimed:
             self._listener.broken()  # already now, because the search for the leading copy may pause copies
         names = self._resolve(fault.members)
@@ -146,9 +146,10 @@ class Nemesis:
         hit = Hit(self._faults, targets, [one for one in everybody if one not in targets], fault.amount, fault.one_way,
                   self._versions, self.service.recorded_revision if self.service is not None else lambda: None)
         hit_names = [target.name for target in targets]
-        if fault.past_lease and self.service is not None:
-            self._lease_wait = began_s, self.service.aim.lease_outlived(set(hit_names), self._down)
-        text = kind.tells(hit) + (", for longer than a lease" if fault.past_lease else "")
+        text = kind.tells(hit)
+        if fault.past_lease and self.service is not None and (is_over := self.service.aim.lease_outlived(set(hit_names), self._down)):
+            self._lease_wait = began_s, is_over
+            text += ", for longer than a lease"
         if kind.name in _NEED_RUNNING:
             self._down.update(hit_names)
         if kind.ends_member:

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -178,6 +179,5 @@ class Programs:
 
 
 def _filled(text: str, places: Mapping[str, str]) -> str:
-    for place, value in places.items():
-        text = text.replace(place, value)
-    return text
+    """Replaces the placeholders, but not a shell's ${name}."""
+    return re.sub(r"(?<!\$)\{\w+\}", lambda match: places.get(match[0], match[0]), text)

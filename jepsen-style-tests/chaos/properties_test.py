@@ -63,7 +63,7 @@ class SafetyTest(JudgedTest):
         self.expect("UNKNOWN", "0 hand-overs", self.LEADER, values("by 7", "by 7"))
 
     def test_values_that_the_pattern_does_not_find_are_not_passed(self):
-        faults = [fault("kill", 1.5, 1.6, "m0")]
+        faults = [fault("cut-program", 1.5, 1.6, "w")]
         self.expect("UNKNOWN", "never written", self.LEADER, values())
         self.expect("UNKNOWN", "such as '1'", self.LEADER, values("1", "2"))
         self.expect("UNKNOWN", "such as 'x'", NoLostUpdate("k", r"(\w+)"), values("1", "x", "2", faults=faults))
@@ -72,7 +72,7 @@ class SafetyTest(JudgedTest):
     def test_no_lost_update(self):
         self.expect("FAIL", "2 came after 2", NoLostUpdate("k"), values("1", "2", "2"))
         self.expect("FAIL", "3 came after 1", NoLostUpdate("k"), values("1", "3"))
-        self.expect("UNKNOWN", "no fault", NoLostUpdate("k"), values("1", "2", faults=[fault("kill", 5, 6, "m0")]))
+        self.expect("UNKNOWN", "no fault", NoLostUpdate("k"), values("1", "2", faults=[fault("kill", 0.5, 0.6, "m0"), fault("cut-program", 5, 6, "w")]))
 
     def test_at_most_once(self):
         changes = [(1, "k/1", "a"), (2, "k/2", "b"), (3, "k/1", None)]
@@ -83,7 +83,7 @@ class SafetyTest(JudgedTest):
 
     def test_an_incomplete_record_proves_only_safety_violations(self):
         self.expect("FAIL", "came after", NoLostUpdate("k"), values("1", "3", recorded=()))
-        self.expect("UNKNOWN", "not all writes", NoLostUpdate("k"), values("1", "2", faults=[fault("kill", 0.5, 1, "m0")], recorded=()))
+        self.expect("UNKNOWN", "not all writes", NoLostUpdate("k"), values("1", "2", faults=[fault("cut-program", 0.5, 1, "w")], recorded=()))
         self.expect("UNKNOWN", "not all writes", Recovers("k", 1), values("a", calms=[(1, 9)], recorded=[Keys("other")]))
 
     def test_command(self):
@@ -132,9 +132,14 @@ class LivenessTest(JudgedTest):
     def test_late_output_fails_and_dropped_output_does_not_count(self):
         lines, calms = {"n-1": [(30, "ok")], "n-2": [(0.5, "ok")]}, [(1, 9), (29, 31)]
         self.expect("FAIL", "n-1 did not match", Agrees("n", "ok", 2), values(lines=lines, calms=calms))
-        self.expect("UNKNOWN", "no heal", Agrees("n", "ok", 2), values(lines=lines, calms=calms, truncated=["n-1"]))
+        self.expect("UNKNOWN", "before 30 s was not checked", Agrees("n", "ok", 2), values(lines=lines, calms=calms, truncated=["n-1"]))
         self.expect("FAIL", "k/b", Cache("c", "k/", within=2), self.cached((15, {"b": "2"})))
-        self.expect("UNKNOWN", "disconnect-program", Cache("c", "k/", within=2), self.cached((15, {"b": "2"}), truncated=["c"]))
+        self.expect("UNKNOWN", "printed too much", Cache("c", "k/", within=2), self.cached((15, {"b": "2"}), truncated=["c"]))
+
+    def test_no_overload_excuses_a_cache_that_skips_a_change(self):
+        changes = [(3, "k/a", "1"), (9, "k/b", "2")]
+        self.assertNotIn("latency", judge(Cache("c", "k/", within=2), self.cached((1, {}), (9.1, {"b": "2"}), changes=changes)))
+        self.assertIn("latency", judge(Cache("c", "k/", within=2), self.cached((1, {}), (9.1, {"a": "1", "b": "2"}), changes=changes)))
 
     def test_a_cache_may_be_ahead_of_the_record(self):
         changes = [(1, "k/a", "up"), (3, "k/a", "down"), (15.001, "k/a", "up")]

@@ -98,8 +98,8 @@ class NoLostUpdate:
                 return Outcome("FAIL", f"revision {write.revision}: {number} came after {before}", len(numbers), "updates", write.at_s,
                                events=[_shown(self.key, last), _shown(self.key, write)])
         missing = _unreadable(self.number, writes)
-        if not missing and not any(numbers[0][0].at_s < fault["from_s"] < numbers[-1][0].at_s for fault in evidence.faults):
-            missing = "no fault happened between two updates"
+        if not missing and not any(numbers[0][0].at_s < from_s < numbers[-1][0].at_s for from_s, _ in evidence.faults_of(SILENCING)):
+            missing = "no fault paused, cut off or disconnected a copy between two updates"
         return Outcome("UNKNOWN" if missing else "PASS", missing, len(numbers), "updates")
 
 

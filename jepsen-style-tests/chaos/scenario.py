@@ -9,13 +9,12 @@ import shutil
 import sys
 from typing import Any, Mapping, Sequence
 
-import yaml
-
 from cluster.programs import find_beside
 
 from chaos.liveness import Cache
 from chaos.properties import PROPERTIES, Property
 from chaos.times import seconds_of
+from chaos.yaml_text import parse_yaml
 
 COPIES_MAX = 100
 PATTERNS = {"token": 1, "number": 1, "id": 1, "line": 0}  # settings that are regular expressions, and the groups that they need
@@ -69,12 +68,12 @@ SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule",
 def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...]) -> dict[str, Any]:
     if not isinstance(fields, dict):
         raise ScenarioError(f"{what}: expected {', '.join(needed + optional)}, not {fields!r}")
-    for name in needed:
-        if name not in fields:
-            raise ScenarioError(f"{what}: `{name}` is missing")
     for name in fields:
         if name not in needed + optional:
             raise ScenarioError(f"{what}: unknown `{name}` (expected {', '.join(needed + optional)})")
+    for name in needed:
+        if name not in fields:
+            raise ScenarioError(f"{what}: `{name}` is missing")
     return fields
 
 
@@ -83,7 +82,7 @@ def _command(what: str, command: Any, directory: str) -> tuple[str, ...]:
     are looked for on the PATH, and then among Conclave's own."""
     words = shlex.split(command) if isinstance(command, str) else command
     if not isinstance(words, list) or not words or not all(isinstance(word, str) for word in words):
-        raise ScenarioError(f"{what}: the command is {command!r} (expected words; put a number in quotes)")
+        raise ScenarioError(f"{what}: the command is {command!r} (expected words; put numbers and words such as {{name}} in quotes)")
     program, *arguments = (word.replace("{directory}", directory) for word in words)
     if "/" in program:
         program = os.path.join(directory, program)
@@ -148,7 +147,7 @@ def _property(fields: Any, programs: set[str], directory: str) -> Property:
 def parse(programs: Any, properties: Any, directory: str) -> tuple[tuple[ProgramSpec, ...], tuple[Property, ...]]:
     """Of what a file says; raises ScenarioError or ValueError."""
     if not isinstance(programs, dict) or not isinstance(properties, list):
-        raise ScenarioError("`programs` are named, `properties` a list")
+        raise ScenarioError("`programs` must map names to programs, and `properties` must be a list, with a dash before each property")
     specs = tuple(_program(str(name), program, directory) for name, program in programs.items())
     return specs, tuple(_property(one, {spec.name for spec in specs}, directory) for one in properties)
 
@@ -156,13 +155,10 @@ def parse(programs: Any, properties: Any, directory: str) -> tuple[tuple[Program
 def load(path: str) -> Scenario:
     """Raises ScenarioError, or OSError if it cannot be read."""
     directory = os.path.dirname(os.path.abspath(path))
-    with open(path, "rb") as file:  # YAML's reader detects UTF-16 and byte-order marks
-        try:
-            fields = yaml.safe_load(file)
-        except (yaml.YAMLError, UnicodeDecodeError) as error:
-            raise ScenarioError(f"{path}: {error}") from None
+    with open(path, "rb") as file:
+        text = file.read()
     try:
-        fields = _fields("a scenario", fields, ("programs", "properties"), ("title", *SETTINGS))
+        fields = _fields("a scenario", parse_yaml(text), ("programs", "properties"), ("title", *SETTINGS))
         programs, properties = parse(fields["programs"], fields["properties"], directory)
     except (ScenarioError, ValueError) as error:
         raise ScenarioError(f"{path}: {error}") from None

@@ -5,10 +5,9 @@ import itertools
 import json
 from typing import Any, Collection, Iterable, Sequence
 
-import yaml
-
 from chaos.dice import Dice
 from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Kind
+from chaos.yaml_text import parse_yaml
 
 LEAD_IN_S = 1.0  # load without faults, at first
 ROUNDS_S = (1.0, 2.0, 4.0, 8.0)  # how long faults last together
@@ -83,11 +82,11 @@ class Schedule:
         return f'{{"seconds": {self.seconds:g}, "faults": [{edge}{inner if faults else ""}{edge}]}}'
 
     @staticmethod
-    def parse(text: str, members: Sequence[str], programs: Sequence[str] = ()) -> "Schedule":
+    def parse(text: str | bytes, members: Sequence[str], programs: Sequence[str] = ()) -> "Schedule":
         """Of JSON or YAML; raises ValueError."""
         try:
-            fields = yaml.safe_load(text)
-        except yaml.YAMLError as error:
+            fields = parse_yaml(text)
+        except ValueError as error:
             raise ValueError(f"the schedule is no YAML: {error}") from None
         if not isinstance(fields, dict) or not fields.keys() <= {"seconds", "faults"} or not isinstance(fields.get("faults"), list):
             raise ValueError("a schedule has `seconds` and a list of `faults`")

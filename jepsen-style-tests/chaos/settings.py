@@ -1,6 +1,8 @@
 """What a run is asked to do: the command line, then the scenario, then the defaults."""
 
 import argparse
+import codecs
+import contextlib
 import copy
 import functools
 import json
@@ -43,6 +45,17 @@ def find_clients() -> str:
 
 def _words(text: Any) -> list[str]:
     return [word for word in (text.split(",") if isinstance(text, str) else map(str, text)) if word]
+
+
+def _check_executable(program: str, name: str) -> None:
+    """Raises Refused if the program cannot be started."""
+    path = shutil.which(program)
+    if path is None:
+        raise Refused(f"no program {program!r}, which the scenario starts as {name}: it must be executable, and on the PATH or given by its path")
+    with contextlib.suppress(PermissionError), open(path, "rb") as file:
+        first = file.readline(256)
+        if first.removeprefix(codecs.BOM_UTF8).startswith(b"#!") and (first.endswith(b"\r\n") or not first.startswith(b"#!")):
+            raise Refused(f"cannot start {program!r}: the script has Windows line endings or a byte-order mark")
 
 
 class Settings:
@@ -167,9 +180,9 @@ class Settings:
                 raise Refused(f"{text_of(self.seconds)} leave no time for a fault and its recovery: {text_of(least_s)} at least, or --faults none")
             return drawn
         if isinstance(text, str) and not text.lstrip().startswith("{"):
-            with open(text, encoding="utf-8") as file:
+            with open(text, "rb") as file:
                 text = file.read()
-        schedule = Schedule.parse(text if isinstance(text, str) else json.dumps(text), self.member_names, self.program_names)
+        schedule = Schedule.parse(text if isinstance(text, (str, bytes)) else json.dumps(text), self.member_names, self.program_names)
         has_leader = self.scenario is not None and any(isinstance(wanted, OneLeader) for wanted in self.scenario.properties)
         if not has_leader and any(LEADING_COPY in fault.members for fault in schedule.faults):
             raise Refused(f"cannot aim at {LEADING_COPY}: the scenario has no property one-leader")
@@ -183,8 +196,7 @@ class Settings:
         clients = find_clients()
         workloads = self.workloads(clients)
         for program in self.scenario.programs if self.scenario is not None else ():
-            if shutil.which(program.command[0]) is None:
-                raise Refused(f"no program {program.command[0]!r}, which the scenario starts as {program.name}")
+            _check_executable(program.command[0], program.name)
         endpoints = _words(self._arguments.endpoints or "")
         who = f"{self.members} members of {self.server.kind}" if self.server is not None else f"the cluster at {endpoints[0]}"
         what = f"{self.scenario.title}: " if self.scenario is not None else ""

@@ -1,6 +1,5 @@
 // Runs one C++ service of the gallery. conclave-chaos sets the variables that it reads.
 //
-//   g++ -std=c++20 -I. *.cc $(pkg-config --cflags --libs conclave) -o conclave-gallery
 //   conclave-gallery SERVICE
 #include <cstdlib>
 #include <iostream>
