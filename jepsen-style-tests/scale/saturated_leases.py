@@ -119,7 +119,7 @@ def measure(options: argparse.Namespace) -> list[Figure]:
         dataset.fill(options.bench, cluster.endpoints)
         figures = saturate(options, cluster, dataset)
         expired = sum(holder.count_expired() for holder in holders)
-        changes = max(now - then for now, then in zip(leader_changes(cluster), before, strict=True))
+        changes = max(after - earlier for after, earlier in zip(leader_changes(cluster), before, strict=True))
     return [*figures,
             Figure("longest time between successful renewals", max(holder.longest_interval_s for holder in holders), "s"),
             Figure("expired leases", expired, "leases", at_most=0),
