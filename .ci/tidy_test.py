@@ -329,7 +329,7 @@ class Averages(unittest.TestCase):
     def test_snippets_are_what_the_program_runs(self):
         program = {"client/examples/snippets.cc": "  // [a-b]\n  Go();\n  // [end]\n"}
         for code, wrong in (("Go();\n", False), ("Run();\n", True)):
-            found = self.found("snippets", {**program, "docs/client.md": f"```cpp\n{code}```\n"})
+            found = self.found("snippets", {**program, "docs/guides/client.md": f"```cpp\n{code}```\n"})
             self.assertEqual(wrong, bool(found), found)
 
     def test_citations_that_can_be_opened(self):

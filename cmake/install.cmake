@@ -1,4 +1,4 @@
-# What `cmake --install` puts where, in four components: server, tools, library (the shared one) and development. docs/installing.md
+# What `cmake --install` puts where, in four components: server, tools, library (the shared one) and development. docs/operations/installing.md
 # tells how they are used, cmake/packages.cmake makes Debian packages of them.
 
 # Where Debian's linker, pkg-config and CMake look, under /usr and /usr/local alike.
@@ -29,7 +29,7 @@ install(CODE "
   configure_file(\"${packaging}/conclave.service.in\" \"${PROJECT_BINARY_DIR}/packaging/conclave.service\" @ONLY)"
   COMPONENT server)
 install(FILES "${PROJECT_BINARY_DIR}/packaging/conclave.service" DESTINATION lib/systemd/system COMPONENT server)
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave" COMPONENT server)
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/operations/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave" COMPONENT server)
 install(FILES "${packaging}/conclave.sysusers" DESTINATION lib/sysusers.d RENAME conclave.conf COMPONENT server)
 
 # ---- the client library ----

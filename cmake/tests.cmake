@@ -1,4 +1,4 @@
-# Declares tests. A test's labels say what it is and in which tier of scripts/test it runs (docs/testing.md):
+# Declares tests. A test's labels say what it is and in which tier of scripts/test it runs (docs/internals/testing.md):
 #   unit, sim, e2e, fuzz   its kind
 #   ci                     tiers 2 and 3 only
 #   full                   tier 3 only

@@ -1,5 +1,5 @@
 // The rolling sum over all that was ever applied, by which members find out that one of them has
-// come to another state (docs/integrity.md): each entry is folded into it with its outcome. Equal
+// come to another state (integrity.md): each entry is folded into it with its outcome. Equal
 // at equal positions of the log on members whose states are equal, and never equal again once they
 // were not. Pure function, any lane.
 #pragma once

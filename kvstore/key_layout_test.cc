@@ -1,4 +1,4 @@
-// What the engine holds after a few commands, byte by byte: the worked example of docs/storage.md.
+// What the engine holds after a few commands, byte by byte: the worked example of storage.md.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

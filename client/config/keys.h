@@ -1,4 +1,4 @@
-// Where a configuration lies in the store. docs/configuration.md describes the keys for programs in
+// Where a configuration lies in the store. configuration.md describes the keys for programs in
 // any language. Pure functions, any thread.
 #pragma once
 

@@ -8,7 +8,7 @@ foreach(example IN ITEMS worker registry limits snippets config_snippets)
   endif()
 endforeach()
 
-# With the test kit: what docs/testing-your-service.md shows, and a service with its test.
+# With the test kit: what docs/guides/testing-your-service.md shows, and a service with its test.
 add_executable(testing_snippets testing_snippets.cc)
 target_link_libraries(testing_snippets PRIVATE conclave_testing_kit)
 set_target_properties(testing_snippets PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")

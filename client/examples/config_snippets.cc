@@ -1,4 +1,4 @@
-// The code that docs/configuration.md shows, each piece between `// [name]` and `// [end]`:
+// The code that docs/guides/configuration.md shows, each piece between `// [name]` and `// [end]`:
 // .ci/tidy sees to it that the page says the same, and this program runs it.
 #include <conclave/config.h>
 #include <conclave/config_store.h>

@@ -1,4 +1,4 @@
-// The code that docs/feature-flags.md shows, each piece between `// [name]` and `// [end]`:
+// The code that docs/guides/feature-flags.md shows, each piece between `// [name]` and `// [end]`:
 // .ci/tidy sees to it that the page says the same, and this program runs it.
 #include <conclave/flags.h>
 

@@ -1,4 +1,4 @@
-// The code that docs/client.md and docs/elections.md show, each piece between `// [name]` and
+// The code that client.md and elections.md show, each piece between `// [name]` and
 // `// [end]`: .ci/snippets sees to it that the pages say the same, and this program runs it.
 #include <conclave/cache.h>
 #include <conclave/client.h>

@@ -1,4 +1,4 @@
-// The code that docs/testing-your-service.md shows, as snippets.cc has that of the client's other
+// The code that testing-your-service.md shows, as snippets.cc has that of the client's other
 // pages. With --cluster it runs what needs conclave-cluster, too.
 #include <conclave/election.h>
 #include <conclave/testing/cluster.h>

@@ -1,4 +1,4 @@
-"""What is measured: the rows of docs/performance.md, each a load on a fresh cluster, and the figures that it is for."""
+"""What is measured: the rows of docs/reference/performance.md, each a load on a fresh cluster, and the figures that it is for."""
 
 import dataclasses
 

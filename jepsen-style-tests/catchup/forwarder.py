@@ -9,7 +9,7 @@ from typing import Callable
 
 HOST = "127.0.0.1"
 PIECE_BYTES = 256 << 10
-HELLO_FROM = slice(20, 28)  # who dials: docs/peer-protocol.md
+HELLO_FROM = slice(20, 28)  # who dials: docs/internals/peer-protocol.md
 
 
 @dataclasses.dataclass(eq=False)

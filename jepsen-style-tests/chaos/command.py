@@ -33,7 +33,7 @@ EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, NoAnswer, Value
 
 EPILOG = """\
 Exit status: 0 every promise was kept, 1 one was broken, 2 it could not be told, 3 the run did not come about.
-docs/chaos.md explains faults, workloads and scenarios.
+docs/guides/chaos.md explains faults, workloads and scenarios.
 """
 
 

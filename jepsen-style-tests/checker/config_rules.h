@@ -1,5 +1,5 @@
 // Configurations: what services had of them, and what became of those that were published, held
-// against what the store really held (docs/configuration.md). Called by whoever holds a finished
+// against what the store really held (configuration.md). Called by whoever holds a finished
 // history; any lane. Deterministic.
 #pragma once
 

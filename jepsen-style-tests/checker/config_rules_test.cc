@@ -1,5 +1,5 @@
 // When a service that is at rest may have an older configuration than the store
-// (docs/configuration.md).
+// (docs/guides/configuration.md).
 #include "jepsen-style-tests/checker/config_rules.h"
 
 #include <gtest/gtest.h>

@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
 from config.tool import Tool  # noqa: E402
 
-GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/configuration-from-git.md"
+GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/configuration-from-git.md"
 OPTIONS = argparse.Namespace()
 
 

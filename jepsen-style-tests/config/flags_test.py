@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until  # noqa: E402
 from config.tool import Tool  # noqa: E402
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/feature-flags.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/feature-flags.md"
 BULK = "/ofrep/v1/evaluate/flags"
 BOOLEAN = {"state": "ENABLED", "variants": {"on": True, "off": False}, "defaultVariant": "off"}
 FLAGS = {

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
 from config.tool import Tool  # noqa: E402
 
-GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "configuration-formats.md"
+GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/configuration-formats.md"
 
 
 def value(tool, name, *words):

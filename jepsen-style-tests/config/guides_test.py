@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
 from config.tool import Tool  # noqa: E402
 
-DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs/guides"
 # Each page, with a part of the output that shows that it has reached its goal.
 PAGES = {"configuration.md": "which restores version 1", "configuration-rollouts.md": "more for the sale",
          "configuration-render.md": "server 10.0.0.2:80;"}

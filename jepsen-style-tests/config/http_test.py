@@ -15,7 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until  # noqa: E402
 from config.tool import Tool  # noqa: E402
 
-GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "configuration-api.md"
+GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/configuration-api.md"
 
 
 def post(member, path, request, **headers):

@@ -11,7 +11,7 @@ from cluster import HANG_LIMIT_S, wait_until
 from cluster.ports import reserve_ports
 
 # "/" and "/conclave/" are nginx's defaults: HTTP/1.0, a rewritten Host, and no WebSockets.
-# "/sockets/" is the configuration in docs/console.md. "/buffered/" also holds back streams.
+# "/sockets/" is the configuration in docs/guides/console.md. "/buffered/" also holds back streams.
 CONFIGURATION = """\
 daemon off;
 master_process off;

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Whether people can do their work with the web console: Chromium does it, with a real cluster.
 
-    run.py --server build/release/bin/conclave [--screenshots docs/console]
+    run.py --server build/release/bin/conclave [--screenshots docs/guides/console]
     run.py --server build/release/bin/conclave --task figures     what it costs with a million keys, in five minutes
 
 Beside the server it needs conclavectl, conclave-snapshot, nginx, and the example `limits`, which reads a configuration. It also checks the console's
@@ -101,7 +101,7 @@ def use(binary: Binary, settings: dict[str, str]) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description="Uses the web console of a real cluster in Chromium.")
     parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--screenshots", default="", help="folder to take those of docs/console.md into")
+    parser.add_argument("--screenshots", default="", help="folder to take those of docs/guides/console.md into")
     parser.add_argument("--task", default="", help="the only one to do: a function of server/console/test/run.ts or tasks.ts")
     parser.add_argument("--from-disk", action="store_true",
                         help="build server/console/site and use its script and styles instead of the server's copies")

@@ -5,7 +5,7 @@
     random_run.py --subject ... --seed 7 --requests 50000               again, or longer
     random_run.py --subject etcd                                        etcd beside etcd: must find nothing
 
-Exit status 1 when anything differs. docs/testing.md says what is compared.
+Exit status 1 when anything differs. docs/internals/testing.md says what is compared.
 """
 
 import argparse

@@ -60,7 +60,7 @@ ALWAYS = [(re.compile(pattern, re.MULTILINE), text) for pattern, text in (
     (r"^[┌├└].*\n", ""),
     ("│", "|"),
 )]
-# Where etcdctl prints an error of Go's library, conclavectl has its own words (docs/conclavectl.md). Compared are the kind
+# Where etcdctl prints an error of Go's library, conclavectl has its own words (docs/reference/conclavectl.md). Compared are the kind
 # of error, the rejected text, the flag and the exit status.
 NOT_PARSED = r'strconv\.Parse\w+: parsing (".*"): (?:invalid syntax|value out of range)'
 NOT_A_NUMBER = r"(?:expected an? (?:integer|hexadecimal number|duration .*)|the number is out of range|unknown unit .*)"

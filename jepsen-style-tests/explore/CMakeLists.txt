@@ -1,4 +1,4 @@
-# Every order of events of the Raft core in small worlds: docs/raft-core.md.
+# Every order of events of the Raft core in small worlds: docs/internals/raft-core.md.
 conclave_library(conclave_explore SIMULATION
   SOURCES judge.cc member.cc moves.cc narration.cc rest.cc search.cc
   APART state_space.cc useless_mail.cc world.cc

@@ -1,4 +1,4 @@
-// conclave-explore: every order of events of the Raft core in a small world (docs/raft-core.md).
+// conclave-explore: every order of events of the Raft core in a small world (raft-core.md).
 //
 //   conclave-explore --world basic            walks the world to its end
 //   conclave-explore --bug vote-for-stale-log the same with a seeded bug

@@ -1,4 +1,4 @@
-// The key NAME.semaphore.LEASE, which tells tools that a queue is a semaphore (docs/elections.md).
+// The key NAME.semaphore.LEASE, which tells tools that a queue is a semaphore (elections.md).
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 

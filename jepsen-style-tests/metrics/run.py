@@ -53,7 +53,7 @@ def operations(member: Member) -> None:
 
 def documented(member: Member) -> None:
     """Every series is on the page, also those that only a whole server has."""
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "metrics.md"), encoding="utf-8") as page:
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs/reference/metrics.md"), encoding="utf-8") as page:
         listed = set(re.findall(r"^\| `(\w+)` \|", page.read(), re.MULTILINE))
     connection = member.http_connection()
     try:
@@ -63,7 +63,7 @@ def documented(member: Member) -> None:
         connection.close()
     if missing := served - listed:
         sys.exit(f"metrics: server/pages/metrics_page.cc does not know {', '.join(sorted(missing))}")
-    print(f"{len(served)} series, all in docs/metrics.md")
+    print(f"{len(served)} series, all in docs/reference/metrics.md")
 
 
 def paused_leader(cluster: Cluster) -> None:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the restore commands of docs/backup.md against the packaged unit and settings file, below a temporary root.
+"""Runs the restore commands of docs/operations/backup.md against the packaged unit and settings file, below a temporary root.
 
 The test stands in for systemd: it starts the member with the unit's environment and working directory. When it runs as root, the
 member runs as an unprivileged user, so a restore that leaves root's files behind fails.
@@ -45,8 +45,8 @@ STATE_DIR = "/var/lib/" + unit_values("StateDirectory")[0]
 
 
 def documented(heading: str) -> str:
-    """Returns the first shell block after a heading of docs/backup.md."""
-    page = (SOURCE / "docs/backup.md").read_text(encoding="utf-8")
+    """Returns the first shell block after a heading of docs/operations/backup.md."""
+    page = (SOURCE / "docs/operations/backup.md").read_text(encoding="utf-8")
     return page.split(f"# {heading}\n", 1)[1].split("```sh\n", 1)[1].split("```", 1)[0]
 
 

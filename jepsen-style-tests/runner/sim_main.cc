@@ -1,4 +1,4 @@
-// conclave-sim: whole clusters in one thread, by seed (docs/simulation.md).
+// conclave-sim: whole clusters in one thread, by seed (docs/internals/simulation.md).
 //
 //   conclave-sim --seed 7                     one run, told line by line
 //   conclave-sim --seeds 1000 --jobs 2        a swarm of seeds

@@ -27,7 +27,7 @@ TTL_S = 3
 LONG_TTL = "1000"  # seconds; longer than the test, so the lease needs no renewal
 DEFAULT_TTL_S = 10  # HoldOptions::ttl
 DEFAULT_TIMEOUT_S = 5  # ClientOptions::timeout
-AT_ONCE_S = 0.1  # docs/elections.md: a release is followed "at once"
+AT_ONCE_S = 0.1  # docs/guides/elections.md: a release is followed "at once"
 
 
 class Driver:

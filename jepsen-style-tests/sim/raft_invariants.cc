@@ -139,7 +139,7 @@ void RaftInvariants::OnAppend(NodeId member, const raft::AppendTask& task) {
   checker_.OnWritten(member, of.mirror.log(), task.entries);
 }
 
-// The state machine holds, durably, what the new log does not (docs/snapshots.md).
+// The state machine holds, durably, what the new log does not (docs/internals/snapshots.md).
 void RaftInvariants::CheckReset(NodeId member, const Member& of, const raft::LogStart& to) {
   const Disk& log = of.mirror.log();
   findings_.Expect(log.TermAt(to.index) != to.term || log.last_index() <= to.index,

@@ -1,5 +1,5 @@
 // The promises of Raft over all simulated members and all their runs, checked after every event
-// (thesis figure 3.2; docs/raft-core.md): election safety, one vote per term across restarts, log
+// (thesis figure 3.2; raft-core.md): election safety, one vote per term across restarts, log
 // matching, leader completeness, state machine safety; what is committed is durable on a quorum of
 // the voters; nothing leaves a member before the write it depends on; terms, commits, applied
 // indexes and revisions never go back; and the log gives back after a crash what was durable.

@@ -82,7 +82,7 @@ class SimDisk : public MemoryFileSystem {
   Duration WriteHeldUp() const;
 
   // ---- Damage at rest, between two processes. Only if the atlas allows; false if nothing was
-  // done. Both keep to what a later record of the same segment vouches for (docs/wal-format.md), so
+  // done. Both keep to what a later record of the same segment vouches for (wal-format.md), so
   // that the log can always tell: damage to its very last write looks like a torn one. ----
 
   // Flips some bits of one segment of the log in `log_directory`, or leaves a block of it that

@@ -220,7 +220,7 @@ Co<AuthAnswer> Permissions::Change(Session& session, PermissionChange change) {
   co_return answer;
 }
 
-// Nobody may have users before every member has said that it knows them (docs/peer-protocol.md): if
+// Nobody may have users before every member has said that it knows them (peer-protocol.md): if
 // one is down for good by then, there never will be any.
 bool Permissions::HasNoHope() {
   const raft::Configuration& members = world().configuration();

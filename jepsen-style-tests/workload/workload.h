@@ -1,7 +1,7 @@
 // What the clients of a run do, and what must hold of it: the interface of all workloads. A
 // workload is a few coroutines against Session (session.h), a history of its own, and the checkers
 // that judge it. Several run together in one cluster, each on keys of its own. register.cc is the
-// one to copy; docs/simulation.md is the guide.
+// one to copy; docs/internals/simulation.md is the guide.
 //
 // The life of a workload, as whoever runs the cluster leads it:
 //   Start                 while faults go on

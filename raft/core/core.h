@@ -1,4 +1,4 @@
-// The Raft core: a pure function of events (docs/raft-core.md). It has no I/O, clock, thread, lock,
+// The Raft core: a pure function of events (raft-core.md). It has no I/O, clock, thread, lock,
 // random device, protobuf or exception: time, chance (a seed) and disk completions come in as
 // events, decisions come out as one plain struct. Called by the raft stage on the raft lane, and by
 // tests and the simulator directly.

@@ -1,6 +1,6 @@
-// Which entries are on this member's stable storage, by write number (docs/raft-core.md). Writes
+// Which entries are on this member's stable storage, by write number (raft-core.md). Writes
 // complete in order; what a completed write makes durable ends below the first index of any later
-// write still under way, since that write replaces the entries from there on (docs/raft-core.md has
+// write still under way, since that write replaces the entries from there on (raft-core.md has
 // an example). Raft lane.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Entries that this member has acknowledged, or may have, and that damage to its disk has taken:
-// "unknown", not "absent" (docs/raft-core.md). Whoever counted on them is still counting, so until
+// "unknown", not "absent" (raft-core.md). Whoever counted on them is still counting, so until
 // a leader has filled them up this member neither campaigns nor votes: its log looks shorter than
 // what it has promised (compare the recovery of Viewstamped Replication). Raft lane.
 #pragma once

@@ -1,7 +1,7 @@
 // Bytes of the messages between members: a flat little-endian encoding of our own, so that entries
 // of a received AppendRequest are slices of the frame and are never copied. One message encodes to
 // one byte string; framing, checksums and the handshake belong to the transport.
-// docs/peer-protocol.md has the layout. Any lane.
+// docs/internals/peer-protocol.md has the layout. Any lane.
 #pragma once
 
 #include <string>

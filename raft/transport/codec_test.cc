@@ -195,7 +195,7 @@ TEST(CodecTest, UnknownKindsAndFlagsAreRefused) {
   }
 }
 
-// The example of docs/peer-protocol.md.
+// The example of docs/internals/peer-protocol.md.
 TEST(CodecTest, TheDocumentedExample) {
   AppendRequest body;
   body.prev_index = LogIndex(300);

@@ -1,5 +1,5 @@
 // The records of a segment file and what is in them: bytes in, bytes out, no files
-// (docs/wal-format.md has the layout). A record's sum covers which segment it is in, where, and
+// (wal-format.md has the layout). A record's sum covers which segment it is in, where, and
 // what the disk held for certain when it was written. So bytes of another life of the same file are
 // never taken for records, and an unfinished write is told apart from damage. Used by the WAL on
 // its lane and by recovery.

@@ -111,9 +111,9 @@ TEST(RecordTest, NoPartOfAPayloadIsAPayload) {
   }
 }
 
-// The bytes of the example in docs/wal-format.md: what stands in the first columns of its lines.
+// The bytes of the example in wal-format.md: what stands in the first columns of its lines.
 std::string DocumentedExample() {
-  std::ifstream page(CONCLAVE_SOURCE_DIR "/docs/wal-format.md");
+  std::ifstream page(CONCLAVE_SOURCE_DIR "/docs/internals/wal-format.md");
   std::string line, bytes;
   while (std::getline(page, line) && line != "## Example") continue;
   while (std::getline(page, line)) {

@@ -1,5 +1,5 @@
 // The raft log on disk: an append-only sequence of records in segment files, with group commit
-// (docs/wal-format.md). Owned by the raft stage, all calls on its lane; only Open blocks. While one
+// (wal-format.md). Owned by the raft stage, all calls on its lane; only Open blocks. While one
 // sync is under way everything appended meanwhile grows the next batch, so one fdatasync serves
 // many proposals (rule R1 of raft/core/core.h: in order, then the callback). The first failed write
 // or sync ends the process: what the disk holds is unknown from then on.

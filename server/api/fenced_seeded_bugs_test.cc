@@ -1,4 +1,4 @@
-// What clients see of a member whose state is wrong (docs/integrity.md), and the seeded bug by
+// What clients see of a member whose state is wrong (integrity.md), and the seeded bug by
 // which it goes on to serve.
 #include <gtest/gtest.h>
 

@@ -56,7 +56,7 @@ void Alarm(const ApiContext& context, const CallRef& call, AlarmRequest& request
   }
 }
 
-// Space comes back by itself (docs/storage.md), so there is nothing to wait for.
+// Space comes back by itself (docs/internals/storage.md), so there is nothing to wait for.
 void Defragment(const ApiContext&, const CallRef& call, DefragmentRequest&, std::string_view) {
   call->Reply(DefragmentResponse());
 }

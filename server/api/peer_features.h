@@ -1,6 +1,6 @@
 // What the other members understand. A member of an earlier release ends when it applies a command
 // that it does not know, so nobody writes one to the log before every member has said that it
-// would understand it (docs/storage.md). On the raft lane.
+// would understand it (docs/internals/storage.md). On the raft lane.
 #pragma once
 
 #include <memory>

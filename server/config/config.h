@@ -64,7 +64,7 @@ struct ServerConfig {
   std::string auto_compaction_mode = "periodic";  // or revision
   std::string auto_compaction_retention = "0";    // see AutoCompactionOf
 
-  // ---- Security: TLS of clients and monitoring, of members, and of both (docs/tls.md). ----
+  // ---- Security: TLS of clients and monitoring, of members, and of both (tls.md). ----
   std::string cert_file;
   std::string key_file;
   std::string client_cert_file;

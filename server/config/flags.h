@@ -86,7 +86,7 @@ struct Flag {
   FlagGroup group;
   FlagTarget target;
   std::string_view help = {};
-  // What etcd 3.7 does otherwise, for docs/flags.md: "Default json." Empty: nothing.
+  // What etcd 3.7 does otherwise, for docs/reference/flags.md: "Default json." Empty: nothing.
   std::string_view differs = {};
   // Bounds of integers, and of durations in nanoseconds.
   int64_t min = std::numeric_limits<int64_t>::min();

@@ -1,4 +1,4 @@
-// The web console (docs/console.md): its files as pages below /console/, on the client port. They
+// The web console (console.md): its files as pages below /console/, on the client port. They
 // are read by browsers, which then call the JSON gateway like everybody else. Immutable, any lane.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The limits of the client port, all in one place (docs/grpc-front-end.md). The defaults are etcd's
+// The limits of the client port, all in one place (grpc-front-end.md). The defaults are etcd's
 // where it has one, else bounds that no honest client meets. Plain values, copied at start-up.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Bounds the memory that all client connections together hold for unfinished requests. It decides
-// which connections may read, and which are evicted (docs/grpc-front-end.md has the rules).
+// which connections may read, and which are evicted (grpc-front-end.md has the rules).
 // Connections use it through a RequestAccount. Thread-safe: all I/O threads share one.
 #pragma once
 

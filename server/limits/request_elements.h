@@ -12,7 +12,7 @@
 namespace conclave::server {
 
 // Returns an error if the serialized message `bytes` of this type has too many elements
-// (docs/limits.md): ErrTooManyOps for a transaction, and ErrRequestTooLarge for other requests.
+// (limits.md): ErrTooManyOps for a transaction, and ErrRequestTooLarge for other requests.
 // Stops at the first excess. OK does not mean that the request is valid: a short request is not
 // examined, and malformed bytes are left to the parser.
 absl::Status CheckElementCount(const google::protobuf::Descriptor& type, std::string_view bytes,

@@ -38,7 +38,7 @@ struct ServerReading {
   uint64_t applied_index = 0;
   uint64_t proposals_pending = 0;
   uint64_t proposals_failed = 0;
-  // Divergence (docs/integrity.md).
+  // Divergence (docs/operations/integrity.md).
   bool fenced = false;
   uint64_t divergences_found = 0;
   uint64_t disk_lookups = 0;

@@ -1,4 +1,4 @@
-// OpenFeature's remote evaluation protocol (docs/feature-flags.md). Each request becomes a call of
+// OpenFeature's remote evaluation protocol (feature-flags.md). Each request becomes a call of
 // conclavepb.Flags/Evaluate, so it passes the same admission as gRPC. On the connection's lane.
 #pragma once
 

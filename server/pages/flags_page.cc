@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view kBegin =
     "# Flags\n\n"
     "Every flag of `conclave`, and what etcd 3.7 does otherwise; an empty cell says that it is the "
-    "same. [starting.md](starting.md#where-settings-come-from)\n"
+    "same. [starting.md](../operations/starting.md#where-settings-come-from)\n"
     "tells how they are given: on the command line, as `ETCD_*` variables or in a file.\n\n"
     "This page is made from the program's own table. After a change of that:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";

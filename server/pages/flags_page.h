@@ -1,4 +1,4 @@
-// docs/flags.md, made from the table of flags (server/config/flags.h). Tests only: pages_test.cc
+// flags.md, made from the table of flags (server/config/flags.h). Tests only: pages_test.cc
 // holds the page against it. A pure function.
 #pragma once
 

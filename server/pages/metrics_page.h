@@ -1,4 +1,4 @@
-// docs/metrics.md, made from what the classes of server/metrics add to a registry. Tests only:
+// metrics.md, made from what the classes of server/metrics add to a registry. Tests only:
 // pages_test.cc holds the page against it.
 #pragma once
 

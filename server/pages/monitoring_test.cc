@@ -1,5 +1,5 @@
-// Whether the queries of docs/monitoring ask for series that a member has: Prometheus takes a query
-// for a name that nobody has, and an alert on it stays quiet for ever.
+// Whether the queries of docs/operations/monitoring ask for series that a member has:
+// Prometheus takes a query for a name that nobody has, and an alert on it stays quiet for ever.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -31,7 +31,7 @@ std::set<std::string> AllSeries() {
 
 // Names in the file that look like one of a member's series, whatever surrounds them.
 std::set<std::string> SeriesNamedIn(const std::string& file) {
-  std::ifstream stream(std::string(CONCLAVE_SOURCE_DIR "/docs/monitoring/") + file);
+  std::ifstream stream(std::string(CONCLAVE_SOURCE_DIR "/docs/operations/monitoring/") + file);
   const std::string text(std::istreambuf_iterator<char>(stream), {});
   const std::regex series(R"(\b(conclave|etcd|grpc_server|process|os_fd)_[a-z0-9_]+\b)");
   return {std::sregex_token_iterator(text.begin(), text.end(), series),

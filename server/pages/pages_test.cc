@@ -15,14 +15,16 @@ namespace conclave::server {
 namespace {
 
 void CompareOrWrite(const std::string& name, const std::string& page) {
-  const std::filesystem::path path = std::filesystem::path(CONCLAVE_SOURCE_DIR) / "docs" / name;
+  const std::filesystem::path path =
+      std::filesystem::path(CONCLAVE_SOURCE_DIR) / "docs/reference" / name;
   if (std::getenv("CONCLAVE_UPDATE_PAGES") != nullptr) {
     std::ofstream(path) << page;
     return;
   }
   std::stringstream written;
   written << std::ifstream(path).rdbuf();
-  EXPECT_EQ(written.str(), page) << "docs/" << name << " is not current; this writes it anew:\n"
+  EXPECT_EQ(written.str(), page) << "docs/reference/" << name
+                                 << " is not current; this writes it anew:\n"
                                  << "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test";
 }
 

@@ -1,6 +1,6 @@
 // Frames: how the bytes of a connection between members are cut into pieces. A frame is
 //   payload size u32 | kind u8 | CRC32C u32 of kind and payload | payload
-// in little-endian (docs/peer-protocol.md). Writing goes straight into a connection's output,
+// in little-endian (peer-protocol.md). Writing goes straight into a connection's output,
 // reading looks at its input where it lies. Used by PeerStream; pure functions of their arguments,
 // any lane. No input, whatever its bytes, does more than return an error.
 #pragma once

@@ -1,7 +1,7 @@
 // The handshake of a connection between members: the dialling one says who it is and whom it wants
 // (Hello), the accepting one agrees or says why not (Verdict), so that both ends can log the
 // reason. Two clusters, or two members, that are configured with each other's addresses never
-// exchange a message. Layout in docs/peer-protocol.md. Pure functions, any lane; no input does more
+// exchange a message. Layout in peer-protocol.md. Pure functions, any lane; no input does more
 // than return an error.
 #pragma once
 

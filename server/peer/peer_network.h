@@ -1,6 +1,6 @@
 // The network between members: raft::Transport and PeerCalls over TCP. Each member dials every
 // other and sends on the connection it dialled (PeerLink); what others send arrives on the
-// connections they dialled (PeerSession). Frames, handshake and pings are in docs/peer-protocol.md.
+// connections they dialled (PeerSession). Frames, handshake and pings are in peer-protocol.md.
 // On one lane, the loop's, which must be its owner's as well. Nothing here blocks and nothing
 // queues without a bound: what does not fit or has no connection is dropped and counted.
 #pragma once

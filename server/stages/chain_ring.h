@@ -1,5 +1,5 @@
 // The sums over everything applied (Store::chain) of the newest entries, so that members that stand
-// at different entries can be compared at one that both know (docs/integrity.md). Owned by Node; on
+// at different entries can be compared at one that both know (integrity.md). Owned by Node; on
 // the raft lane.
 #pragma once
 

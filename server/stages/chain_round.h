@@ -1,5 +1,5 @@
 // One comparison of the members' states, all at one entry of the log: what a quorum of the voters
-// has come to there is right, and who has come to something else is wrong (docs/integrity.md). The
+// has come to there is right, and who has come to something else is wrong (integrity.md). The
 // rule alone, without time and messages. Used by IntegrityStage; on the raft lane.
 #pragma once
 

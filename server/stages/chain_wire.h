@@ -1,5 +1,5 @@
 // The bytes of the question by which the leader compares a member's state with the others', and of
-// its answer (docs/peer-protocol.md, method kCompareChain). Pure functions, any lane; no input does
+// its answer (peer-protocol.md, method kCompareChain). Pure functions, any lane; no input does
 // more than return an error.
 #pragma once
 

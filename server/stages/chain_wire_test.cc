@@ -21,7 +21,7 @@ TEST(ChainWireTest, WhatIsWrittenIsRead) {
   }
 }
 
-// The example of docs/peer-protocol.md.
+// The example of docs/internals/peer-protocol.md.
 TEST(ChainWireTest, HasTheDocumentedForm) {
   EXPECT_EQ(EncodeChainQuestion(kQuestion), "\xac\x02\xab\x02\x11\x22\x33\x44\x55\x66\x77\x88");
 }

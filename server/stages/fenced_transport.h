@@ -1,5 +1,5 @@
 // The network of a member that may not lead, because its state is known to be wrong
-// (docs/integrity.md): it votes and replicates like every other, for its log is sound, but it asks
+// (integrity.md): it votes and replicates like every other, for its log is sound, but it asks
 // nobody for votes, is no target of a transfer and claims no priority. Stands between the raft
 // stage and the real transport; passes everything on while the member is not fenced. On the raft
 // lane.

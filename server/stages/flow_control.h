@@ -1,5 +1,5 @@
 // Bounds a member's backlog (backlog.h) when its engine is slower than the log grows, without
-// blocking the main event loop (docs/flow-control.md). A leader defers the writes that followers
+// blocking the main event loop (flow-control.md). A leader defers the writes that followers
 // forward, and a follower defers the entries that its leader sends. Raft allows any message to be
 // delayed, and each sender has a window, so it then waits. Owned by Node; main event loop.
 #pragma once

@@ -1,4 +1,4 @@
-// The seeded bugs of docs/integrity.md that whole members show at once. Each is looked for in the
+// The seeded bugs of integrity.md that whole members show at once. Each is looked for in the
 // code as it is, where it must not be, and with the bug switched on, where it must.
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// Finds out that a member's state is not what the log says, and fences it (docs/integrity.md). The
+// Finds out that a member's state is not what the log says, and fences it (integrity.md). The
 // leader asks the others, with every heartbeat interval, for their sum over what they have applied
 // (Store::chain) at one entry; who differs from a quorum is named by a CORRUPT alarm in the log. A
 // member that is told what is right and has something else, or is named, is fenced: it serves

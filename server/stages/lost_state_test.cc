@@ -1,5 +1,5 @@
 // Whole members, one of which finds its engine damaged when it starts: its log and its votes count
-// as before, and it serves nothing until it has the state of the others (docs/integrity.md).
+// as before, and it serves nothing until it has the state of the others (integrity.md).
 #include <gtest/gtest.h>
 
 #include <memory>

@@ -191,7 +191,7 @@ class Node : private RaftStageOwner {
   // Whether no more than one reads long now, which may then read several pieces at a time: there is
   // a lane more for it. If several did, they would keep all cores from those who write.
   bool ReadsAlone() const;
-  // This member's state is known to be wrong (docs/integrity.md): nothing may be served from it.
+  // This member's state is known to be wrong (integrity.md): nothing may be served from it.
   bool fenced() const { return integrity_.fenced(); }
   // Clients may be served: it has caught up with what was committed when it started, or what it
   // lacks is judged otherwise (catch_up.h).

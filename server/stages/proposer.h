@@ -83,7 +83,7 @@ class Proposer {
   // A snapshot took the place of the state, as of an entry of `term`: the entries it has skipped
   // are applied, and nobody was told which they were. An attempt of this term or an earlier one may
   // be among them, so it is not made again; a request whose outcome will never be known times out
-  // (docs/snapshots.md).
+  // (docs/internals/snapshots.md).
   void OnInstalled(raft::Term term);
 
   size_t pending() const { return requests_.size(); }

@@ -152,7 +152,7 @@ TEST_F(ProposerTest, AttemptIsVoidOnceALaterTermIsApplied) {
   EXPECT_TRUE(answers_[0].ok());
 }
 
-// docs/snapshots.md: its entry is skipped or never comes, and nobody here will know which.
+// snapshots.md: its entry is skipped or never comes, and nobody here will know which.
 TEST_F(ProposerTest, AttemptOfAnEarlierTermThanASnapshotIsNeverMadeAgain) {
   SetLeader(kOther, 3);
   Put("a");

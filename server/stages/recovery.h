@@ -32,7 +32,7 @@ struct Recovered {
 
 // A log that does not reach from where the state machine stands is to be started anew there if that
 // is how a crash leaves it between the installation of a snapshot and the log's reset
-// (docs/snapshots.md), or if its end is known to be lost. If it begins too late, the state is lost,
+// (snapshots.md), or if its end is known to be lost. If it begins too late, the state is lost,
 // which is no harm to the log. Otherwise DataLoss: acknowledged writes of this member, or its
 // votes, would be gone.
 absl::StatusOr<Recovered> Recover(raft::WalContents found, const kv::Store& store,

@@ -1,6 +1,6 @@
 // Whole members, one of them further behind than the logs of the others go: it gets the state
 // itself, and whatever happens meanwhile, it ends with the same state as everybody, with nothing
-// missing and nothing twice (docs/snapshots.md).
+// missing and nothing twice (docs/internals/snapshots.md).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Fetches the state of another member when this one lacks the log (docs/snapshots.md): pulls it
+// Fetches the state of another member when this one lacks the log (snapshots.md): pulls it
 // chunk by chunk into the incoming engine of its EngineHome, beside the live one, which goes on to
 // serve. Lost questions and broken connections cost a pause: it goes on after the last key written,
 // in the same session of the same source. Owned by Node, on the raft lane; engines are written,

@@ -1,4 +1,4 @@
-// Hands this member's state to members that lack the log, a chunk per question (docs/snapshots.md).
+// Hands this member's state to members that lack the log, a chunk per question (snapshots.md).
 // The first question of a member begins a session: a frozen view of the engine, taken between two
 // apply drains, so that its position is the store's. While the session lives the log after that
 // position is kept, or the member could not go on from there; it ends when what the member lacks is
@@ -97,7 +97,7 @@ class SnapshotSource {
     Instant used;
     std::shared_ptr<View> view;  // null once the member holds the state, and needs but the log
     // The member's log has been further from the start: it replaces a state that is wrong
-    // (docs/integrity.md), and how far its log is says nothing of what it has fetched.
+    // (docs/operations/integrity.md), and how far its log is says nothing of what it has fetched.
     bool log_is_there = false;
     bool reading = false;              // a chunk, or about to
     std::optional<Question> question;  // not answered yet

@@ -1,5 +1,5 @@
 // What a member that lacks the log and the one whose state it fetches say to each other: the
-// request and the answer of PeerMethod::kSnapshotChunk (docs/snapshots.md). Written and read by
+// request and the answer of PeerMethod::kSnapshotChunk (snapshots.md). Written and read by
 // SnapshotFetcher and SnapshotSource; plain values, any lane.
 #pragma once
 

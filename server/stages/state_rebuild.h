@@ -1,5 +1,5 @@
 // Replaces the state of a member whose state is known to be wrong, or lost, by that of the leader,
-// though the member's log is sound and complete: so raft has no part in it (docs/integrity.md).
+// though the member's log is sound and complete: so raft has no part in it (integrity.md).
 // Entries are held back meanwhile, so that the state that comes is never older than the one it
 // replaces. Owned by Node, on the raft lane.
 #pragma once

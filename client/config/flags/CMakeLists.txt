@@ -12,7 +12,7 @@ conclave_library(conclave_client_flags SOURCES flags.cc DEPS conclave_client_con
 conclave_test(client_flags_test SOURCES flags_test.cc DEPS conclave_client_flags conclave_client_threads)
 if(PROJECT_IS_TOP_LEVEL)
   target_compile_definitions(client_flags_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
-  # The code of docs/feature-flags.md.
+  # The code of docs/guides/feature-flags.md.
   add_executable(flag_snippets "${PROJECT_SOURCE_DIR}/client/examples/flag_snippets.cc")
   target_link_libraries(flag_snippets PRIVATE conclave_client_flags conclave_client_library)
   set_target_properties(flag_snippets PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")

@@ -1,5 +1,5 @@
 // Mustache templates for configuration files. Nothing is escaped, and a variable that has no
-// printable value is an error. docs/configuration-render.md describes the syntax. Any thread.
+// printable value is an error. configuration-render.md describes the syntax. Any thread.
 #pragma once
 
 #include <memory>

@@ -9,7 +9,7 @@
 //   if (!limits.ok()) return Fail(limits.status());
 //   Serve(limits->Get()->per_second);  // the value of this moment: keep it for one request
 //
-// docs/configuration.md explains documents, layers, schemas and roll-outs; conclave/config_store.h
+// configuration.md explains documents, layers, schemas and roll-outs; conclave/config_store.h
 // changes them.
 #pragma once
 

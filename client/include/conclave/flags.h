@@ -6,7 +6,7 @@
 //   if (flags->GetBooleanValue("new-checkout", false, {.targeting_key = user})) ShowNewCheckout();
 //
 // Flags are evaluated in memory, on any thread, and that cannot fail: whatever is wrong, the
-// caller's fallback comes back, and the details say why. docs/feature-flags.md explains documents.
+// caller's fallback comes back, and the details say why. feature-flags.md explains documents.
 #pragma once
 
 #include <concepts>

@@ -1,6 +1,6 @@
 // A lock or a leadership that this process has acquired. No lock service can stop a process that is
 // paused right after it checked Holds, so let the store decide: writes through the Hold succeed
-// only while it holds, and other systems can check fence(). docs/elections.md explains this.
+// only while it holds, and other systems can check fence(). docs/guides/elections.md explains this.
 // Movable. Threads and common errors are described in client.h.
 #pragma once
 

@@ -1,4 +1,4 @@
-// Saves the histories of a run as JSON lines, and loads them again. docs/history-format.md
+// Saves the histories of a run as JSON lines, and loads them again. history-format.md
 // describes the format. Any thread.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The stress test of the client library (docs/testing.md): 64 threads share one client and mix all
+// The stress test of the client library (testing.md): 64 threads share one client and mix all
 // of its operations, while real servers are killed, restarted and paused.
 //
 //   CONCLAVE_CLUSTER_PROGRAM  conclave-cluster, which runs the server that is beside it

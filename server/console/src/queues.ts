@@ -1,4 +1,4 @@
-// Finds and reads elections, locks and semaphores (docs/elections.md). Each is a queue of keys NAME/LEASE, ordered by their creation.
+// Finds and reads elections, locks and semaphores (docs/guides/elections.md). Each is a queue of keys NAME/LEASE, ordered by their creation.
 // The store has no list of the names.
 import { call, rangeOf } from "./api";
 import type { Bytes } from "./bytes";
