@@ -66,8 +66,8 @@ class LintTest(unittest.TestCase):
             ("a/a.py", "print(a)\n", "a/a.py:1:7: F821 Undefined name"),
             ("a/a_test.py", "print(a)\n", "a/a_test.py:1:7: F821 Undefined name"),
             ("a/a.py", "def f(x):\n    return x\n", "a/a.py:1: error: Function is missing a type annotation"),
-            ("jepsen-style-tests/chaos/a.py", "def f(x):\n    return x\n", "a.py:1: error: Function is missing a type"),
-            ("jepsen-style-tests/cluster/a.py", "def f(x):\n    return x\n", "a.py:1: error: Function is missing a type"),
+            ("jepsen-style-tests/tools/chaos/a.py", "def f(x):\n    return x\n", "a.py:1: error: Function is missing a type"),
+            ("jepsen-style-tests/tools/cluster/a.py", "def f(x):\n    return x\n", "a.py:1: error: Function is missing a type"),
         ):
             with self.subTest(path=path, text=text):
                 status, said = self.said({path: text})

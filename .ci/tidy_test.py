@@ -70,7 +70,7 @@ class Includes(TidyTest):
             ("server/a.cc", "client/client.h"),
             ("client/a.cc", "kvstore/store.h"),
             ("client/a.cc", "raft/core/core.h"),
-            ("server/a_test.cc", "jepsen-style-tests/sim/world.h"),
+            ("server/a_test.cc", "jepsen-style-tests/simulator/world/world.h"),
         ):
             self.check("includes", path, f'#include "{header}"\n')
 
@@ -83,7 +83,7 @@ class Includes(TidyTest):
             ("server/a.cc", "raft/transport/codec.h"),
             ("client/a.cc", "kvstore/proto/rpc.pb.h"),
             ("jepsen-style-tests/a.cc", "server/stages/apply_stage.h"),
-            ("jepsen-style-tests/a.cc", "jepsen-style-tests/sim/world.h"),
+            ("jepsen-style-tests/a.cc", "jepsen-style-tests/simulator/world/world.h"),
             ("raft/core/a.cc", "absl/status/status.h"),
         ):
             self.passes(path, f'#include "{header}"\n')

@@ -9,6 +9,7 @@ add_subdirectory(proto)
 add_subdirectory(transport)
 add_subdirectory(core)
 add_subdirectory(recipes)
+add_subdirectory(documents)
 add_subdirectory(config)
 
 # All of the library.
@@ -32,6 +33,4 @@ conclave_test(client_test SOURCES client_test.cc DEPS conclave_client)
 conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc DEPS conclave_client_threads)
 
 add_subdirectory(examples)
-add_subdirectory(load)
-add_subdirectory(bench)
 add_subdirectory(ctl)

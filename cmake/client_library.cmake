@@ -60,7 +60,7 @@ list(SORT libconclave_links)
 add_library(conclave_static STATIC ${libconclave_objects})
 add_library(conclave_shared SHARED ${libconclave_objects})
 set(CONCLAVE_SOVERSION 0)  # goes up when programs must be compiled anew
-set(exported_symbols "${PROJECT_SOURCE_DIR}/client/packaging/libconclave.map")
+set(exported_symbols "${PROJECT_SOURCE_DIR}/packaging/libconclave.map")
 set_target_properties(conclave_shared PROPERTIES
   VERSION ${PROJECT_VERSION} SOVERSION ${CONCLAVE_SOVERSION} LINK_DEPENDS "${exported_symbols}")
 target_link_options(conclave_shared PRIVATE

@@ -23,7 +23,7 @@ add_custom_target(installable DEPENDS conclave ${tools})
 add_dependencies(system_tests installable)
 
 # The unit names the program by its path, which is known when it is installed.
-set(packaging "${PROJECT_SOURCE_DIR}/client/packaging")
+set(packaging "${PROJECT_SOURCE_DIR}/packaging")
 install(CODE "
   set(CONCLAVE_BINDIR \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
   configure_file(\"${packaging}/conclave.service.in\" \"${PROJECT_BINARY_DIR}/packaging/conclave.service\" @ONLY)"

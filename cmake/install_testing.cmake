@@ -5,7 +5,7 @@ if(NOT TARGET conclave-chaos-clients OR NOT CONCLAVE_PYTHON)
   return()
 endif()
 
-set(modules "${PROJECT_SOURCE_DIR}/jepsen-style-tests")
+set(modules "${PROJECT_SOURCE_DIR}/jepsen-style-tests/tools")
 set(launchers "${PROJECT_BINARY_DIR}/packaging/testing")
 foreach(PACKAGE IN ITEMS chaos cluster)
   set(TOOL "conclave-${PACKAGE}")

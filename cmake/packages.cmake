@@ -1,5 +1,5 @@
 # Debian packages, one for each component of cmake/install.cmake: `cpack -G DEB` in the build folder, once the target
-# `installable` is built. What they hold besides and their maintainer scripts are in client/packaging/debian.
+# `installable` is built. What they hold besides and their maintainer scripts are in packaging/debian.
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME conclave)
@@ -23,8 +23,8 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-set(CPACK_PRE_BUILD_SCRIPTS "${PROJECT_SOURCE_DIR}/client/packaging/debian/stage.cmake")
-set(scripts "${PROJECT_SOURCE_DIR}/client/packaging/debian")
+set(CPACK_PRE_BUILD_SCRIPTS "${PROJECT_SOURCE_DIR}/packaging/debian/stage.cmake")
+set(scripts "${PROJECT_SOURCE_DIR}/packaging/debian")
 
 set(CPACK_DEBIAN_SERVER_PACKAGE_NAME conclave-server)
 set(CPACK_DEBIAN_SERVER_PACKAGE_SECTION net)

@@ -19,7 +19,7 @@ endforeach()
 list(REMOVE_DUPLICATES CONCLAVE_TESTING_LINKS)
 
 set(testing_library "${PROJECT_BINARY_DIR}/lib/libconclave-testing.a")
-set(join "${PROJECT_SOURCE_DIR}/client/packaging/join_testing_library")
+set(join "${PROJECT_SOURCE_DIR}/packaging/join_testing_library")
 # How callbacks run is no part of the client's interface.
 set(callbacks "$<FILTER:$<TARGET_OBJECTS:conclave_client_threads_same>,INCLUDE,/callbacks[.]>")
 add_custom_command(

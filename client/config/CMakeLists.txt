@@ -1,22 +1,24 @@
-add_subdirectory(text)
-add_subdirectory(schema)
-add_subdirectory(check)
-add_subdirectory(store)
-
-# What is kept of configurations, as text: without clients, for fuzzers.
-conclave_library(conclave_config_records
-  SOURCES keys.cc last_good.cc records.cc texts.cc
-  DEPS conclave_base conclave_client_headers nlohmann_json::nlohmann_json
-  OWN OpenSSL::Crypto fmt::fmt)
+# The last-good file, without a client, for fuzzers.
+conclave_library(conclave_config_last_good SOURCES last_good.cc DEPS conclave_config_records OWN OpenSSL::Crypto fmt::fmt)
 
 # Reading, writing and rolling out configurations.
 conclave_library(conclave_client_config
   SOURCES
     config.cc conversion.cc core_backend.cc reporter.cc tally.cc
   APART conductor.cc config_store.cc reader.cc  # their coroutines hold classes of their own
-  DEPS conclave_client_recipes conclave_config_check conclave_config_records conclave_config_store conclave_config_text nlohmann_json::nlohmann_json
+  DEPS conclave_client_recipes conclave_config_check conclave_config_last_good conclave_config_records conclave_config_store conclave_config_text nlohmann_json::nlohmann_json
   OWN fmt::fmt)
 
 conclave_test(client_config_test SOURCES config_test.cc conversion_test.cc DEPS conclave_client_config conclave_client_threads)
 
-add_subdirectory(flags)
+# <conclave/flags.h>
+conclave_library(conclave_client_flags SOURCES flags.cc DEPS conclave_client_config conclave_flags)
+conclave_test(client_flags_test SOURCES flags_test.cc DEPS conclave_client_flags conclave_client_threads)
+if(PROJECT_IS_TOP_LEVEL)
+  target_compile_definitions(client_flags_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+  # The code of docs/guides/feature-flags.md.
+  add_executable(flag_snippets "${PROJECT_SOURCE_DIR}/client/examples/flag_snippets.cc")
+  target_link_libraries(flag_snippets PRIVATE conclave_client_flags conclave_client_library)
+  set_target_properties(flag_snippets PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")
+  add_dependencies(system_tests flag_snippets)
+endif()

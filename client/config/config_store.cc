@@ -7,13 +7,13 @@
 
 #include "client/config/conductor.h"
 #include "client/config/core_backend.h"
-#include "client/config/keys.h"
-#include "client/config/store/history.h"
-#include "client/config/store/publisher.h"
-#include "client/config/store/reading.h"
 #include "client/config/tally.h"
 #include "client/core/key_calls.h"
 #include "client/core/runtime.h"
+#include "client/documents/keys.h"
+#include "client/documents/store/history.h"
+#include "client/documents/store/publisher.h"
+#include "client/documents/store/reading.h"
 
 namespace conclave {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/config/texts.h"
+#include "client/documents/texts.h"
 #include "conclave/config.h"
 #include "nlohmann/json.hpp"
 

@@ -12,7 +12,7 @@
 #include <limits>
 #include <set>
 
-#include "client/config/text/fault.h"
+#include "client/documents/text/fault.h"
 #include "conclave/config.h"
 
 namespace conclave::internal {

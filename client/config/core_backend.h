@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
-#include "client/config/store/backend.h"
 #include "client/core/aside.h"
 #include "client/core/core.h"
+#include "client/documents/store/backend.h"
 
 namespace conclave::config {
 

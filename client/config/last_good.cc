@@ -7,7 +7,7 @@
 #include <cctype>
 #include <utility>
 
-#include "client/config/json_text.h"
+#include "client/documents/json_text.h"
 
 namespace conclave::config {
 namespace {

@@ -19,7 +19,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/config/texts.h"
+#include "client/documents/texts.h"
 #include "raft/base/file_system.h"
 #include "raft/base/time.h"
 

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "client/config/core_backend.h"
-#include "client/config/keys.h"
 #include "client/config/reader_state.h"
 #include "client/core/patience.h"
+#include "client/documents/keys.h"
 #include "client/recipes/key_watch.h"
 #include "raft/base/seeded_bug.h"
 

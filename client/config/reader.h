@@ -10,14 +10,14 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/config/check/merged.h"
 #include "client/config/consumer.h"
 #include "client/config/last_good.h"
 #include "client/config/reporter.h"
-#include "client/config/store/reading.h"
 #include "client/core/aside.h"
 #include "client/core/core.h"
 #include "client/core/lane_tools.h"
+#include "client/documents/check/merged.h"
+#include "client/documents/store/reading.h"
 #include "conclave/config.h"
 
 namespace conclave::config {

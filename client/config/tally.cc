@@ -6,8 +6,8 @@
 #include <functional>
 #include <utility>
 
-#include "client/config/keys.h"
-#include "client/config/store/reading.h"
+#include "client/documents/keys.h"
+#include "client/documents/store/reading.h"
 
 namespace conclave::config {
 namespace {

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "client/config/records.h"
+#include "client/documents/records.h"
 #include "conclave/config_store.h"
 #include "conclave/watch.h"
 #include "raft/base/time.h"

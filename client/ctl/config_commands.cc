@@ -4,14 +4,14 @@
 #include <optional>
 
 #include "absl/strings/str_split.h"
-#include "client/config/keys.h"
-#include "client/config/text/format.h"
 #include "client/ctl/command.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/keys.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {

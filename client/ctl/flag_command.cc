@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "client/config/check/merged.h"
-#include "client/config/flags/flag_document.h"
-#include "client/config/flags/ofrep.h"
-#include "client/config/text/document.h"
-#include "client/config/text/format.h"
 #include "client/ctl/command.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/check/merged.h"
+#include "client/documents/flags/flag_document.h"
+#include "client/documents/flags/ofrep.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {

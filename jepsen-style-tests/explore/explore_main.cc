@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "client/bench/option_help.h"
+#include "client/ctl/help/option_help.h"
 #include "jepsen-style-tests/explore/ended_member.h"
 #include "jepsen-style-tests/explore/narration.h"
 #include "jepsen-style-tests/explore/search.h"

@@ -3,7 +3,7 @@ set(targets
   api_calls auth_token backup_file client_request client_texts config_document config_file config_schema flag_document gateway http1 http2
   identity_file limits_file log_commands log_record peer_call peer_frames peer_handshake raft_message snapshot srv_answer store_record store_state whole_log)
 set(deps
-  conclave_api_testing conclave_bootstrap conclave_client_values conclave_config conclave_config_records conclave_config_schema conclave_config_text conclave_flags conclave_gateway conclave_http2
+  conclave_api_testing conclave_bootstrap conclave_client_values conclave_config conclave_config_last_good conclave_config_records conclave_config_schema conclave_config_text conclave_flags conclave_gateway conclave_http2
   conclave_kv_backup conclave_kv_restore conclave_kvstore
   conclave_peer conclave_protos conclave_raft_wal conclave_stages_wire)
 set(sources front_end.cc restore_file.cc take_message.cc target.cc)

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "client/config/last_good.h"
-#include "client/config/records.h"
+#include "client/documents/records.h"
 #include "conclave/fence.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "raft/base/check.h"

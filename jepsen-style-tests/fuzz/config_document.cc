@@ -3,10 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "client/config/text/diff.h"
-#include "client/config/text/document.h"
-#include "client/config/text/edit/set_value.h"
-#include "client/config/text/format.h"
+#include "client/documents/text/diff.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/edit/set_value.h"
+#include "client/documents/text/format.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "raft/base/check.h"
 

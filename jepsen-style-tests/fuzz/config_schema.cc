@@ -2,9 +2,9 @@
 #include <string>
 #include <vector>
 
-#include "client/config/schema/schema.h"
-#include "client/config/schema/warnings.h"
-#include "client/config/text/document.h"
+#include "client/documents/schema/schema.h"
+#include "client/documents/schema/warnings.h"
+#include "client/documents/text/document.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "raft/base/check.h"
 

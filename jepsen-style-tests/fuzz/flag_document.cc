@@ -4,10 +4,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/config/flags/flag_document.h"
-#include "client/config/flags/flag_set.h"
-#include "client/config/flags/place.h"
-#include "client/config/flags/rule_compiler.h"
+#include "client/documents/flags/flag_document.h"
+#include "client/documents/flags/flag_set.h"
+#include "client/documents/flags/place.h"
+#include "client/documents/flags/rule_compiler.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "nlohmann/json.hpp"
 #include "raft/base/check.h"

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "jepsen-style-tests/sim/world.h"
+#include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/workload.h"
 
 namespace conclave::sim {

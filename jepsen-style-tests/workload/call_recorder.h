@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "jepsen-style-tests/sim/world.h"
+#include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
 
 namespace conclave::sim {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "jepsen-style-tests/checker/lease_rules.h"
-#include "jepsen-style-tests/sim/world.h"
+#include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
 #include "raft/base/co.h"

@@ -9,7 +9,7 @@
 
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "jepsen-style-tests/checker/lease_rules.h"
-#include "jepsen-style-tests/sim/network.h"
+#include "jepsen-style-tests/simulator/world/network.h"
 
 namespace conclave::sim {
 

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "jepsen-style-tests/sim/site.h"
+#include "jepsen-style-tests/simulator/world/site.h"
 
 namespace conclave::sim {
 

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "conclave/client.h"
-#include "jepsen-style-tests/sim/network.h"
+#include "jepsen-style-tests/simulator/world/network.h"
 #include "raft/base/file_system.h"
 #include "raft/base/random.h"
 

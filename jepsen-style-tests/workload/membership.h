@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "jepsen-style-tests/sim/world.h"
+#include "jepsen-style-tests/simulator/world/world.h"
 
 namespace conclave::sim {
 

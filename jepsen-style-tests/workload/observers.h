@@ -10,7 +10,7 @@
 
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "jepsen-style-tests/checker/verdict.h"
-#include "jepsen-style-tests/sim/site.h"
+#include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/workload/session.h"
 #include "kvstore/proto/election.pb.h"
 

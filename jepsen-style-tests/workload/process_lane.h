@@ -7,7 +7,7 @@
 #include <map>
 #include <utility>
 
-#include "jepsen-style-tests/sim/member_lane.h"
+#include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "raft/base/executor.h"
 
 namespace conclave::sim {

@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "jepsen-style-tests/checker/verdict.h"
-#include "jepsen-style-tests/sim/site.h"
+#include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/base/co.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "jepsen-style-tests/checker/exactly_once.h"
-#include "jepsen-style-tests/sim/world.h"
+#include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/session.h"
 #include "raft/base/co.h"
 

@@ -5,7 +5,7 @@
 #include <functional>
 #include <utility>
 
-#include "jepsen-style-tests/sim/world.h"
+#include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "raft/base/co.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "jepsen-style-tests/checker/watch_rules.h"
-#include "jepsen-style-tests/sim/site.h"
+#include "jepsen-style-tests/simulator/world/site.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace conclave::sim {

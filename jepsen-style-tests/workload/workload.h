@@ -20,7 +20,7 @@
 
 #include "jepsen-style-tests/checker/evidence.h"
 #include "jepsen-style-tests/checker/verdict.h"
-#include "jepsen-style-tests/sim/site.h"
+#include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
 #include "raft/base/co.h"

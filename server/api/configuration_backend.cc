@@ -3,7 +3,7 @@
 #include <memory>
 #include <string_view>
 
-#include "client/config/store/txn_bytes.h"
+#include "client/documents/store/txn_bytes.h"
 #include "server/api/inner_call.h"
 #include "server/auth/work_queue.h"
 

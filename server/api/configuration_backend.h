@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
-#include "client/config/store/backend.h"
+#include "client/documents/store/backend.h"
 #include "raft/base/co.h"
 #include "server/api/service.h"
 #include "server/rpc/call.h"

@@ -3,10 +3,10 @@
 #pragma once
 
 #include "absl/status/statusor.h"
-#include "client/config/check/merged.h"
-#include "client/config/store/preview.h"
-#include "client/config/store/queries.h"
-#include "client/config/store/reading.h"
+#include "client/documents/check/merged.h"
+#include "client/documents/store/preview.h"
+#include "client/documents/store/queries.h"
+#include "client/documents/store/reading.h"
 #include "kvstore/proto/config_check.pb.h"
 
 namespace conclave::server {

@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "client/config/check/merged.h"
-#include "client/config/store/background.h"
-#include "client/config/store/history.h"
-#include "client/config/store/preview.h"
-#include "client/config/store/publisher.h"
-#include "client/config/store/queries.h"
+#include "client/documents/check/merged.h"
+#include "client/documents/store/background.h"
+#include "client/documents/store/history.h"
+#include "client/documents/store/preview.h"
+#include "client/documents/store/publisher.h"
+#include "client/documents/store/queries.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "server/api/configuration_backend.h"

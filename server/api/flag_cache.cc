@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "client/config/check/merged.h"
+#include "client/documents/check/merged.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 

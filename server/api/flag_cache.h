@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/config/flags/flag_set.h"
-#include "client/config/store/reading.h"
+#include "client/documents/flags/flag_set.h"
+#include "client/documents/store/reading.h"
 
 namespace conclave::server {
 

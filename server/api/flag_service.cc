@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/config/flags/ofrep.h"
-#include "client/config/store/reading.h"
+#include "client/documents/flags/ofrep.h"
+#include "client/documents/store/reading.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "kvstore/proto/flag_evaluation.pb.h"

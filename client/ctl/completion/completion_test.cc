@@ -1,5 +1,5 @@
 // What completion makes of a line that somebody is typing. The shells themselves are tested by
-// jepsen-style-tests/ctl/terminal_test.py.
+// jepsen-style-tests/e2e/client/ctl/terminal_test.py.
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_join.h"

@@ -9,13 +9,13 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
-#include "client/config/keys.h"
-#include "client/config/text/format.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/folder.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stored.h"
+#include "client/documents/keys.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {

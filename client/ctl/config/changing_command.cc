@@ -5,9 +5,9 @@
 #include <set>
 #include <utility>
 
-#include "client/config/check/candidate.h"
-#include "client/config/keys.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/check/candidate.h"
+#include "client/documents/keys.h"
 
 namespace conclave::ctl {
 namespace {

@@ -4,11 +4,11 @@
 
 #include <utility>
 
-#include "client/config/keys.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/keys.h"
 
 namespace conclave::ctl {
 namespace {

@@ -12,13 +12,13 @@
 #include <fstream>
 #include <iostream>
 
-#include "client/config/keys.h"
-#include "client/config/text/diff.h"
-#include "client/config/text/document.h"
-#include "client/config/text/format.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/keys.h"
+#include "client/documents/text/diff.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {

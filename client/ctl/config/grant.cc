@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/config/keys.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/keys.h"
 
 namespace conclave::ctl {
 namespace {

@@ -6,12 +6,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/config/keys.h"
-#include "client/config/text/document.h"
-#include "client/config/text/format.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/keys.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {

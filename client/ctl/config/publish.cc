@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "absl/strings/str_split.h"
-#include "client/config/keys.h"
 #include "client/config/tally.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/rollout.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/keys.h"
 
 namespace conclave::ctl {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/config/texts.h"
 #include "client/ctl/command.h"
 #include "client/ctl/guard/signals.h"
+#include "client/documents/texts.h"
 #include "conclave/config.h"
 #include "nlohmann/json.hpp"
 

@@ -10,14 +10,14 @@
 #include <utility>
 #include <vector>
 
-#include "client/config/json_text.h"
-#include "client/config/keys.h"
-#include "client/config/records.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/wait.h"
+#include "client/documents/json_text.h"
+#include "client/documents/keys.h"
+#include "client/documents/records.h"
 
 namespace conclave::ctl {
 namespace {

@@ -1,11 +1,11 @@
 // `config schema`: prints, sets or deletes the schema of a configuration.
 #include <fmt/format.h>
 
-#include "client/config/keys.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/keys.h"
 
 namespace conclave::ctl {
 namespace {

@@ -11,15 +11,15 @@
 #include <system_error>
 #include <utility>
 
-#include "client/config/schema/bundle.h"
-#include "client/config/schema/index.h"
-#include "client/config/schema/schema.h"
-#include "client/config/schema/uri.h"
-#include "client/config/schema/warnings.h"
-#include "client/config/text/document.h"
-#include "client/config/text/fault.h"
-#include "client/config/text/format.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/schema/bundle.h"
+#include "client/documents/schema/index.h"
+#include "client/documents/schema/schema.h"
+#include "client/documents/schema/uri.h"
+#include "client/documents/schema/warnings.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/fault.h"
+#include "client/documents/text/format.h"
 #include "raft/base/text.h"
 
 namespace conclave::ctl {

@@ -5,10 +5,10 @@
 #include <random>
 #include <thread>
 
-#include "client/config/text/edit/set_value.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/text/edit/set_value.h"
 
 namespace conclave::ctl {
 namespace {

@@ -8,13 +8,13 @@
 #include <optional>
 #include <set>
 
-#include "client/config/keys.h"
-#include "client/config/records.h"
 #include "client/config/tally.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/rollout.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/keys.h"
+#include "client/documents/records.h"
 
 namespace conclave::ctl {
 namespace {

@@ -5,11 +5,11 @@
 
 #include <utility>
 
-#include "client/config/keys.h"
-#include "client/config/schema/similar.h"
-#include "client/config/store/history.h"
-#include "client/config/text/diff.h"
 #include "client/ctl/config/texts.h"
+#include "client/documents/keys.h"
+#include "client/documents/schema/similar.h"
+#include "client/documents/store/history.h"
+#include "client/documents/text/diff.h"
 
 namespace conclave::ctl {
 namespace {

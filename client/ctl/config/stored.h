@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/config/store/reading.h"
+#include "client/documents/store/reading.h"
 #include "conclave/client.h"
 #include "conclave/config_store.h"
 

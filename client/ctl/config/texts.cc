@@ -13,13 +13,13 @@
 #include <memory>
 
 #include "absl/strings/str_split.h"
-#include "client/config/check/merged.h"
-#include "client/config/keys.h"
-#include "client/config/text/document.h"
-#include "client/config/text/encoding.h"
-#include "client/config/text/format.h"
 #include "client/ctl/errors/error_text.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/check/merged.h"
+#include "client/documents/keys.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/encoding.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {

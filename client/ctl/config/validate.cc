@@ -7,14 +7,14 @@
 #include <utility>
 
 #include "absl/strings/str_split.h"
-#include "client/config/check/candidate.h"
-#include "client/config/keys.h"
-#include "client/config/store/draft.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
+#include "client/documents/check/candidate.h"
+#include "client/documents/keys.h"
+#include "client/documents/store/draft.h"
 
 namespace conclave::ctl {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <memory>
 
-#include "client/bench/option_help.h"
 #include "client/ctl/choose_command.h"
+#include "client/ctl/help/option_help.h"
 #include "client/ctl/help/topics.h"
 
 namespace conclave::ctl {

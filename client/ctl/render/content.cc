@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "client/config/text/document.h"
-#include "client/config/text/format.h"
+#include "client/documents/text/document.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 

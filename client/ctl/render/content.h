@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "client/config/texts.h"
+#include "client/documents/texts.h"
 #include "nlohmann/json.hpp"
 
 namespace conclave::ctl {

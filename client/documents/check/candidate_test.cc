@@ -1,0 +1,97 @@
+#include "client/documents/check/candidate.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace conclave::config {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::StartsWith;
+
+constexpr char kBaseYaml[] = "port: 1\ndb:\n  host: a\nlist: [1]\n";
+
+Findings CheckYamlLayer(const std::string& layer, const ConfigTexts& stored = {}) {
+  return CheckCandidate({.name = "app.yaml",
+                         .documents = {{"app.yaml", kBaseYaml}, {"app.yaml@eu", layer}},
+                         .stored = stored,
+                         .format = "yaml"});
+}
+
+TEST(CandidateTest, RejectsAnEmptyYamlLayer) {
+  EXPECT_THAT(TextOf(CheckYamlLayer("---\n# nothing yet\n").faults),
+              AllOf(StartsWith("app.yaml@eu:"), HasSubstr("write {}")));
+  EXPECT_THAT(CheckYamlLayer("{}\n").faults, IsEmpty());
+}
+
+TEST(CandidateTest, RejectsAnEmptySectionThatDeletesValues) {
+  EXPECT_THAT(TextOf(CheckYamlLayer("port: 2\ndb:\n  # host: b\n").faults),
+              AllOf(StartsWith("app.yaml@eu:2: /db: "), HasSubstr("write null to delete")));
+  for (const char* meant : {"db: null\n", "db: ~\n", "list:\n- \n- a:\n"}) {
+    const Findings findings = CheckYamlLayer(meant);
+    EXPECT_EQ(TextOf(findings.faults) + TextOf(findings.warnings), "") << meant;
+  }
+}
+
+TEST(CandidateTest, WarnsOfAnEmptySectionThatTheDocumentLacks) {
+  const Findings findings = CheckYamlLayer("cache:\n");
+  EXPECT_THAT(findings.faults, IsEmpty());
+  EXPECT_THAT(TextOf(findings.warnings), StartsWith("app.yaml@eu:1: /cache: "));
+}
+
+TEST(CandidateTest, AStoredLayerKeepsItsEmptySections) {
+  const ConfigTexts stored{{"app.yaml@eu", "db:\n"}};
+  const Findings same = CheckYamlLayer("db:\n", stored);
+  EXPECT_EQ(TextOf(same.faults) + TextOf(same.warnings), "");
+  const Findings changed = CheckYamlLayer("db:\nport: 2\n", stored);
+  EXPECT_THAT(changed.faults, IsEmpty());
+  EXPECT_EQ(changed.warnings.size(), 1U);
+  EXPECT_EQ(CheckYamlLayer("db:\nport:\n", stored).faults.size(), 1U);
+}
+
+TEST(CandidateTest, WarnsOfALayerThatReplacesTheWholeDocument) {
+  EXPECT_THAT(TextOf(CheckYamlLayer("port 2\n").warnings), HasSubstr("replaces the whole"));
+}
+
+TEST(CandidateTest, NamesTheLayerThatRemovesARequiredKey) {
+  const Findings findings =
+      CheckCandidate({.name = "app",
+                      .documents = {{"app", R"({"n": 1})"}, {"app@eu", R"({"n": null})"}},
+                      .schema = R"({"required": ["n"]})"});
+  EXPECT_THAT(TextOf(findings.faults), HasSubstr("(with the layer eu)"));
+}
+
+TEST(CandidateTest, LimitsTheNumberOfErrors) {
+  Candidate candidate{.name = "app",
+                      .documents = {{"app", "{}"}},
+                      .schema = R"({"properties": {"n": {"maximum": 1}}})"};
+  for (int i = 0; i < 2000; ++i) candidate.documents["app@" + std::to_string(i)] = R"({"n": 2})";
+  const std::vector<Fault> faults = CheckCandidate(candidate).faults;
+  ASSERT_EQ(faults.size(), kFindingsMax + 1);
+  EXPECT_EQ(faults.back().message, "further messages are left out");
+}
+
+TEST(CandidateTest, LimitsTheWorkForLayersOnlyIfTheyMustBeMerged) {
+  Candidate candidate{.name = "app", .documents = {{"app", "{}" + std::string(400'000, ' ')}}};
+  for (int i = 0; i < 1000; ++i) candidate.documents["app@" + std::to_string(i)] = "{}";
+  EXPECT_THAT(CheckCandidate(candidate).faults, IsEmpty());
+  candidate.schema = "{}";
+  EXPECT_THAT(TextOf(CheckCandidate(candidate).faults), HasSubstr("each of its 1000 layers"));
+}
+
+TEST(CandidateTest, FindsLayersThatAreInvalidOnlyTogether) {
+  const Candidate candidate{.name = "app",
+                            .documents = {{"app", R"({"a": 1, "b": 2})"},
+                                          {"app@x", R"({"a": null})"},
+                                          {"app@y", R"({"b": null})"}},
+                            .schema = R"({"minProperties": 1})"};
+  EXPECT_THAT(CheckCandidate(candidate).faults, IsEmpty());
+  const std::vector<Fault> faults = CheckCombinations(candidate, {{"x", "y", "absent"}, {"x"}});
+  ASSERT_EQ(faults.size(), 1U);
+  EXPECT_THAT(faults[0].message, HasSubstr("(with the layers x,y)"));
+}
+
+}  // namespace
+}  // namespace conclave::config

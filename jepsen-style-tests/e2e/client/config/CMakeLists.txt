@@ -1,0 +1,3 @@
+conclave_tools_folder()
+
+conclave_program(conclave-config-readers SOURCES readers_main.cc DEPS conclave_client_library)

@@ -1,0 +1,104 @@
+#!/usr/bin/python3
+"""Publishes, edits and reads each configuration format with conclavectl and a real server."""
+
+import argparse
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
+from e2e.client.config.tool import Tool  # noqa: E402
+
+GUIDE = pathlib.Path(__file__).resolve().parents[4] / "docs/reference/configuration-formats.md"
+
+
+def value(tool, name, *words):
+    return json.loads(tool.run("config", "get", name, *words, "-w", "json"))
+
+
+def guide_works_on_an_empty_store(tool):
+    script = "".join(re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.S))
+    script = f'conclavectl() {{ "$PROGRAM" "$@"; }}\n{script}'
+    done = subprocess.run(["bash", "-e", "-c", script], cwd=tool.folder, text=True, capture_output=True, check=False,
+                          env=tool.environment | {"PROGRAM": os.path.abspath(tool.program)}, timeout=HANG_LIMIT_S)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert re.findall(r"^\d+$", done.stdout, re.M) == ["5433", "2", "20"], done.stdout
+    assert value(tool, "app.toml", "/db", "--layers", "eu") == {"host": "10", "port": "auto", "replicas": ["beta", "gamma"]}
+
+
+def set_keeps_comments_and_types(tool):
+    files = {"a.yaml": "# why\nv: '1.9' # old\n", "a.jsonc": '// why\n{"v": "1.9",}\n', "a.properties": "# why\nv = 1.9\n",
+             ".env.production": "# why\nexport v=1.9\n"}
+    for name, text in files.items():
+        tool.run("config", "publish", tool.file(name, text))
+        tool.run("config", "set", name, "/v", "1.10")
+        assert tool.run("get", f"config/{name}", "--print-value-only") == text.replace("1.9", "1.10") + "\n"
+        assert value(tool, name, "/v") == "1.10"
+
+
+def set_rejects_with_a_remedy(tool):
+    tool.run("config", "publish", tool.file("b.yaml", "a: &a [1]\nb: *a\n"))
+    assert "--type string" in tool.run("config", "set", "b.yaml", "/b/0", "x", status=3)
+    assert "/- appends" in tool.run("config", "set", "b.yaml", "/b/3", "2", status=3)
+    assert "also affect /b/0" in tool.run("config", "set", "b.yaml", "/a/0", "2", status=4)
+
+
+def set_warns_about_a_respelled_number(tool):
+    tool.run("config", "publish", tool.file("image.yaml", "tag: 1.10\n"))
+    assert "1.20 is stored as the number 1.2;" in tool.run("config", "set", "image.yaml", "/tag", "1.20")
+    assert "Warning" not in tool.run("config", "set", "image.yaml", "/tag", "1.30", "--type", "string")
+
+
+def concurrent_sets_all_succeed(tool):
+    """Each conflict means that another command has succeeded, so ten commands need at most ten attempts."""
+    tool.run("config", "publish", tool.file("busy.json", {}))
+    commands = [tool.start("config", "set", "busy", f"/k{n}", str(n), f"--command-timeout={HANG_LIMIT_S}s") for n in range(10)]
+    outputs = [command.communicate(timeout=HANG_LIMIT_S)[0] for command in commands]
+    assert [command.returncode for command in commands] == [0] * 10, outputs
+    assert value(tool, "busy") == {f"k{n}": n for n in range(10)}
+
+
+def a_name_that_is_not_stored_gets_a_warning(tool):
+    assert "validates nothing" in tool.run("config", "schema", "values", tool.file("values.schema.json", {}))
+    assert "NAME=FILE" in tool.run("config", "validate", tool.file("values.yaml", "a: 1\n"))
+
+
+def set_keeps_the_meaning_of_unrecorded_yaml(tool):
+    tool.run("put", "config/old.yaml", "a: 1\nfooter: 'bye\n\n\n  '\n")
+    before = value(tool, "old.yaml", "/footer")
+    tool.run("config", "set", "old.yaml", "/a", "2")
+    assert value(tool, "old.yaml", "/footer") == before != "bye\n\n"
+
+
+def files_keep_their_meaning(tool):
+    tool.run("config", "publish", tool.file("latin.properties", b"a=gr\xfcn\r\n"), tool.file("Caddyfile", b"{\r\n}\r\n"))
+    assert value(tool, "latin.properties", "/a") == "grün"
+    assert tool.run("get", "config/Caddyfile", "--print-value-only", "--hex").strip() == r"\x7b\x0d\x0a\x7d\x0d\x0a"
+    assert "--format properties" in tool.run("config", "publish", tool.file("c.yaml", "db.host=a\ndb.port=1\n"), status=3)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", required=True, help="server program under test")
+    parser.add_argument("--ctl", required=True, help="conclavectl")
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=1) as cluster:
+        tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
+        guide_works_on_an_empty_store(tool)
+        set_keeps_comments_and_types(tool)
+        set_rejects_with_a_remedy(tool)
+        set_warns_about_a_respelled_number(tool)
+        concurrent_sets_all_succeed(tool)
+        a_name_that_is_not_stored_gets_a_warning(tool)
+        set_keeps_the_meaning_of_unrecorded_yaml(tool)
+        files_keep_their_meaning(tool)
+
+
+if __name__ == "__main__":
+    main()

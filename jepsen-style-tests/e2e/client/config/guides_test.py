@@ -1,0 +1,55 @@
+#!/usr/bin/python3
+"""Runs the shell commands of the configuration guides that no other test runs, each page on an empty store."""
+
+import argparse
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
+from e2e.client.config.tool import Tool  # noqa: E402
+
+DOCS = pathlib.Path(__file__).resolve().parents[4] / "docs/guides"
+# Each page, with a part of the output that shows that it has reached its goal.
+PAGES = {"configuration.md": "which restores version 1", "configuration-rollouts.md": "more for the sale",
+         "configuration-render.md": "server 10.0.0.2:80;"}
+
+
+def output_of(tool, page):
+    script = "".join(re.findall(r"```sh\n(.*?)```", (DOCS / page).read_text(), re.S))
+    path = os.path.dirname(os.path.abspath(tool.program)) + os.pathsep + os.environ["PATH"]
+    with tempfile.TemporaryFile("w+") as output:
+        shell = subprocess.Popen(["bash", "-e", "-c", script + "wait\n"], cwd=tool.folder, stdout=output, stderr=output,
+                                 env=tool.environment | {"PATH": path}, start_new_session=True)
+        try:
+            status = shell.wait(timeout=HANG_LIMIT_S)
+        finally:
+            if shell.returncode != 0:  # a command may still run in the background
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(shell.pid, signal.SIGKILL)
+        output.seek(0)
+        text = output.read()
+    assert status == 0, f"{page}: status {status}\n{text}"
+    return text
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--ctl", required=True)
+    arguments = parser.parse_args()
+    for page, expected in PAGES.items():
+        with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=1) as cluster:
+            text = output_of(Tool(arguments.ctl, cluster, pathlib.Path(folder)), page)
+            assert expected in text, f"{page}\n{text}"
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,94 @@
+#!/usr/bin/python3
+"""Evaluates flags with OpenFeature's own OFREP provider, which it installs from PyPI into --packages.
+
+    ofrep_provider_test.py --server build/dev/bin/conclave --ctl build/dev/bin/conclavectl --packages build/ofrep-provider
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+from cluster import Binary, Cluster  # noqa: E402
+from e2e.client.config.flags_test import FLAGS, post  # noqa: E402
+from e2e.client.config.tool import Tool  # noqa: E402
+
+PACKAGES = ("openfeature-provider-ofrep==0.3.0", "openfeature-sdk==0.11.0", "requests==2.34.2")
+
+
+def install(folder: pathlib.Path) -> None:
+    """Makes the packages importable. Installs them unless the folder has these versions."""
+    stamp, wanted = folder / "installed", "\n".join((sys.version, *PACKAGES))
+    if not stamp.exists() or stamp.read_text() != wanted:
+        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
+        subprocess.run([folder / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PACKAGES], check=True)
+        stamp.write_text(wanted)
+    sys.path.insert(0, str(next(folder.glob("lib/python*/site-packages"))))
+
+
+def evaluate(tool: Tool, cluster: Cluster) -> None:
+    from openfeature import api
+    from openfeature.contrib.provider.ofrep import OFREPProvider
+    from openfeature.evaluation_context import EvaluationContext
+
+    member = cluster.members[0]
+    headers: dict[str, str] = {}
+    provider = OFREPProvider(member.client_url, headers_factory=lambda: headers, timeout=60)
+    provider.session.trust_env = False  # no proxy for loopback
+    api.set_provider_and_wait(provider)
+    client = api.get_client()
+
+    tool.run("config", "publish", tool.file("flags.json", FLAGS))
+    beta = client.get_boolean_details("beta", False, EvaluationContext("ada", {"groups": ["beta"]}))
+    assert (beta.value, beta.variant, beta.reason, beta.flag_metadata) == (True, "on", "TARGETING_MATCH", {"team": "web"}), beta
+    assert client.get_string_value("choice", "", EvaluationContext("ada", {"user": {"choice": "b"}})) == "B"
+    assert client.get_object_value("shop/größe", {}) == {"px": 12}
+    retired = client.get_boolean_details("retired", True)
+    assert (retired.value, retired.reason, retired.error_code) == (True, "DISABLED", None), retired
+    assert client.get_boolean_details("absent", True).error_code == "FLAG_NOT_FOUND"
+    assert client.get_integer_details("beta", 1).error_code == "TYPE_MISMATCH"
+    assert client.get_boolean_details("beta", True, EvaluationContext("ada", {"a": "x" * 70_000})).error_code == "INVALID_CONTEXT"
+    users = [f"user{number}" for number in range(20)]
+    split = [client.get_boolean_value("split", False, EvaluationContext(user)) for user in users]
+    assert set(split) == {True, False}
+    assert split == [json.loads(tool.run("flag", "eval", "split", "--targeting-key", user, "-w", "json"))["value"] for user in users]
+
+    numbers = {"count": {"variants": {"few": 3, "many": 9}, "defaultVariant": "few"},
+               "ratio": {"variants": {"all": 1.0}, "defaultVariant": "all"}}
+    tool.run("config", "publish", tool.file("numbers.json", {"flags": numbers}),
+             tool.file("numbers@eu.json", {"flags": {"count": {"defaultVariant": "many"}}}))
+    headers["Conclave-Config"] = "numbers"
+    assert (client.get_integer_value("count", 0), client.get_float_value("ratio", 0.5)) == (3, 1.0)
+    headers["Conclave-Layers"] = "eu"
+    assert client.get_integer_value("count", 0) == 9
+    tool.run("put", "config/numbers@eu", "{")
+    assert client.get_integer_details("count", 0).error_code == "PARSE_ERROR"
+    del headers["Conclave-Layers"]
+
+    tool.run("user", "add", "root:secret")
+    tool.run("user", "grant-role", "root", "root")
+    tool.run("auth", "enable")
+    assert client.get_integer_details("count", 0).error_message == "unauthorized"
+    headers["Authorization"] = "Bearer " + post(member, "/v3/auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
+    assert client.get_integer_value("count", 0) == 3
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description="Evaluates flags with OpenFeature's own OFREP provider.")
+    parser.add_argument("--server", required=True, help="server program under test")
+    parser.add_argument("--ctl", required=True, help="conclavectl")
+    parser.add_argument("--packages", required=True, type=pathlib.Path, help="the folder for the provider")
+    arguments = parser.parse_args()
+    install(arguments.packages)
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server)) as cluster:
+        evaluate(Tool(arguments.ctl, cluster, pathlib.Path(folder)), cluster)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,78 @@
+#!/usr/bin/python3
+"""Programs of the newest etcd, built from their Go modules below build/, since Debian has old ones only.
+
+    newest_etcd.py etcd        builds it, however long that takes, and prints its path; or etcdctl
+
+If the installed Go is too old for them, it downloads a newer one from the Go module proxy.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+REPOSITORY = os.path.abspath(os.path.join(__file__, "../../../../.."))
+MODULES = {"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3"}
+VERSION = "v3.7.4"
+GO_NEEDED = (1, 26)  # by the go.mod of that version
+TOOLCHAIN = "go1.26.11"
+
+
+def path_of(name: str) -> str:
+    """Returns where the program of this name is once it has been built."""
+    return os.path.join(REPOSITORY, "build", f"{name}-{VERSION}", name)
+
+
+def recent_go() -> str:
+    """Returns a go command that can build etcd. Raises OSError or CalledProcessError.
+
+    Go 1.21 and later can download a toolchain by themselves, but Debian 12 has 1.19, so this does what they do."""
+    version, system, machine = subprocess.check_output(["go", "env", "GOVERSION", "GOOS", "GOARCH"], text=True).split()[-3:]
+    installed = re.match(r"go(\d+)\.(\d+)", version)
+    if installed and (int(installed[1]), int(installed[2])) >= GO_NEEDED:
+        return "go"
+    root = pathlib.Path(REPOSITORY, "build", TOOLCHAIN)
+    if not root.exists():
+        module = f"golang.org/toolchain@v0.0.1-{TOOLCHAIN}.{system}-{machine}"
+        download = subprocess.run(["go", "mod", "download", "-json", module], cwd="/", stdout=subprocess.PIPE, check=False)
+        found = json.loads(download.stdout)
+        if "Error" in found:
+            raise OSError(found["Error"])
+        unpacked = root.with_name(f"{TOOLCHAIN}.new")
+        shutil.unpack_archive(found["Zip"], unpacked, "zip")
+        # A module has no file modes and cannot contain other modules' go.mod files.
+        for program in (*(unpacked / module).glob("bin/*"), *(unpacked / module).glob("pkg/tool/*/*")):
+            program.chmod(0o755)
+        for renamed in list(unpacked.rglob("_go.mod")):
+            renamed.rename(renamed.with_name("go.mod"))
+        (unpacked / module).rename(root)
+        shutil.rmtree(unpacked)
+    return str(root / "bin" / "go")
+
+
+def build(name: str) -> str:
+    """Builds the program of this name unless it exists, and returns its path. Raises OSError or CalledProcessError."""
+    program = path_of(name)
+    if not os.path.exists(program):
+        directory = pathlib.Path(program).parent
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "go.mod").write_text(f"module {name}\n\ngo 1.24\n\nrequire {MODULES[name]} {VERSION}\n", encoding="utf-8")
+        environment = {variable: value for variable, value in os.environ.items() if variable != "GOROOT"}
+        subprocess.run([recent_go(), "build", "-mod=mod", "-o", f"{program}.new", MODULES[name]], cwd=directory,
+                       env=environment | {"GOTOOLCHAIN": "local"}, stdout=sys.stderr, check=True)
+        os.replace(f"{program}.new", program)
+    return program
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", choices=MODULES)
+    wanted = parser.parse_args().program
+    try:
+        print(build(wanted))
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"newest_etcd.py: cannot build {wanted}: {error}")

@@ -1,0 +1,52 @@
+"""Where scenarios are: files of users, and those that came with this program, which have names."""
+
+import ast
+import os
+
+import yaml
+
+from chaos.scenario import ScenarioError
+
+_CHAOS = os.path.dirname(os.path.abspath(__file__))
+_MODULES = os.path.dirname(_CHAOS)
+GALLERY = os.path.join(_CHAOS, "gallery")
+PYTHON = ".py"
+YAML = (".yaml", ".yml")
+# The tests of Conclave's own promises. They need gRPC for Python and the build folder, so that packages leave them out.
+_OWN = {
+    "catchup": "catchup/run.py", "compaction": "crash/compaction.py", "crash": "crash/run.py", "damage": "damage/run.py",
+    "disk": "disk/run.py", "membership": "membership/run.py",
+}
+
+
+def _named(folder: str, endings: tuple[str, ...]) -> dict[str, str]:
+    return {os.path.splitext(file)[0]: os.path.join(folder, file) for file in sorted(os.listdir(folder)) if file.endswith(endings)}
+
+
+def gallery() -> dict[str, str]:
+    """Returns the paths of the scenarios of the services with a classic mistake, by name."""
+    return _named(GALLERY, YAML)
+
+
+def scenarios() -> dict[str, str]:
+    """The paths of those that came with this program, by name."""
+    found = _named(os.path.join(_CHAOS, "scenarios"), (PYTHON, *YAML))
+    own = {name: os.path.join(os.path.dirname(_MODULES), "e2e", "faults", path) for name, path in _OWN.items()}
+    return dict(sorted({**found, **{name: path for name, path in own.items() if os.path.exists(path)}}.items()))
+
+
+def path_of(name: str) -> str:
+    """The file of a scenario that was given by name or path; raises ScenarioError."""
+    known = scenarios() | gallery()
+    if name not in known and not os.path.exists(name):
+        raise ScenarioError(f"no scenario {name!r} (expected a file, or one of {', '.join(known)})")
+    return known.get(name, name)
+
+
+def title_of(path: str) -> str:
+    """One line about a scenario."""
+    with open(path, encoding="utf-8") as file:
+        text = file.read()
+    if path.endswith(PYTHON):
+        return (ast.get_docstring(ast.parse(text)) or os.path.basename(path)).splitlines()[0].rstrip(".:")
+    return str((yaml.safe_load(text) or {}).get("title", os.path.basename(path)))

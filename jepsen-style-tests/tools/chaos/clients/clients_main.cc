@@ -1,0 +1,186 @@
+// conclave-chaos-clients: loads real servers with workloads whose histories can be judged, and
+// judges them. docs/internals/testing.md says how it is used.
+#include <fmt/format.h>
+#include <stdio.h>
+
+#include <CLI/CLI.hpp>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <future>
+#include <iostream>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "jepsen-style-tests/tools/chaos/clients/compare.h"
+#include "jepsen-style-tests/tools/chaos/clients/history_file.h"
+#include "jepsen-style-tests/tools/chaos/clients/judge.h"
+#include "jepsen-style-tests/tools/chaos/clients/lines.h"
+#include "jepsen-style-tests/tools/chaos/clients/load.h"
+#include "jepsen-style-tests/tools/chaos/clients/run.h"
+#include "raft/base/co.h"
+#include "raft/base/posix_executor.h"
+#include "raft/base/text.h"
+
+namespace conclave::chaos {
+namespace {
+
+constexpr int kNotJudged = 2;
+constexpr int kTrouble = 3;
+
+Co<void> TellComparison(Comparison* comparison, std::promise<int>* ended) {
+  JudgedWorkload judged;
+  judged.workload = "members";
+  Co<checker::Report> run = comparison->Run();
+  judged.report = co_await run;
+  fmt::print("{}", VerdictLine(judged, MonotonicNs()));
+  const std::vector<JudgedWorkload> all(1, judged);
+  ended->set_value(ExitStatusOf(all));
+}
+
+// Ends the process.
+[[noreturn]] void Load(RunOptions options) {
+  PosixExecutor lane("clients");
+  std::promise<int> ended;
+  std::unique_ptr<Run> run;
+  lane.Post([&] {
+    run = std::make_unique<Run>(
+        std::move(options), &lane,
+        Run::Events{.said =
+                        [](const std::string& line) {
+                          fmt::print("{}", line);
+                          fflush(stdout);
+                        },
+                    .ended =
+                        [&ended](int status, const std::string& trouble) {
+                          if (!trouble.empty()) {
+                            fmt::print(stderr, "conclave-chaos-clients: {}\n", trouble);
+                          }
+                          ended.set_value(status);
+                        }});
+    run->Start();
+  });
+  // It waits for input until the process ends.
+  std::thread([&lane, &run] {
+    bool finishes = false;
+    std::string line;
+    while (std::getline(std::cin, line) && line != "abort") {
+      if (line == "healed") lane.Post([&run] { run->Healed(); });
+      if (line != "finish") continue;
+      finishes = true;
+      lane.Post([&run] { run->Finish(); });
+    }
+    // Whoever has asked for the verdict may have no more to say.
+    if (!finishes || line == "abort") std::_Exit(kNotJudged);
+  }).detach();
+  const int status = ended.get_future().get();
+  fflush(stdout);
+  std::_Exit(status);
+}
+
+// Whether all members hold the same. Ends the process.
+[[noreturn]] void Compare(const std::vector<std::string>& endpoints) {
+  PosixExecutor lane("compare");
+  std::promise<int> ended;
+  std::unique_ptr<Comparison> comparison;
+  std::unique_ptr<Co<void>> life;
+  lane.Post([&] {
+    comparison = std::make_unique<Comparison>(endpoints, &lane);
+    life = std::make_unique<Co<void>>(TellComparison(comparison.get(), &ended));
+    life->Start();
+  });
+  const int status = ended.get_future().get();
+  fflush(stdout);
+  std::_Exit(status);
+}
+
+int HistoryError(std::string_view verb, const std::filesystem::path& path, std::string_view cause) {
+  fmt::print(stderr, "conclave-chaos-clients: cannot {} the history {}: {}\n", verb, path.string(),
+             cause);
+  return kTrouble;
+}
+
+// Prints the verdicts on a saved history, and returns the exit status.
+int JudgeSaved(const std::filesystem::path& directory) {
+  const std::filesystem::path path = directory / kHistoryFileName;
+  std::ifstream file(path);
+  if (!file) return HistoryError("read", path, std::generic_category().message(errno));
+  absl::StatusOr<RunHistory> history = LoadHistory(file);
+  if (!history.ok()) return HistoryError("read", path, MessageOf(history.status()));
+  const std::vector<JudgedWorkload> judged = Judge(std::move(history->instances));
+  for (const JudgedWorkload& one : judged) fmt::print("{}", VerdictLine(one, history->began_ns));
+  return ExitStatusOf(judged);
+}
+
+// Opens the file before the load starts, so that a bad path fails at once and an aborted run does
+// not leave the history of an earlier one. Returns only if that fails.
+int LoadAndSave(RunOptions options, const std::filesystem::path& directory) {
+  const std::filesystem::path path = directory / kHistoryFileName;
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  if (error) return HistoryError("save", path, error.message());
+  std::ofstream file(path);
+  if (!file) return HistoryError("save", path, std::generic_category().message(errno));
+  options.history = &file;
+  Load(std::move(options));
+}
+
+int Main(int argc, char** argv) {
+  RunOptions options;
+  std::vector<std::string> names;
+  for (const KnownWorkload& known : KnownWorkloads()) names.emplace_back(known.name);
+  std::vector<std::string> chosen = names;
+  bool list = false;
+  bool compare = false;
+  std::string directory;
+
+  CLI::App app{
+      "Loads an etcd v3 cluster and judges what it answers. \"finish\" on standard input ends the "
+      "load and begins the judgement; \"abort\", or its end before that, ends at once."};
+  app.add_option("--endpoints", options.endpoints, "the members, host:port,...")->delimiter(',');
+  app.add_option("--workloads", chosen, "all of them unless given")
+      ->delimiter(',')
+      ->check(CLI::IsMember(names));
+  app.add_option("--seed", options.seed, "what clients do is drawn from it");
+  app.add_option("--rate", options.rate, "calls a second, of all workloads together")
+      ->check(CLI::PositiveNumber);
+  CLI::Option* const compares = app.add_flag(
+      "--compare", compare, "make no load: tell whether all members hold the same, and end");
+  app.add_flag("--list", list, "print the workloads, one a line");
+  const CLI::Option* const saves =
+      app.add_option("--history", directory, "save the history in this directory")
+          ->excludes(compares);
+  CLI::Option* const judges = app.add_option(
+      "--judge", directory, "check the history in this directory, without a cluster");
+  for (CLI::Option* other : app.get_options()) {
+    if (other != judges && other != app.get_help_ptr()) judges->excludes(other);
+  }
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kTrouble;
+  }
+  if (list) {
+    for (const std::string& name : names) fmt::print("{}\n", name);
+    return 0;
+  }
+  if (judges->count() > 0) return JudgeSaved(directory);
+  if (options.endpoints.empty()) {
+    fmt::print(stderr, "conclave-chaos-clients: --endpoints is required\n");
+    return kTrouble;
+  }
+  if (compare) Compare(options.endpoints);
+  for (const std::string& name : chosen) options.workloads.push_back(FindWorkload(name));
+  if (saves->count() > 0) return LoadAndSave(std::move(options), directory);
+  Load(std::move(options));
+}
+
+}  // namespace
+}  // namespace conclave::chaos
+
+int main(int argc, char** argv) { return conclave::chaos::Main(argc, argv); }

@@ -1,0 +1,81 @@
+#include "jepsen-style-tests/tools/links/commands.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "fmt/format.h"
+#include "nlohmann/json.hpp"
+#include "raft/base/text.h"
+#include "raft/base/time.h"
+
+namespace conclave::links {
+
+namespace {
+
+using nlohmann::json;
+using Ports = std::pair<uint16_t, uint16_t>;
+
+constexpr int64_t kDelayMsMax = 60'000;
+
+absl::Status Add(const json& command, Relay* relay) {
+  const std::string member = command.at("member");
+  const Ports clients = command.at("clients").get<Ports>();
+  const Ports peers = command.at("peers").get<Ports>();
+  const auto added = relay->AddClientPort(member, clients.first, clients.second);
+  if (!added.ok()) return added.status();
+  return relay->AddPeerPort(member, peers.first, peers.second).status();
+}
+
+absl::Status Change(const json& command, Relay* relay) {
+  const std::string from = command.at("from");
+  const std::string to = command.at("to");
+  LinkFaults faults = relay->FaultsOf(from, to);
+  const int64_t delay_ms = command.value("delay_ms", ToMilliseconds(faults.delay));
+  faults.cut = command.value("cut", faults.cut);
+  faults.bytes_per_s = command.value("bytes_per_s", faults.bytes_per_s);
+  faults.lost_permille = command.value("lost_permille", faults.lost_permille);
+  faults.loses_answers = command.value("loses_answers", faults.loses_answers);
+  if (delay_ms < 0 || delay_ms > kDelayMsMax) {
+    return absl::InvalidArgumentError(fmt::format("a delay has 0 to {} ms", kDelayMsMax));
+  }
+  faults.delay = Milliseconds(delay_ms);
+  relay->SetFaults(from, to, faults);
+  return absl::OkStatus();
+}
+
+absl::Status Run(const json& command, Relay* relay) {
+  const std::string what = command.at("do");
+  if (what == "add") return Add(command, relay);
+  if (what == "link") return Change(command, relay);
+  if (what == "process") {
+    relay->SetProcess(command.at("member"), command.at("pid"));
+  } else if (what == "program") {
+    relay->SetProgram(command.at("name"), command.at("session"),
+                      {.cut = command.value("cut", false),
+                       .disconnected = command.value("disconnected", false),
+                       .loses_answers = command.value("loses_answers", false)});
+  } else if (what == "reset") {
+    relay->Reset(command.at("member"));
+  } else if (what == "heal") {
+    relay->Heal();
+  } else {
+    return absl::InvalidArgumentError(fmt::format("unknown command \"{}\"", what));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+std::string Obey(std::string_view line, Relay* relay) {
+  json answer = {{"ok", true}};
+  try {
+    const absl::Status status = Run(json::parse(line), relay);
+    if (!status.ok()) answer = {{"ok", false}, {"error", MessageOf(status)}};
+  } catch (const json::exception& wrong) {
+    answer = {{"ok", false}, {"error", wrong.what()}};
+  }
+  return answer.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+}  // namespace conclave::links

@@ -1,0 +1,27 @@
+// What conclave-links is told, one JSON object a line, and what it answers. Tests only; on the
+// relay's lane.
+//
+// {"do":"add","member":"m0","clients":[P,Q],"peers":[R,S]}
+//     takes connections at port P for Q, where the member listens, and at R for S
+// {"do":"process","member":"m0","pid":12}
+//     that is the member from now on
+// {"do":"link","from":"m0","to":"m1","cut":true}
+//     also "delay_ms", "bytes_per_s", "lost_permille" and, towards "clients", "loses_answers";
+//     what is left out stays as it is
+// {"do":"program","name":"worker-1","session":34,"cut":true}
+//     also "disconnected" and "loses_answers"; what is left out is false. See Relay::SetProgram
+// {"do":"reset","member":"m0"}
+// {"do":"heal"}
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "jepsen-style-tests/tools/links/relay.h"
+
+namespace conclave::links {
+
+// {"ok":true}, or {"ok":false,"error":"..."}. What was answered with true is in force.
+std::string Obey(std::string_view line, Relay* relay);
+
+}  // namespace conclave::links

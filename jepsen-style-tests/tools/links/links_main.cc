@@ -1,0 +1,36 @@
+// conclave-links stands in front of the members of a test cluster on this machine and cuts, delays,
+// slows or loses what passes between them and from their clients. The commands come by standard
+// input, each answered by a line (commands.h); it ends with its input. tools/cluster
+// starts it.
+#include <cstdio>
+#include <iostream>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "jepsen-style-tests/tools/links/commands.h"
+#include "jepsen-style-tests/tools/links/relay.h"
+#include "raft/base/posix_clock.h"
+#include "server/net/descriptors.h"
+#include "server/net/event_loop.h"
+
+int main() {
+  using namespace conclave;
+  server::RaiseDescriptorLimit();
+  PosixClock clock;
+  server::EventLoop loop(&clock);
+  links::Relay relay(&loop, static_cast<uint64_t>(clock.WallMilliseconds()));
+  std::thread input([&] {
+    for (std::string line; std::getline(std::cin, line);) {
+      loop.Post([&relay, line = std::move(line)] {
+        std::puts(links::Obey(line, &relay).c_str());
+        std::fflush(stdout);
+      });
+    }
+    // After the last command, however quickly the input ended.
+    loop.Post([&loop] { loop.Stop(); });
+  });
+  loop.Run();
+  input.join();
+  return 0;
+}

@@ -1,0 +1,77 @@
+// A connection that passes the relay: one socket to who dialled, one to who was wanted, and what
+// flows between them both ways. Tests only; on its loop's lane.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "absl/functional/any_invocable.h"
+#include "jepsen-style-tests/tools/links/flow.h"
+#include "jepsen-style-tests/tools/links/handshake.h"
+#include "jepsen-style-tests/tools/links/link.h"
+#include "raft/base/executor.h"
+#include "raft/base/random.h"
+#include "server/net/event_loop.h"
+#include "server/net/scoped_fd.h"
+
+namespace conclave::links {
+
+// The next close of the socket tells the other end that the connection broke.
+void ResetOnClose(int socket);
+
+class Passage {
+ public:
+  // `ended` runs once, when neither direction has anything left to do; it must not destroy the
+  // passage.
+  Passage(server::EventLoop* loop, server::ScopedFd dialling, server::ScopedFd wanted,
+          LinkPair links, Random* random, absl::AnyInvocable<void()> ended);
+  ~Passage();
+
+  // Applies the present faults of the links, and those of the program that dialled.
+  void OnFaultsChanged(const ProgramFaults& program);
+  // Makes the destructor reset both sockets.
+  void ResetBothOnClose();
+
+ private:
+  // A socket is watched only while its readiness is of use: epoll reports a hang-up for as long as
+  // it watches, wanted or not, which would keep the relay busy while a link is cut.
+  class End : private server::IoHandler {
+   public:
+    End(Passage* passage, server::ScopedFd fd, Flow* from, Flow* to);
+    ~End() override;
+    int fd() const { return fd_.get(); }
+    void UpdateWatch();
+
+   private:
+    void OnReady(server::IoEvents events) override;
+
+    Passage* const passage_;
+    const server::ScopedFd fd_;
+    Flow* const from_;  // takes what this end says
+    Flow* const to_;    // brings it what the other one says
+    bool readable_ = false;
+    bool writable_ = false;
+  };
+
+  std::string_view FilterRequests(std::string_view bytes);
+  std::string_view FilterAnswers(std::string_view bytes);
+  // After anything has happened: watches, waits for, and ends what is to be.
+  void Update();
+
+  server::EventLoop* const loop_;
+  const LinkPair links_;
+  absl::AnyInvocable<void()> ended_;
+  Flow there_;
+  Flow back_;
+  End dialling_;
+  End wanted_;
+  TimerId timer_ = 0;
+  Instant timer_at_ = kNever;
+  bool cut_ = false;
+  bool has_traffic_ = false;
+  bool loses_answers_ = false;
+  std::optional<Handshake> handshake_;  // only if answers are lost from the first byte on
+  Instant reset_at_ = kNever;           // set when the first bytes are discarded
+};
+
+}  // namespace conclave::links

@@ -1,0 +1,247 @@
+#include "jepsen-style-tests/tools/links/relay.h"
+
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <set>
+#include <utility>
+
+#include "jepsen-style-tests/tools/links/socket_owner.h"
+
+namespace conclave::links {
+
+namespace {
+
+constexpr Duration kConnectTimeout = Seconds(5);
+// A member that was started a moment ago may dial before the relay has heard of its process. It is
+// waited for with patience: a connection taken for somebody else's would outlive a cut.
+constexpr Duration kAskAgainAfter = Milliseconds(10);
+constexpr int kAskedMax = 1000;
+
+// Whether who dialled has given up since.
+bool HasHungUp(int socket) {
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  return ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+         info.tcpi_state != TCP_ESTABLISHED;
+}
+
+}  // namespace
+
+// From the moment it was accepted: first it is found out who dialled, then it waits for the links
+// to be whole, for no connection comes about while one way is cut, and then it goes on to the
+// member.
+class Relay::Connection {
+ public:
+  Connection(Relay* relay, PortKind kind, std::string member, server::ScopedFd dialling,
+             const server::SocketAddress& wanted, absl::AnyInvocable<void()> ended)
+      : relay_(relay),
+        kind_(kind),
+        member_(std::move(member)),
+        dialling_fd_(dialling.get()),
+        dialling_(std::move(dialling)),
+        wanted_(wanted),
+        ended_(std::move(ended)) {}
+  ~Connection() {
+    if (timer_ != 0) relay_->loop_->CancelTimer(timer_);
+  }
+
+  void FindDialler() {
+    const uint64_t inode = InodeOfOtherEnd(dialling_.get());
+    if (inode == 0) return End();  // it has closed the connection already
+    const std::optional<std::string> from = OwnerOf(inode, relay_->processes_);
+    if (!from.has_value() && ++asked_ < kAskedMax) {
+      timer_ = relay_->loop_->RunAt(relay_->loop_->Now() + kAskAgainAfter, [this] {
+        timer_ = 0;
+        FindDialler();
+      });
+      return;
+    }
+    // Somebody else's links have no faults.
+    Begin(from.value_or(""));
+  }
+
+  void Begin(const std::string& from) {
+    from_ = from;
+    links_ = relay_->LinksBetween(from, member_);
+    OnFaultsChanged();
+  }
+
+  bool has_begun() const { return links_.there != nullptr; }
+  bool Involves(const std::string& member) const { return member == member_ || member == from_; }
+  bool IsOfUnknownClient() const {
+    return kind_ == PortKind::kForClients && !program_.has_value() && ended_ != nullptr;
+  }
+  uint64_t InodeOfDialler() const { return InodeOfOtherEnd(dialling_fd_); }
+  void SetProgram(const std::string& name) { program_ = name; }
+
+  void Reset() {
+    if (timer_ != 0) relay_->loop_->CancelTimer(std::exchange(timer_, 0));
+    if (passage_.has_value()) passage_->ResetBothOnClose();
+    if (dialling_.valid()) ResetOnClose(dialling_.get());
+    passage_.reset();
+    connector_.reset();
+    dialling_.Reset();
+    End();
+  }
+
+  void OnFaultsChanged() {
+    if (!has_begun() || ended_ == nullptr) return;
+    const ProgramFaults program = FaultsOfProgram();
+    if (program.disconnected) return Reset();
+    if (passage_.has_value()) return passage_->OnFaultsChanged(program);
+    if (connector_ != nullptr) return;
+    if (links_.IsCut() || program.cut) {
+      was_cut_ = true;
+      return;
+    }
+    if (was_cut_ && HasHungUp(dialling_.get())) return End();
+    connector_ = std::make_unique<server::Connector>(
+        relay_->loop_, wanted_, kConnectTimeout,
+        [this](absl::StatusOr<server::ScopedFd> wanted) { OnConnected(std::move(wanted)); });
+  }
+
+ private:
+  ProgramFaults FaultsOfProgram() const {
+    if (!program_.has_value()) return {};
+    const auto found = relay_->programs_.find(*program_);
+    return found == relay_->programs_.end() ? ProgramFaults() : found->second.faults;
+  }
+
+  void OnConnected(absl::StatusOr<server::ScopedFd> wanted) {
+    if (!wanted.ok()) {
+      ResetOnClose(dialling_.get());
+      return End();
+    }
+    passage_.emplace(relay_->loop_, std::move(dialling_), *std::move(wanted), links_,
+                     &relay_->random_, [this] { End(); });
+    passage_->OnFaultsChanged(FaultsOfProgram());
+  }
+
+  void End() {
+    if (ended_ != nullptr) std::exchange(ended_, nullptr)();
+  }
+
+  Relay* const relay_;
+  const PortKind kind_;
+  const std::string member_;
+  const int dialling_fd_;  // also after the passage has taken it
+  server::ScopedFd dialling_;
+  const server::SocketAddress wanted_;
+  absl::AnyInvocable<void()> ended_;
+  int asked_ = 0;
+  TimerId timer_ = 0;
+  std::string from_;
+  std::optional<std::string> program_;
+  LinkPair links_;
+  bool was_cut_ = false;
+  std::unique_ptr<server::Connector> connector_;
+  std::optional<Passage> passage_;
+};
+
+Relay::Relay(server::EventLoop* loop, uint64_t seed) : loop_(loop), random_(seed) {}
+
+Relay::~Relay() = default;
+
+absl::StatusOr<uint16_t> Relay::AddClientPort(const std::string& member, uint16_t port,
+                                              uint16_t listens_at) {
+  return AddPort(PortKind::kForClients, member, port, listens_at);
+}
+
+absl::StatusOr<uint16_t> Relay::AddPeerPort(const std::string& member, uint16_t port,
+                                            uint16_t listens_at) {
+  return AddPort(PortKind::kForPeers, member, port, listens_at);
+}
+
+absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member, uint16_t port,
+                                        uint16_t listens_at) {
+  const server::SocketAddress address = *server::SocketAddress::FromIp("127.0.0.1", port);
+  auto listener = server::Listener::Listen(
+      loop_, address,
+      [this, kind, member, wanted = address.WithPort(listens_at)](server::ScopedFd dialling) {
+        Accept(kind, member, wanted, std::move(dialling));
+      });
+  if (!listener.ok()) return listener.status();
+  listeners_.push_back(*std::move(listener));
+  return listeners_.back()->address().port();
+}
+
+void Relay::Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
+                   server::ScopedFd dialling) {
+  const uint64_t id = ++last_connection_;
+  // Later, for it is told in the middle of the connection's work.
+  auto ended = [this, id] { loop_->Post([this, id] { connections_.erase(id); }); };
+  Connection& connection =
+      *(connections_[id] = std::make_unique<Connection>(this, kind, member, std::move(dialling),
+                                                        wanted, std::move(ended)));
+  if (kind == PortKind::kForPeers) return connection.FindDialler();
+  if (programs_.empty()) return connection.Begin(kClients);
+  // One search serves all connections that have come meanwhile, so its cost is bounded under load.
+  if (std::exchange(search_posted_, true)) return;
+  loop_->Post([this] {
+    search_posted_ = false;
+    FindPrograms(/*of_all=*/false);
+  });
+}
+
+void Relay::FindPrograms(bool of_all) {
+  std::map<pid_t, std::string> names;
+  std::set<pid_t> sessions;
+  for (const auto& [name, program] : programs_) {
+    names[program.session] = name;
+    sessions.insert(program.session);
+  }
+  const bool one_restarts = sessions.contains(0);
+  std::map<uint64_t, pid_t> sockets;
+  if (!sessions.empty()) sockets = SocketsOfSessions(sessions);
+  for (auto& [id, connection] : connections_) {
+    if (!connection->IsOfUnknownClient() || (connection->has_begun() && !of_all)) continue;
+    const auto found = sockets.empty() ? sockets.end() : sockets.find(connection->InodeOfDialler());
+    if (found != sockets.end()) connection->SetProgram(names[found->second]);
+    if (!connection->has_begun() && (found != sockets.end() || !one_restarts)) {
+      connection->Begin(kClients);
+    }
+  }
+}
+
+void Relay::SetProgram(const std::string& name, pid_t session, const ProgramFaults& faults) {
+  if (faults == ProgramFaults()) {
+    programs_.erase(name);
+  } else {
+    programs_[name] = {.session = session, .faults = faults};
+  }
+  FindPrograms(/*of_all=*/true);
+  TellConnections();
+}
+
+void Relay::Reset(const std::string& member) {
+  for (auto& [id, connection] : connections_) {
+    if (connection->Involves(member)) connection->Reset();
+  }
+}
+
+LinkPair Relay::LinksBetween(const std::string& from, const std::string& to) {
+  return {.there = &links_[{from, to}], .back = &links_[{to, from}]};
+}
+
+LinkFaults Relay::FaultsOf(const std::string& from, const std::string& to) {
+  return links_[{from, to}].faults();
+}
+
+void Relay::SetFaults(const std::string& from, const std::string& to, const LinkFaults& faults) {
+  links_[{from, to}].SetFaults(faults);
+  TellConnections();
+}
+
+void Relay::Heal() {
+  for (auto& [ends, link] : links_) link.SetFaults({});
+  programs_.clear();
+  FindPrograms(/*of_all=*/false);
+  TellConnections();
+}
+
+void Relay::TellConnections() {
+  for (auto& [id, connection] : connections_) connection->OnFaultsChanged();
+}
+
+}  // namespace conclave::links

@@ -1,0 +1,275 @@
+#include "jepsen-style-tests/tools/links/relay.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <memory>
+#include <string>
+
+#include "jepsen-style-tests/tools/links/commands.h"
+#include "jepsen-style-tests/tools/links/handshake.h"
+#include "raft/base/random.h"
+#include "server/net/test_loop.h"
+
+namespace conclave::links {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+constexpr char kEnd[] = "<end>";
+constexpr char kReset[] = "<reset>";
+
+// What a socket has got since it was asked last, and how it ended if it did.
+std::string Received(const server::ScopedFd& socket) {
+  std::string all;
+  while (true) {
+    char bytes[4096];
+    const ssize_t got = ::recv(socket.get(), bytes, sizeof(bytes), MSG_DONTWAIT);
+    if (got < 0) return errno == EAGAIN ? all : all + kReset;
+    if (got == 0) return all + kEnd;
+    all.append(bytes, static_cast<size_t>(got));
+  }
+}
+
+// This process is the member "m1" and dials "m0", for which a listener of the test stands.
+class RelayTest : public ::testing::Test {
+ protected:
+  RelayTest() {
+    const auto any_port = server::SocketAddress::FromIp("127.0.0.1", 0);
+    m0_ = *server::Listener::Listen(loop_.get(), *any_port,
+                                    [this](server::ScopedFd fd) { accepted_ = std::move(fd); });
+    peer_port_ = *relay_.AddPeerPort("m0", 0, m0_->address().port());
+    relay_.SetProcess("m1", ::getpid());
+  }
+
+  // A connection to m0, which may not come through.
+  server::ScopedFd Dial(uint16_t port) {
+    server::ScopedFd fd;
+    server::Connector connector(
+        loop_.get(), m0_->address().WithPort(port), Seconds(5),
+        [&](absl::StatusOr<server::ScopedFd> got) { fd = *std::move(got); });
+    EXPECT_TRUE(loop_.RunUntil([&] { return fd.valid(); }));
+    loop_.RunUntilQuiet();
+    return fd;
+  }
+  void Connect() {
+    dialled_ = Dial(peer_port_);
+    ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+  }
+
+  // Sends `bytes`, waits until the kernel has delivered them, and lets the relay handle them.
+  void Send(const server::ScopedFd& socket, const std::string& bytes) {
+    ASSERT_EQ(::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL),
+              static_cast<ssize_t>(bytes.size()));
+    ASSERT_TRUE(loop_.RunUntil([&] {
+      int unacknowledged = 0;
+      return ::ioctl(socket.get(), SIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
+    }));
+    loop_.RunUntilQuiet();
+  }
+  // Waits until `socket` has received `expected`. The relay's clock does not move meanwhile.
+  ::testing::AssertionResult Receives(const server::ScopedFd& socket, const std::string& expected) {
+    std::string all;
+    loop_.RunUntil([&] { return (all += Received(socket)).size() >= expected.size(); });
+    return ::testing::AssertionResult(all == expected) << "received: " << all;
+  }
+
+  server::TestLoop loop_;
+  std::unique_ptr<server::Listener> m0_;
+  server::ScopedFd accepted_;
+  server::ScopedFd dialled_;
+  uint16_t peer_port_ = 0;
+  Relay relay_{loop_.get(), 1};
+};
+
+TEST_F(RelayTest, PassesBothWaysAndBothEnds) {
+  Connect();
+  Send(dialled_, "ping");
+  EXPECT_TRUE(Receives(accepted_, "ping"));
+  Send(accepted_, "pong");
+  server::EndOutput(accepted_.get());
+  EXPECT_TRUE(Receives(dialled_, std::string("pong") + kEnd));
+  Send(dialled_, "more");
+  EXPECT_TRUE(Receives(accepted_, "more")) << "only one way has ended";
+  ResetOnClose(accepted_.get());
+  accepted_.Reset();
+  loop_.RunUntilQuiet();
+  Connect();
+  ResetOnClose(accepted_.get());
+  accepted_.Reset();
+  EXPECT_TRUE(Receives(dialled_, kReset));
+}
+
+TEST_F(RelayTest, BytesArriveWholeOverSlowAndLossyLinks) {
+  Random random(7);
+  std::string sent;
+  while (sent.size() < 3 << 20) sent += std::to_string(random.Next());
+  relay_.SetFaults("m1", "m0",
+                   {.delay = Milliseconds(30), .bytes_per_s = 4 << 20, .lost_permille = 100});
+  Connect();
+  std::string got;
+  size_t given = 0;
+  int turns = 0;
+  while (got.size() < sent.size() && ++turns < 100'000) {
+    const ssize_t size = ::send(dialled_.get(), sent.data() + given, sent.size() - given,
+                                MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (size > 0) given += static_cast<size_t>(size);
+    loop_.Skip(Milliseconds(5));
+    got += Received(accepted_);
+  }
+  EXPECT_TRUE(got == sent) << got.size() << " of " << sent.size() << " bytes";
+}
+
+TEST_F(RelayTest, DelayAndLossTakeTime) {
+  Connect();
+  relay_.SetFaults("m1", "m0", {.delay = Milliseconds(500)});
+  Send(dialled_, "late");
+  loop_.Skip(Milliseconds(400));
+  EXPECT_THAT(Received(accepted_), IsEmpty());
+  loop_.Skip(Milliseconds(101));
+  EXPECT_TRUE(Receives(accepted_, "late"));
+  relay_.SetFaults("m1", "m0", {.lost_permille = 1000});
+  Send(dialled_, "lost");
+  loop_.Skip(Milliseconds(199));
+  EXPECT_THAT(Received(accepted_), IsEmpty());
+  relay_.Heal();
+  EXPECT_TRUE(Receives(accepted_, "lost")) << "nothing waits for a link that is whole again";
+}
+
+TEST_F(RelayTest, ACutIsSilentAndLosesNothing) {
+  Connect();
+  relay_.SetFaults("m1", "m0", {.cut = true});
+  relay_.SetFaults("m0", "m1", {.cut = true});
+  Send(dialled_, "question");
+  Send(accepted_, "news");
+  ::shutdown(accepted_.get(), SHUT_RDWR);
+  loop_.RunUntilQuiet();
+  EXPECT_THAT(Received(dialled_), IsEmpty()) << "not even the end shows";
+
+  server::ScopedFd first = std::move(accepted_);
+  const server::ScopedFd patient = Dial(peer_port_);
+  Dial(peer_port_);  // gives up at once
+  Send(patient, "anybody?");
+  EXPECT_FALSE(accepted_.valid()) << "a new connection must not come through";
+  EXPECT_THAT(Received(patient), IsEmpty());
+
+  relay_.Heal();
+  EXPECT_TRUE(Receives(dialled_, std::string("news") + kEnd));
+  ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+  EXPECT_TRUE(Receives(accepted_, "anybody?"));
+}
+
+TEST_F(RelayTest, OneWayOnly) {
+  Connect();
+  relay_.SetFaults("m1", "m0", {.cut = true});
+  Send(dialled_, "question");
+  Send(accepted_, "news");
+  EXPECT_TRUE(Receives(dialled_, "news"));
+  EXPECT_THAT(Received(accepted_), IsEmpty());
+}
+
+TEST_F(RelayTest, LinksBelongToWhoDials) {
+  const uint16_t client_port = *relay_.AddClientPort("m0", 0, m0_->address().port());
+  relay_.SetFaults("m2", "m0", {.cut = true});
+  relay_.SetFaults(kClients, "m0", {.cut = true});
+  Connect();
+  accepted_.Reset();
+  Dial(client_port);
+  EXPECT_FALSE(accepted_.valid()) << "a client's";
+  relay_.SetProcess("m1", 0);
+  relay_.SetProcess("m2", ::getpid());
+  Dial(peer_port_);
+  EXPECT_FALSE(accepted_.valid()) << "another member's";
+}
+
+TEST_F(RelayTest, ResetEndsOnlyThePresentConnectionsOfTheMember) {
+  for (const char* member : {"m0", "m1"}) {
+    accepted_.Reset();
+    Connect();
+    relay_.Reset("m2");
+    Send(dialled_, "ping");
+    EXPECT_TRUE(Receives(accepted_, "ping"));
+    relay_.Reset(member);
+    EXPECT_TRUE(Receives(dialled_, kReset));
+    EXPECT_TRUE(Receives(accepted_, kReset));
+  }
+}
+
+TEST_F(RelayTest, LostAnswerIsFollowedByAReset) {
+  dialled_ = Dial(*relay_.AddClientPort("m0", 0, m0_->address().port()));
+  ASSERT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+  relay_.SetFaults("m0", kClients, {.loses_answers = true});
+  Send(dialled_, "PRI * HTTP/2.0");
+  EXPECT_TRUE(Receives(accepted_, "PRI * HTTP/2.0"));
+  const std::string settings("\0\0\0\4\0\0\0\0\0", 9);
+  Send(accepted_, settings + "acknowledgement");
+  EXPECT_TRUE(Receives(dialled_, settings));
+  Send(dialled_, "request");
+  EXPECT_TRUE(Receives(accepted_, "request"));
+  Send(accepted_, "answer");
+  loop_.Skip(Seconds(1));
+  EXPECT_TRUE(Receives(dialled_, kReset));
+}
+
+TEST_F(RelayTest, NewClientsWaitWhileAProgramWithFaultsRestarts) {
+  relay_.SetProgram("worker", 0, {.cut = true});
+  dialled_ = Dial(*relay_.AddClientPort("m0", 0, m0_->address().port()));
+  EXPECT_FALSE(accepted_.valid());
+  relay_.Heal();
+  EXPECT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+}
+
+std::string TlsRecord(char type, const std::string& content) {
+  return std::string{type, 3, 3, 0, static_cast<char>(content.size())} + content;
+}
+
+TEST(HandshakeTest, Http1HasNone) {
+  Handshake handshake;
+  handshake.OnClientBytes("POST /v3/kv/put HTTP/1.1\r\n");
+  EXPECT_EQ(handshake.OnMemberBytes("HTTP/1.1 200 OK\r\n"), 0u);
+}
+
+TEST(HandshakeTest, OverTlsOnlyGrpcClientsGetTheSettings) {
+  const std::string flight = TlsRecord(22, "hello") + TlsRecord(23, "finished");
+  const std::string greeting = TlsRecord(23, std::string(200, 't')) + TlsRecord(23, "settings");
+  for (const bool grpc : {true, false}) {
+    Handshake handshake;
+    handshake.OnClientBytes(TlsRecord(22, grpc ? "\002h2" : "\002h2\010http/1.1"));
+    EXPECT_EQ(handshake.OnMemberBytes(flight), flight.size());
+    handshake.OnClientBytes(TlsRecord(23, "finished"));
+    size_t passed = 0;
+    for (const char byte : greeting + TlsRecord(23, "answer")) {
+      passed += handshake.OnMemberBytes(std::string(1, byte));
+    }
+    EXPECT_EQ(passed, grpc ? greeting.size() : 0u);
+  }
+}
+
+TEST_F(RelayTest, ObeysLines) {
+  EXPECT_EQ(Obey(R"({"do":"link","from":"m1","to":"m0","cut":true,"delay_ms":3})", &relay_),
+            R"({"ok":true})");
+  EXPECT_EQ(Obey(R"({"do":"link","from":"m1","to":"m0","lost_permille":5})", &relay_),
+            R"({"ok":true})");
+  const LinkFaults all{.cut = true, .delay = Milliseconds(3), .lost_permille = 5};
+  EXPECT_EQ(relay_.FaultsOf("m1", "m0"), all);
+  EXPECT_EQ(Obey(R"({"do":"heal"})", &relay_), R"({"ok":true})");
+  EXPECT_EQ(relay_.FaultsOf("m1", "m0"), LinkFaults());
+  for (const char* wrong : {"", "[]", "{", R"({"do":"dance"})", R"({"do":"link","from":"m1"})",
+                            R"({"do":"link","from":"m1","to":"m0","delay_ms":-1})"}) {
+    EXPECT_THAT(Obey(wrong, &relay_), HasSubstr(R"("ok":false)")) << wrong;
+  }
+  const std::string taken = std::to_string(peer_port_);
+  EXPECT_THAT(
+      Obey(R"({"do":"add","member":"m3","clients":[)" + taken + R"(,1],"peers":[0,1]})", &relay_),
+      HasSubstr("address already in use"));
+}
+
+}  // namespace
+}  // namespace conclave::links

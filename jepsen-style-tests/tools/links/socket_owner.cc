@@ -1,0 +1,143 @@
+#include "jepsen-style-tests/tools/links/socket_owner.h"
+
+#include <fmt/format.h>
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <string_view>
+#include <system_error>
+
+#include "absl/strings/numbers.h"
+#include "server/net/scoped_fd.h"
+
+namespace conclave::links {
+
+namespace {
+
+struct Ends {
+  sockaddr_in local{};
+  sockaddr_in remote{};
+};
+
+// Asks for this one socket, which takes microseconds. 0 if there is none, or nobody to ask.
+uint64_t AskKernel(const Ends& ends) {
+  struct {
+    nlmsghdr header;
+    inet_diag_req_v2 socket;
+  } question{};
+  question.header.nlmsg_len = sizeof(question);
+  question.header.nlmsg_type = SOCK_DIAG_BY_FAMILY;
+  question.header.nlmsg_flags = NLM_F_REQUEST;
+  question.socket.sdiag_family = AF_INET;
+  question.socket.sdiag_protocol = IPPROTO_TCP;
+  question.socket.idiag_states = ~0u;
+  inet_diag_sockid& id = question.socket.id;
+  id.idiag_sport = ends.local.sin_port;
+  id.idiag_dport = ends.remote.sin_port;
+  id.idiag_src[0] = ends.local.sin_addr.s_addr;
+  id.idiag_dst[0] = ends.remote.sin_addr.s_addr;
+  id.idiag_cookie[0] = id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+
+  const server::ScopedFd kernel(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
+  if (!kernel.valid()) return 0;
+  if (::send(kernel.get(), &question, sizeof(question), 0) < 0) return 0;
+  alignas(nlmsghdr) char answer[1024];
+  const ssize_t size = ::recv(kernel.get(), answer, sizeof(answer), 0);
+  nlmsghdr header;
+  inet_diag_msg found;
+  if (size < static_cast<ssize_t>(NLMSG_HDRLEN + sizeof(found))) return 0;
+  std::memcpy(&header, answer, sizeof(header));
+  if (header.nlmsg_type != SOCK_DIAG_BY_FAMILY) return 0;
+  std::memcpy(&found, answer + NLMSG_HDRLEN, sizeof(found));
+  return found.idiag_inode;
+}
+
+// As /proc/net/tcp writes an address: the kernel's number in hexadecimal, then the port.
+std::string InHexadecimal(const sockaddr_in& address) {
+  return fmt::format("{:08X}:{:04X}", address.sin_addr.s_addr, ntohs(address.sin_port));
+}
+
+// For kernels that cannot be asked. The table of all sockets takes milliseconds.
+uint64_t FindInTable(const Ends& ends) {
+  const std::string wanted = InHexadecimal(ends.local) + " " + InHexadecimal(ends.remote);
+  std::ifstream table("/proc/net/tcp");
+  for (std::string line; std::getline(table, line);) {
+    if (line.find(wanted) == std::string::npos) continue;
+    std::istringstream fields(line);
+    std::string skipped;
+    for (int i = 0; i < 9; ++i) fields >> skipped;
+    uint64_t inode = 0;
+    fields >> inode;
+    return inode;
+  }
+  return 0;
+}
+
+// Returns the inodes of the sockets that a process has open.
+std::set<uint64_t> SocketsOf(pid_t pid) {
+  constexpr std::string_view kPrefix = "socket:[";
+  std::set<uint64_t> inodes;
+  std::error_code error;
+  std::filesystem::directory_iterator it(fmt::format("/proc/{}/fd", pid), error);
+  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
+    std::error_code closed_meanwhile;
+    const std::string link = std::filesystem::read_symlink(it->path(), closed_meanwhile).native();
+    uint64_t inode = 0;
+    if (link.starts_with(kPrefix) &&
+        absl::SimpleAtoi(link.substr(kPrefix.size(), link.size() - kPrefix.size() - 1), &inode)) {
+      inodes.insert(inode);
+    }
+  }
+  return inodes;
+}
+
+}  // namespace
+
+uint64_t InodeOfOtherEnd(int socket) {
+  Ends ends;
+  socklen_t local_size = sizeof(ends.local);
+  socklen_t remote_size = sizeof(ends.remote);
+  // What is remote here is local there.
+  if (::getsockname(socket, reinterpret_cast<sockaddr*>(&ends.remote), &remote_size) != 0 ||
+      ::getpeername(socket, reinterpret_cast<sockaddr*>(&ends.local), &local_size) != 0) {
+    return 0;
+  }
+  // One that cannot be asked answers like one that does not find the socket.
+  static std::atomic<bool> can_be_asked = false;
+  const uint64_t inode = AskKernel(ends);
+  if (inode != 0) can_be_asked = true;
+  return can_be_asked ? inode : FindInTable(ends);
+}
+
+std::optional<std::string> OwnerOf(uint64_t inode, const std::map<std::string, pid_t>& processes) {
+  if (inode == 0) return std::nullopt;
+  for (const auto& [name, pid] : processes) {
+    if (SocketsOf(pid).contains(inode)) return name;
+  }
+  return std::nullopt;
+}
+
+std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions) {
+  std::map<uint64_t, pid_t> sockets;
+  std::error_code error;
+  std::filesystem::directory_iterator it("/proc", error);
+  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
+    pid_t pid = 0;
+    if (!absl::SimpleAtoi(it->path().filename().native(), &pid)) continue;
+    const pid_t session = ::getsid(pid);
+    if (session <= 0 || !sessions.contains(session)) continue;
+    for (const uint64_t inode : SocketsOf(pid)) sockets[inode] = session;
+  }
+  return sockets;
+}
+
+}  // namespace conclave::links

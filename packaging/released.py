@@ -1,0 +1,112 @@
+#!/usr/bin/python3
+"""Checks that programs written against each released interface still build and run.
+
+    released.py --build build/release WAY ...
+
+The programs are in jepsen-style-tests/e2e/compat/released/COMMIT. Ways:
+  in-tree     runs them as our own build made them, and configures their projects without building them
+  subproject  builds them with add_subdirectory
+  installed   builds them with find_package and with pkg-config
+"""
+
+import argparse
+import glob
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable
+
+from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
+
+RELEASED = os.path.join(SOURCE, "jepsen-style-tests", "released")
+# For each release, a library that its project must build, and one that only the other release needs.
+LIBRARIES = {
+    "52b0e14": ("libconclave_client.a", "libconclave_client_protos.a"),
+    "437198c": ("libconclave_client_core.a", "libconclave_protos.a"),
+}
+INSTALLED_RELEASE = os.path.join(RELEASED, "437198c")
+FORMS = ("shared", "static")
+
+
+def must_run(build: str, program: str, library_path: str = "") -> None:
+    """Runs a program against a new server."""
+    with cluster_of(build) as cluster:
+        run(program, cluster.endpoints[0], timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": library_path})
+
+
+def copy_checks(folder: str) -> str:
+    """Returns an include directory that has the programs' own header, and no header of the library."""
+    root = f"{folder}/checks"
+    os.makedirs(f"{root}/jepsen-style-tests/e2e/compat/released", exist_ok=True)
+    shutil.copy(f"{RELEASED}/expect.h", f"{root}/jepsen-style-tests/e2e/compat/released")
+    return root
+
+
+def subproject_settings(folder: str) -> tuple[str, ...]:
+    """Returns the CMake settings with which a project builds the source as its subdirectory."""
+    return (f"-DCONCLAVE_SOURCE={SOURCE}", f"-DEXPECT_ROOT={copy_checks(folder)}")
+
+
+def install_library(build: str, folder: str) -> Installation:
+    """Installs both forms of the library, with the headers and the test kit."""
+    for component in ("library", "development"):
+        run("cmake", "--install", build, "--prefix", f"{folder}/usr", "--component", component)
+    return Installation(f"{folder}/usr")
+
+
+def way_in_tree(build: str, folder: str) -> None:
+    """Runs the programs of our build, and checks what each project would compile as a parent of the source."""
+    run(os.path.join(build, "bin", "released-437198c-kit"), timeout_s=RUN_MAX_S)
+    for release, (needed, unneeded) in LIBRARIES.items():
+        must_run(build, os.path.join(build, "bin", f"released-{release}"))
+        project = f"{folder}/{release}"
+        run("cmake", "-G", "Ninja", "-S", f"{RELEASED}/{release}", "-B", project, *subproject_settings(folder))
+        commands = run("ninja", "-C", project, "-t", "commands", "all")
+        assert needed in commands, f"a project of {release} does not build {needed}"
+        assert unneeded not in commands, f"a project of {release} builds {unneeded}, which it does not need"
+
+
+def way_subproject(build: str, folder: str) -> None:
+    """Builds each project with the source as its subdirectory."""
+    settings = subproject_settings(folder)
+    for release in LIBRARIES:
+        must_run(build, configure_and_build(f"{RELEASED}/{release}", f"{folder}/{release}", *settings, target="program"))
+
+
+def way_installed(build: str, folder: str) -> None:
+    """Builds the programs against the installed library: each form with CMake, then with pkg-config."""
+    installed = install_library(build, folder)
+    checks = copy_checks(folder)
+    settings = (f"-DCMAKE_PREFIX_PATH={installed.prefix}", f"-DEXPECT_ROOT={checks}")
+    programs = [
+        [configure_and_build(INSTALLED_RELEASE, f"{folder}/{form}", f"-DFORM={form}", *settings, target=target)
+         for target in ("program", "kit_program")]
+        for form in FORMS
+    ]
+    kit_source = f"{INSTALLED_RELEASE}/kit_program.cc"
+    sources = sorted(set(glob.glob(f"{INSTALLED_RELEASE}/*.cc")) - {kit_source})
+    programs.append([installed.build_with_pkg_config(f"{folder}/pkg-config", package, f"-I{checks}", *inputs)
+                     for package, inputs in (("conclave", sources), ("conclave-testing", [kit_source]))])
+    for program, kit_program in programs:
+        must_run(build, program, installed.libraries)
+        run(kit_program, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": installed.libraries})
+
+
+WAYS: dict[str, Callable[[str, str], None]] = {"in-tree": way_in_tree, "subproject": way_subproject, "installed": way_installed}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", required=True, help="the build folder")
+    parser.add_argument("ways", nargs="+", choices=WAYS, metavar="WAY")
+    arguments = parser.parse_args()
+    for way in arguments.ways:
+        with tempfile.TemporaryDirectory(prefix="conclave-released-") as folder:
+            WAYS[way](os.path.abspath(arguments.build), folder)
+        print(f"{way}: ok", flush=True)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

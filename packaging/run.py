@@ -1,0 +1,198 @@
+#!/usr/bin/python3
+"""Gets Conclave as users do, builds a program with it outside the tree, and runs that on the server that came along.
+
+    run.py --build build/release [WAY ...]
+
+Ways: `prefix` (cmake --install, then find_package and pkg-config), `subproject` (FetchContent) and `debian` (packages).
+The build folder must hold the target `installable`.
+"""
+
+import argparse
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Mapping
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+SOURCE = os.path.dirname(HERE)
+sys.path.insert(0, os.path.join(SOURCE, "jepsen-style-tests"))
+
+from cluster import Binary, Cluster  # noqa: E402
+
+EXAMPLE = os.path.join(HERE, "example")
+LEADER = os.path.join(EXAMPLE, "leader.cc")
+TESTS = os.path.join(SOURCE, "client", "examples", "testing_snippets.cc")  # of a service, which need no server
+RUN_MAX_S = 60.0
+# What a shared library may show: the names that the public headers declare in namespace conclave.
+PUBLIC = re.compile(r"((typeinfo|typeinfo name|vtable) for )?conclave::(operator|internal::|[A-Z])")
+
+
+def run(*command: str, cwd: str | None = None, timeout_s: float = 500, environment: Mapping[str, str] = {}) -> str:
+    """Standard output of a command that must succeed; if it fails, all it said."""
+    done = subprocess.run(command, cwd=cwd, env=os.environ | environment, text=True, check=False, timeout=timeout_s,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    assert done.returncode == 0, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def configure_and_build(source: str, folder: str, *settings: str, target: str = "leader") -> str:
+    """Builds a program of `source` in `folder`, and returns its path."""
+    if shutil.which("ccache"):
+        settings = ("-DCMAKE_CXX_COMPILER_LAUNCHER=ccache", *settings)
+    # So that what was compiled in another temporary folder is found again.
+    cache = {"CCACHE_BASEDIR": os.path.dirname(folder), "CCACHE_NOHASHDIR": "1"}
+    run("cmake", "-G", "Ninja", "-S", source, "-B", folder, *settings, environment=cache)
+    run("cmake", "--build", folder, "--target", target, environment=cache)
+    return os.path.join(folder, target)
+
+
+def cluster_of(build: str) -> Cluster:
+    """Returns a cluster of one member that runs the server of this build folder."""
+    return Cluster(Binary.of(os.path.join(build, "bin", "conclave")))
+
+
+def must_lead(program: str, endpoint: str, library_path: str = "") -> None:
+    """The example must become the leader and say so."""
+    said = run(program, endpoint, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": library_path})
+    assert said.startswith("hello, greeters/"), f"{program}: {said!r}"
+
+
+class Installation:
+    """The files of Conclave below a folder that stands for /usr."""
+
+    def __init__(self, prefix: str):
+        self.prefix = prefix
+        (config,) = self._find("conclave-config.cmake")
+        self.libraries = os.path.dirname(os.path.dirname(os.path.dirname(config)))
+
+    def _find(self, name: str) -> list[str]:
+        return [os.path.join(folder, name) for folder, _, files in os.walk(self.prefix) if name in files]
+
+    def program(self, name: str) -> str:
+        return os.path.join(self.prefix, "bin", name)
+
+    def build_with_pkg_config(self, folder: str, package: str, *inputs: str) -> str:
+        flags = run("pkg-config", "--cflags", "--libs", package,
+                    environment={"PKG_CONFIG_PATH": os.path.join(self.libraries, "pkgconfig")}).split()
+        os.makedirs(folder, exist_ok=True)
+        program = os.path.join(folder, package)
+        run("g++", "-std=c++20", *inputs, "-o", program, *flags)
+        return program
+
+    def must_serve(self, *programs: str) -> None:
+        """The installed server serves these programs, one after the other, and the installed tool."""
+        with Cluster(Binary("conclave", self.program("conclave"))) as cluster:
+            (endpoint,) = cluster.endpoints
+            for program in programs:
+                must_lead(program, endpoint, self.libraries)
+            got = run(self.program("conclavectl"), f"--endpoints={endpoint}", "get", "greeting", timeout_s=RUN_MAX_S)
+            assert got == "greeting\nhello\n", f"conclavectl: {got!r}"
+
+    def must_test(self) -> None:
+        """The installed tools for tests find each other, and their modules."""
+        said = run(self.program("conclave-chaos"), "run", "--time", "2s", "--faults", "none", "--workload", "register", timeout_s=RUN_MAX_S)
+        assert "PASS: 3 members of conclave" in said, f"conclave-chaos: {said!r}"
+        given = run(self.program("conclave-cluster"), "run", "--", "sh", "-c", "echo $CONCLAVE_ENDPOINTS", timeout_s=RUN_MAX_S)
+        assert given.startswith("127.0.0.1:"), f"conclave-cluster: {given!r}"
+
+
+def must_show_only_the_public_interface(library: str) -> None:
+    symbols = [line.split(maxsplit=2)[2] for line in run("nm", "-DC", "--defined-only", library).splitlines()]
+    symbols = [symbol for symbol in symbols if not re.fullmatch(r"CONCLAVE_\d+", symbol)]
+    others = [symbol for symbol in symbols if not PUBLIC.match(symbol)]
+    assert not others, "not for users of the library:\n" + "\n".join(others)
+    assert any(symbol.startswith("conclave::Client::Put(") for symbol in symbols), symbols
+
+
+def must_be_hardened(installed: Installation) -> None:
+    """Checks the stack protector, FORTIFY and BIND_NOW in the server, the command line and the shared library."""
+    for path in (installed.program("conclave"), installed.program("conclavectl"), os.path.join(installed.libraries, "libconclave.so")):
+        assert "BIND_NOW" in run("readelf", "-d", path), f"{path}: no BIND_NOW"
+        assert "GNU_RELRO" in run("readelf", "-l", path), f"{path}: no RELRO"
+        assert "__stack_chk_fail" in run("nm", "-D", path), f"{path}: no stack protector"
+    assert re.search(r" U __\w+_chk@", run("nm", "-D", installed.program("conclave"))), "conclave: no fortified call"
+
+
+def way_prefix(build: str, folder: str) -> None:
+    """`cmake --install`, and a program with each form of the library."""
+    run("cmake", "--install", build, "--prefix", f"{folder}/usr")
+    installed = Installation(f"{folder}/usr")
+    must_show_only_the_public_interface(os.path.join(installed.libraries, "libconclave.so"))
+    must_be_hardened(installed)
+    programs = {
+        form: configure_and_build(EXAMPLE, f"{folder}/{form}", f"-DFORM={form}", f"-DCMAKE_PREFIX_PATH={installed.prefix}",
+                                  # What many programs do: it must not hide what they use of ours.
+                                  "-DCMAKE_CXX_VISIBILITY_PRESET=hidden")
+        for form in ("shared", "static")
+    }
+    for form in programs:
+        run(configure_and_build(EXAMPLE, f"{folder}/{form}", target="leader_test"), timeout_s=RUN_MAX_S,
+            environment={"LD_LIBRARY_PATH": installed.libraries})
+    needed = {form: "libconclave.so.0" in run("readelf", "-d", program) for form, program in programs.items()}
+    assert needed == {"shared": True, "static": False}, needed
+    installed.must_serve(*programs.values(), installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
+
+
+def way_subproject(build: str, folder: str) -> None:
+    """FetchContent from a repository on this machine, which holds the checkout as it is, committed or not."""
+    repository = f"{folder}/repository"
+    for path in run("git", "ls-files", "-z", "-co", "--exclude-standard", cwd=SOURCE).split("\0"):
+        if path and os.path.isfile(os.path.join(SOURCE, path)):
+            os.makedirs(os.path.dirname(os.path.join(repository, path)), exist_ok=True)
+            shutil.copy(os.path.join(SOURCE, path), os.path.join(repository, path))
+    git = ("git", "-c", "user.name=test", "-c", "user.email=test@localhost", "-C", repository)
+    run(*git, "init", "--quiet", "--initial-branch=main")
+    run(*git, "add", "--all", "--force")
+    run(*git, "commit", "--quiet", "--message=As it is")
+    program = configure_and_build(os.path.join(HERE, "example_subproject"), f"{folder}/build",
+                                  f"-DCONCLAVE_REPOSITORY=file://{repository}", "-DCONCLAVE_TAG=main")
+    with cluster_of(build) as cluster:
+        must_lead(program, cluster.endpoints[0])
+
+
+def way_debian(build: str, folder: str) -> None:
+    """`cpack -G DEB`, unpacked beside each other; nothing is installed."""
+    run("cpack", "-G", "DEB", "--config", os.path.join(build, "CPackConfig.cmake"), "-B", folder, cwd=folder)
+    packages = {name.split("_")[0]: os.path.join(folder, name) for name in os.listdir(folder) if name.endswith(".deb")}
+    assert set(packages) == {"conclave-server", "conclave-tools", "conclave-testing", "libconclave0", "libconclave-dev"}, packages
+    for package in packages.values():
+        run("dpkg", "-x", package, f"{folder}/unpacked")
+    for path in ("etc/default/conclave", "usr/lib/systemd/system/conclave.service", "usr/share/doc/libconclave0/copyright"):
+        assert os.path.isfile(f"{folder}/unpacked/{path}"), f"{path} is in none of the packages"
+    for name in ("conclave-server", "libconclave0"):
+        depends = run("dpkg-deb", "-f", packages[name], "Depends")
+        assert "libc6" in depends and "libabsl" in depends, f"{name} depends on {depends}"
+    installed = Installation(f"{folder}/unpacked/usr")
+    installed.must_serve(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
+    run(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave-testing", TESTS), timeout_s=RUN_MAX_S,
+        environment={"LD_LIBRARY_PATH": installed.libraries})
+    installed.must_test()
+
+
+WAYS: dict[str, Callable[[str, str], None]] = {
+    "prefix": way_prefix,
+    "subproject": way_subproject,
+    "debian": way_debian,
+}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", required=True, help="the build folder")
+    parser.add_argument("ways", nargs="*", metavar="WAY", help=f"of {', '.join(WAYS)}; default: all")
+    arguments = parser.parse_args()
+    unknown = set(arguments.ways) - set(WAYS)
+    if unknown:
+        parser.error(f"unknown: {', '.join(sorted(unknown))} (expected some of {', '.join(WAYS)})")
+    for way in arguments.ways or WAYS:
+        with tempfile.TemporaryDirectory(prefix="conclave-packaging-") as folder:
+            WAYS[way](os.path.abspath(arguments.build), folder)
+        print(f"{way}: ok", flush=True)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
