@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view kBegin =
     "# Metrics\n\n"
     "What `/metrics` has, on the client URLs and on `--listen-metrics-urls`. "
-    "[operations.md](../operations/operations.md#metrics) tells what some of etcd's series\n"
+    "[monitoring.md](../operations/monitoring.md#metrics) tells what some of etcd's series\n"
     "stand for here, and how to load the dashboard and the alerts.\n\n"
     "This page is made from the program's own tables. After a change of those:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";

@@ -1,5 +1,5 @@
-# Alerts for Prometheus on what is Conclave's own; those that etcd publishes work beside them. docs/operations/operations.md tells how to
-# load them. Where a series is etcd's too, conclave_version says whose it is.
+# Prometheus alerts for Conclave. Use them together with etcd's alerts: see docs/operations/monitoring.md.
+# Rules on series that etcd also exports match conclave_version, so that they do not fire for etcd.
 groups:
   - name: conclave
     rules:
@@ -8,31 +8,31 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} serves nothing: its state is wrong or not there yet"
-          description: "It is given the right state within seconds, as a rule. Its log says what it waits for (docs/operations/integrity.md)."
+          summary: "{{ $labels.instance }} is quarantined: its state has diverged or is missing"
+          description: "It normally gets the leader's state within seconds. Check its log for the cause of the delay (docs/operations/integrity.md)."
 
       - alert: ConclaveStatesDiffer
         expr: increase(conclave_divergences_found_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}, leading, has found a member whose state is not that of the majority"
-          description: "The member repairs itself. Look at its memory and its disk: something has changed what was stored."
+          summary: "The leader {{ $labels.instance }} found a member whose state differs from the majority's"
+          description: "The member repairs itself. Check its memory and its disk, because stored data has changed."
 
       - alert: ConclaveSnapshotsFail
         expr: increase(conclave_snapshots_receive_failed_total[30m]) > 3
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot catch up: it gives up one snapshot after the other"
-          description: "Most often there is no room for a second state on its disk (docs/operations/operations.md)."
+          summary: "{{ $labels.instance }} cannot catch up: its snapshot transfers keep failing"
+          description: "Usually its disk has no space for a second copy of the store (docs/operations/disks.md)."
 
       - alert: ConclaveRangesRefused
         expr: rate(conclave_ranges_refused_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses large ranges for want of memory"
-          description: "Find the clients that list everything, or raise --range-memory-bytes (docs/reference/ranges.md)."
+          summary: "{{ $labels.instance }} rejects large ranges because their memory budget is exhausted"
+          description: "Find the clients that list all keys, or raise --range-memory-bytes (docs/operations/limits.md)."
 
       - alert: ConclaveQuotaNearlyReached
         expr: >-
@@ -41,8 +41,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps {{ $value | humanizePercentage }} of its quota"
-          description: "At 95 % the cluster accepts nothing that makes it grow. Delete keys and compact, or raise --quota-backend-bytes."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "At the quota the cluster rejects puts. Delete keys and compact, or raise --quota-backend-bytes."
 
       - alert: ConclaveAppliesSlowly
         expr: >-
@@ -52,15 +52,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} committed entries yet to apply"
-          description: "With 5000 it refuses proposals. The disk of its store is behind (docs/internals/storage.md)."
+          description: "At 5000 it rejects proposals. The disk of its store is too slow (docs/internals/storage.md)."
 
       - alert: ConclaveHeartbeatsLate
         expr: rate(etcd_server_heartbeat_send_failures_total[5m]) > 0.2 and on (job, instance) conclave_version
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} leads and is late with its heartbeats"
-          description: "Its processor is too busy, or it stands still for moments; followers may elect another leader."
+          summary: "The leader {{ $labels.instance }} sends heartbeats late"
+          description: "Its CPU is overloaded or the process stalls. Followers may elect another leader."
 
       - alert: ConclaveDescriptorsNearlyUsed
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) conclave_version
@@ -68,17 +68,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
-          description: "New clients wait when none is left. Raise LimitNOFILE, or find who leaves connections open."
+          description: "New clients wait when none is left. Raise LimitNOFILE, or find the client that leaks connections."
 
       - alert: ConclaveLogLinesDropped
         expr: increase(conclave_log_lines_dropped_total[15m]) > 0
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} has lost log lines, for an output of its log is too slow"
+          summary: "{{ $labels.instance }} dropped log lines because a log output is too slow"
 
       - alert: ConclaveVersionsDiffer
         expr: count by (job) (count by (job, version) (conclave_version)) > 1
         for: 1d
         labels: {severity: info}
         annotations:
-          summary: "Members of {{ $labels.job }} have run {{ $value }} versions for a day: an upgrade was left half done"
+          summary: "Members of {{ $labels.job }} have run {{ $value }} versions for a day: a rolling upgrade is unfinished"
