@@ -44,12 +44,12 @@ class Cache {
   std::optional<KeyValue> Get(std::string_view key) const;
   // Returns all pairs in key order, and the revision at which the cache last changed.
   Listing List() const;
-  // Returns the error that has stopped the updates for good, such as PermissionDenied, or Cancelled
-  // after Client::Close. Returns OK during an outage. In a child of fork the cache is empty, and
-  // this is FailedPrecondition.
+  // Returns the error that has permanently stopped the updates, such as PermissionDenied, or
+  // Cancelled after Client::Close. Returns OK during an outage. In a forked child the cache is
+  // empty, and this returns FailedPrecondition.
   absl::Status status() const;
-  // Ends when the cache includes the write with this revision, which must have changed a key of the
-  // range. Has no time limit. Fails with status() if the updates stop.
+  // Completes when the cache includes the write with this revision, which must have changed a key
+  // in the range. Has no time limit. Fails with status() if the updates stop.
   Future<void> WaitForRevision(std::int64_t revision) const;
 
  private:

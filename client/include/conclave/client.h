@@ -1,4 +1,4 @@
-// The client of a Conclave cluster, or of any other that speaks etcd v3: keys, transactions,
+// A client for Conclave, or for any cluster that serves the etcd v3 API: keys, transactions,
 // watches and sessions. Elections are in election.h, locks in locks.h, a local cache in cache.h.
 //
 //   conclave::Client client("db1:2379,db2:2379,db3:2379");
@@ -10,17 +10,17 @@
 // to be destroyed. Close a global Client before main returns.
 //
 // Threads: any thread may call any function of the library. A function that returns a Future does
-// not block. Its work continues on the client's I/O thread, and your code runs only where a comment
-// says.
+// not block. Its work continues on the client's I/O thread, and your code runs only on the thread
+// that a function's comment names.
 //
-// Errors: a Future can end with the errors listed in future.h. A request to the store can also end
-// with these, which have the store's codes and texts:
-//   Unavailable        no member could serve it within the time limit; the text has the cause
+// Errors: a Future can fail with the errors listed in future.h. A request to the store can also
+// fail with these, which carry the server's codes and messages:
+//   Unavailable        no member could serve it within the time limit; the message has the cause
 //   DeadlineExceeded   no response arrived within the time limit
 //   InvalidArgument    a bad key, range, endpoint or password, or a value that is too large
 //   PermissionDenied   the user lacks a permission
 //   ResourceExhausted  no space in the store, a rate limit, or a message far over the size limit
-// After a failed write, MayBeApplied tells whether it may have taken effect.
+// After a failed write, MayBeApplied reports whether it may have taken effect.
 #pragma once
 
 #include <chrono>
@@ -52,36 +52,38 @@ class Runtime;
 
 // PEM files for https endpoints. They are read again for each connection.
 struct TlsOptions {
-  // The trusted CAs. Empty: the system's.
+  // The trusted CA certificates. If empty, the system's are used.
   std::string ca_file = {};
-  // The client's certificate and private key. Empty: it presents none.
+  // The client's certificate and private key, for mutual TLS. If empty, none is presented.
   std::string cert_file = {}, key_file = {};
-  // The name that the server's certificate must have, if not the endpoint's.
+  // The name that the server's certificate must have. If empty, the endpoint's host is used.
   std::string server_name = {};
 };
 
 // One finished call, for metrics and traces.
 struct CallRecord {
   std::string method;    // "/etcdserverpb.KV/Put"
-  std::string endpoint;  // that answered, or was asked last
+  std::string endpoint;  // the endpoint that answered, or else the last one tried
   int attempts = 0;
   std::chrono::nanoseconds duration{0};
   absl::Status status;
 };
 
+// The endpoints, credentials, time limit and hooks of a Client.
 struct ClientOptions {
   // "host:port", "http://host:port", "https://host:port", "unix:/path": members of one cluster.
   std::vector<std::string> endpoints = {};
   TlsOptions tls = {};
-  // The client authenticates by itself, and again when its token expires.
+  // The client authenticates automatically, and again when its token expires.
   std::string user = {}, password = {};
-  std::string token = {};  // or a token that is sent as it is
-  // The limit of a call with all its attempts. Operations that wait for other processes, such as
+  std::string token = {};  // an auth token to send unchanged, instead of a user and password
+  // The time limit of a call, including retries. Operations that wait for other processes, such as
   // Campaign and Lock, have no limit unless you use Future::WithTimeout.
   std::chrono::milliseconds timeout{5000};
-  std::string proxy = {};  // HTTP CONNECT, "host:port"; empty: none, whatever the environment says
-  // Runs callbacks, and is then what comments call the callback thread. The client runs them one at
-  // a time and in order. Empty: the client starts a thread for them.
+  // An HTTP CONNECT proxy, as "host:port". Proxy variables in the environment are ignored.
+  std::string proxy = {};
+  // Runs callbacks, which the client submits one at a time and in order. "The callback thread" in
+  // these headers means this executor. If empty, the client starts a thread for callbacks.
   std::function<void(absl::AnyInvocable<void()>)> executor = {};
   // Called after each unary call, on the client's I/O thread. It must not block.
   std::function<void(const CallRecord&)> observer = {};
@@ -92,7 +94,7 @@ struct ClientOptions {
 // Client::Stream send their messages unchanged.
 class Namespace {
  public:
-  // Uses `prefix` as it is, so include a separator: "team-a/". Empty: no namespace.
+  // Uses `prefix` unchanged, so include a separator: "team-a/". An empty prefix has no effect.
   explicit Namespace(std::string prefix = {}) : prefix_(std::move(prefix)) {}
   // Returns the prefix.
   const std::string& prefix() const { return prefix_; }
@@ -101,8 +103,8 @@ class Namespace {
   std::string prefix_;
 };
 
-// Computes a key's new value from its current pair, if it exists. An error ends the Update with
-// that error.
+// Computes a key's new value from its current pair, if it exists. If it returns an error, the
+// Update fails with that error.
 using UpdateFunction =
     absl::AnyInvocable<absl::StatusOr<std::string>(const std::optional<KeyValue>& now)>;
 
@@ -144,9 +146,10 @@ class Pager {
   std::shared_ptr<core::Feed<std::optional<Listing>>> state_;
 };
 
+// A handle to a connection to one cluster. See the top of this file for lifetime and errors.
 class Client {
  public:
-  // The constructors do no I/O and cannot fail. Calls report what is wrong with the options.
+  // The constructors do no I/O and cannot fail. Invalid options are reported by later calls.
   explicit Client(std::string_view endpoints);  // separated by commas
   explicit Client(ClientOptions options);
   Client(const ClientOptions& options, const Namespace& keys);
@@ -206,7 +209,7 @@ class Client {
   void FollowMembers() const;
 
   // Cancels all operations of all copies and revokes their sessions. Blocks for a second at most,
-  // and until queued callbacks have run. Later operations end with Cancelled.
+  // and until queued callbacks have run. Later operations fail with Cancelled.
   void Close() const;
 
   // Returns the time limit of this copy.

@@ -1,16 +1,16 @@
-// Settings that change while a service runs. They are typed, always valid, and there even if no
-// server answers: a document that cannot be read, breaks its schema or fails `validate` is refused,
-// and the old value stays.
+// Typed settings that change while a service runs. A value is always valid, and stays available
+// when no server answers. If a new document cannot be parsed, violates its schema or fails
+// `validate`, the reader rejects it and keeps the previous value.
 //
 //   struct Limits { int per_second = 0; };
 //   NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Limits, per_second)
 //
 //   auto limits = conclave::Config<Limits>::Open(client, "checkout", {.cache_dir = "cache"});
 //   if (!limits.ok()) return Fail(limits.status());
-//   Serve(limits->Get()->per_second);  // the value of this moment: keep it for one request
+//   Serve(limits->Get()->per_second);  // the current value: keep it for one request
 //
-// configuration.md explains documents, layers, schemas and roll-outs; conclave/config_store.h
-// changes them.
+// docs/guides/configuration.md explains documents, layers, schemas and rollouts. To change a
+// configuration, see conclave/config_store.h.
 #pragma once
 
 #include <chrono>
@@ -39,46 +39,53 @@ namespace config {
 class Reader;
 }
 
+// The origin of the current value.
 enum class ConfigSource {
   kStore,
-  // The last good one in cache_dir: since the start no server has answered, or what it has is
-  // refused.
+  // The last good version in cache_dir. Since Open, no server has answered or the stored version
+  // was rejected.
   kFile,
-  kFallback,  // ConfigOptions::fallback: nor was there a file
+  kFallback,  // ConfigOptions::fallback, because there was no usable file either
 };
 
-// What the store holds and this process does not use.
+// A stored version that this process has rejected.
 struct ConfigRefusal {
-  std::int64_t version = 0;   // 0: it was put by hand
-  std::int64_t revision = 0;  // of its last change
+  std::int64_t version = 0;   // 0 if the key was written directly, without a publish
+  std::int64_t revision = 0;  // the revision of its last change
   std::string reason = {};    // "checkout:3: /limits/max: must be at most 10, but is 12"
 };
 
+// The version, origin and freshness of the current value.
 struct ConfigState {
-  std::int64_t version = 0;   // 0: the document was put by hand, or comes from no store
-  std::int64_t revision = 0;  // of its last change
+  std::int64_t version = 0;   // 0 if the key was written directly, or the value is the fallback
+  std::int64_t revision = 0;  // the revision of its last change
   ConfigSource source = ConfigSource::kStore;
-  // How long ago the store last had it. 0 while it has.
+  // The time since the value was last known to match the store. It is 0 while the value is up to
+  // date, and for the fallback.
   std::chrono::milliseconds age{0};
   std::optional<ConfigRefusal> refused = {};
-  // Why no server, or no file, could be asked; empty if all is well.
+  // Describes a failure to reach a server, to use the cache file, or to write this instance's
+  // report. Empty if there is none.
   std::string trouble = {};
 };
 
 template <typename T>
 struct ConfigOptions {
-  // Overlays that this process takes, later ones over earlier ones: "eu", "host7".
+  // The layers to merge into the document, such as {"eu", "host7"}. Later layers win.
   std::vector<std::string> layers = {};
-  // Who this process is, for `conclavectl config status` and roll-outs; empty: the host's name.
+  // This process's name in `conclavectl config status` and rollouts. Defaults to the host name.
   std::string instance = {};
-  std::map<std::string, std::string> labels = {};  // roll-outs can be for some labels only
-  // Where the last good texts are kept for a start without servers; empty: nowhere.
+  std::map<std::string, std::string> labels = {};  // a rollout can select instances by label
+  // The directory that keeps the last good version, so that Open succeeds when no server answers.
+  // If empty, nothing is kept.
   std::string cache_dir = {};
+  // The value to use if neither the store nor cache_dir has a usable version.
   std::optional<T> fallback = {};
-  // Converts the JSON of document and layers. Empty: nlohmann/json converts it to T, and a value
-  // that does not fit its member is rejected. That check needs to_json or operator== for T, and may
-  // call from_json several times for one version.
+  // Converts the merged document and layers to T. If empty, nlohmann/json converts them, and a
+  // value that does not fit its member is rejected. That check needs to_json or operator== for T,
+  // and may call from_json several times for one version.
   std::function<absl::StatusOr<T>(const nlohmann::json&)> parse = {};
+  // Checks each converted value. An error rejects the version.
   std::function<absl::Status(const T&)> validate = {};
   // How long Open waits for a server.
   std::chrono::milliseconds start_timeout{3000};
@@ -86,8 +93,8 @@ struct ConfigOptions {
 
 namespace internal {
 
-// The part of Config that knows no T. JSON crosses as text, for a program may have another release
-// of nlohmann/json than the library.
+// The type-erased form of ConfigOptions. JSON is passed as text, because a program may use a
+// different release of nlohmann/json than the library.
 struct ConfigRequest {
   std::string name = {};
   std::vector<std::string> layers = {};
@@ -95,7 +102,7 @@ struct ConfigRequest {
   std::map<std::string, std::string> labels = {};
   std::string cache_dir = {};
   std::shared_ptr<const void> fallback = {};
-  // The value of a JSON text, or why it is none.
+  // Converts and validates a JSON text.
   std::function<absl::StatusOr<std::shared_ptr<const void>>(const std::string& json)> accept = {};
   std::chrono::milliseconds start_timeout{3000};
 };
@@ -105,7 +112,7 @@ struct Conversion {
   using Value = std::shared_ptr<const void>;
 
   std::function<absl::StatusOr<Value>(const std::string& json)> convert = {};
-  std::function<std::string(const void* value)> to_json = {};  // empty text: it failed
+  std::function<std::string(const void* value)> to_json = {};  // returns an empty string on failure
   std::function<bool(const void* a, const void* b)> equal = {};
 };
 
@@ -127,7 +134,7 @@ Conversion ConversionTo() {
     try {
       const nlohmann::json json = nlohmann::json::parse(text);
       return std::make_shared<const T>(json.get<T>());
-    } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
+    } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json throws
       return absl::InvalidArgumentError(error.what());
     }
   };
@@ -135,7 +142,7 @@ Conversion ConversionTo() {
     conversion.to_json = [](const void* value) -> std::string {
       try {
         return nlohmann::json(*static_cast<const T*>(value)).dump();
-      } catch (const std::exception&) {  // tidy: allow(exceptions) nlohmann/json reports so
+      } catch (const std::exception&) {  // tidy: allow(exceptions) nlohmann/json throws
         return "";
       }
     };
@@ -173,8 +180,9 @@ class ConfigHandle {
 
 }  // namespace internal
 
-// Movable. Its functions may be called on any thread. The last step of an orderly end is to destroy
-// it: who dies within ten seconds of a change counts as killed by it.
+// A configuration that follows the store. Movable. Any thread may call its functions.
+// Destroy it before the process exits. Otherwise an exit within ten seconds of a change counts as a
+// crash that the new version caused.
 template <typename T>
 class Config {
  public:
@@ -228,7 +236,7 @@ class Config {
         absl::Status valid = validate(*static_cast<const T*>(value->get()));
         if (!valid.ok()) return valid;
         return value;
-      } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
+      } catch (const std::exception& error) {  // tidy: allow(exceptions) nlohmann/json throws
         return absl::InvalidArgumentError(error.what());
       }
     };

@@ -1,5 +1,5 @@
-// Changes configurations, as operators and their tools do: every change is checked first, has an
-// author and a reason, and can be taken back. Services read them with conclave/config.h.
+// Publishes configurations. Every change is validated first, records an author and a reason, and
+// can be rolled back. Services read configurations with conclave/config.h.
 //
 //   conclave::ConfigStore store(client);
 //   store.Publish({{"checkout", R"({"per_second": 20})"}}, {.author = "ada", .reason = "sale"})
@@ -25,34 +25,36 @@ namespace conclave {
 using ConfigTexts = std::map<std::string, std::string>;
 using ConfigLabels = std::map<std::string, std::string>;
 
+// One version in the history of a configuration.
 struct ConfigVersion {
   std::int64_t number = 0;
-  ConfigTexts documents = {};  // all, changed or not
+  ConfigTexts documents = {};  // the document and all layers, changed or not
   std::string author = {};
   std::string time = {};  // "2026-12-22T07:50:33Z"
   std::string reason = {};
-  std::int64_t restores = 0;   // it has the texts of this version; 0: they are new
-  std::string abandoned = {};  // why its roll-out was given up; empty: it was not
-  bool by_hand = false;        // found in the store, put by no publish
+  std::int64_t restores = 0;   // the version that a rollback restored, or 0
+  std::string abandoned = {};  // the reason if its rollout was abandoned, or empty
+  bool by_hand = false;        // the keys were written directly, without a publish
 
   friend bool operator==(const ConfigVersion&, const ConfigVersion&) = default;
 };
 
-// A version with all that the log records of it. A deletion has no documents.
+// A version with every field that the history records. A deletion has no documents.
 struct ConfigLogEntry : ConfigVersion {
-  std::string format = {};  // empty: none was recorded
+  std::string format = {};  // empty if none was recorded
   std::string user = {};    // the authenticated user; empty without authentication
   std::string id = {};      // random, so that a publisher recognizes its own entry after a retry
 
   friend bool operator==(const ConfigLogEntry&, const ConfigLogEntry&) = default;
 };
 
-// A version that only some instances take yet.
+// A rollout in progress: a version that only some instances use so far.
 struct ConfigStage {
   ConfigVersion version = {};
   std::int64_t base = 0;  // mod_revision of the document that it replaces
-  int percent = 0;        // of the present step; 0 before the first
-  int below = 0;          // instances take part whose place, of 10,000, is less
+  int percent = 0;        // the current stage's percentage, or 0 before the first stage
+  int below = 0;          // an instance takes part if its hash bucket, 0 to 9,999, is below this
+  // The remaining fields record the ConfigSteps of the rollout.
   std::vector<int> steps = {};
   int bake_s = 0;
   int fail_percent = 0;
@@ -61,10 +63,10 @@ struct ConfigStage {
   friend bool operator==(const ConfigStage&, const ConfigStage&) = default;
 };
 
-// What a process that reads the configuration says of itself.
+// The status that one reader of the configuration reports.
 struct ConfigInstance {
   std::string name = {};
-  std::int64_t version = 0;  // 0: a document that was put by hand
+  std::int64_t version = 0;  // 0 if the key was written directly, without a publish
   std::string state = {};    // "trying", "applied", "rejected", "failing" or "left"
   std::string reason = {};
   ConfigLabels labels = {};
@@ -72,34 +74,39 @@ struct ConfigInstance {
   friend bool operator==(const ConfigInstance&, const ConfigInstance&) = default;
 };
 
+// The stored state of a configuration.
 struct ConfigContents {
-  std::int64_t version = 0;   // 0: changed by hand, or never published
-  std::int64_t revision = 0;  // of the last change
+  std::int64_t version = 0;   // 0 if the keys were written directly, without a publish
+  std::int64_t revision = 0;  // the revision of the last change
   ConfigTexts documents = {};
   std::optional<std::string> schema = {};
   std::optional<ConfigStage> stage = {};
 };
 
+// The stored state with the format.
 struct ConfigDetails : ConfigContents {
   // "json", "jsonc", "yaml", "toml", "properties", "env" or "text". Empty: none was recorded, and
   // the document is YAML if its name ends in .yaml or .yml, and JSON otherwise.
   std::string format = {};
 };
 
-// How a version reaches its readers step by step.
+// The stages of a rollout.
 struct ConfigSteps {
-  std::vector<int> percent = {10, 50};  // of all instances; after the last step come all
-  std::chrono::seconds bake{300};       // without trouble, before the next step
-  int fail_percent = 5;                 // more than that of those who have it: it is given up
-  ConfigLabels only = {};               // until the last step, only instances with these labels
+  std::vector<int> percent = {10, 50};  // share of the instances in each stage, before 100 %
+  std::chrono::seconds bake{300};       // how long each stage must run before the next
+  int fail_percent = 5;                 // abandon if more of the version's readers fail
+  ConfigLabels only = {};               // limits the stages to instances with these labels
 };
 
+// The author, reason and conditions of a change.
 struct ConfigChange {
   std::string author = {};
   std::string reason = {};
-  // The revision that the author has seen (ConfigContents::revision); 0: whatever there is now.
+  // The revision that the author has seen (ConfigContents::revision). The change fails with Aborted
+  // if the configuration has changed since. 0 disables the check.
   std::int64_t based_on = 0;
-  // Only for one document that is there, and only while somebody conducts (Conduct).
+  // Publishes in stages. The change must affect one existing configuration. The rollout advances
+  // only while a rollout controller runs (see ConfigStore::Conduct).
   std::optional<ConfigSteps> steps = {};
 };
 
@@ -108,8 +115,8 @@ struct ConfigUpdate {
   // New texts of documents and layers; nullopt deletes one. To delete a configuration, name its
   // document and all of its layers. Its history and schema stay.
   std::map<std::string, std::optional<std::string>> texts = {};
-  // The following maps are by the name of the configuration.
-  // Without an entry, the recorded format stays. A new document gets that of its extension.
+  // The following maps are keyed by the name of the configuration.
+  // Without an entry, the recorded format stays. A new document's extension sets its format.
   std::map<std::string, std::string> formats = {};
   std::map<std::string, std::optional<std::string>> schemas = {};  // nullopt deletes one
   // As ConfigChange::based_on, except that 0 means that the configuration must not exist.
@@ -122,10 +129,10 @@ struct ConfigUpdate {
   bool force = false;      // the stages of change.steps advance without evidence from readers
 };
 
-// What an update or a rollback did to one configuration.
+// The effect of an update or a rollback on one configuration.
 struct ConfigResult {
   std::string name = {};
-  std::int64_t version = 0;  // the new one, or else the one in force (0: it was put by hand)
+  std::int64_t version = 0;  // the new version, or else the one in force (0 if written directly)
   bool changed = false;      // there is a new version
   bool schema_changed = false;
   ConfigTexts before = {};
@@ -136,18 +143,18 @@ struct ConfigResult {
   std::vector<std::string> warnings = {};
 };
 
-// How ConfigStore::RunRollout works. The functions are called on the callback thread.
+// Options for ConfigStore::RunRollout. The functions are called on the callback thread.
 struct ConfigRolloutOptions {
-  std::int64_t version = 0;  // whose rollout, even if that has ended; 0: the one in progress
+  std::int64_t version = 0;  // selects this version's rollout, even if ended; 0: the current one
   bool force = false;        // from now on the stages advance without evidence from readers
-  // How long a stage may lack evidence before the call fails; nullopt: without a limit.
+  // How long a stage may lack evidence before the call fails; nullopt means no limit.
   std::optional<std::chrono::milliseconds> wait = std::chrono::seconds(60);
   std::function<void(const ConfigStage&, const std::vector<ConfigInstance>&)> progress = {};
-  // Gets the evidence that a stage is waiting for, and an empty string once it has arrived.
+  // Called with a description of the missing evidence, and with an empty string once it arrives.
   std::function<void(const std::string&)> waiting = {};
 };
 
-// Threads and common errors are described in client.h.
+// Reads and changes stored configurations. Threads and common errors are described in client.h.
 class ConfigStore {
  public:
   // Does no I/O and cannot fail.
@@ -155,15 +162,15 @@ class ConfigStore {
 
   // Returns the documents, the schema and the rollout stage. NotFound: there is no such document.
   Future<ConfigContents> Read(std::string_view name) const;
-  // Returns the same and the format.
+  // Works as Read does, and also returns the format.
   Future<ConfigDetails> ReadDetails(std::string_view name) const;
   // Validates the update and commits all of it or nothing. Returns one result for each
   // configuration, sorted by name. Unchanged texts create no version. InvalidArgument: validation
   // errors, one per line. NotFound: a layer has no document. Aborted: a conflicting change or a
   // rollout in progress.
   Future<std::vector<ConfigResult>> Apply(ConfigUpdate update) const;
-  // Changes all that is named, or nothing; layers that are not named stay, and those with the text
-  // of no value at all, std::nullopt, go. Returns the new version of each document.
+  // Publishes the named documents and layers atomically, and returns the new version of each
+  // document. A text of std::nullopt deletes a layer. Layers that are not named stay unchanged.
   // InvalidArgument: a validation error, with line and pointer. Aborted: a conflicting change.
   Future<std::map<std::string, std::int64_t>> Publish(
       std::map<std::string, std::optional<std::string>> texts, ConfigChange change) const;
@@ -173,12 +180,12 @@ class ConfigStore {
   // NotFound: there is no such version. Otherwise it fails as Publish does.
   Future<std::int64_t> Rollback(std::string_view name, std::int64_t version,
                                 ConfigChange change) const;
-  // Works as Rollback does, and returns what was restored or abandoned.
+  // Works as Rollback does, and also returns the restored or abandoned version.
   Future<ConfigResult> Restore(std::string_view name, std::int64_t version,
                                ConfigChange change) const;
   // Returns at most `limit` versions, the newest first.
   Future<std::vector<ConfigVersion>> History(std::string_view name, std::int64_t limit = 100) const;
-  // Returns the same with the format and the user of each.
+  // Works as History does, and also returns the format and the user of each version.
   Future<std::vector<ConfigLogEntry>> Log(std::string_view name, std::int64_t limit = 100) const;
   // Returns the last report of each process that reads the configuration.
   Future<std::vector<ConfigInstance>> Instances(std::string_view name) const;
@@ -186,13 +193,13 @@ class ConfigStore {
   // schema is invalid, or the current version does not match it.
   Future<void> SetSchema(std::string_view name, std::optional<std::string> schema) const;
 
-  // Moves a roll-out from step to step until it has ended: the text says why it was given up, and
-  // is empty if the version is in force now. Any number of processes may conduct one name: one of
-  // them does. `progress` is called on the callback thread. A stage advances only after readers of
-  // each changed document and layer have run the version for the bake time. FailedPrecondition:
-  // there is no rollout, or it has stopped because that evidence is missing. The message says what
-  // is missing, and another call resumes the rollout.
+  // Receives the current stage and the readers' reports, on the callback thread.
   using Progress = std::function<void(const ConfigStage&, const std::vector<ConfigInstance>&)>;
+  // Runs the rollout controller until the rollout ends. Returns an empty string if the version is
+  // in force, or else the reason why it was abandoned. If several processes call this for one name,
+  // they elect one to act. A stage advances only after readers of each changed document and layer
+  // have run the version for the bake time. FailedPrecondition: there is no rollout, or it has
+  // stopped for lack of that evidence, which the message names. Call again to resume the rollout.
   Future<std::string> Conduct(std::string_view name, Progress progress = {}) const;
   // Works as Conduct does, with more options.
   Future<std::string> RunRollout(std::string_view name, ConfigRolloutOptions options) const;

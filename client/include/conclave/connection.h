@@ -28,12 +28,14 @@ enum class ConnectionState {
   kUnreachable,  // no member has answered for 5 s, or an option is wrong; the client still retries
 };
 
+// A connection state with its details.
 struct ConnectionStatus {
   ConnectionState state = ConnectionState::kInDoubt;
-  std::string endpoint = {};  // of the member, while connected
+  std::string endpoint = {};  // the member's endpoint, while connected
   absl::Status reason = {};   // why the client is not connected
 };
 
+// Reports changes of the connection state.
 // Sends one small request a second while it waits for a change.
 class ConnectionObserver {
  public:

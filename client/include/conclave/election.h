@@ -25,6 +25,7 @@ template <typename T>
 class Feed;
 }
 
+// A process that campaigns: its HoldOptions::value and its fencing token.
 struct Candidate {
   std::string value;
   Fence fence;
@@ -32,11 +33,12 @@ struct Candidate {
 
 // The leader and the number of candidates.
 struct Leadership {
-  std::optional<Candidate> leader;  // nullopt: there is no candidate
-  std::int64_t candidates = 0;      // the leader included
+  std::optional<Candidate> leader;  // nullopt if there is no candidate
+  std::int64_t candidates = 0;      // including the leader
   std::int64_t revision = 0;
 };
 
+// Reports changes of an election's leader.
 class Observer {
  public:
   // For the library.
@@ -60,9 +62,10 @@ class Observer {
 
 // Called whenever this process leads. It should return soon after `stop` is requested, which
 // happens when a third of the session's TTL is left, when the leadership is lost, and when Run is
-// stopped. The request comes from a thread of its own, so blocked callbacks do not delay it.
+// stopped. The request comes from a separate thread, so blocked callbacks do not delay it.
 using LeadFunction = std::function<void(Hold& lead, std::stop_token stop)>;
 
+// A leader election under one name.
 class Election {
  public:
   // The constructors do no I/O and cannot fail. `options` may be omitted or a braced list.

@@ -1,7 +1,7 @@
-// The proof that somebody holds a lock or leads: a key of the store and the revision that created
-// it. Show it to every system that the holder changes. The token is higher than that of every
-// earlier holder, so a system that refuses tokens below the highest it has seen is safe from a
-// holder that was paused and does not know that its time is over. Plain value, any thread.
+// The fencing token of a lock holder or leader: its key and the revision that created the key.
+// Send it with every request to an external system. Each holder's token is higher than all earlier
+// ones, so a system that rejects tokens below the highest it has seen is safe from a holder whose
+// lease expired while it was paused. This is a plain value that any thread may use.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct Fence {
 
   // Returns a string such as "jobs/leader/3f2a@1842".
   std::string ToString() const;
-  // Returns the fence that ToString wrote. InvalidArgument: `text` has another form.
+  // Parses the output of ToString. Returns InvalidArgument if `text` has any other form.
   static absl::StatusOr<Fence> Parse(std::string_view text);
 
   friend bool operator==(const Fence&, const Fence&) = default;

@@ -1,12 +1,12 @@
-// Feature flags: what a service does for all its users, for some or for a share of them, changed
-// while it runs. Names and reasons are OpenFeature's, documents have flagd's format.
+// Feature flags, which switch a running service's behaviour for all users, selected users or a
+// percentage of them. Names and reasons follow OpenFeature, and documents use flagd's format.
 //
 //   auto flags = conclave::Flags::Open(client);
 //   if (!flags.ok()) return Fail(flags.status());
 //   if (flags->GetBooleanValue("new-checkout", false, {.targeting_key = user})) ShowNewCheckout();
 //
-// Flags are evaluated in memory, on any thread, and that cannot fail: whatever is wrong, the
-// caller's fallback comes back, and the details say why. feature-flags.md explains documents.
+// Any thread may evaluate flags, and evaluation does no I/O. On any error it returns the caller's
+// fallback, and the details give the cause. docs/guides/feature-flags.md explains the documents.
 #pragma once
 
 #include <concepts>
@@ -32,7 +32,7 @@ class FlagSource;
 
 struct ConfigState;  // conclave/config.h
 
-// A value of JSON.
+// A JSON value.
 class FlagValue {
  public:
   using List = std::vector<FlagValue>;
@@ -44,7 +44,7 @@ class FlagValue {
   template <std::integral T>
   requires(!std::same_as<T, bool>) FlagValue(T integer)
       : value_(static_cast<std::int64_t>(integer)) {
-    // The largest of std::uint64_t have no place in std::int64_t.
+    // Unsigned values that do not fit in std::int64_t are stored as double.
     if (integer > 0 && static_cast<std::int64_t>(integer) < 0) {
       value_ = static_cast<double>(integer);
     }
@@ -70,45 +70,47 @@ class FlagValue {
   // Returns the value as JSON text.
   std::string ToJson() const;
 
-  // 1 and 1.0 differ.
+  // Compares types as well as values, so 1 and 1.0 differ.
   friend bool operator==(const FlagValue&, const FlagValue&) = default;
 
  private:
   std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Structure> value_;
 };
 
-// For whom a flag is evaluated.
+// The user or request that a flag is evaluated for.
 struct EvaluationContext {
-  // Who it is, such as a user's id: a share of all keys stays the same keys.
+  // A stable identifier, such as a user ID. A percentage split always puts a key in the same group.
   std::string targeting_key = {};
   FlagValue::Structure attributes = {};  // {{"country", "de"}, {"age", 42}}
 };
 
+// The result of an evaluation, with the reason for it.
 template <typename T>
 struct EvaluationDetails {
   T value = {};
-  std::string variant = {};      // empty: the value is the caller's fallback
+  std::string variant = {};      // empty if the value is the caller's fallback
   std::string_view reason = {};  // "STATIC", "DEFAULT", "TARGETING_MATCH", "DISABLED" or "ERROR"
   std::string_view error_code =
       {};  // "FLAG_NOT_FOUND", "TYPE_MISMATCH", "GENERAL"; empty: no error
   std::string error_message = {};
-  FlagValue::Structure metadata = {};  // of the document, and over it the flag's
+  FlagValue::Structure metadata = {};  // the document's metadata, overridden by the flag's
 };
 
 struct FlagOptions {
-  // As for Config (conclave/config.h).
+  // These four fields work as in ConfigOptions (conclave/config.h).
   std::vector<std::string> layers = {};
   std::string instance = {};
   std::map<std::string, std::string> labels = {};
   std::string cache_dir = {};
-  // A document for a start without servers and without a file; empty: Open fails then. With
-  // R"({"flags": {}})" every evaluation returns its own fallback until a server answers.
+  // The document to use if neither the store nor cache_dir has a usable version. If empty, Open
+  // fails in that case. With R"({"flags": {}})", every evaluation returns the caller's fallback
+  // until a server answers.
   std::string fallback = {};
-  // Told which flags have another definition now, on the client's callback thread.
+  // Called on the callback thread with the names of the flags whose definitions have changed.
   std::function<void(const std::vector<std::string>& flags)> on_change = {};
 };
 
-// A handle: copies share the flags.
+// A handle to a set of flags. Copies share the set.
 class Flags {
  public:
   // Reads the configuration `name` and follows it. Blocks until a server has answered, or for three
@@ -116,7 +118,7 @@ class Flags {
   static absl::StatusOr<Flags> Open(const Client& client, std::string name = "flags",
                                     FlagOptions options = {});
   // Returns fixed flags that need no server, for tests. InvalidArgument: a flag cannot be
-  // evaluated. The text has its JSON pointer.
+  // evaluated. The message has its JSON pointer.
   static absl::StatusOr<Flags> FromJson(std::string_view document);
 
   // Return the flag's value, or `fallback` if it is missing, disabled or of another type. They run
@@ -137,7 +139,7 @@ class Flags {
                                             const EvaluationContext& context = {}) const;
   EvaluationDetails<std::string> GetStringDetails(std::string_view flag, std::string_view fallback,
                                                   const EvaluationContext& context = {}) const;
-  // A whole number is an integer and a double, however it is written.
+  // A whole number can be read as an integer or as a double, whether it is written as 1 or 1.0.
   EvaluationDetails<std::int64_t> GetIntegerDetails(std::string_view flag, std::int64_t fallback,
                                                     const EvaluationContext& context = {}) const;
   EvaluationDetails<double> GetDoubleDetails(std::string_view flag, double fallback,
@@ -145,8 +147,9 @@ class Flags {
   EvaluationDetails<FlagValue> GetObjectDetails(std::string_view flag, FlagValue fallback,
                                                 const EvaluationContext& context = {}) const;
 
-  // These work as Config's do. They do nothing for flags made by FromJson.
+  // Returns the version, source and age, as Config::state does. FromJson's source is kFallback.
   ConfigState state() const;
+  // Reports a failure, as Config::ReportFailing does. After FromJson, does nothing.
   void ReportFailing(std::string_view reason) const;
 
  private:

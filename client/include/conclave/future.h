@@ -1,16 +1,16 @@
-// The result of an operation that is under way. Every call of the library returns a Future. Take it
+// The result of an asynchronous operation. Each such operation returns a Future. Take it exactly
 // once, with Wait, Then, co_await or Detach. A Future that is destroyed before it was taken cancels
 // its operation. One thread at a time may use a Future, but any thread may call Cancel at any time.
 //
 //   absl::StatusOr<conclave::Written> put = client.Put("greeting", "hello").Wait();
 //   client.Get("greeting").Then([](auto found) { ... });   // runs on the client's callback thread
 //   const auto found = co_await client.Get("greeting");    // resumes on the callback thread
-//   auto hold = mutex.Lock().WithTimeout(10s).Wait();      // gives up after 10 s
+//   auto hold = mutex.Lock().WithTimeout(10s).Wait();      // times out after 10 s
 //
-// Every Future can end with these errors, in addition to those that its function names:
+// Every Future can fail with these errors, in addition to those that its function names:
 //   Cancelled           Cancel or Client::Close was called
 //   DeadlineExceeded    the limit of WithTimeout has passed
-//   FailedPrecondition  the result was already taken, or this process is a child of fork
+//   FailedPrecondition  the result was already taken, or this process is a forked child
 //
 // GCC 12 miscompiles some uses of co_await. Let it stand alone or initialise a variable, and do not
 // construct a struct that has strings, such as ConfigChange, inside the expression. A braced list
@@ -123,7 +123,7 @@ class [[nodiscard]] Future {
   }
 
   // Returns the same operation with a time limit, counted from now. When the limit passes, the
-  // operation is cancelled and ends with DeadlineExceeded. Does not block.
+  // operation is cancelled and fails with DeadlineExceeded. Does not block.
   Future WithTimeout(std::chrono::milliseconds timeout) && {
     pending_->CancelAfter(timeout);
     return std::move(*this);
@@ -142,8 +142,9 @@ class [[nodiscard]] Future {
     pending_->Detach();
   }
 
-  // Ends the operation soon with Cancelled, unless it ends before. Works also after the Future was
-  // taken, and does not block. MayBeApplied tells whether a cancelled write may take effect.
+  // Makes the operation fail soon with Cancelled, unless it completes first. Does not block, and
+  // also works after the Future was taken. MayBeApplied reports whether a cancelled write may still
+  // take effect.
   void Cancel() {
     if (pending_ != nullptr) pending_->Cancel();
   }
@@ -171,7 +172,7 @@ class [[nodiscard]] Future {
     bool await_ready() const { return false; }
     void await_suspend(std::coroutine_handle<> waiting) {
       *waiting_ = waiting;
-      // It may go on, and destroy this object, before Then returns.
+      // The coroutine may resume, and destroy this object, before Then returns.
       const std::shared_ptr<internal::Pending<T>> pending = pending_;
       pending->Then([state = waiting_] {
         if (const std::coroutine_handle<> next = std::exchange(*state, nullptr)) next.resume();

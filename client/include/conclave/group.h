@@ -24,7 +24,7 @@ class Member {
   // For the library.
   Member(std::shared_ptr<core::Membership> membership, Client client);
   Member(Member&& other) noexcept;
-  // Leaves with the previous member, as the destructor does.
+  // Ends the previous registration, as the destructor does.
   Member& operator=(Member&& other) noexcept;
   // Leaves the group. Blocks until the store confirms that, for a second at most.
   ~Member();
@@ -33,8 +33,7 @@ class Member {
   const std::string& key() const;
   // Writes a new value, which later registrations use too, even if this write fails.
   Future<void> SetValue(std::string_view value) const;
-  // Leaves the group, and ends with OK once the key is deleted. After a timeout the client keeps
-  // trying.
+  // Leaves the group, and completes once the key is deleted. After a timeout the client retries.
   Future<void> Leave() const;
 
  private:
@@ -42,6 +41,7 @@ class Member {
   std::shared_ptr<core::Membership> membership_;
 };
 
+// The processes that are registered under one name.
 class Group {
  public:
   // Does no I/O and cannot fail.

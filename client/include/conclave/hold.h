@@ -1,6 +1,6 @@
 // A lock or a leadership that this process has acquired. No lock service can stop a process that is
-// paused right after it checked Holds, so let the store decide: writes through the Hold succeed
-// only while it holds, and other systems can check fence(). docs/guides/elections.md explains this.
+// paused right after it checked Holds. Write through the Hold instead: the store rejects those
+// writes once the hold is lost. External systems can check fence(). See docs/guides/elections.md.
 // Movable. Threads and common errors are described in client.h.
 #pragma once
 
@@ -22,14 +22,14 @@ class Holding;
 struct HoldOptions {
   static constexpr std::chrono::milliseconds kDefaultTtl{10000};
 
-  std::string value = {};                       // elections: what observers read
-  std::chrono::milliseconds ttl = kDefaultTtl;  // of its session (SessionOptions::ttl)
-  std::optional<Session> session = {};          // of the same client, instead of a new one
+  std::string value = {};                       // the value that election observers read
+  std::chrono::milliseconds ttl = kDefaultTtl;  // the session's TTL (SessionOptions::ttl)
+  std::optional<Session> session = {};          // a session of the same client to reuse
 };
 
 namespace internal {
 
-// What a braced list such as `{.value = "host7"}` initialises in place of HoldOptions. In a
+// The type that a braced list such as `{.value = "host7"}` initialises instead of HoldOptions. In a
 // co_await expression GCC 12 destroys the fields of a temporary struct twice (GCC bug 101976),
 // which is harmless only for fields like these. Constructors prefer it because their overload for
 // HoldOptions is a template.
@@ -77,17 +77,18 @@ class Hold {
   std::chrono::milliseconds TimeLeft() const;
   // Returns the fencing token, which is higher than that of every earlier holder of the name.
   const Fence& fence() const;
-  // Ends with OK when the hold is released or certainly lost. Has no time limit. A client that is
+  // Completes when the hold is released or certainly lost. Has no time limit. A client that is
   // cut off cannot be certain, so check Holds before you act.
   Future<void> Lost() const;
   // Sets the value that observers of an election read. FailedPrecondition: the hold is lost.
   Future<void> SetValue(std::string_view value) const;
-  // Releases the hold, and ends with OK once its key is deleted. Holds is false before the request
+  // Releases the hold, and completes once its key is deleted. Holds is false before the request
   // is sent. It may be called again after an error.
   Future<void> Release() const;
 
-  // These work as the Client's functions do, but the store checks in the same transaction that the
-  // hold is valid. FailedPrecondition: it is lost, and nothing was written.
+  // Write as the Client's functions of the same names do, but only if the hold is still valid. The
+  // store checks that in the same transaction. FailedPrecondition: the hold is lost, and nothing
+  // was written.
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;
   Future<Deleted> Delete(Keys keys) const;
   Future<TxnResult> Commit(Txn txn) const;

@@ -1,5 +1,5 @@
-// Pairs of the store, how a request names them, and what reads and writes come to. Plain values,
-// any thread.
+// Key-value pairs, key ranges, and the options and results of reads and writes. These are plain
+// values that any thread may use.
 #pragma once
 
 #include <cstdint>
@@ -11,19 +11,20 @@
 #pragma GCC visibility push(default)
 namespace conclave {
 
+// A key with its value and metadata.
 struct KeyValue {
   std::string key = {};
   std::string value = {};
-  std::int64_t create_revision = 0;  // when the key came to be, after it was last deleted
-  std::int64_t mod_revision = 0;     // of its last put
-  std::int64_t version = 0;          // how often it was put since create_revision
-  std::int64_t lease = 0;            // it goes when this lease ends; 0: none
+  std::int64_t create_revision = 0;  // the revision that last created the key
+  std::int64_t mod_revision = 0;     // the revision of its last put
+  std::int64_t version = 0;          // the number of puts, counted from create_revision
+  std::int64_t lease = 0;            // the ID of the attached lease, or 0
 
   friend bool operator==(const KeyValue&, const KeyValue&) = default;
 };
 
 // The keys of a request. A string converts to that single key. No function here fails: a call that
-// is given an invalid range ends with InvalidArgument.
+// is given an invalid range fails with InvalidArgument.
 class Keys {
  public:
   Keys(std::string_view key) : first_(key) {}  // implicit: client.Delete("a")
@@ -54,10 +55,11 @@ class Keys {
 };
 
 struct ReadOptions {
-  std::int64_t revision = 0;  // as the store was then; 0: as it is
-  bool serializable = false;  // answered by one member alone: quick, and perhaps out of date
+  std::int64_t revision = 0;  // the revision to read at, or 0 for the latest
+  bool serializable = false;  // read from one member without a quorum; may be stale
 };
 
+// The sort order of a listing: by key, create_revision or mod_revision.
 enum class Order {
   kByKey,
   kByKeyDescending,
@@ -68,31 +70,34 @@ enum class Order {
 };
 
 struct ListOptions {
-  std::int64_t revision = 0;  // as for ReadOptions
+  std::int64_t revision = 0;  // this field and the next work as in ReadOptions
   bool serializable = false;
-  std::int64_t limit = 0;  // 0: all
+  std::int64_t limit = 0;  // the maximum number of pairs, or 0 for no limit
   bool keys_only = false;
   bool count_only = false;
   Order order = Order::kByKey;
 };
 
 struct PutOptions {
-  std::int64_t lease = 0;  // the key goes when this lease ends
-  bool previous = false;   // tell what the key held before
+  std::int64_t lease = 0;  // the lease to attach; the key is deleted when it expires or is revoked
+  bool previous = false;   // also return the key's previous pair
 };
 
+// The result of a range read.
 struct Listing {
-  std::int64_t revision = 0;  // of the store when it answered
+  std::int64_t revision = 0;  // the store's revision when it answered
   std::vector<KeyValue> pairs = {};
-  std::int64_t count = 0;  // of all keys of the range, whatever the limit
-  bool more = false;       // the limit left some out
+  std::int64_t count = 0;  // the number of keys in the range, regardless of the limit
+  bool more = false;       // true if the limit left out some pairs
 };
 
+// The result of a put.
 struct Written {
   std::int64_t revision = 0;
-  std::optional<KeyValue> previous = {};  // if it was asked for, and there was one
+  std::optional<KeyValue> previous = {};  // set if it was requested and the key existed
 };
 
+// The result of a delete: the store's revision and the number of deleted keys.
 struct Deleted {
   std::int64_t revision = 0;
   std::int64_t count = 0;

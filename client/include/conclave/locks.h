@@ -17,6 +17,7 @@
 #pragma GCC visibility push(default)
 namespace conclave {
 
+// Admits one holder at a time, in the order of arrival.
 class Mutex {
  public:
   template <typename = void>
@@ -69,8 +70,8 @@ class Semaphore {
         options_(std::move(options)) {}
   Semaphore(Client client, std::string name, int places, internal::InlineHoldOptions options = {})
       : Semaphore(std::move(client), std::move(name), places, options.Copy()) {}
-  // Returns a place. Waits and fails as Mutex::Lock does. InvalidArgument: `places` is less than 1.
-  // FailedPrecondition: another user of the name has given another number of places.
+  // Returns a permit. Waits and fails as Mutex::Lock does. InvalidArgument: `places` is below 1.
+  // FailedPrecondition: another process uses this name with a different number of `places`.
   Future<Hold> Acquire() const;
 
  private:
@@ -88,7 +89,7 @@ class Barrier {
   Future<void> Raise() const;
   // Opens the barrier. It is no error if the barrier is already open.
   Future<void> Lower() const;
-  // Ends with OK as soon as the barrier is open. Has no time limit and waits through outages.
+  // Completes as soon as the barrier is open. Has no time limit and waits through outages.
   Future<void> Pass() const;
 
  private:

@@ -19,7 +19,7 @@ class Runtime;
 
 enum class SessionState {
   kLive,     // the lease is certainly alive
-  kInDoubt,  // it may have expired: no member has confirmed it in time. It may become live again
+  kInDoubt,  // no keepalive was confirmed in time, so it may have expired; may become live again
   kLost,     // it has expired or was revoked
 };
 
@@ -49,9 +49,9 @@ class Session {
   SessionState state() const;
   // Returns how long the state stays kLive without another keepalive, or 0. Does no I/O.
   std::chrono::milliseconds TimeLeft() const;
-  // Ends with OK when the session is lost. Has no time limit.
+  // Completes when the session is lost. Has no time limit.
   Future<void> Lost() const;
-  // Revokes the lease for all its users, and ends with OK once it is gone. Has the time limit of
+  // Revokes the lease for all its users, and completes once it is gone. Has the time limit of
   // the client that opened the session. After a timeout the client keeps trying.
   Future<void> Close() const;
 

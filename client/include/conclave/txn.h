@@ -20,7 +20,7 @@ namespace conclave {
 enum class Field { kVersion, kCreateRevision, kModRevision, kLease, kValue };
 enum class Relation { kEqual, kNotEqual, kLess, kGreater };
 
-// Of a range, the condition must hold for each key that is there.
+// A comparison in a transaction. For a range, it must be true for every existing key in the range.
 struct Condition {
   Keys keys = "";
   Field field = Field::kVersion;
@@ -37,7 +37,7 @@ Condition Present(std::string_view key);
 Condition Unchanged(const KeyValue& pair);
 // Returns the condition that the key exists and has this value.
 Condition ValueIs(std::string_view key, std::string_view value);
-// Returns the condition that the owner of this fence still holds.
+// Returns the condition that this fencing token is still valid.
 Condition StillHeld(const Fence& fence);
 // Returns the condition `field relation number`. The fields of a missing key are 0.
 Condition Compare(Keys keys, Field field, Relation relation, std::int64_t number);
@@ -46,6 +46,7 @@ Condition CompareValue(Keys keys, Relation relation, std::string_view value);
 
 class Txn;
 
+// One operation of a transaction. Create it with GetOp, PutOp, DeleteOp or TxnOp.
 struct Op {
   enum class Kind { kGet, kPut, kDelete, kTxn };
 
@@ -73,7 +74,7 @@ class Txn {
   Txn&& Then(Op op) &&;
   Txn&& Else(Op op) &&;
 
-  // Return what was added, in order.
+  // Return the conditions and operations in the order in which they were added.
   const std::vector<Condition>& conditions() const { return conditions_; }
   const std::vector<Op>& then_ops() const { return then_; }
   const std::vector<Op>& else_ops() const { return else_; }
@@ -85,13 +86,13 @@ class Txn {
 };
 
 struct TxnResult;
-// In the order of GetOp, PutOp, DeleteOp, TxnOp.
+// The result of a GetOp, PutOp, DeleteOp or TxnOp, in this order.
 using OpResult = std::variant<Listing, Written, Deleted, std::shared_ptr<const TxnResult>>;
 
 struct TxnResult {
   std::int64_t revision = 0;
-  bool succeeded = false;         // the conditions held
-  std::vector<OpResult> results;  // of Then's operations if they did, else of Else's
+  bool succeeded = false;         // true if all conditions were true
+  std::vector<OpResult> results;  // one for each operation of the branch that ran
 };
 
 }  // namespace conclave

@@ -27,17 +27,19 @@ template <typename T>
 class Feed;
 }
 
+// A put or a deletion of one key.
 struct Event {
   bool deleted = false;
-  KeyValue pair;                     // of a deletion: the key, and its revision as mod_revision
-  std::optional<KeyValue> previous;  // if it was asked for, and there was one
+  KeyValue pair;                     // a deletion sets only key and mod_revision
+  std::optional<KeyValue> previous;  // set if it was requested and the key existed
 };
 
-// All events of one or more revisions, never a part of one.
+// All events of one or more revisions. A revision is never split.
 struct Changes {
   std::int64_t revision = 0;
-  // The events are the complete state, so discard the previous one. A watcher that starts from the
-  // present resets first, after a compaction of changes that it has not seen, and after a restore.
+  // If true, the events are the complete state, so discard the previous state. A watcher whose
+  // `from` is 0 sets this in its first result, after a compaction of changes that it has not seen,
+  // and after a restore.
   bool reset = false;
   std::vector<Event> events;
 };
@@ -67,7 +69,7 @@ class Watcher {
   // Calls `each` on the callback thread with every result of Next, until the first error. Use it
   // instead of Next, and only once.
   void Each(absl::AnyInvocable<void(absl::StatusOr<Changes>)> each);
-  // Stops the watcher. A waiting Next and all later ones end with Cancelled. Blocks while `each`
+  // Stops the watcher. A waiting Next and all later ones fail with Cancelled. Blocks while `each`
   // runs on another thread. It is not called again after Cancel returns.
   void Cancel();
 

@@ -1,13 +1,13 @@
-// A cluster of real servers on this machine, for integration tests of services that use this
-// library, and what can go wrong with it:
+// A cluster of real servers on this machine, with fault injection, for integration tests of
+// services that use this library.
 //
 //   conclave::testing::Cluster cluster({.members = 3});
 //   conclave::Client client = cluster.Connect();
 //   cluster.leader().Kill();
 //
-// It runs the program conclave-cluster, which needs no root. All of its processes are gone when the
-// object or the test's process is, however that ends. Each function returns when what it says is in
-// force, and throws std::runtime_error if that cannot be. Any thread.
+// It runs the program conclave-cluster, which needs no root access. All servers exit when the
+// Cluster is destroyed or the test process exits, even after SIGKILL. Each function blocks until it
+// has taken effect, and throws std::runtime_error on failure. Any thread may call any function.
 #pragma once
 
 #include <chrono>
@@ -25,14 +25,15 @@ class ClusterProcess;
 
 struct ClusterOptions {
   int members = 3;
-  // The server, by path or name: conclave or etcd. Empty: the conclave that came with the program.
+  // The path or name of the server: conclave or etcd. Defaults to the conclave that was installed
+  // with conclave-cluster.
   std::string server = {};
-  std::vector<std::string> flags = {};  // for each server
-  // conclave-cluster itself. Empty: what CONCLAVE_CLUSTER_PROGRAM names, else the one on PATH.
+  std::vector<std::string> flags = {};  // passed to every server
+  // The path of conclave-cluster. Defaults to $CONCLAVE_CLUSTER_PROGRAM, and then to PATH.
   std::string program = {};
 };
 
-// One of a cluster's members, for as long as the Cluster is there.
+// A handle to one member. It must not outlive its Cluster.
 class ClusterMember {
  public:
   // For the library.
@@ -41,7 +42,7 @@ class ClusterMember {
   // Returns the name: m0, m1, ...
   const std::string& name() const { return name_; }
 
-  // Stops the process. Its connections stay open.
+  // Pauses the process with SIGSTOP. Its connections stay open.
   void Pause() const;
   // Continues a paused process.
   void Resume() const;
@@ -49,7 +50,7 @@ class ClusterMember {
   void Kill() const;
   // Restarts a killed member on its data.
   void Start() const;
-  // Makes each sync of its disk take that much longer.
+  // Adds `longer` to each fsync.
   void SlowDisk(std::chrono::milliseconds longer) const;
   // Makes writes to its disk fail for lack of space.
   void FullDisk() const;
@@ -83,12 +84,12 @@ class Cluster {
   // Returns the leader. Blocks until there is one.
   ClusterMember leader() const;
 
-  // Nothing passes between these two any more; their connections stay open.
+  // Drops all traffic between members `a` and `b`. Their connections stay open.
   void Cut(int a, int b) const;
-  // What passes takes that much longer, each way.
+  // Adds `longer` to the latency between members `a` and `b`, in each direction.
   void Delay(int a, int b, std::chrono::milliseconds longer) const;
-  // Ends all faults: links and disks are right, members that were paused or killed run. Waits until
-  // all are healthy.
+  // Ends all network and disk faults, resumes paused members and restarts killed ones. Blocks until
+  // all members are healthy.
   void Heal() const;
 
  private:

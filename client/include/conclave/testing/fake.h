@@ -1,15 +1,15 @@
-// A store within the test's own process, for unit tests of services that use this library: one real
-// member, without ports, files or sleeping. Its clients are real, too.
+// An in-process store for unit tests of services that use this library. It runs one real member and
+// real clients, without ports, files or sleeping.
 //
 //   conclave::testing::Fake fake;
 //   conclave::Client client = fake.Connect();
 //
-// The store and its clients have a time of their own. While a thread of the test waits in the
-// library, time jumps to whatever happens next, so that the end of a session of 10 s costs nothing;
-// else it stands, and Advance moves it. A callback that runs holds time back.
+// The store and its clients run on simulated time. While a thread of the test waits in the library,
+// the clock jumps to the next event, so a 10 s session expires at once. Otherwise the clock moves
+// only with Advance. It does not move while a callback runs.
 //
-// Any thread may call all functions, but for ClientOptions::observer. What is wrong with the test
-// itself is thrown as std::invalid_argument.
+// Any thread may call any function, except from within ClientOptions::observer. Misuse, such as an
+// unknown method name, throws std::invalid_argument.
 #pragma once
 
 #include <chrono>
@@ -27,37 +27,39 @@ class FakeStore;
 
 class Fake {
  public:
+  // Starts an empty store.
   Fake();
-  // The store stays for as long as it has clients.
+  // Leaves the store running until its last client is destroyed.
   ~Fake();
   Fake(const Fake&) = delete;
   Fake& operator=(const Fake&) = delete;
 
-  // Returns a new client, as of another process. Ignores endpoints, certificates and proxy.
+  // Returns a new client that acts as a separate process. Ignores endpoints, TLS and the proxy.
   Client Connect(ClientOptions options = {}, const Namespace& keys = Namespace()) const;
 
   // Advances the time. Blocks until all effects have happened, callbacks included.
   void Advance(std::chrono::nanoseconds duration) const;
-  // Returns how much time has passed since the fake was made.
+  // Returns the simulated time since the fake was constructed.
   std::chrono::nanoseconds Elapsed() const;
 
-  // The store ends this lease now, with its keys. Its session learns of it as of any other end.
+  // Revokes the lease and deletes its keys. Its session detects that as it would any revocation.
+  // Throws std::invalid_argument if the lease does not exist.
   void EndSession(std::int64_t lease) const;
 
-  // The store answers nobody until Heal, as if it were paused. Sessions run out meanwhile.
+  // Makes the store unresponsive until Heal, as if it were paused. Sessions expire meanwhile.
   void Pause() const;
-  // Nothing passes between this client and the store until Heal, as if its process had been killed
-  // or its network were cut. Its sessions run out, and others take over.
+  // Blocks all traffic between this client and the store until Heal, as if its process were killed
+  // or partitioned. Its sessions expire, so other clients take over its locks and leaderships.
   void Cut(const Client& client) const;
-  // Ends every Pause and Cut. What was sent meanwhile arrives now.
+  // Ends every Pause and Cut. Delivers the messages that were sent meanwhile.
   void Heal() const;
 
-  // The next call of this method ends with `status` and does not reach the store. `method` is
-  // "/etcdserverpb.KV/Put" or the end of it: "KV/Put", "Put". Transactions, elections and locks use
-  // "Txn". After Unavailable the client tries again, as always.
+  // Makes the next call of this method fail with `status` before it reaches the store. `method` is
+  // "/etcdserverpb.KV/Put" or a suffix: "KV/Put", "Put". Transactions, elections and locks use
+  // "Txn". The client retries after Unavailable, as it does in production.
   void FailNext(std::string_view method, const absl::Status& status) const;
-  // The next call of this method is carried out, but its answer is lost. Empty: the next call that
-  // writes keys.
+  // Drops the response to the next call of this method, after the store has executed it. An empty
+  // `method` selects the next call that writes keys.
   void LoseNextAnswer(std::string_view method = "") const;
 
  private:
