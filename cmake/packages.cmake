@@ -37,7 +37,7 @@ Conclave is a strongly consistent key-value store with transactions, watches
 and leases, served over the gRPC API of etcd v3. Programs use it to elect
 leaders, to hold locks and to share configuration.
 .
-This package has the server and runs it as a service.")
+This package contains the server and runs it as a systemd service.")
 
 set(CPACK_DEBIAN_TOOLS_PACKAGE_NAME conclave-tools)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_SECTION net)
@@ -46,9 +46,9 @@ set(CPACK_COMPONENT_TOOLS_DESCRIPTION
 Conclave is a strongly consistent key-value store with transactions, watches
 and leases, served over the gRPC API of etcd v3.
 .
-This package has conclavectl, the command line client, conclave-snapshot, which
-restores backups for it, conclave-bench, which measures a cluster, and
-conclave-wal, which prints a member's log.")
+This package contains conclavectl (command-line client), conclave-snapshot
+(backup restore), conclave-bench (load generator) and conclave-wal (prints a
+member's write-ahead log).")
 
 if(TARGET conclave-chaos-clients AND CONCLAVE_PYTHON)
   list(APPEND CPACK_COMPONENTS_ALL testing)
@@ -61,9 +61,9 @@ if(TARGET conclave-chaos-clients AND CONCLAVE_PYTHON)
 Conclave is a strongly consistent key-value store with transactions, watches
 and leases, served over the gRPC API of etcd v3.
 .
-This package has conclave-chaos, which loads and breaks a cluster of Conclave
-or of etcd, with the programs that use it, and says whether all promises were
-kept; and conclave-cluster, which starts clusters for tests.")
+This package contains conclave-chaos, which injects faults into a Conclave or
+etcd cluster and its clients and checks their consistency guarantees, and
+conclave-cluster, which starts clusters for tests.")
 endif()
 
 if(TARGET conclave_shared)
@@ -72,20 +72,20 @@ if(TARGET conclave_shared)
   set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
   set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA "${scripts}/triggers")
   set(CPACK_COMPONENT_LIBRARY_DESCRIPTION
-"C++ client of Conclave and etcd, shared library
+"C++ client for Conclave and etcd, shared library
 The library gives C++ programs keys, transactions, watches, sessions,
-elections and locks on a cluster of Conclave or of etcd v3.")
+elections and locks on a Conclave or etcd v3 cluster.")
   set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libconclave-dev)
   set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
   set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
     "libconclave${CONCLAVE_SOVERSION} (= ${PROJECT_VERSION}), libabsl-dev, libgrpc++-dev, libprotobuf-dev, libfmt-dev, libssl-dev, libpcre2-dev, libre2-dev, libyaml-dev, libyaml-cpp-dev, libleveldb-dev, nlohmann-json3-dev")
   set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION
-"C++ client of Conclave and etcd, development files
+"C++ client for Conclave and etcd, development files
 The library gives C++ programs keys, transactions, watches, sessions,
-elections and locks on a cluster of Conclave or of etcd v3.
+elections and locks on a Conclave or etcd v3 cluster.
 .
-This package has its headers, the static library, a store for the tests of
-programs that use it, and files for CMake and pkg-config.")
+This package contains the headers, the static library, an in-process store for
+unit tests, and the CMake and pkg-config files.")
 endif()
 
 include(CPack)
