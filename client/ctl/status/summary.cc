@@ -101,7 +101,7 @@ ClusterProblem QuorumProblem(const ClusterFacts& facts) {
             fmt::format("No quorum: {} of {} voting members can be reached, and writes need {}.",
                         answering, voters, needed),
             "Start the stopped members, or repair the network. Only if they are lost for good, "
-            "see \"When most members are gone\" in backup.md."};
+            "see \"The quorum is lost\" in disaster-recovery.md."};
   }
   return {ClusterHealth::kUnavailable,
           fmt::format("A read that needs a quorum failed: {}.", facts.quorum_error),
