@@ -16,8 +16,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from e2e.api.auth.caller import Caller, password_of  # noqa: E402
-from e2e.api.auth.run import add_users  # noqa: E402
+from e2e.support.caller import Caller, password_of  # noqa: E402
+from e2e.api.auth.permissions import add_users  # noqa: E402
 from cluster import Authority, Binary, Cluster, Tls  # noqa: E402
 
 PASSWORDS_A_SECOND = 10_000

@@ -4,7 +4,7 @@ import concurrent.futures
 import threading
 
 import grpc
-from cluster import rpc
+from e2e.support import rpc
 
 
 class Compactor:

@@ -1,1 +1,1 @@
-"""Large stores, constant churn and many watchers on a real member. The programs are `run.py`, `live_values.py` and `saturated_leases.py`."""
+"""Large stores, constant churn and many watchers on a real member. The programs are `one_member.py`, `live_values.py` and `saturated_leases.py`."""

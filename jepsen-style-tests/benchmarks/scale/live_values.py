@@ -18,9 +18,10 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from benchmarks.compaction import Compactor, current_revision  # noqa: E402
 from benchmarks.sized import KEY_BYTES, SERVER_FLAGS, Dataset, compaction_period_s  # noqa: E402
-from cluster import Binary, Cluster, Member, rpc  # noqa: E402
+from cluster import Binary, Cluster, Member
+from e2e.support import rpc
 from benchmarks.scale.figures import Figure  # noqa: E402
-from benchmarks.scale.run import MIB, Bench, Repeated, add_common, add_number, disk_bytes, restart_s, run_row  # noqa: E402
+from benchmarks.scale.one_member import MIB, Bench, Repeated, add_common, add_number, disk_bytes, restart_s, run_row  # noqa: E402
 
 SAMPLE_EVERY_S = 0.5
 PRINT_EVERY_SAMPLES = 20

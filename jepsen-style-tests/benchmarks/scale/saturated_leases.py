@@ -23,9 +23,10 @@ import grpc  # noqa: E402
 
 from benchmarks.compaction import Compactor  # noqa: E402
 from benchmarks.sized import SERVER_FLAGS, Dataset, compaction_period_s  # noqa: E402
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from e2e.support import rpc
 from benchmarks.scale.figures import Figure  # noqa: E402
-from benchmarks.scale.run import add_common, add_number, run_row  # noqa: E402
+from benchmarks.scale.one_member import add_common, add_number, run_row  # noqa: E402
 
 TTL_S = 2
 RENEW_EVERY_S = TTL_S / 3  # as etcd's clients do

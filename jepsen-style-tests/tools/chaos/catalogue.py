@@ -14,8 +14,8 @@ PYTHON = ".py"
 YAML = (".yaml", ".yml")
 # The tests of Conclave's own promises. They need gRPC for Python and the build folder, so that packages leave them out.
 _OWN = {
-    "catchup": "catchup/run.py", "compaction": "crash/compaction.py", "crash": "crash/run.py", "damage": "damage/run.py",
-    "disk": "disk/run.py", "membership": "membership/run.py",
+    "catchup": "catchup.py", "compaction": "crash/compaction.py", "crash": "crash/scenario.py", "damage": "damage.py",
+    "disk": "disk/scenario.py", "membership": "membership/scenario.py",
 }
 
 

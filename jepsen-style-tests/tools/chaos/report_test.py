@@ -13,7 +13,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from chaos import report_sample  # noqa: E402
+from e2e.support import report_sample  # noqa: E402
 from chaos.display import summary  # noqa: E402
 from chaos.headline import facts, headline  # noqa: E402
 from chaos.recovery import Recoveries  # noqa: E402

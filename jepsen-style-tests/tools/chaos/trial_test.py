@@ -198,7 +198,7 @@ class CommandTest(unittest.TestCase):
                 return int(end.code or 0), said.getvalue()
 
     def test_finds_scenarios_by_name(self) -> None:
-        self.assertTrue(str(trial_command.given_in_python(["--scenario", "crash", "--rounds", "3"])).endswith("crash/run.py"))
+        self.assertTrue(str(trial_command.given_in_python(["--scenario", "crash", "--rounds", "3"])).endswith("crash/scenario.py"))
         self.assertIsNone(trial_command.given_in_python(["--scenario=worker"]), "it is in YAML")
         self.assertIsNone(trial_command.given_in_python(["--time", "2m"]))
         for name, path in catalogue.scenarios().items():

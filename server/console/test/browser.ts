@@ -1,4 +1,4 @@
-// A browser, and a cluster that jepsen-style-tests/e2e/api/console/run.py runs. Orders to that script are lines that begin with @, each
+// A browser, and a cluster that jepsen-style-tests/e2e/api/console/in_browser.py runs. Orders to that script are lines that begin with @, each
 // answered by a line.
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
@@ -38,7 +38,7 @@ export async function newCluster({ size = 3, links = true, flags = [] as string[
   Object.assign(settings, JSON.parse((await answers.next()).value as string));
 }
 
-/** Starts the nginx of jepsen-style-tests/e2e/api/console/nginx.py in front of member 0, and returns its URL. It ends with the cluster. */
+/** Starts the nginx of jepsen-style-tests/e2e/support/nginx.py in front of member 0, and returns its URL. It ends with the cluster. */
 export async function startNginx(): Promise<string> {
   console.log("@nginx");
   return (await answers.next()).value as string;

@@ -1,4 +1,4 @@
-// Does by hand, so to speak, what the console is for. Started by jepsen-style-tests/e2e/api/console/run.py.
+// Does by hand, so to speak, what the console is for. Started by jepsen-style-tests/e2e/api/console/in_browser.py.
 import assert from "node:assert/strict";
 import type { Browser } from "playwright-core";
 import { base64, faults, firstView, newCluster, openBrowser, openPage, order, post, put, settings, STRANGE_NAME } from "./browser";

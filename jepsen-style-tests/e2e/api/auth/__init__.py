@@ -1,1 +1,1 @@
-"""Users and permissions in real processes. `run.py` is the program, `caller` a client that signs in."""
+"""Users and permissions in real processes. `permissions.py` is the program."""

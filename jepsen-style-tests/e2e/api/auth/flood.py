@@ -5,7 +5,7 @@ import threading
 
 import grpc
 
-from e2e.api.auth.caller import Caller
+from e2e.support.caller import Caller
 from cluster import HANG_LIMIT_S, Member, wait_until
 
 AT_ONCE = 100

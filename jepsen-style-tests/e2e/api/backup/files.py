@@ -25,7 +25,8 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from e2e.support import rpc
 
 MIB = 1 << 20
 

@@ -21,10 +21,11 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member, rpc  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from e2e.support import rpc
 from cluster.cluster import TOKEN  # noqa: E402
 from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
-from e2e.faults.crash.values import Values, value_files  # noqa: E402
+from e2e.support.values import Values, value_files  # noqa: E402
 
 ANN = ("--user=ann:secret of ann",)
 KEYS = 1200

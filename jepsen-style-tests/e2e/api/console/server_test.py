@@ -16,7 +16,7 @@ import grpc
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster  # noqa: E402
-from e2e.api.console.nginx import nginx_before  # noqa: E402
+from e2e.support.nginx import nginx_before  # noqa: E402
 
 KEY = {"key": base64.b64encode(b"k").decode()}
 CONSOLE = {"Conclave-Console": "1"}

@@ -9,10 +9,11 @@ import urllib.request
 
 import grpc
 
-from cluster import HANG_LIMIT_S, rpc, wait_until
-from cluster.rpc import pb
-from e2e.api.hostile import http2
-from e2e.api.hostile.http2 import RawConnection, frame, header_block
+from cluster import HANG_LIMIT_S, wait_until
+from e2e.support import rpc
+from e2e.support.rpc import pb
+from e2e.support import http2
+from e2e.support.http2 import RawConnection, frame, header_block
 
 IDLE_CONNECTIONS = 500
 RESET_STREAMS = 2000

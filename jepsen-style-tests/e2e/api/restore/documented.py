@@ -20,7 +20,8 @@ from typing import Iterator
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Member, rpc, wait_until
+from cluster import HANG_LIMIT_S, Binary, Member, wait_until
+from e2e.support import rpc
 from cluster.ports import reserve_ports
 
 SOURCE = Path(__file__).resolve().parents[4]

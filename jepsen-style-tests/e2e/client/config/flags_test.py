@@ -18,7 +18,7 @@ from typing import Any
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until  # noqa: E402
-from e2e.client.config.tool import Tool  # noqa: E402
+from e2e.support.tool import Tool  # noqa: E402
 
 PAGE = pathlib.Path(__file__).resolve().parents[4] / "docs/guides/feature-flags.md"
 BULK = "/ofrep/v1/evaluate/flags"

@@ -14,7 +14,7 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
-from e2e.client.config.tool import Tool  # noqa: E402
+from e2e.support.tool import Tool  # noqa: E402
 
 DOCS = pathlib.Path(__file__).resolve().parents[4] / "docs/guides"
 # Each page, with a part of the output that shows that it has reached its goal.

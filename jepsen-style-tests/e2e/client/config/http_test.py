@@ -13,7 +13,7 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until  # noqa: E402
-from e2e.client.config.tool import Tool  # noqa: E402
+from e2e.support.tool import Tool  # noqa: E402
 
 GUIDE = pathlib.Path(__file__).resolve().parents[4] / "docs/reference/configuration-api.md"
 

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import Binary, Cluster  # noqa: E402
 from e2e.client.config.flags_test import FLAGS, post  # noqa: E402
-from e2e.client.config.tool import Tool  # noqa: E402
+from e2e.support.tool import Tool  # noqa: E402
 
 PACKAGES = ("openfeature-provider-ofrep==0.3.0", "openfeature-sdk==0.11.0", "requests==2.34.2")
 

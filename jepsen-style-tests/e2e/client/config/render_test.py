@@ -17,8 +17,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from cluster.ports import reserve_ports
-from e2e.client.config.tool import Tool
-from e2e.client.ctl.harness import OPTIONS, Started, is_unlocked, main, wait_unlocked
+from e2e.support.tool import Tool
+from e2e.support.ctl import OPTIONS, Started, is_unlocked, main, wait_unlocked
 
 NO_LIMIT = "--exec-timeout=0"
 

@@ -16,7 +16,7 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.client.config.tool import Tool, read_until  # noqa: E402
+from e2e.support.tool import Tool, read_until  # noqa: E402
 
 BAD_ARGUMENTS = 128
 LARGE = 200_000

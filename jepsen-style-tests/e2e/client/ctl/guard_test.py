@@ -23,7 +23,7 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, wait_until  # noqa: E402
-from e2e.client.ctl.harness import LONG_TTL_S, OPTIONS, is_unlocked, main, pause, wait_unlocked  # noqa: E402
+from e2e.support.ctl import LONG_TTL_S, OPTIONS, is_unlocked, main, pause, wait_unlocked  # noqa: E402
 
 TTL_MS = 3000
 LONG_TTL_MS = 1000 * LONG_TTL_S

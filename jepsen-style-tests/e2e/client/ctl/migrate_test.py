@@ -18,8 +18,9 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
-from e2e.client.ctl.harness import LONG_TTL_S, OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support import rpc
+from e2e.support.ctl import LONG_TTL_S, OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
 from e2e.client.ctl.proxy import Proxy  # noqa: E402
 
 ALL = {"key": b"\0", "range_end": b"\0"}

@@ -12,8 +12,9 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
-from e2e.client.ctl.harness import OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support import rpc
+from e2e.support.ctl import OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
 from e2e.client.ctl.proxy import Proxy  # noqa: E402
 
 

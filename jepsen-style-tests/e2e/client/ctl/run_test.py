@@ -19,7 +19,7 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.client.ctl.harness import LONG_TTL_S, OPTIONS, main, pause, tool_environment, wait_unlocked  # noqa: E402
+from e2e.support.ctl import LONG_TTL_S, OPTIONS, main, pause, tool_environment, wait_unlocked  # noqa: E402
 
 TTL_S = 5
 RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall

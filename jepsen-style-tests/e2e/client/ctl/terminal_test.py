@@ -28,9 +28,10 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support import rpc
 from cluster.ports import reserve_ports  # noqa: E402
-from e2e.client.ctl.harness import LONG_TTL_S, OPTIONS, main, tool_environment  # noqa: E402
+from e2e.support.ctl import LONG_TTL_S, OPTIONS, main, tool_environment  # noqa: E402
 
 
 UNUSED_ENDPOINT = f"127.0.0.1:{reserve_ports(1)[0].number}"

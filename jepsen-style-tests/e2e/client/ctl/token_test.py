@@ -15,7 +15,7 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.client.ctl.harness import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
+from e2e.support.ctl import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
 
 RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall
 

@@ -21,7 +21,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Pair, Tls  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
-from e2e.client.ctl.harness import OPTIONS, ToolTest, main, tool_environment  # noqa: E402
+from e2e.support.ctl import OPTIONS, ToolTest, main, tool_environment  # noqa: E402
 
 CLOSED_PORTS = reserve_ports(2)
 CLOSED, OTHER_CLOSED = (f"127.0.0.1:{port.number}" for port in CLOSED_PORTS)

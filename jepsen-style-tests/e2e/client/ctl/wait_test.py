@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
 from cluster.ports import reserve_ports  # noqa: E402
-from e2e.client.ctl.harness import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
+from e2e.support.ctl import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
 
 LONG_TTL = f"--ttl={LONG_TTL_S}"
 NOT_ACQUIRED = 75

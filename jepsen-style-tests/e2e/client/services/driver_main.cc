@@ -1,4 +1,4 @@
-// A process that uses the client library, for run.py: it does one thing and says on standard output
+// A process that uses the client library, for the tests: it does one thing and says on standard output
 // what comes of it, a line each.
 //
 //   conclave-client-driver lead ENDPOINTS NAME TTL_S    leads until it is told "release"

@@ -15,7 +15,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
-from e2e.client.services.run import Driver
+from e2e.client.services.recipes import Driver
 
 
 def run_ctl(options: argparse.Namespace, cluster: Cluster, *arguments: str) -> None:

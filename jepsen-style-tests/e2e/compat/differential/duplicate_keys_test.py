@@ -7,7 +7,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster.rpc import pb  # noqa: E402
+from e2e.support.rpc import pb  # noqa: E402
 from e2e.compat.differential.duplicate_keys import reference_refuses, writes_a_key_twice  # noqa: E402
 
 

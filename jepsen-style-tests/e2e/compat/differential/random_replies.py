@@ -2,8 +2,8 @@
 
 import grpc
 
-from cluster import rpc
-from cluster.rpc import pb
+from e2e.support import rpc
+from e2e.support.rpc import pb
 
 TTL_SLACK_S = 3
 

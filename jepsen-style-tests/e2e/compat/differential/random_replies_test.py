@@ -7,7 +7,7 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster.rpc import pb  # noqa: E402
+from e2e.support.rpc import pb  # noqa: E402
 from e2e.compat.differential.random_replies import Failure, LeaseSymbols, differing  # noqa: E402
 from e2e.compat.differential.random_watches import decoded_event, settle_compacted_revision  # noqa: E402
 

@@ -7,7 +7,7 @@ seed. A lease whose id the servers choose stands under a symbol, which each side
 import dataclasses
 import random
 
-from cluster.rpc import pb
+from e2e.support.rpc import pb
 from e2e.compat.differential.duplicate_keys import reference_refuses, writes_a_key_twice
 
 SYNC_KEY = b"~sync"  # see random_watches.py

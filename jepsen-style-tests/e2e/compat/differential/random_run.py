@@ -19,8 +19,9 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, rpc  # noqa: E402
-from cluster.rpc import pb  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e.support import rpc
+from e2e.support.rpc import pb  # noqa: E402
 from e2e.compat.differential.random_replies import (  # noqa: E402
     Failure, LeaseSymbols, decode, differing, replace_leases, split_header)
 from e2e.compat.differential.random_requests import SYMBOL_BASE, Generator, Request  # noqa: E402

@@ -19,8 +19,9 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from e2e.api.auth.caller import Caller, password_of  # noqa: E402
-from cluster import Binary, Cluster, rpc  # noqa: E402
+from e2e.support.caller import Caller, password_of  # noqa: E402
+from cluster import Binary, Cluster
+from e2e.support import rpc
 
 USERS = ("root", "ada", "bob", "eve")
 ROLES = ("one", "two", "three")

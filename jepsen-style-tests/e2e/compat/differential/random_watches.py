@@ -12,8 +12,9 @@ from typing import Callable
 
 import grpc
 
-from cluster import HANG_LIMIT_S, rpc, wait_until
-from cluster.rpc import pb
+from cluster import HANG_LIMIT_S, wait_until
+from e2e.support import rpc
+from e2e.support.rpc import pb
 from e2e.compat.differential.random_replies import mask_header, replace_leases
 from e2e.compat.differential.random_requests import KEYS, OPEN_END, SYNC_KEY, Generator, Request, prefix_end
 

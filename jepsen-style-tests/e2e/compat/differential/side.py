@@ -10,7 +10,7 @@ import tempfile
 import grpc
 
 from cluster import HANG_LIMIT_S, Cluster, Pair
-from cluster import rpc
+from e2e.support import rpc
 from cluster.cluster import member_id
 from e2e.compat.differential.normalise import Normaliser
 

@@ -14,7 +14,8 @@ from typing import Callable, Protocol
 import grpc
 from google.protobuf.message import DecodeError
 
-from cluster import HANG_LIMIT_S, rpc, wait_until
+from cluster import HANG_LIMIT_S, wait_until
+from e2e.support import rpc
 from cluster.ports import reserve_ports
 from e2e.compat.differential.random_watches import UNSYNCED
 from e2e.compat.differential.side import Command, Side, message_of, message_text

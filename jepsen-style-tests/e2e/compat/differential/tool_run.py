@@ -18,7 +18,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 from cluster import Binary, Cluster, Pair  # noqa: E402
 from e2e.compat.differential.newest_etcd import path_of  # noqa: E402
-from e2e.compat.differential.run import Comparison, cases_of, clusters, grouped  # noqa: E402
+from e2e.compat.differential.comparison import Comparison, cases_of, clusters, grouped  # noqa: E402
 from e2e.compat.differential.side import ETCDCTL, Side  # noqa: E402
 from e2e.compat.differential.steps import Case, Meant, Run  # noqa: E402
 

@@ -1,1 +1,1 @@
-"""Data of released versions, and members of two versions in one cluster: see run.py and mixed.py."""
+"""Data of released versions, and members of two versions in one cluster: see old_data.py and mixed.py."""

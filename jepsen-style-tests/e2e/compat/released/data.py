@@ -14,7 +14,8 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import Binary, Member, rpc  # noqa: E402
+from cluster import Binary, Member
+from e2e.support import rpc
 from cluster.ports import RELEASED_PORTS  # noqa: E402
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))

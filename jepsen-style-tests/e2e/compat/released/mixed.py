@@ -24,11 +24,12 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import grpc  # noqa: E402
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed, rpc, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed, wait_until
+from e2e.support import rpc
 from cluster.cluster import member_id  # noqa: E402
-from e2e.faults.crash.churn import Churn  # noqa: E402
-from e2e.faults.crash.run import CrashTest, now_us  # noqa: E402
-from e2e.faults.crash.values import Values, store_files, total_bytes, value_files  # noqa: E402
+from e2e.support.churn import Churn  # noqa: E402
+from e2e.faults.crash.scenario import CrashTest, now_us  # noqa: E402
+from e2e.support.values import Values, store_files, total_bytes, value_files  # noqa: E402
 
 # Logs that are let go soon, so that who comes back is often sent a snapshot.
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")

@@ -15,7 +15,8 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-from cluster import Binary, Member, rpc  # noqa: E402
+from cluster import Binary, Member
+from e2e.support import rpc
 from cluster.ports import hold_released_ports  # noqa: E402
 from e2e.compat.released import data  # noqa: E402
 

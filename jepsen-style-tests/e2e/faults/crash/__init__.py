@@ -1,1 +1,1 @@
-"""kill -9 under load: every acknowledged write must be read back. `run.py` is the program."""
+"""kill -9 under load: every acknowledged write must be read back. `scenario.py` is the program."""

@@ -27,10 +27,11 @@ import grpc  # noqa: E402
 
 from chaos import trial_command  # noqa: E402
 from chaos.trial import Trial  # noqa: E402
-from cluster import HANG_LIMIT_S, Cluster, Member, rpc, wait_until  # noqa: E402
-from e2e.faults.crash.churn import LAST, Churn  # noqa: E402
-from e2e.faults.crash.run import REJOIN_WITHIN_S, CrashTest, now_us  # noqa: E402
-from e2e.faults.crash.values import COMPACTED, Values, await_collected, value_files  # noqa: E402
+from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
+from e2e.support import rpc
+from e2e.support.churn import LAST, Churn  # noqa: E402
+from e2e.faults.crash.scenario import REJOIN_WITHIN_S, CrashTest, now_us  # noqa: E402
+from e2e.support.values import COMPACTED, Values, await_collected, value_files  # noqa: E402
 
 DELAY_S = (0.05, 0.6)
 ALL_PART = 0.25  # of the kills, with three members

@@ -1,1 +1,1 @@
-"""Disks that fill up, freeze and hang under real members. `run.py` is the program."""
+"""Disks that fill up, freeze and hang under real members. `scenario.py` is the program."""

@@ -6,8 +6,8 @@ from typing import Any
 
 import grpc
 
-from cluster import rpc
-from e2e.faults.crash.gaps import seconds_of
+from e2e.support import rpc
+from e2e.support.gaps import seconds_of
 
 TRIES = 4  # that can time out before a write is late
 PAUSE_S = 0.005

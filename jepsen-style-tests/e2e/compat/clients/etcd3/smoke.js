@@ -1,4 +1,4 @@
-// Uses a cluster as programs with the npm package etcd3 do. Its arguments are URLs; run.py says what the lines mean.
+// Uses a cluster as programs with the npm package etcd3 do. Its arguments are URLs; smoke.py says what the lines mean.
 'use strict';
 
 const assert = require('node:assert/strict');

@@ -30,7 +30,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 
-/** Uses a cluster as programs with jetcd do. Its arguments are URLs; run.py says what the lines mean. */
+/** Uses a cluster as programs with jetcd do. Its arguments are URLs; smoke.py says what the lines mean. */
 public final class Smoke {
   private static final long LIMIT_S = 30;
   private static final long TTL_S = 5;

@@ -1,6 +1,6 @@
 """The Lock and Election services by gRPC, beside etcdctl's own recipes on the same names."""
 
-from cluster.rpc import election_pb, lock_pb
+from e2e.support.rpc import election_pb, lock_pb
 from e2e.compat.differential.steps import Answered, Ask, Await, Call, Case, End, GiveUp, Meant, Run, Silent, Start, call, ctl
 
 SOON_S = 0.3

@@ -1,6 +1,6 @@
 """KV by gRPC: what etcdctl cannot say. Responses are compared field by field, errors by code and text."""
 
-from cluster.rpc import pb
+from e2e.support.rpc import pb
 from e2e.compat.differential.steps import Case, call, ctl
 
 FILL = [ctl("put k v1"), ctl("put k v2"), ctl("put n 10"), ctl("put r/1 a"), ctl("put r/2 b"), ctl("put r/3 c")]

@@ -1,6 +1,6 @@
 """Lease by gRPC: ids of one's own choice, and the keep-alive stream."""
 
-from cluster.rpc import pb
+from e2e.support.rpc import pb
 from e2e.compat.differential.steps import Case, Reply, Stream, call, ctl
 
 CASES = [

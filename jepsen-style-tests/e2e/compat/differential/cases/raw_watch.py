@@ -1,6 +1,6 @@
 """Watch by gRPC: ids of one's own choice, filters, progress, fragments, and creations that fail."""
 
-from cluster.rpc import pb
+from e2e.support.rpc import pb
 from e2e.compat.differential.steps import SYNCED, Case, Reply, Stream, ctl
 
 HISTORY = [ctl("put w/a 1"), ctl("put w/b 1"), ctl("put w/a 2"), ctl("del w/b"), ctl("put v 1")]

@@ -1,0 +1,291 @@
+#!/usr/bin/python3
+"""Backups in real processes: what etcd has saved is restored into three members, and every one of them must have all of it
+as etcd had it. Then what must be refused, a restore above the revisions of the lost cluster, and a cluster that goes on with
+one of its three members.
+
+    run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl
+"""
+
+import argparse
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+from e2e.support.caller import Caller, password_of  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member  # noqa: E402
+from cluster.steady import LONG_ELECTION_TIMEOUT  # noqa: E402
+from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
+from e2e.support.values import expect_stored_once, large_bytes_of, mixed_value  # noqa: E402
+
+BUMP = 1_000_000
+LEASES = {7: 5000, 8: 6000, 9: 7000}
+COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+
+
+def fill(root: Caller) -> int:
+    """Keys that come, change and go, some on leases, with a compaction on the way; returns the compacted revision."""
+    chance = random.Random(1)
+    for lease, ttl in LEASES.items():
+        root.call("Lease.LeaseGrant", ID=lease, TTL=ttl)
+    compacted = 0
+    for i in range(400):
+        key = f"app/{chance.randrange(40)}".encode()
+        choice = chance.randrange(10)
+        if choice == 0:
+            root.call("KV.DeleteRange", key=key)
+        elif choice == 1:
+            puts = [{"request_put": {"key": b"txn/%d" % j, "value": b"%d" % i}} for j in range(3)]
+            root.call("KV.Txn", success=puts)
+        elif choice == 2:
+            root.call("KV.Put", key=key, value=mixed_value(chance))
+        else:
+            root.call("KV.Put", key=key, value=b"value %d" % i * chance.randrange(1, 20), lease=chance.choice([0, 0, 7, 8]))
+        if i == 250:
+            compacted = root.call("KV.Put", key=b"here", value=b"").header.revision
+            root.call("KV.Compact", revision=compacted, physical=True)
+    root.call("KV.Put", key=b"large", value=bytes(range(256)) * 4000)
+    return compacted
+
+
+def add_users(nobody: Caller) -> None:
+    """root, and ada, who may read app/."""
+    for user in ("root", "ada"):
+        nobody.call("Auth.UserAdd", name=user, password=password_of(user))
+    nobody.call("Auth.RoleAdd", name="reader")
+    nobody.call("Auth.RoleGrantPermission", name="reader", perm={"permType": "READ", "key": b"app/", "range_end": b"app0"})
+    nobody.call("Auth.UserGrantRole", user="ada", role="reader")
+    nobody.call("Auth.UserGrantRole", user="root", role="root")
+    nobody.call("Auth.AuthEnable")
+
+
+def all_keys(root: Caller, revision: int) -> list:
+    """Every key as of a revision, or as of now if that is 0."""
+    return list(root.call("KV.Range", key=b"\0", range_end=b"\0", revision=revision, serializable=True).kvs)
+
+
+def state_of(member: Member, compacted: int) -> dict:
+    """All that a client can see, each revision included."""
+    with Caller(member, "root") as root, Caller(member, "ada") as ada:
+        newest = root.call("KV.Range", key=b"a", serializable=True).header.revision
+        leases = {}
+        for lease in LEASES:
+            answer = root.call("Lease.LeaseTimeToLive", ID=lease, keys=True)
+            leases[lease] = (answer.grantedTTL, sorted(answer.keys))
+        return {
+            "revision": newest,
+            **{f"keys at {revision}": all_keys(root, revision) for revision in range(compacted, newest + 1)},
+            "before": root.refusal("KV.Range", key=b"a", revision=compacted - 1),
+            "leases": leases,
+            "users": {user: list(root.call("Auth.UserGet", name=user).roles)
+                      for user in root.call("Auth.UserList").users},
+            "roles": [root.call("Auth.RoleGet", role="reader").perm],
+            "ada reads": len(ada.call("KV.Range", key=b"app/", range_end=b"app0", serializable=True).kvs),
+            "ada writes": ada.refusal("KV.Put", key=b"app/1"),
+        }
+
+
+def retained_large_bytes(state: dict) -> int:
+    """Returns the size of all versions of large values in a result of state_of."""
+    pairs = [pair for what, keys in state.items() if what.startswith("keys at ") for pair in keys]
+    return large_bytes_of({(pair.key, pair.mod_revision): pair.value for pair in pairs}.values())
+
+
+def expect_same(found: dict, wanted: dict, who: str) -> None:
+    for what, value in wanted.items():
+        assert found[what] == value, f"{who}: {what}: expected {value}, found {found[what]}"[:3000]
+
+
+class Tool:
+    """conclavectl for one file."""
+
+    def __init__(self, path: str, snapshot: str):
+        self._path = path
+        self.snapshot = snapshot
+
+    def run(self, *arguments: str) -> subprocess.CompletedProcess:
+        return subprocess.run([self._path, "snapshot", *arguments], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+
+    def restore(self, member: Member, *more: str) -> None:
+        """Makes the member's data directory."""
+        flags = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
+        done = self.run("restore", self.snapshot, f"--name={member.name}", f"--data-dir={member.data_dir}",
+                        f"--initial-advertise-peer-urls={member.peer_url}", *flags, *more)
+        assert done.returncode == 0, done.stderr
+
+    def refuses(self, data_dir: str, expected: str, *arguments: str) -> None:
+        done = self.run("restore", f"--data-dir={data_dir}", *arguments)
+        assert done.returncode != 0 and expected in done.stderr, f"expected {expected!r}, got {done.returncode}: {done.stderr}"
+        assert done.stderr.count("\n") == 1, f"more than a line: {done.stderr}"
+        assert not os.path.exists(os.path.join(data_dir, "member", "identity.json")), "a member was made"
+
+
+def save(member: Member, path: str) -> None:
+    subprocess.run(["etcdctl", f"--endpoints={member.client_address}", f"--user=root:{password_of('root')}", *ETCDCTL_HANG_LIMITS,
+                    "snapshot", "save", path], env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True)
+
+
+def compare_status(tool: Tool) -> None:
+    """With etcd's own program; that of 3.4 counts records in place of keys and knows no versions."""
+    theirs = subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", "status", tool.snapshot, "-w", "json"],
+                            env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True).stdout
+    ours = tool.run("status", tool.snapshot, "-w", "json").stdout
+    wanted, found = json.loads(theirs), json.loads(ours)
+    for field in ("hash", "revision", "totalSize"):
+        assert found[field] == wanted[field], f"{field}: expected {wanted}, found {found}"
+    simple = tool.run("status", tool.snapshot).stdout
+    assert simple.startswith(f"{found['hash']:x}, {found['revision']}, {found['totalKey']}, "), simple
+
+
+def refusals(tool: Tool, directory: str) -> None:
+    """Each names its cause, and leaves no member behind."""
+    with open(tool.snapshot, "rb") as file:
+        whole = file.read()
+    files = {"damaged": whole[:9000] + bytes([whole[9000] ^ 1]) + whole[9001:], "cut": whole[:-32], "text": b"no snapshot\n" * 1000,
+             "short": whole[:8192]}
+    for name, content in files.items():
+        with open(os.path.join(directory, name), "wb") as file:
+            file.write(content)
+    new = os.path.join(directory, "new")
+    path = {name: os.path.join(directory, name) for name in files}
+    tool.refuses(new, "expected sha256", path["damaged"])
+    tool.refuses(new, "snapshot missing hash but --skip-hash-check=false", path["cut"])
+    tool.refuses(new, "no snapshot of etcd or conclave", path["text"], "--skip-hash-check")
+    tool.refuses(new, "the file was cut off", path["short"], "--skip-hash-check")
+    tool.refuses(new, "No such file", os.path.join(directory, "nothing"))
+    tool.refuses(new, "--initial-cluster", tool.snapshot, "--name=m9", "--initial-cluster=m1=http://127.0.0.1:1")
+    tool.refuses(new, "--mark-compacted", tool.snapshot, "--bump-revision=5")
+    used = os.path.join(directory, "used")
+    os.makedirs(os.path.join(used, "member"))
+    with open(os.path.join(used, "member", "something"), "w", encoding="utf-8") as file:
+        file.write("somebody's")
+    tool.refuses(used, "--data-dir", tool.snapshot)
+    assert os.listdir(os.path.join(used, "member")) == ["something"]
+
+
+def restored_thrice(server: Binary, tool: Tool, wanted: dict, compacted: int) -> None:
+    """All three members have all of it, and go on from there. A backup of one of them has all of it too."""
+    with Cluster(server, size=3, prepare=tool.restore, steady=True) as cluster:
+        for member in cluster.members:
+            expect_same(state_of(member, compacted), wanted, member.name)
+            expect_stored_once(member, retained_large_bytes(wanted))
+        saved_again = Tool(tool._path, tool.snapshot + ".again")
+        save(cluster.members[0], saved_again.snapshot)
+        hashes = set()
+        for member in cluster.members:
+            with Caller(member, "root") as root:
+                assert root.call("KV.Put", key=b"app/new", value=member.name.encode()).header.revision > wanted["revision"]
+        for member in cluster.members:
+            with Caller(member, "root") as root:
+                root.call("KV.Range", key=b"app/new")  # has applied all
+                hashes.add(root.call("Maintenance.HashKV", revision=0).hash)
+        assert len(hashes) == 1, f"the members' states differ: {hashes}"
+        print("three members have what etcd had", flush=True)
+        goes_on_alone(cluster)
+    with Cluster(server, prepare=saved_again.restore) as cluster:
+        expect_same(state_of(cluster.members[0], compacted), wanted, "restored from a backup of a restored member")
+        expect_stored_once(cluster.members[0], retained_large_bytes(wanted))
+
+
+def goes_on_alone(cluster: Cluster) -> None:
+    """Two of three members are gone. The third one goes on, however often it is killed while it is told so."""
+    left = cluster.members[0]
+    with Caller(left, "root") as root:
+        kept = root.call("KV.Put", key=b"app/last", value=b"seen").header.revision
+    cluster.kill()
+    flags = [flag for flag in left.cluster_flags if flag != LONG_ELECTION_TIMEOUT]
+    left.cluster_flags = [*flags, "--force-new-cluster"]
+    chance = random.Random(1)
+    for _ in range(8):
+        left.start()
+        time.sleep(chance.uniform(0.005, 0.15))
+        left.kill()
+    left.start()
+    left.wait_healthy()
+    for again in (False, True):
+        with Caller(left, "root") as root:
+            assert len(root.call("Cluster.MemberList").members) == 1
+            found = root.call("KV.Range", key=b"app/last")
+            assert [pair.mod_revision for pair in found.kvs] == [kept], found
+            root.call("KV.Put", key=b"app/alone", value=b"1")
+        if not again:
+            left.kill()
+            left.start()  # the flag is still there
+            left.wait_healthy()
+    left.terminate()
+    left.cluster_flags = flags
+    left.start()
+    left.wait_healthy()
+    joins(cluster, left)
+    print("one of three members goes on alone, and another one joins it", flush=True)
+
+
+def joins(cluster: Cluster, left: Member) -> None:
+    """A new member gets everything, though no log ever had it."""
+    new = next(member for member in cluster.members if member is not left)
+    shutil.rmtree(new.data_dir)
+    with Caller(left, "root") as root:
+        root.call("Cluster.MemberAdd", peerURLs=[new.peer_url])
+        new.cluster_flags = [f"--initial-cluster={left.name}={left.peer_url},{new.name}={new.peer_url}", "--initial-cluster-state=existing"]
+        new.start()
+        new.wait_healthy()
+        wanted = all_keys(root, 0)
+    with Caller(new, "root") as root:
+        assert all_keys(root, 0) == wanted
+
+
+def bumped(server: Binary, tool: Tool, wanted: dict) -> None:
+    """A revision that no client of the lost cluster has seen, below which nothing can be read."""
+    def restore(member: Member) -> None:
+        tool.restore(member, f"--bump-revision={BUMP}", "--mark-compacted")
+    with Cluster(server, prepare=restore) as cluster, Caller(cluster.members[0], "root") as root:
+        newest = root.call("KV.Range", key=b"here")
+        assert newest.header.revision == wanted["revision"] + BUMP, newest.header
+        assert all_keys(root, 0) == wanted[f"keys at {wanted['revision']}"]
+        assert root.refusal("KV.Range", key=b"here", revision=wanted["revision"] + BUMP - 1) == COMPACTED
+        assert root.call("KV.Put", key=b"here", value=b"2").header.revision == wanted["revision"] + BUMP + 1
+    print(f"restored {BUMP} revisions later", flush=True)
+
+
+def out_of_a_data_directory(server: Binary, tool: Tool, database: str, wanted: dict, compacted: int) -> None:
+    """The file of a member that has lost its cluster, which has no digest."""
+    copied = Tool(tool._path, database)
+    with Cluster(server, prepare=lambda member: copied.restore(member, "--skip-hash-check")) as cluster:
+        expect_same(state_of(cluster.members[0], compacted), wanted, "restored from a data directory")
+    print("restored from etcd's data directory", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--server", required=True)
+    parser.add_argument("--ctl", required=True)
+    parser.add_argument("--etcd", default="etcd", help="what the snapshot is made by")
+    arguments = parser.parse_args()
+    server = Binary.of(arguments.server)
+    with tempfile.TemporaryDirectory(prefix="conclave-test-restore-") as directory:
+        tool = Tool(arguments.ctl, os.path.join(directory, "saved.db"))
+        database = os.path.join(directory, "db")
+        with Cluster(Binary.of(arguments.etcd)) as cluster:
+            etcd = cluster.members[0]
+            with Caller(etcd) as nobody:
+                compacted = fill(nobody)
+                add_users(nobody)
+            wanted = state_of(etcd, compacted)
+            save(etcd, tool.snapshot)
+            etcd.terminate()
+            shutil.copy(os.path.join(etcd.data_dir, "member", "snap", "db"), database)
+        compare_status(tool)
+        refusals(tool, directory)
+        restored_thrice(server, tool, wanted, compacted)
+        bumped(server, tool, wanted)
+        out_of_a_data_directory(server, tool, database, wanted, compacted)
+
+
+if __name__ == "__main__":
+    main()

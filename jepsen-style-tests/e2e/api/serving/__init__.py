@@ -1,1 +1,0 @@
-"""When real members begin to serve clients, and whom. `run.py` is the program."""

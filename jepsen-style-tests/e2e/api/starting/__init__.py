@@ -1,1 +1,0 @@
-"""Starts of real members as people and service managers make them."""

@@ -1,1 +1,0 @@
-"""A member far behind catches up by snapshot over connections that break. `run.py` is the program."""

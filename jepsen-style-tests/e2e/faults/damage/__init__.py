@@ -1,1 +1,0 @@
-"""Damage to the tables of real members. `run.py` is the program."""
