@@ -13,7 +13,7 @@ from cluster.faults import Faults
 from cluster.guard import VARIABLE, Guard
 from cluster.member import HOST, POLL_TIMEOUT_S, Member
 from cluster.ports import ReservedPort, reserve_ports
-from cluster.status import leader_among
+from cluster.status import ask_to_move_leader, leader_among, status_of
 from cluster.steady import start_steady
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
@@ -159,18 +159,10 @@ class Cluster:
 
     def move_leader(self, member: Member) -> None:
         """Blocks until the member leads. Asks again if an election gets in the way."""
-        from cluster import rpc  # here, because the installed tools run without gRPC
-        from grpc import RpcError  # after rpc, which sets gRPC's environment variables
-
         def leads() -> bool:
             leader = self.leader()
             if leader is not member:
-                with rpc.Connection(leader.client_address, leader.client_tls) as connection:
-                    try:
-                        connection.call("Maintenance.MoveLeader", targetID=member_id(member.peer_url))
-                    except RpcError as error:
-                        if error.code() not in rpc.INTERRUPTED and "not leader" not in error.details():
-                            raise
+                self._ask_to_move_leader(leader, member_id(member.peer_url))
             return leader is member
         wait_until(leads, HANG_LIMIT_S, f"{member.name} to lead")
 
@@ -179,16 +171,21 @@ class Cluster:
         return leader_among(self.members)
 
     def _leader_now(self) -> Member | None:
-        from cluster import rpc  # here, for the tests of processes alone need no gRPC
-
         seen = set()
         for member in filter(Member.is_running, self.members):
-            status = rpc.status_or_none(member.client_address, POLL_TIMEOUT_S, tls=member.client_tls)
-            if status is None or status.leader == 0:
+            if not (leader_id := self._leader_known_to(member)):
                 return None
-            seen.add(status.leader)
+            seen.add(leader_id)
         by_id = {member_id(member.peer_url): member for member in self.members}
         return by_id.get(seen.pop()) if len(seen) == 1 else None
+
+    def _leader_known_to(self, member: Member) -> int:
+        """Returns the ID of the member's leader, or 0 if it knows none or does not answer."""
+        status = status_of(member, POLL_TIMEOUT_S)
+        return 0 if status is None else int(status.leader)
+
+    def _ask_to_move_leader(self, leader: Member, target_id: int) -> None:
+        ask_to_move_leader(leader, target_id)
 
     def close(self) -> None:
         """Ends every member and removes what they left."""

@@ -1,4 +1,4 @@
-"""What a member says of itself, asked by HTTP: no gRPC is needed for that."""
+"""Reads a member's status and moves the leadership over HTTP, because the installed tools have no gRPC."""
 
 import dataclasses
 import http.client
@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from cluster.member import Member
 
 ANSWER_WITHIN_S = 1.0
+INTERRUPTED = (4, 14)  # the gRPC codes DEADLINE_EXCEEDED and UNAVAILABLE
 
 
 @dataclasses.dataclass(frozen=True)
@@ -38,6 +39,21 @@ def status_of(member: Member, timeout_s: float = ANSWER_WITHIN_S) -> Status | No
         return None
     finally:
         connection.close()
+
+
+def ask_to_move_leader(leader: Member, target_id: int) -> None:
+    """Asks once. An election may interrupt the transfer, so the caller checks the result. Raises MemberFailed for other errors."""
+    connection = leader.http_connection()
+    try:
+        connection.request("POST", "/v3/maintenance/transfer-leadership", json.dumps({"targetID": str(target_id)}))
+        response = connection.getresponse()
+        answer = json.loads(response.read())
+    except (OSError, http.client.HTTPException):
+        return
+    finally:
+        connection.close()
+    if response.status != 200 and answer["code"] not in INTERRUPTED and "not leader" not in answer["message"]:
+        raise leader.failure(f"cannot transfer the leadership: {answer['message']}")
 
 
 def leader_among(members: Iterable[Member]) -> Member | None:
