@@ -22,9 +22,8 @@ endforeach()
 
 install(DIRECTORY "${modules}/chaos" "${modules}/cluster" DESTINATION lib/conclave/python COMPONENT testing
   FILES_MATCHING PATTERN "*.py" PATTERN "*.css" PATTERN "*.js" PATTERN "*.html" PATTERN "*.yaml" PATTERN "*.cc" PATTERN "*.h"
-  # What only the tests of this repository need.
-  PATTERN "*_test.py" EXCLUDE PATTERN "__pycache__" EXCLUDE PATTERN ".ruff_cache" EXCLUDE PATTERN "clients" EXCLUDE PATTERN "browser.py" EXCLUDE
-  PATTERN "report_sample.py" EXCLUDE PATTERN "old_kernel.py" EXCLUDE PATTERN "rpc.py" EXCLUDE)
+  PATTERN "*_test.py" EXCLUDE PATTERN "__pycache__" EXCLUDE PATTERN ".ruff_cache" EXCLUDE
+  PATTERN "clients" EXCLUDE)  # the sources of conclave-chaos-clients
 install(TARGETS conclave-chaos-clients conclave-gallery conclave-links RUNTIME DESTINATION lib/conclave COMPONENT testing)
 install(TARGETS conclave_faults LIBRARY DESTINATION lib/conclave COMPONENT testing)
 add_dependencies(installable conclave-chaos-clients conclave-gallery conclave-links conclave_faults)

@@ -1,10 +1,3 @@
-# Each way in which users get Conclave. Most of the time goes into the subproject, which builds the client without optimisation.
-if(TARGET conclavectl AND NOT CONCLAVE_SANITIZE)
-  foreach(way IN ITEMS prefix subproject debian)
-    conclave_script_test(packaging_${way} LABELS e2e slow full packaging COMMAND run.py --build ${PROJECT_BINARY_DIR} ${way})
-  endforeach()
-endif()
-
 # The tests build it themselves; this is for the linters.
 add_executable(packaging_example EXCLUDE_FROM_ALL example/leader.cc)
 target_link_libraries(packaging_example PRIVATE conclave::client)
@@ -26,10 +19,5 @@ if(NOT CONCLAVE_SANITIZE)
     target_compile_options(${program} PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
     conclave_join_sources(${program} 12)
     add_dependencies(system_tests ${program})
-  endforeach()
-
-  conclave_script_test(released_programs LABELS e2e ci packaging COMMAND released.py --build ${PROJECT_BINARY_DIR} in-tree)
-  foreach(way IN ITEMS subproject installed)
-    conclave_script_test(released_programs_${way} LABELS e2e slow full packaging COMMAND released.py --build ${PROJECT_BINARY_DIR} ${way})
   endforeach()
 endif()

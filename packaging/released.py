@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Checks that programs written against each released interface still build and run.
 
-    released.py --build build/release WAY ...
+    python3 -m e2e released_programs released_programs_subproject released_programs_installed
 
 The programs are in jepsen-style-tests/e2e/compat/released/COMMIT. Ways:
   in-tree     runs them as our own build made them, and configures their projects without building them
@@ -13,13 +12,13 @@ import argparse
 import glob
 import os
 import shutil
-import sys
 import tempfile
 from collections.abc import Callable
 
+from e2e.support.settings import BUILD
 from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
 
-RELEASED = os.path.join(SOURCE, "jepsen-style-tests", "released")
+RELEASED = os.path.join(SOURCE, "jepsen-style-tests/e2e/compat/released")
 # For each release, a library that its project must build, and one that only the other release needs.
 LIBRARIES = {
     "52b0e14": ("libconclave_client.a", "libconclave_client_protos.a"),
@@ -96,17 +95,11 @@ def way_installed(build: str, folder: str) -> None:
 WAYS: dict[str, Callable[[str, str], None]] = {"in-tree": way_in_tree, "subproject": way_subproject, "installed": way_installed}
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", required=True, help="the build folder")
-    parser.add_argument("ways", nargs="+", choices=WAYS, metavar="WAY")
-    arguments = parser.parse_args()
-    for way in arguments.ways:
-        with tempfile.TemporaryDirectory(prefix="conclave-released-") as folder:
-            WAYS[way](os.path.abspath(arguments.build), folder)
-        print(f"{way}: ok", flush=True)
-    return 0
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("way", choices=WAYS)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def main(options: argparse.Namespace) -> None:
+    with tempfile.TemporaryDirectory(prefix="conclave-released-") as folder:
+        WAYS[options.way](BUILD, folder)
+    print(f"{options.way}: ok", flush=True)

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Gets Conclave as users do, builds a program with it outside the tree, and runs that on the server that came along.
 
-    run.py --build build/release [WAY ...]
+    python3 -m e2e --bin ../build/release/bin packaging_prefix packaging_subproject packaging_debian
 
 Ways: `prefix` (cmake --install, then find_package and pkg-config), `subproject` (FetchContent) and `debian` (packages).
 The build folder must hold the target `installable`.
@@ -12,16 +11,14 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable, Mapping
 
+from cluster import Binary, Cluster
+from e2e.support.settings import BUILD
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.dirname(HERE)
-sys.path.insert(0, os.path.join(SOURCE, "jepsen-style-tests"))
-
-from cluster import Binary, Cluster  # noqa: E402
-
 EXAMPLE = os.path.join(HERE, "example")
 LEADER = os.path.join(EXAMPLE, "leader.cc")
 TESTS = os.path.join(SOURCE, "client", "examples", "testing_snippets.cc")  # of a service, which need no server
@@ -179,20 +176,11 @@ WAYS: dict[str, Callable[[str, str], None]] = {
 }
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", required=True, help="the build folder")
-    parser.add_argument("ways", nargs="*", metavar="WAY", help=f"of {', '.join(WAYS)}; default: all")
-    arguments = parser.parse_args()
-    unknown = set(arguments.ways) - set(WAYS)
-    if unknown:
-        parser.error(f"unknown: {', '.join(sorted(unknown))} (expected some of {', '.join(WAYS)})")
-    for way in arguments.ways or WAYS:
-        with tempfile.TemporaryDirectory(prefix="conclave-packaging-") as folder:
-            WAYS[way](os.path.abspath(arguments.build), folder)
-        print(f"{way}: ok", flush=True)
-    return 0
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("way", choices=WAYS)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def main(options: argparse.Namespace) -> None:
+    with tempfile.TemporaryDirectory(prefix="conclave-packaging-") as folder:
+        WAYS[options.way](BUILD, folder)
+    print(f"{options.way}: ok", flush=True)

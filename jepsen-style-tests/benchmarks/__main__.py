@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """Measures Conclave and etcd in turn, row by row, on the same machine and disk, and prints how many times better each
 figure is and whether that is what rows.py asks for. Without etcd, Conclave alone.
 
-    run.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench --runs 3
+    python3 -m benchmarks --runs 3
 """
 
 import argparse
@@ -10,19 +9,17 @@ import json
 import os
 import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from benchmarks.judge import format_table, judge  # noqa: E402
-from benchmarks.measure import Runner  # noqa: E402
-from benchmarks.page import write_page  # noqa: E402
-from benchmarks.rows import ROWS, Row  # noqa: E402
-from cluster import Binary  # noqa: E402
+from benchmarks import add_programs
+from benchmarks.judge import format_table, judge
+from benchmarks.measure import Runner
+from benchmarks.page import write_page
+from benchmarks.rows import ROWS, Row
+from cluster import Binary
 
 
 def parse() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
-    parser.add_argument("--server", required=True, help="the server under test")
-    parser.add_argument("--bench", required=True, help="conclave-bench")
+    parser = argparse.ArgumentParser(prog="scripts/benchmark", description=__doc__.split("\n\n")[0])
+    add_programs(parser, bench="conclave-bench")
     parser.add_argument("--reference", default="etcd", help="the server to compare with (default: etcd, if installed)")
     parser.add_argument("--no-reference", action="store_true", help="measure only the server under test")
     parser.add_argument("--row", action="append", choices=[row.name for row in ROWS], help="may be repeated; default: all")

@@ -1,10 +1,9 @@
-#!/usr/bin/python3
 """What a snapshot costs those who write: by hand, on a machine that has nothing else to do.
 
 A store of --mebibytes; puts at --rate a second for --seconds, first alone, then while etcdctl saves one snapshot after the
 other to a file. Prints the 99th percentile of puts of each round, and by how much the member's memory grew.
 
-    cost.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench
+    python3 -m benchmarks.backup
 """
 
 import argparse
@@ -15,10 +14,9 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import Binary, Cluster, Member  # noqa: E402
-from e2e.api.ranges import MIB, PeakMemory, load, restart  # noqa: E402
+from benchmarks import add_programs
+from cluster import Binary, Cluster, Member
+from e2e.support.memory import MIB, PeakMemory, load, restart
 
 VALUE_BYTES = 1 << 10
 
@@ -63,8 +61,7 @@ def puts(options: argparse.Namespace, member: Member) -> dict[str, float]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--bench", required=True)
+    add_programs(parser, bench="conclave-bench")
     parser.add_argument("--mebibytes", type=int, default=500)
     parser.add_argument("--rate", type=int, default=5000)
     parser.add_argument("--seconds", type=int, default=10)

@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """What puts cost, and how late they are, beside a client that asks for too much, and by TLS: by hand, on a machine that has
 nothing else to do.
 
-    beside.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench
+    python3 -m benchmarks.beside
 """
 
 import argparse
@@ -14,11 +13,9 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.caller import Caller, password_of  # noqa: E402
-from e2e.api.auth.permissions import add_users  # noqa: E402
-from cluster import Authority, Binary, Cluster, Tls  # noqa: E402
+from benchmarks import add_programs
+from cluster import Authority, Binary, Cluster, Tls
+from e2e.support.caller import Caller, add_users, password_of
 
 PASSWORDS_A_SECOND = 10_000
 PUTS_A_SECOND = 5_000
@@ -133,8 +130,7 @@ TASKS = {"passwords": passwords, "limited": limited, "tls": tls}
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--bench", required=True)
+    add_programs(parser, bench="conclave-bench")
     parser.add_argument("--task", choices=TASKS, action="append", help="one of them; may come again (default: all)")
     parser.add_argument("--members", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=5, help="of each load")

@@ -1,25 +1,19 @@
-#!/usr/bin/python3
 """Measures how long a change takes to reach many readers, and what `config status` costs with a short and a long history.
 
-    benchmark.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl \\
-        --readers build/release/bin/conclave-config-readers
+    python3 -m benchmarks.config
 
 It starts three members on loopback. It prints the figures and checks no limit.
 """
 
 import argparse
-import os
 import pathlib
 import statistics
-import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import Binary, Cluster  # noqa: E402
-from e2e.client.config.readers import many_readers  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
+from benchmarks import add_programs
+from cluster import Binary, Cluster
+from e2e.support.tool import Tool, many_readers
 
 REPEATS = 11
 DOCUMENT_BYTES = 400_000
@@ -41,9 +35,7 @@ def cost_of_status(tool: Tool, cluster: Cluster, name: str) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Benchmarks dynamic configuration.")
-    parser.add_argument("--server", required=True, help="server program")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    parser.add_argument("--readers", required=True, help="conclave-config-readers")
+    add_programs(parser, ctl="conclavectl", readers="conclave-config-readers")
     parser.add_argument("--count", type=int, default=1000, help="number of readers")
     parser.add_argument("--changes", type=int, default=10, help="number of changes that they receive")
     parser.add_argument("--versions", type=int, default=100, help="length of the long history")

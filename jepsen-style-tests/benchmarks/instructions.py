@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """How many instructions an operation costs a member, which does not depend on how busy the machine is.
 
 One member runs under callgrind, once with --operations of a load and once with three times as many; the difference is
@@ -14,11 +13,9 @@ import json
 import os
 import re
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from e2e.support.settings import BENCH, SERVER
 
 RECORDED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "instructions.json")
 TOLERANCE = 0.05
@@ -54,11 +51,11 @@ def collected(member: Member) -> int:
     return int(found[1])
 
 
-def instructions_of(options: argparse.Namespace, load: Load, operations: int) -> int:
+def instructions_of(load: Load, operations: int) -> int:
     """Of a whole run of a member with so many operations."""
-    binary = dataclasses.replace(Binary.of(options.server), wrapper=WRAPPER)
+    binary = dataclasses.replace(Binary.of(SERVER), wrapper=WRAPPER)
     with Cluster(binary) as cluster:
-        command = [options.bench, f"--endpoints={cluster.endpoints[0]}", "--json", *COMMON, *load.flags,
+        command = [BENCH, f"--endpoints={cluster.endpoints[0]}", "--json", *COMMON, *load.flags,
                    f"--outstanding={load.outstanding}", f"--ops={operations}"]
         said = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
         assert not said["errors"], f"{load.what}: {said['first_error']}"
@@ -67,9 +64,9 @@ def instructions_of(options: argparse.Namespace, load: Load, operations: int) ->
         return collected(member)
 
 
-def measure(options: argparse.Namespace, load: Load) -> int:
-    few = instructions_of(options, load, load.operations)
-    many = instructions_of(options, load, 3 * load.operations)
+def measure(load: Load) -> int:
+    few = instructions_of(load, load.operations)
+    many = instructions_of(load, 3 * load.operations)
     return round((many - few) / (2 * load.operations))
 
 
@@ -84,17 +81,16 @@ def verdict(measured: int, recorded: int | None) -> str:
     return "ok"
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Instructions per operation of a member, beside what is recorded.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--bench", required=True, help="conclave-bench")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--record", action="store_true", help="write this run's figures down")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     with open(RECORDED, encoding="utf-8") as file:
         recorded = json.load(file)
     figures, failed = {}, False
     for load in LOADS:
-        figures[load.what] = measure(options, load)
+        figures[load.what] = measure(load)
         said = verdict(figures[load.what], recorded.get(load.what))
         failed |= said.startswith("more")
         print(f"{load.what:18} {figures[load.what]:10,} instructions  {said}", flush=True)
@@ -103,7 +99,3 @@ def main() -> int:
             json.dump(figures, file, indent=2)
             file.write("\n")
     return 1 if failed and not options.record else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,16 +1,12 @@
-#!/usr/bin/python3
 """Tests of the judge and the page."""
 
 import os
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from benchmarks.judge import format_table, judge, ratio_of  # noqa: E402
-from benchmarks.page import write_page  # noqa: E402
-from benchmarks.rows import ROWS, Figure, Row  # noqa: E402
+from benchmarks.judge import format_table, judge, ratio_of
+from benchmarks.page import write_page
+from benchmarks.rows import ROWS, Figure, Row
 
 RATE = Figure("rate", "/s", ratio_at_least=3)
 DELAY = Figure("delay", "us", lower_is_better=True, ratio_at_least=2)
@@ -57,7 +53,3 @@ class JudgeTest(unittest.TestCase):
 
     def test_rows_have_names_of_their_own(self):
         self.assertEqual(len({row.name for row in ROWS}), len(ROWS))
-
-
-if __name__ == "__main__":
-    unittest.main()

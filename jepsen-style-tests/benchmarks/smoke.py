@@ -1,18 +1,14 @@
-#!/usr/bin/python3
 """Every load of conclave-bench against one real member, 500 operations each: whether it does what it says, not how fast.
 With --timing each runs for half a second instead, in which it must reach 100 operations."""
 
-import argparse
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e.support.settings import BENCH, SERVER, TIMING
 
 BY_COUNT = ["--ops=500", "--warm-up=0", f"--timeout={HANG_LIMIT_S}"]
 BY_TIME = ["--duration=0.5", "--warm-up=0.1"]
@@ -23,9 +19,9 @@ LOADS = {
 }
 
 
-def run(options: argparse.Namespace, cluster: Cluster, load: str, page: str) -> dict:
-    length = [f"--timeout={HANG_LIMIT_S}"] if load == "verify" else BY_TIME if options.timing else BY_COUNT
-    command = [options.bench, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", *length,
+def run(cluster: Cluster, load: str, page: str) -> dict:
+    length = [f"--timeout={HANG_LIMIT_S}"] if load == "verify" else BY_TIME if TIMING else BY_COUNT
+    command = [BENCH, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", *length,
                f"--server-pids={cluster.members[0].pid}", f"--html={page}", *LOADS[load]]
     return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
 
@@ -49,18 +45,13 @@ def complaints(load: str, result: dict, page: str, longest_s: float) -> list[str
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--bench", required=True)
-    parser.add_argument("--timing", action="store_true", help="run each load for a fixed time")
-    options = parser.parse_args()
     failed = False
-    with Cluster(Binary.of(options.server)) as cluster, tempfile.TemporaryDirectory() as directory:
+    with Cluster(Binary.of(SERVER)) as cluster, tempfile.TemporaryDirectory() as directory:
         for load in LOADS:
             page = os.path.join(directory, "page.html")
             began = time.monotonic()
-            result = run(options, cluster, load, page)
-            longest_s = 0.5 if options.timing else time.monotonic() - began
+            result = run(cluster, load, page)
+            longest_s = 0.5 if TIMING else time.monotonic() - began
             with open(page, encoding="utf-8") as file:
                 wrong = complaints(load, result, file.read(), longest_s)
             print(f"{load}: {result['operations']} operations, {result['ops_per_s']:.0f}/s, p50 "
@@ -69,7 +60,3 @@ def main() -> int:
                 print(f"  WRONG: {each}")
             failed = failed or bool(wrong)
     return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

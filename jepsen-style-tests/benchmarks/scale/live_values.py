@@ -1,27 +1,23 @@
-#!/usr/bin/python3
 """Measures one member that holds 8 GiB of live 4 KiB values under overwrites and revision compaction.
 
 It reports peak memory, the size of the data directory, and the time from a kill -9 under load to the first get. After
 the restart it reads and checks every value. The disk needs room for more than twice the live size.
 
-    live_values.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench
+    python3 -m benchmarks.scale.live_values
 """
 
 import argparse
-import os
 import random
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from benchmarks.compaction import Compactor, current_revision  # noqa: E402
-from benchmarks.sized import KEY_BYTES, SERVER_FLAGS, Dataset, compaction_period_s  # noqa: E402
+from benchmarks.compaction import Compactor, current_revision
+from benchmarks.scale.figures import Figure
+from benchmarks.scale.one_member import MIB, Bench, Repeated, add_common, add_number, disk_bytes, restart_s, run_row
+from benchmarks.sized import KEY_BYTES, SERVER_FLAGS, Dataset, compaction_period_s
 from cluster import Binary, Cluster, Member
 from e2e.support import rpc
-from benchmarks.scale.figures import Figure  # noqa: E402
-from benchmarks.scale.one_member import MIB, Bench, Repeated, add_common, add_number, disk_bytes, restart_s, run_row  # noqa: E402
 
 SAMPLE_EVERY_S = 0.5
 PRINT_EVERY_SAMPLES = 20

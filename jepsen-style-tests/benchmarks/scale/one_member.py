@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """One real member at scale: what a large store, constant churn and many watchers cost. A row a run, on fresh members.
 
 million         1,000,000 keys: the time from kill -9 to the first linearizable get, the memory after it and after
@@ -9,7 +8,7 @@ churn           Overwrites and deletes at one rate, first alone, then with compa
 watchers        The events a second of many watchers of one key; then one more watcher that has stopped reading: what it
                 costs the member in memory, and that the others are served.
 
-    run.py twenty-million --server build/release/bin/conclave --bench build/release/bin/conclave-bench --json FILE
+    python3 -m benchmarks.scale.one_member twenty-million --json FILE
 """
 
 import argparse
@@ -28,15 +27,13 @@ import threading
 import time
 from typing import Callable, Iterator
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
+from benchmarks import add_programs
+from benchmarks.scale.figures import Figure, format_table
 from cluster import Binary, Cluster, Member, MemberFailed, wait_until
-from e2e.support import rpc
-from e2e.support import http2  # noqa: E402
-from e2e.api.ranges import EVERYTHING, MIB, WINDOW, PeakMemory, resident  # noqa: E402
-from benchmarks.scale.figures import Figure, format_table  # noqa: E402
+from e2e.support import http2, rpc
+from e2e.support.memory import EVERYTHING, MIB, WINDOW, PeakMemory, resident
 
 FLAGS = ("--quota-backend-bytes=-1",)
 VALUE_BYTES = 256
@@ -460,8 +457,7 @@ def watchers(options: argparse.Namespace) -> list[Figure]:
 
 
 def add_common(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--bench", required=True, help="conclave-bench")
+    add_programs(parser, bench="conclave-bench")
     parser.add_argument("--directory", help="where the members' directories are made (default: as temporary files)")
     parser.add_argument("--json", metavar="FILE", help="write every figure to this file")
     parser.add_argument("--keep", action="store_true", help="keep the members' directories")

@@ -1,32 +1,28 @@
-#!/usr/bin/python3
 """Saturates three members with 32 KiB puts under revision compaction, while clients renew leases with a TTL of 2 s.
 
 The leader must not change and no lease may expire.
 
-    saturated_leases.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench
+    python3 -m benchmarks.scale.saturated_leases
 """
 
 import argparse
 import concurrent.futures
 import contextlib
 import json
-import os
 import subprocess
 import sys
 import threading
 import time
 from typing import Any, Iterator
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
-from benchmarks.compaction import Compactor  # noqa: E402
-from benchmarks.sized import SERVER_FLAGS, Dataset, compaction_period_s  # noqa: E402
+from benchmarks.compaction import Compactor
+from benchmarks.scale.figures import Figure
+from benchmarks.scale.one_member import add_common, add_number, run_row
+from benchmarks.sized import SERVER_FLAGS, Dataset, compaction_period_s
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member
 from e2e.support import rpc
-from benchmarks.scale.figures import Figure  # noqa: E402
-from benchmarks.scale.one_member import add_common, add_number, run_row  # noqa: E402
 
 TTL_S = 2
 RENEW_EVERY_S = TTL_S / 3  # as etcd's clients do

@@ -1,14 +1,11 @@
-#!/usr/bin/python3
 """Whether programs that know the API as JSON get on with a real member: etcd3gw, browsers, WebSockets.
 
-    run.py --server build/release/bin/conclave
+    python3 -m e2e gateway
 """
 
-import argparse
 import base64
 import http.client
 import json
-import os
 import signal
 import socket
 import sys
@@ -17,9 +14,8 @@ from typing import Iterator
 
 import etcd3gw
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
+from e2e.support.settings import SERVER
 
 LONG_TTL_S = 1000
 
@@ -147,10 +143,7 @@ def long_watch_requests(member: Member) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Uses the JSON gateway of a real member as its clients do.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    options = parser.parse_args()
-    with Cluster(Binary.of(options.server)) as cluster:
+    with Cluster(Binary.of(SERVER)) as cluster:
         member = cluster.members[0]
         # As it comes: with the oldest of the paths.
         client = etcd3gw.client(host="127.0.0.1", port=member.client_port, timeout=HANG_LIMIT_S)
@@ -163,7 +156,3 @@ def main() -> int:
         long_watch_requests(member)
     print("gateway: clients of JSON are served")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

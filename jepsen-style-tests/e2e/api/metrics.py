@@ -1,19 +1,16 @@
-#!/usr/bin/python3
 """Whether the metrics that etcd's dashboards read move with what they count, on three real members.
 
-    run.py --server build/release/bin/conclave
+    python3 -m e2e metrics
 """
 
-import argparse
-import os
 import re
 import sys
 from typing import Callable
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
+from e2e import REPOSITORY
 from e2e.support import rpc
+from e2e.support.settings import SERVER
 
 
 def expect_moves(member: Member, what: str, moves: dict[str, int], do: Callable[[], object]) -> None:
@@ -54,7 +51,7 @@ def operations(member: Member) -> None:
 
 def documented(member: Member) -> None:
     """Every series is on the page, also those that only a whole server has."""
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "..", "docs/reference/metrics.md"), encoding="utf-8") as page:
+    with open(REPOSITORY / "docs/reference/metrics.md", encoding="utf-8") as page:
         listed = set(re.findall(r"^\| `(\w+)` \|", page.read(), re.MULTILINE))
     connection = member.http_connection()
     try:
@@ -89,16 +86,9 @@ def paused_leader(cluster: Cluster) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    options = parser.parse_args()
-    with Cluster(Binary.of(options.server), size=3, steady=True) as cluster:
+    with Cluster(Binary.of(SERVER), size=3, steady=True) as cluster:
         operations(cluster.leader())
         documented(cluster.leader())
-    with Cluster(Binary.of(options.server), size=3) as cluster:
+    with Cluster(Binary.of(SERVER), size=3) as cluster:
         paused_leader(cluster)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

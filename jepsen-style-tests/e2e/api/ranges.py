@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Large ranges of a real member, and what they cost it in memory.
 
 stream  RangeStream over --mebibytes of data, by a client that reads at once, one that reads slowly, one that stops and
@@ -6,93 +5,25 @@ stream  RangeStream over --mebibytes of data, by a client that reads at once, on
 lists   --clients list --keys keys of 256 bytes for --seconds, all at once and over again: the member's memory stays
         within --range-memory-bytes, and with --timing puts beside it keep half their rate.
 
-    run.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench --mebibytes 1024 --keys 1000000
+    python3 -m e2e ranges --mebibytes 1024 --keys 1000000
 """
 
 import argparse
 import json
-import os
-import resource
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-import grpc  # noqa: E402
+import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
-from e2e.support import rpc
-from e2e.support import http2  # noqa: E402
+from e2e.support import http2, rpc
+from e2e.support.memory import EVERYTHING, MIB, WINDOW, PeakMemory, load, restart
+from e2e.support.settings import BENCH, SERVER, TIMING
 
-MIB = 1 << 20
-EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 STREAM_GROWTH_MAX = 32 * MIB
 ALLOCATOR_SLACK = 32 * MIB
-TXN_OPS = 128
 FLAGS = ("--quota-backend-bytes=-1",)
-WINDOW = 2**31 - 1
-
-
-def resident(member: Member) -> int:
-    with open(f"/proc/{member.pid}/statm", encoding="ascii") as statm:
-        return int(statm.read().split()[1]) * resource.getpagesize()
-
-
-class PeakMemory:
-    """By how much the member's memory grows while this is entered."""
-
-    def __init__(self, member: Member):
-        self._member = member
-        self._ended = threading.Event()
-        self._thread = threading.Thread(target=self._watch)
-        self.base = self.peak = 0
-
-    def __enter__(self) -> "PeakMemory":
-        self.base = self.peak = resident(self._member)
-        self._thread.start()
-        return self
-
-    def _watch(self) -> None:
-        while not self._ended.wait(0.01):
-            self.peak = max(self.peak, resident(self._member))
-
-    def __exit__(self, *_: object) -> None:
-        self._ended.set()
-        self._thread.join()
-
-    @property
-    def growth(self) -> int:
-        return self.peak - self.base
-
-    def __str__(self) -> str:
-        return f"memory {self.base / MIB:.0f} MiB, grew by {self.growth / MIB:.1f} MiB"
-
-
-def load(member: Member, keys: int, value_bytes: int) -> None:
-    """Keys in order, with values that do not repeat."""
-    with rpc.Connection(member.client_address) as connection:
-        put = connection.undecoded("KV.Txn")
-        under_way = []
-        for first in range(0, keys, TXN_OPS):
-            txn = rpc.pb.TxnRequest()
-            for key in range(first, min(keys, first + TXN_OPS)):
-                request = txn.success.add().request_put
-                request.key = b"key%012d" % key
-                request.value = (b"%d " % key * (value_bytes // 2))[:value_bytes]
-            under_way.append(put.future(txn.SerializeToString()))
-            if len(under_way) >= 16:
-                under_way.pop(0).result()
-        for future in under_way:
-            future.result()
-
-
-def restart(member: Member) -> None:
-    """What loading has taken up is no base to grow from."""
-    member.terminate()
-    member.start()
-    member.wait_healthy()
 
 
 def reserved(member: Member) -> int:
@@ -150,7 +81,7 @@ def stop_reading(member: Member, seconds: float) -> str:
 def stream(options: argparse.Namespace) -> None:
     value_bytes = 8 << 10
     keys = options.mebibytes * MIB // value_bytes
-    with Cluster(Binary.of(options.server), 1, options.keep, FLAGS) as cluster:
+    with Cluster(Binary.of(SERVER), 1, options.keep, FLAGS) as cluster:
         member = cluster.members[0]
         load(member, keys, value_bytes)
         restart(member)
@@ -210,7 +141,7 @@ class Lister:
 
 def put_rate(options: argparse.Namespace, member: Member) -> float:
     report = subprocess.run(
-        [options.bench, f"--endpoints={member.client_address}", "--op=put", "--outstanding=64", "--connections=4",
+        [BENCH, f"--endpoints={member.client_address}", "--op=put", "--outstanding=64", "--connections=4",
          "--value-size=256", f"--duration={options.seconds}", "--warm-up=1", f"--timeout={HANG_LIMIT_S}", "--json"],
         check=True, capture_output=True, text=True).stdout
     return json.loads(report)["ops_per_s"]
@@ -219,7 +150,7 @@ def put_rate(options: argparse.Namespace, member: Member) -> float:
 def lists(options: argparse.Namespace) -> None:
     budget = options.range_memory_mebibytes * MIB
     flags = (*FLAGS, f"--range-memory-bytes={budget}")
-    with Cluster(Binary.of(options.server), 1, options.keep, flags) as cluster:
+    with Cluster(Binary.of(SERVER), 1, options.keep, flags) as cluster:
         member = cluster.members[0]
         load(member, options.keys, 256)
         restart(member)
@@ -242,26 +173,24 @@ def lists(options: argparse.Namespace) -> None:
               f"{size / MIB:.0f} MiB, {refused} refused; puts {busy:.0f}/s beside it, {quiet:.0f}/s without; {memory}",
               flush=True)
         assert memory.growth < budget + ALLOCATOR_SLACK, f"lists: {memory}"
-        assert not options.timing or busy >= options.puts_kept * quiet, f"puts fell from {quiet:.0f}/s to {busy:.0f}/s"
+        assert not TIMING or busy >= options.puts_kept * quiet, f"puts fell from {quiet:.0f}/s to {busy:.0f}/s"
 
 
 TOPICS = {"stream": stream, "lists": lists}
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Large ranges of a real member, and what they cost it in memory.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--bench", required=True, help="conclave-bench")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--topic", action="append", choices=TOPICS, help="only this one; may be repeated")
     parser.add_argument("--mebibytes", type=int, default=200, help="of the stream (default 200)")
     parser.add_argument("--keys", type=int, default=100_000, help="that are listed (default 100000)")
     parser.add_argument("--clients", type=int, default=50, help="that list them (default 50)")
     parser.add_argument("--seconds", type=int, default=5, help="of slow reading, and of puts with and without lists (default 5)")
     parser.add_argument("--range-memory-mebibytes", type=int, default=256, help="the member's budget (default 256)")
-    parser.add_argument("--timing", action="store_true", help="also check the rate of puts beside lists")
     parser.add_argument("--puts-kept", type=float, default=0.5, help="of the rate of puts, beside lists (default 0.5)")
     parser.add_argument("--keep", action="store_true", help="keep the cluster's directory")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     for topic in options.topic or TOPICS:
         try:
             TOPICS[topic](options)
@@ -269,7 +198,3 @@ def main() -> int:
             print(f"{topic}: NOT WELL: {failure}", flush=True)
             return 1
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,30 +1,24 @@
-#!/usr/bin/python3
 """When a member serves clients: not before it has what was committed when it joined, and all the time although others
 leave more connections open than it can have.
 
-    run.py --server build/release/bin/conclave
+    python3 -m e2e serving
 """
 
-import argparse
 import contextlib
 import dataclasses
 import http.client
-import os
 import random
-import sys
 import threading
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
-from e2e.support.forwarder import Forwarder, Line  # noqa: E402
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
-from e2e.support import rpc
-from cluster.ports import reserve_ports  # noqa: E402
-from e2e.support import http2  # noqa: E402
-from e2e.support.http2 import RawConnection, frame  # noqa: E402
-from e2e.support.changing_cluster import ChangingCluster  # noqa: E402
+from cluster.ports import reserve_ports
+from e2e.support import http2, rpc
+from e2e.support.changing_cluster import ChangingCluster
+from e2e.support.forwarder import Forwarder, Line
+from e2e.support.http2 import RawConnection, frame
+from e2e.support.settings import SERVER
 
 DESCRIPTORS = 160
 FORGOTTEN = 250
@@ -129,16 +123,10 @@ def newcomer(binary: Binary, learner: bool) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="When a member serves clients.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    binary = Binary.of(parser.parse_args().server)
+    binary = Binary.of(SERVER)
     forgotten_connections(binary)
     print("forgotten connections: borne", flush=True)
     newcomer(binary, learner=False)
     newcomer(binary, learner=True)
     print("newcomers: serve when they have caught up", flush=True)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

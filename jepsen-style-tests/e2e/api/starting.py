@@ -1,10 +1,9 @@
-#!/usr/bin/python3
 """Starts members as people do: with flags of etcd, files of Windows, fresh disks, systemd, and mistakes.
 
 Each way must end in a member that serves, or in one line that names what to correct, after which the same data directory
 works.
 
-    run.py --server build/release/bin/conclave [WAY ...]
+    python3 -m e2e starting [WAY ...]
 """
 
 import argparse
@@ -18,11 +17,10 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, wait_until
+from cluster.ports import reserve_ports
 from e2e.support import rpc
-from cluster.ports import reserve_ports  # noqa: E402
+from e2e.support.settings import SERVER
 
 SERVES = "ready to serve client requests"
 
@@ -278,16 +276,14 @@ def run(way: Callable[[Place, Place], None], program: str) -> None:
                 port.release()
 
 
-def main() -> None:
-    by_name = {way.__name__: way for way in WAYS}
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True, help="the program")
-    parser.add_argument("ways", nargs="*", metavar="WAY", help=f"only these: {', '.join(by_name)}")
-    arguments = parser.parse_args()
-    for name in arguments.ways or by_name:
-        run(by_name[name], os.path.abspath(arguments.server))
+BY_NAME = {way.__name__: way for way in WAYS}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("ways", nargs="*", metavar="WAY", help=f"only these: {', '.join(BY_NAME)}")
+
+
+def main(arguments: argparse.Namespace) -> None:
+    for name in arguments.ways or BY_NAME:
+        run(BY_NAME[name], SERVER)
         print(f"{name}: as it must be", flush=True)
-
-
-if __name__ == "__main__":
-    main()

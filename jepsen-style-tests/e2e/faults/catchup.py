@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """A member that is far behind catches up by a snapshot, over connections that break, while the others serve.
 
 One of three members is stopped, the others take --mebibytes of values and let go of the log. Under a steady load it is
@@ -9,8 +8,7 @@ and be equal to the others by HashKV. It must store each large value once, altho
 most double. On one disk, what the member writes holds up the others' logs, which members do not do to each other:
 --late-dir gives it another one.
 
-    run.py --server build/release/bin/conclave --load build/release/bin/conclave-crash-load \\
-      --bench build/release/bin/conclave-bench --mebibytes 1024 --cuts 10 --late-dir /dev/shm --strict
+    conclave-chaos run --scenario catchup --mebibytes 1024 --cuts 10 --late-dir /dev/shm --strict
 """
 
 import dataclasses
@@ -19,22 +17,18 @@ import math
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.forwarder import Forwarder, Line  # noqa: E402
-from chaos import trial_command  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
+from chaos.trial import Trial
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
+from cluster.cluster import member_id
+from cluster.ports import reserve_ports
 from e2e.support import rpc
-from cluster.cluster import member_id  # noqa: E402
-from cluster.ports import reserve_ports  # noqa: E402
-from e2e.faults.crash.scenario import CrashTest, now_us  # noqa: E402
-from e2e.support.values import Values, expect_stored_once  # noqa: E402
+from e2e.support.crash_load import CrashTest, now_us
+from e2e.support.forwarder import Forwarder, Line
+from e2e.support.values import Values, expect_stored_once
 
 VALUE_BYTES = 32 << 10
 MIXED_KEYS = range(100)
@@ -235,7 +229,3 @@ def run(trial: Trial) -> None:
     if asked.json:
         print(json.dumps(dataclasses.asdict(transfer) | {
             "before": before, "during": during, "load": load, "wrong": wrong, "well": trial.is_well()}))
-
-
-if __name__ == "__main__":
-    sys.exit(trial_command.main(__file__, run, options))

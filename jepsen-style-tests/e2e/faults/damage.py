@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Flips bytes in the tables of a member that runs, under load: it must end, and come back with its state made anew.
 
 Of three members one loses its tables in each of --rounds rounds, the leader and a follower in turn. Whoever of them
@@ -11,27 +10,24 @@ that it needs nobody.
 Value files are then corrupted, truncated and removed, with the same result: once each in a cluster of three, and with
 --alone once each in a single member.
 
-    run.py --server build/release/bin/conclave --load build/release/bin/conclave-crash-load --rounds 6 --alone
+    conclave-chaos run --scenario damage --rounds 6 --alone
 """
 
 import os
 import shutil
-import sys
 from typing import Any, Callable
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
-from chaos import trial_command  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
+from chaos.trial import Trial
 from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
+from cluster.cluster import member_id
+from cluster.member import HOST
+from cluster.ports import reserve_ports
 from e2e.support import rpc
-from cluster.cluster import member_id  # noqa: E402
-from cluster.member import HOST  # noqa: E402
-from cluster.ports import reserve_ports  # noqa: E402
-from e2e.faults.crash.scenario import CrashTest, now_us  # noqa: E402
-from e2e.support.values import Values, store_files, value_files  # noqa: E402
+from e2e.support.crash_load import CrashTest, now_us
+from e2e.support.repair_log import FROM_LOG, FROM_PEER, said
+from e2e.support.values import Values, store_files, value_files
 
 # Logs that are let go soon, so that they do not hold the whole state.
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")
@@ -39,8 +35,6 @@ VERY_SHORT_LOGS = ("--snapshot-count=20", "--snapshot-catchup-entries=10")
 WRITES_BEFORE_DAMAGE = 3000
 FOOTER_BYTES = 48
 VALUE_KEYS = range(100)
-FROM_PEER = "the state is fetched from another member"
-FROM_LOG = "the whole log is applied again"
 
 
 def tables(member: Member) -> list[str]:
@@ -67,11 +61,6 @@ def read_everything(member: Member) -> None:
             connection.call("KV.Range", key=b"\0", range_end=b"\0", serializable=True)
     except grpc.RpcError:
         pass
-
-
-def said(member: Member, words: str) -> bool:
-    with open(member.log_path, encoding="utf-8", errors="replace") as log:
-        return words in log.read()
 
 
 def expect_said(member: Member, words: str) -> None:
@@ -255,7 +244,3 @@ def run(trial: Trial) -> None:
     if trial.options.alone:
         hold(trial, 1, (), alone)
         value_files_alone(trial)
-
-
-if __name__ == "__main__":
-    sys.exit(trial_command.main(__file__, run, options))

@@ -2,9 +2,9 @@
 
 import grpc
 
-from cluster import HANG_LIMIT_S, Member, wait_until
+from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
 from e2e.support import rpc
-from e2e.compat.differential.side import message_of
+from e2e.support.rpc import message_of
 
 # In every password of these tests, to be looked for where no password may be.
 SECRET = "pAsswOrd-that-is-nowhere"
@@ -66,3 +66,23 @@ class Caller:
                 return [] if error.code() in rpc.INTERRUPTED else [error.details()]
             return [""]
         return wait_until(verdict, HANG_LIMIT_S, f"an answer to {method}")[0]
+
+
+def keys(prefix: str, kind: str = "READWRITE") -> dict:
+    """A permission for all keys with the prefix."""
+    return {"permType": kind, "key": prefix.encode(), "range_end": (prefix[:-1] + chr(ord(prefix[-1]) + 1)).encode()}
+
+
+def add_users(cluster: Cluster) -> None:
+    """root, and ada, who may use app/; each change by another member, and seen by the next."""
+    changes: list[tuple[str, dict]] = [
+        *[("Auth.UserAdd", {"name": user, "password": password_of(user)}) for user in ("root", "ada")],
+        ("Auth.RoleAdd", {"name": "dev"}),
+        ("Auth.RoleGrantPermission", {"name": "dev", "perm": keys("app/")}),
+        ("Auth.UserGrantRole", {"user": "ada", "role": "dev"}),
+        ("Auth.UserGrantRole", {"user": "root", "role": "root"}),
+        ("Auth.AuthEnable", {}),
+    ]
+    for i, (method, fields) in enumerate(changes):
+        with Caller(cluster.members[i % cluster.size]) as nobody:
+            nobody.call(method, **fields)

@@ -1,20 +1,17 @@
-"""Command line, environment and waits that the tests of conclavectl share."""
+"""The environment and the waits that the tests of conclavectl share."""
 
-import argparse
 import fcntl
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 
 from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
+from e2e.support.settings import CTL
 
 # Longer than any test, so a lease with this TTL needs no renewal.
 LONG_TTL_S = 1000
-
-OPTIONS = argparse.Namespace()
 
 
 def tool_environment() -> dict[str, str]:
@@ -77,26 +74,10 @@ class ToolTest(unittest.TestCase):
     environment: dict[str, str]
 
     def ctl(self, *arguments: str, wrapper: tuple[str, ...] = ()) -> subprocess.CompletedProcess:
-        return subprocess.run([*wrapper, OPTIONS.ctl, *arguments], env=self.environment, text=True, capture_output=True,
+        return subprocess.run([*wrapper, CTL, *arguments], env=self.environment, text=True, capture_output=True,
                               timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
 
     def start(self, *arguments: str, wrapper: tuple[str, ...] = ()) -> Started:
-        process = Started([*wrapper, OPTIONS.ctl, *arguments], self.environment)
+        process = Started([*wrapper, CTL, *arguments], self.environment)
         self.addCleanup(process.close)
         return process
-
-
-def main(*programs: str) -> None:
-    """Parses the paths of `programs` and --timing into OPTIONS, then runs the tests.
-
-    --timing also runs the methods whose names begin with `timing_`. Other arguments go to unittest.
-    """
-    parser = argparse.ArgumentParser()
-    for program in programs:
-        parser.add_argument(program, type=os.path.abspath, **({"required": True} if program.startswith("--") else {}))
-    parser.add_argument("--timing", action="store_true", help="also check latencies; needs an idle machine")
-    _, rest = parser.parse_known_args(namespace=OPTIONS)
-    loader = unittest.TestLoader()
-    if OPTIONS.timing:
-        loader.testMethodPrefix = ("test_", "timing_")
-    unittest.main(argv=[sys.argv[0], *rest], testLoader=loader, verbosity=2)

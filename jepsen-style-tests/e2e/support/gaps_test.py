@@ -1,14 +1,10 @@
-#!/usr/bin/python3
 """Tests of how gaps are found."""
 
 import os
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.gaps import JournalTail, longest_gap_us  # noqa: E402
+from e2e.support.gaps import JournalTail, longest_gap_us
 
 
 class LongestGapTest(unittest.TestCase):
@@ -58,7 +54,3 @@ class JournalTailTest(unittest.TestCase):
             self.assertEqual(tail.waits_us(400, 500), [1, 8, float("inf"), float("inf")])
             self.assertEqual(tail.waits_us(501, 600), [])
             tail.close()
-
-
-if __name__ == "__main__":
-    unittest.main()

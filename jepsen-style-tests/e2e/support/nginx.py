@@ -1,4 +1,4 @@
-"""Runs a real nginx on loopback in front of a member, for the console's tests."""
+"""Configures and runs a real nginx on loopback, with all of its files in one folder."""
 
 import contextlib
 import os
@@ -12,17 +12,7 @@ from cluster.ports import reserve_ports
 
 # "/" and "/conclave/" are nginx's defaults: HTTP/1.0, a rewritten Host, and no WebSockets.
 # "/sockets/" is the configuration in docs/guides/console.md. "/buffered/" also holds back streams.
-CONFIGURATION = """\
-daemon off;
-master_process off;
-pid nginx.pid;
-error_log stderr crit;
-events {}
-http {
-  access_log off;
-  client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
-  server {
-    listen 127.0.0.1:PORT;
+PROXY_LOCATIONS = """\
     location / { proxy_pass MEMBER; }
     location /conclave/ { proxy_pass MEMBER/; }
     location /buffered/ { proxy_pass MEMBER/; proxy_ignore_headers X-Accel-Buffering; }
@@ -34,9 +24,29 @@ http {
       proxy_set_header Connection $http_connection;
       client_max_body_size 3m;
     }
-  }
-}
 """
+
+
+def nginx_configuration(port: int, locations: str, log_level: str) -> str:
+    """Returns a configuration with one server, which stays in the foreground and logs to standard error."""
+    return f"""\
+daemon off;
+pid nginx.pid;
+error_log stderr {log_level};
+events {{}}
+http {{
+  access_log off;
+  client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
+  server {{
+    listen 127.0.0.1:{port};
+{locations}  }}
+}}
+"""
+
+
+def nginx_command(folder: str) -> list[str]:
+    """Returns the command that runs nginx in the folder. The caller adds `-c FILE`."""
+    return ["/usr/sbin/nginx", "-p", folder, "-e", "stderr"]
 
 
 @contextlib.contextmanager
@@ -48,8 +58,8 @@ def nginx_before(member_url: str) -> Iterator[int]:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="conclave-test-nginx-"))
         path = os.path.join(folder, "nginx.conf")
         with open(path, "w", encoding="utf-8") as file:
-            file.write(CONFIGURATION.replace("PORT", str(port.number)).replace("MEMBER", member_url))
-        command = ["setpriv", "--pdeathsig", "KILL", "--", "/usr/sbin/nginx", "-p", folder, "-e", "stderr", "-c", path]
+            file.write(nginx_configuration(port.number, PROXY_LOCATIONS.replace("MEMBER", member_url), "crit"))
+        command = ["setpriv", "--pdeathsig", "KILL", "--", *nginx_command(folder), "-g", "master_process off;", "-c", path]
         process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.DEVNULL))
         stack.callback(process.kill)
 

@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Runs a command as if on Linux 5.10, the oldest kernel that we support: system calls that came later fail with ENOSYS.
-
-    old_kernel.py COMMAND [ARGUMENT...]
-"""
+"""Imitates Linux 5.10, the oldest kernel that we support: system calls that came later fail with ENOSYS."""
 
 import ctypes
 import os
@@ -35,10 +31,3 @@ def forbid_newer_calls() -> None:
             sys.exit(f"old_kernel: prctl: {os.strerror(ctypes.get_errno())}")
     if libc.syscall(FIRST_NEWER_CALL, -1, 0, 0, 0, 0, 0) != -1 or ctypes.get_errno() != ENOSYS:
         sys.exit("old_kernel: newer system calls still work")
-
-
-if __name__ == "__main__":
-    if len(sys.argv) < 2:
-        sys.exit(__doc__)
-    forbid_newer_calls()
-    os.execvp(sys.argv[1], sys.argv[1:])

@@ -10,15 +10,16 @@ import subprocess
 import sys
 import tempfile
 
+import grpc
+
+from cluster.certificates import Tls
+from cluster.waiting import HANG_LIMIT_S, wait_until
+from e2e import REPOSITORY
+
+# gRPC reads these when it opens the first channel.
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")  # we start processes, we never fork to go on in Python
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 
-import grpc  # noqa: E402  (reads the variables above)
-
-from cluster.certificates import Tls  # noqa: E402
-from cluster.waiting import HANG_LIMIT_S, wait_until  # noqa: E402
-
-REPOSITORY = os.path.abspath(os.path.join(__file__, "../../../.."))
 MESSAGE_BYTES_MAX = 64 << 20
 # The codes of a call that an election or a stall has interrupted. Such a call may have been applied.
 INTERRUPTED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
@@ -145,3 +146,8 @@ def status_or_none(address: str, timeout_s: float = HANG_LIMIT_S, tls: Tls | Non
             return connection.call("Maintenance.Status", timeout_s=timeout_s)
         except grpc.RpcError:
             return None
+
+
+def message_of(method: str, **fields):
+    """The request of a method with these fields, of which one may be called name."""
+    return type(request_of(method))(**fields)

@@ -5,6 +5,8 @@ import pathlib
 import re
 import signal
 import subprocess
+import time
+from collections.abc import Callable
 from typing import Any
 
 from cluster import HANG_LIMIT_S, Cluster
@@ -48,3 +50,23 @@ def read_until(process: subprocess.Popen, pattern: str) -> str:
         assert line, f"the output ended without {pattern!r}"
     signal.alarm(0)
     return line
+
+
+def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float,
+                 while_open: Callable[[], None] = lambda: None) -> None:
+    """One change reaches all readers."""
+    tool.run("config", "publish", tool.file("many.json", {"number": 0}))
+    with subprocess.Popen([program, tool.endpoints, "many", str(count)], text=True, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as readers:
+        assert readers.stdin is not None and readers.stdout is not None
+        read_until(readers, "^open ")
+        took = []
+        for number in range(1, changes + 1):
+            readers.stdin.write(f"{number}\n")
+            readers.stdin.flush()
+            took.append(int(read_until(readers, "^reached ").split()[1]))
+            time.sleep(pause_s)  # separates the measurements
+        while_open()
+        readers.stdin.close()
+    assert min(took) >= 0, took
+    print(f"a change reaches {count} readers in {sorted(took)} ms", flush=True)

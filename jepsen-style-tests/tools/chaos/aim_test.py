@@ -1,21 +1,16 @@
-#!/usr/bin/python3
 """Tests how faults find the leading copy and outlast its lease, without processes."""
 
-import os
-import sys
 import types
 import unittest
 from unittest import mock
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import aim, catalogue, scenario  # noqa: E402
-from chaos.evidence import Keys, Write  # noqa: E402
-from chaos.kinds import KINDS  # noqa: E402
-from chaos.nemesis_test import Bench  # noqa: E402
-from chaos.safety import OneLeader  # noqa: E402
-from chaos.schedule import Fault, Schedule, draw  # noqa: E402
-from chaos.service_rounds import service_rounds  # noqa: E402
+from chaos import aim, catalogue, scenario
+from chaos.evidence import Keys, Write
+from chaos.kinds import KINDS
+from chaos.nemesis_test import Bench
+from chaos.safety import OneLeader
+from chaos.schedule import Fault, Schedule, draw
+from chaos.service_rounds import service_rounds
 
 MEMBERS = ["m0", "m1", "m2"]
 
@@ -133,7 +128,3 @@ class RoundsTest(unittest.TestCase):
 
     def test_the_gallery_has_ten_valid_scenarios(self):
         self.assertEqual(len([scenario.load(path) for path in catalogue.gallery().values()]), 10)
-
-
-if __name__ == "__main__":
-    unittest.main()

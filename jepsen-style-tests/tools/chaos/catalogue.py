@@ -8,11 +8,12 @@ import yaml
 from chaos.scenario import ScenarioError
 
 _CHAOS = os.path.dirname(os.path.abspath(__file__))
-_MODULES = os.path.dirname(_CHAOS)
 GALLERY = os.path.join(_CHAOS, "gallery")
 PYTHON = ".py"
 YAML = (".yaml", ".yml")
 # The tests of Conclave's own promises. They need gRPC for Python and the build folder, so that packages leave them out.
+TESTS_ROOT = os.path.dirname(os.path.dirname(_CHAOS))  # in a checkout, the folder of the package e2e
+_FAULTS = os.path.join(TESTS_ROOT, "e2e", "faults")
 _OWN = {
     "catchup": "catchup.py", "compaction": "crash/compaction.py", "crash": "crash/scenario.py", "damage": "damage.py",
     "disk": "disk/scenario.py", "membership": "membership/scenario.py",
@@ -31,8 +32,13 @@ def gallery() -> dict[str, str]:
 def scenarios() -> dict[str, str]:
     """The paths of those that came with this program, by name."""
     found = _named(os.path.join(_CHAOS, "scenarios"), (PYTHON, *YAML))
-    own = {name: os.path.join(os.path.dirname(_MODULES), "e2e", "faults", path) for name, path in _OWN.items()}
+    own = {name: os.path.join(_FAULTS, path) for name, path in _OWN.items()}
     return dict(sorted({**found, **{name: path for name, path in own.items() if os.path.exists(path)}}.items()))
+
+
+def is_own(path: str) -> bool:
+    """Returns true for a scenario of this repository's tests, which imports modules from TESTS_ROOT."""
+    return os.path.abspath(path).startswith(_FAULTS + os.sep)
 
 
 def path_of(name: str) -> str:

@@ -1,21 +1,16 @@
-#!/usr/bin/python3
 """Tests of `conclave-chaos judge` on saved runs of a service, without a cluster."""
 
 import contextlib
 import io
 import json
-import os
 import pathlib
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import command, history  # noqa: E402
-from chaos.evidence import Evidence, Keys, Write  # noqa: E402
-from chaos.history import History  # noqa: E402
-from chaos.target import Refused  # noqa: E402
+from chaos import command, history
+from chaos.evidence import Evidence, Keys, Write
+from chaos.history import History
+from chaos.target import Refused
 
 PROGRAMS = {"worker": {"command": "./worker"}}
 COUNTS = {"no-lost-update": {"key": "count"}}
@@ -125,7 +120,3 @@ class JudgeTest(unittest.TestCase):
         self.assertEqual(self.judge("--result", str(self.saved / "result.json")), 3)
         with self.assertRaisesRegex(Refused, "not empty"):
             history.create(str(self.saved))
-
-
-if __name__ == "__main__":
-    unittest.main()

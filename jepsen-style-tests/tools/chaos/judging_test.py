@@ -1,16 +1,11 @@
-#!/usr/bin/python3
 """Tests of verdicts: returns of service, leaders, and what scenario files may say."""
 
-import os
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos.leaders import LeaderLog  # noqa: E402
-from chaos.recovery import Recoveries  # noqa: E402
-from chaos.scenario import ScenarioError, load  # noqa: E402
+from chaos.leaders import LeaderLog
+from chaos.recovery import Recoveries
+from chaos.scenario import ScenarioError, load
 
 
 class RecoveriesTest(unittest.TestCase):
@@ -119,7 +114,3 @@ class ScenarioTest(unittest.TestCase):
                 ("- x", "expected programs")):
             with self.subTest(text), self.assertRaisesRegex(ScenarioError, named):
                 self.load(text)
-
-
-if __name__ == "__main__":
-    unittest.main()

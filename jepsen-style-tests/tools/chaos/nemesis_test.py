@@ -1,20 +1,16 @@
-#!/usr/bin/python3
 """Tests of what the nemesis does to whom and when, on members that only note it."""
 
 import os
-import sys
 import tempfile
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import changes  # noqa: E402
-from chaos.kinds import KINDS  # noqa: E402
-from chaos.nemesis import Nemesis  # noqa: E402
-from chaos.schedule import Fault, Schedule, draw  # noqa: E402
-from chaos.store import NoAnswer  # noqa: E402
-from chaos.target import lift_alarms  # noqa: E402
+from chaos import changes
+from chaos.kinds import KINDS
+from chaos.nemesis import Nemesis
+from chaos.schedule import Fault, Schedule, draw
+from chaos.store import NoAnswer
+from chaos.target import lift_alarms
 
 
 class Noted:
@@ -197,7 +193,3 @@ class AlarmsTest(unittest.TestCase):
         with unittest.mock.patch("chaos.target.ask", ask), unittest.mock.patch("chaos.target.time", clock):
             lift_alarms(["m0", "m1"])
         self.assertEqual(lifted, ["7", "8"])
-
-
-if __name__ == "__main__":
-    unittest.main()

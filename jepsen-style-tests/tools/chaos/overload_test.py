@@ -1,25 +1,21 @@
-#!/usr/bin/python3
 """Tests that a missed latency bound on an overloaded machine is UNKNOWN, and that nothing else is."""
 
 import argparse
 import io
 import os
-import sys
 import tempfile
 import time
 import unittest
 from unittest import mock
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import overload, run_test  # noqa: E402
-from chaos.display import Display  # noqa: E402
-from chaos.overload import AMPLE_S, Overload  # noqa: E402
-from chaos.recovery import Recoveries  # noqa: E402
-from chaos.report_data import read_result  # noqa: E402
-from chaos.run import Run  # noqa: E402
-from chaos.schedule import Fault, Schedule  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
+from chaos import overload, run_test
+from chaos.display import Display
+from chaos.overload import AMPLE_S, Overload
+from chaos.recovery import Recoveries
+from chaos.report_data import read_result
+from chaos.run import Run
+from chaos.schedule import Fault, Schedule
+from chaos.trial import Trial
 
 
 def busy(from_s, to_s):
@@ -96,7 +92,3 @@ class WholeRunTest(unittest.TestCase):
             self.assertEqual(trial.result()["verdict"], verdict)
             trial.check("safe", False)
             self.assertEqual([one["verdict"] for one in trial.result()["properties"]], [verdict, "FAIL"])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,17 +1,12 @@
-#!/usr/bin/python3
 """Tests the properties of a user's service on records that are written by hand."""
 
 import json
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos.crashes import judge_exits  # noqa: E402
-from chaos.evidence import Evidence, Keys, Life, Write  # noqa: E402
-from chaos.properties import Agrees, AtMostOnce, Cache, Command, NoLostUpdate, OneLeader, Recovers, judge  # noqa: E402
-from chaos.service_summary import summarize  # noqa: E402
+from chaos.crashes import judge_exits
+from chaos.evidence import Evidence, Keys, Life, Write
+from chaos.properties import Agrees, AtMostOnce, Cache, Command, NoLostUpdate, OneLeader, Recovers, judge
+from chaos.service_summary import summarize
 
 RECORDED = (Keys("k", is_prefix=True),)
 
@@ -190,7 +185,3 @@ class ExitsTest(unittest.TestCase):
     def test_jobs_and_waits_for_an_old_lease_are_not_crash_loops(self):
         self.assertEqual(self.verdict(*self.loop(0, 60, status=0)).verdict, "PASS")
         self.assertEqual(self.verdict(Life(0, 11), *self.loop(12, 30), Life(30, 60), lease_s=20).verdict, "PASS")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of reports, without a browser: what is taken from a result, and that no text of it can become markup."""
 
 import html.parser
@@ -11,15 +10,13 @@ import tempfile
 import unittest
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support import report_sample  # noqa: E402
-from chaos.display import summary  # noqa: E402
-from chaos.headline import facts, headline  # noqa: E402
-from chaos.recovery import Recoveries  # noqa: E402
-from chaos.report import write_report  # noqa: E402
-from chaos.report_index import write_index  # noqa: E402
-from chaos.report_data import UnreadableResult, read_result, readable  # noqa: E402
+from chaos.display import summary
+from chaos.headline import facts, headline
+from chaos.recovery import Recoveries
+from chaos.report import write_report
+from chaos.report_data import UnreadableResult, read_result, readable
+from chaos.report_index import write_index
+from e2e.support import report_sample
 
 EVIL = "</script><script>alert(1)</script><img src=x onerror=alert(1)>&quot;'\"<!--"
 
@@ -245,7 +242,3 @@ class IndexTest(unittest.TestCase):
 
     def test_no_runs_are_no_success(self):
         self.assertIn("INVALID", "".join(self.index_of([]).texts))
-
-
-if __name__ == "__main__":
-    unittest.main()

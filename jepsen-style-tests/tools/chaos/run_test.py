@@ -1,25 +1,21 @@
-#!/usr/bin/python3
 """Tests of a whole run with stand-ins for the cluster and for the program of the clients."""
 
 import contextlib
 import io
 import os
 import stat
-import sys
 import tempfile
 import textwrap
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos.load import ClientsFailed  # noqa: E402
-from chaos.display import Display, plain, summary  # noqa: E402
-from chaos.nemesis_test import Bench, Noted  # noqa: E402
-from chaos.run import Plan, Run, worst  # noqa: E402
-from chaos.schedule import Fault, Schedule  # noqa: E402
-from chaos.target import Refused, Target, loopback_address  # noqa: E402
-from cluster import HANG_LIMIT_S  # noqa: E402
+from chaos.display import Display, plain, summary
+from chaos.load import ClientsFailed
+from chaos.nemesis_test import Bench, Noted
+from chaos.run import Plan, Run, worst
+from chaos.schedule import Fault, Schedule
+from chaos.target import Refused, Target, loopback_address
+from cluster import HANG_LIMIT_S
 
 # Gives each workload the verdict that it is called by, and finds members equal unless one is called "other".
 CLIENTS = textwrap.dedent("""\
@@ -126,7 +122,3 @@ class LoopbackTest(unittest.TestCase):
                 loopback_address(address, "endpoint")
         taken = [loopback_address(address, "endpoint") for address in ("127.0.0.1:2379", "localhost:1", "[::1]:2379", "127.1.2.3:4")]
         self.assertEqual(taken, ["127.0.0.1:2379", "127.0.0.1:1", "[::1]:2379", "127.1.2.3:4"])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,17 +1,12 @@
-#!/usr/bin/python3
 """Tests of schedules and of the reducer, without any process."""
 
 import json
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos.kinds import KINDS  # noqa: E402
-from chaos.reduce import Reducer  # noqa: E402
-from chaos.schedule import LEAD_IN_S, Fault, Schedule, draw, tightened  # noqa: E402
-from chaos.times import seconds_of, text_of  # noqa: E402
+from chaos.kinds import KINDS
+from chaos.reduce import Reducer
+from chaos.schedule import LEAD_IN_S, Fault, Schedule, draw, tightened
+from chaos.times import seconds_of, text_of
 
 MEMBERS = ["m0", "m1", "m2"]
 OF_MEMBERS = [kind.name for kind in KINDS.values() if kind.hits != "program"]
@@ -164,7 +159,3 @@ class TimesTest(unittest.TestCase):
             with self.assertRaises(ValueError):
                 seconds_of(text)
         self.assertEqual([text_of(seconds) for seconds in (120, 90, 0.5)], ["2m", "90s", "0.5s"])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -13,7 +13,7 @@ from typing import Any, Callable, Sequence, TextIO
 from cluster import Binary
 
 from chaos import output
-from chaos.catalogue import PYTHON, path_of, title_of
+from chaos.catalogue import PYTHON, TESTS_ROOT, is_own, path_of, title_of
 from chaos.display import Display, plain, summary
 from chaos.history import History
 from chaos.scenario import ScenarioError
@@ -37,6 +37,8 @@ def given_in_python(words: Sequence[str]) -> str | None:
 
 def load(path: str) -> ModuleType:
     """Raises ScenarioError, or OSError if it cannot be read."""
+    if is_own(path) and TESTS_ROOT not in sys.path:
+        sys.path.append(TESTS_ROOT)
     name = f"scenario_{os.path.splitext(os.path.basename(path))[0]}"
     spec = importlib.util.spec_from_file_location(name, path)
     assert spec is not None and spec.loader is not None, path
@@ -105,16 +107,20 @@ def run(path: str, words: Sequence[str], parser: argparse.ArgumentParser) -> int
     return run_all(f"{title_of(path)}: {server.kind}", module.run, server, sys.argv[0], options, ["conclave-chaos", "run", *words], sys.stdout)
 
 
-def main(path: str, scenario: Callable[[Trial], None], own: AddOptions | None = None) -> int:
-    """A scenario that is run as a program, without conclave-chaos; returns the exit status."""
-    parser = argparse.ArgumentParser(description=title_of(path))
+def main(path: str, scenario: Callable[[Trial], None], own: AddOptions | None = None, program: Sequence[str] = (),
+         words: Sequence[str] | None = None) -> int:
+    """A scenario that is run as a program, without conclave-chaos; returns the exit status.
+
+    `program` and `words` are the two parts of the command line, if sys.argv is not."""
+    words = sys.argv[1:] if words is None else words
+    parser = argparse.ArgumentParser(prog=" ".join(program) or None, description=title_of(path))
     add_options(parser, own, None)
-    options = parser.parse_args()
+    options = parser.parse_args(words)
     server = Binary.of(options.server)
     beside = getattr(options, "load", None) or server.path  # an old server's folder has old programs
     try:
         # Some end with a line of JSON, which programs read.
-        return run_all(f"{title_of(path)}: {server.kind}", scenario, server, beside, options, sys.argv, sys.stderr)
+        return run_all(f"{title_of(path)}: {server.kind}", scenario, server, beside, options, [*(program or sys.argv[:1]), *words], sys.stderr)
     except Refused as reason:
         print(f"SKIPPED: {title_of(path)}: {reason}")
         return SKIPPED

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of scenarios in Python with stand-ins for the cluster and for the program of the clients."""
 
 import argparse
@@ -8,7 +7,6 @@ import io
 import json
 import os
 import stat
-import sys
 import tempfile
 import threading
 import time
@@ -17,17 +15,15 @@ import unittest
 import unittest.mock
 from typing import Any, Callable
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import catalogue, command, trial_command  # noqa: E402
-from chaos.display import Display  # noqa: E402
-from chaos.load import compared  # noqa: E402
-from chaos.nemesis_test import Bench, Noted  # noqa: E402
-from chaos.run_test import CLIENTS  # noqa: E402
-from chaos.scenario import ScenarioError  # noqa: E402
-from chaos.target import Refused  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
-from cluster import HANG_LIMIT_S, wait_until  # noqa: E402
+from chaos import catalogue, command, trial_command
+from chaos.display import Display
+from chaos.load import compared
+from chaos.nemesis_test import Bench, Noted
+from chaos.run_test import CLIENTS
+from chaos.scenario import ScenarioError
+from chaos.target import Refused
+from chaos.trial import Trial
+from cluster import HANG_LIMIT_S, wait_until
 
 
 class Status(http.server.BaseHTTPRequestHandler):
@@ -229,7 +225,3 @@ class CommandTest(unittest.TestCase):
                     self.assertIn(reason, said)
             with self.assertRaises(ScenarioError):
                 trial_command.load(empty.name)
-
-
-if __name__ == "__main__":
-    unittest.main()

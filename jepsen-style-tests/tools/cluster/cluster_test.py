@@ -1,21 +1,16 @@
-#!/usr/bin/python3
 """Tests of the cluster package, with stand-ins for servers."""
 
 import os
 import stat
-import sys
 import tempfile
 import textwrap
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, MemberFailed, wait_until  # noqa: E402
-from cluster import quantities  # noqa: E402
-from cluster.cluster import member_id  # noqa: E402
-from cluster.control import Control  # noqa: E402
-from cluster.ports import reserve_ports  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, MemberFailed, quantities, wait_until
+from cluster.cluster import member_id
+from cluster.control import Control
+from cluster.ports import reserve_ports
 
 # Serves /health on its client port; what else it does, its name decides.
 STAND_IN = textwrap.dedent("""\
@@ -188,7 +183,3 @@ class MemberIdTest(unittest.TestCase):
         self.assertEqual(digest.hex(), "8e9e05c52164694d")
         self.assertEqual(member_id("http://localhost:2380"), int.from_bytes(
             hashlib.sha1(b"http://localhost:2380conclave-tests").digest()[:8], "big"))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,35 +1,30 @@
-#!/usr/bin/python3
 """Users and permissions in real processes: changes through every member while members are killed, a member that gets its
 state by snapshot, the client library, thousands of wrong passwords, tokens that outlive their members, and passwords
 that must be written nowhere.
 
-    run.py --server build/release/bin/conclave --driver build/release/bin/conclave-client-driver \\
-      --wal build/release/bin/conclave-wal [--timing]
+    python3 -m e2e auth [--timing]
 
 --timing also checks how long a client waits behind the wrong passwords of another address, and needs an idle machine.
 """
 
-import argparse
 import mmap
 import os
 import random
 import statistics
 import struct
 import subprocess
-import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.caller import SECRET, Caller, password_of  # noqa: E402
-from e2e.api.auth.changes import Changes  # noqa: E402
-from e2e.api.auth.flood import Flood  # noqa: E402
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
+from cluster.cluster import member_id
+from e2e.api.auth.changes import Changes
+from e2e.api.auth.flood import Flood
 from e2e.support import rpc
-from cluster.cluster import member_id  # noqa: E402
-from e2e.compat.differential.side import message_of  # noqa: E402
-from e2e.client.services.recipes import LONG_TTL, Driver  # noqa: E402
+from e2e.support.caller import SECRET, Caller, add_users, keys, password_of
+from e2e.support.driver import LONG_TTL, Driver
+from e2e.support.rpc import message_of
+from e2e.support.settings import BIN, DRIVER, SERVER, TIMING
 
 DENIED = "etcdserver: permission denied"
 STALE = "etcdserver: revision of auth store is old"
@@ -39,26 +34,6 @@ SEED = 1
 OTHER_ADDRESS = "127.0.0.2"
 SIGN_INS = 5
 IDENTICAL_LOGINS = 100
-
-
-def keys(prefix: str, kind: str = "READWRITE") -> dict:
-    """A permission for all keys with the prefix."""
-    return {"permType": kind, "key": prefix.encode(), "range_end": (prefix[:-1] + chr(ord(prefix[-1]) + 1)).encode()}
-
-
-def add_users(cluster: Cluster) -> None:
-    """root, and ada, who may use app/; each change by another member, and seen by the next."""
-    changes: list[tuple[str, dict]] = [
-        *[("Auth.UserAdd", {"name": user, "password": password_of(user)}) for user in ("root", "ada")],
-        ("Auth.RoleAdd", {"name": "dev"}),
-        ("Auth.RoleGrantPermission", {"name": "dev", "perm": keys("app/")}),
-        ("Auth.UserGrantRole", {"user": "ada", "role": "dev"}),
-        ("Auth.UserGrantRole", {"user": "root", "role": "root"}),
-        ("Auth.AuthEnable", {}),
-    ]
-    for i, (method, fields) in enumerate(changes):
-        with Caller(cluster.members[i % cluster.size]) as nobody:
-            nobody.call(method, **fields)
 
 
 def leader_of(cluster: Cluster) -> Member:
@@ -293,27 +268,17 @@ def signed_tokens(binary: Binary) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Users and permissions in real processes.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--driver", required=True, help="conclave-client-driver")
-    parser.add_argument("--wal", required=True, help="conclave-wal")
-    parser.add_argument("--timing", action="store_true", help="also check latencies; needs an idle machine")
-    options = parser.parse_args()
-    binary = Binary.of(options.server)
+    binary = Binary.of(SERVER)
     began = time.monotonic()
     with Cluster(binary, 3, flags=(f"--snapshot-count={LOG_ENTRIES}", "--snapshot-catchup-entries=50")) as cluster:
         add_users(cluster)
         through_every_member(cluster)
         kills(cluster)
         by_snapshot(cluster)
-        client_library(options.driver, cluster)
+        client_library(DRIVER, cluster)
         identical_logins(leader_of(cluster))
-        wrong_passwords(cluster, options.timing)
-        no_password_is_written(options.wal, cluster)
+        wrong_passwords(cluster, TIMING)
+        no_password_is_written(f"{BIN}/conclave-wal", cluster)
     signed_tokens(binary)
     print(f"all well, {time.monotonic() - began:.0f} s")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

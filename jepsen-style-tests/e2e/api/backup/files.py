@@ -1,10 +1,8 @@
-#!/usr/bin/python3
 """Tests `conclavectl snapshot save`, `status` and `restore` with pipes, gzip, corrupt snapshots and files of other types.
 
-    files.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl
+    python3 -m e2e backup_files
 """
 
-import argparse
 import bz2
 import fcntl
 import gzip
@@ -18,15 +16,13 @@ import random
 import shutil
 import signal
 import subprocess
-import sys
 import tarfile
 import zipfile
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member
 from e2e.support import rpc
+from e2e.support.settings import CTL, SERVER
 
 MIB = 1 << 20
 
@@ -178,13 +174,13 @@ def memory_does_not_grow_with_the_input(tool: Tool, plain: bytes) -> None:
     assert growth < 48 * MIB, f"memory grew by {growth // MIB} MiB"
 
 
-def a_frozen_member_ends_a_save(arguments: argparse.Namespace) -> None:
-    with Cluster(Binary.of(arguments.server), flags=("--snapshot-send-bytes-per-second=1048576",)) as cluster:
+def a_frozen_member_ends_a_save() -> None:
+    with Cluster(Binary.of(SERVER), flags=("--snapshot-send-bytes-per-second=1048576",)) as cluster:
         member = cluster.members[0]
         with rpc.Connection(member.client_address) as connection:
             for key in range(24):
                 connection.call("KV.Put", key=b"%d" % key, value=bytes(MIB))
-        tool = Tool(arguments.ctl, member, Path(cluster.directory))
+        tool = Tool(CTL, member, Path(cluster.directory))
         command = [word for word in tool.command if not word.startswith("--command-timeout")]
         with subprocess.Popen([*command, "save", "-", "--command-timeout=1s"], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as save:
             assert save.stdout is not None
@@ -199,16 +195,12 @@ def a_frozen_member_ends_a_save(arguments: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    arguments = parser.parse_args()
-    with Cluster(Binary.of(arguments.server)) as cluster:
+    with Cluster(Binary.of(SERVER)) as cluster:
         member = cluster.members[0]
         with rpc.Connection(member.client_address) as connection:
             connection.call("KV.Put", key=b"small", value=b"a value to corrupt")
             connection.call("KV.Put", key=b"large", value=random.Random(1).randbytes(300_000))
-        tool = Tool(arguments.ctl, member, Path(cluster.directory) / "files")
+        tool = Tool(CTL, member, Path(cluster.directory) / "files")
         tool.directory.mkdir()
         tool.must("save", "saved.db")
         plain = (tool.directory / "saved.db").read_bytes()
@@ -217,8 +209,4 @@ def main() -> None:
                      two_saves_do_not_share_a_file, memory_does_not_grow_with_the_input):
             test(tool, plain)
             print(f"ok: {test.__name__}", flush=True)
-    a_frozen_member_ends_a_save(arguments)
-
-
-if __name__ == "__main__":
-    main()
+    a_frozen_member_ends_a_save()

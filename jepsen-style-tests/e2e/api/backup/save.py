@@ -1,31 +1,27 @@
-#!/usr/bin/python3
 """A snapshot of a real member, saved while others write, restored by etcdctl and served by a real etcd.
 
 That etcd must answer as the member did at the snapshot's revision: keys with all their numbers, what they were at earlier
 revisions, what was compacted, leases, users and what they may do.
 
-    save.py --server build/release/bin/conclave
+    python3 -m e2e backup_save
 
 The programs of etcd are those on PATH; where there is an etcdutl, it restores.
 """
 
-import argparse
 import json
 import os
 import random
 import shutil
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from cluster.cluster import TOKEN
+from cluster.waiting import ETCDCTL_HANG_LIMITS
 from e2e.support import rpc
-from cluster.cluster import TOKEN  # noqa: E402
-from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
-from e2e.support.values import Values, value_files  # noqa: E402
+from e2e.support.settings import SERVER
+from e2e.support.values import Values, value_files
 
 ANN = ("--user=ann:secret of ann",)
 KEYS = 1200
@@ -158,11 +154,8 @@ class RestoredEtcd(Cluster):
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    arguments = parser.parse_args()
     began = time.monotonic()
-    with Cluster(Binary.of(arguments.server)) as cluster:
+    with Cluster(Binary.of(SERVER)) as cluster:
         member = cluster.members[0]
         fill(member)
         add_mixed_values(member)
@@ -181,7 +174,3 @@ def main() -> int:
             assert found[what] == answer, f"{what}:\nsaved    {answer}\nrestored {found[what]}"[:3000]
     print(f"an etcd that was restored from it gives the same answers; {time.monotonic() - began:.1f} s")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """Whether people can do their work with the web console: Chromium does it, with a real cluster.
 
-    run.py --server build/release/bin/conclave [--screenshots docs/guides/console]
-    run.py --server build/release/bin/conclave --task figures     what it costs with a million keys, in five minutes
+    python3 -m e2e console [--screenshots docs/guides/console]
+    python3 -m e2e console --task figures     what it costs with a million keys, in five minutes
 
 Beside the server it needs conclavectl, conclave-snapshot, nginx, and the example `limits`, which reads a configuration. It also checks the console's
 types, and that the files which the server carries are those that its sources give. Ends with status 77 where Node.js, npm, its
@@ -13,19 +12,18 @@ import argparse
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import Authority, Binary, Cluster, Tls
+from e2e import REPOSITORY, SKIPPED
+from e2e.support.browser import find_chromium
+from e2e.support.nginx import nginx_before
+from e2e.support.settings import BIN, SERVER
 
-from cluster import Authority, Binary, Cluster, Tls  # noqa: E402
-from e2e.support.nginx import nginx_before  # noqa: E402
-
-SKIPPED = 77
-SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "..", "server", "console")
+SOURCES = REPOSITORY / "server/console"
 
 
 def skip(why: str) -> None:
@@ -98,28 +96,25 @@ def use(binary: Binary, settings: dict[str, str]) -> int:
     return test.returncode
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Uses the web console of a real cluster in Chromium.")
-    parser.add_argument("--server", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--screenshots", default="", help="folder to take those of docs/guides/console.md into")
     parser.add_argument("--task", default="", help="the only one to do: a function of server/console/test/run.ts or tasks.ts")
     parser.add_argument("--from-disk", action="store_true",
                         help="build server/console/site and use its script and styles instead of the server's copies")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     measures = options.task == "figures"
     signal.alarm(1100)  # a hang limit for all tasks together, below that of ctest
-    for tool in ("node", "npm"):
-        if shutil.which(tool) is None:
-            skip(f"{tool} is not installed; run scripts/install-deps --full")
     install_packages()
     node("node_modules/typescript/bin/tsc")
     node("build.mjs", *(() if options.from_disk else ("--check",)))
-    chromium = shutil.which("chromium") or shutil.which("google-chrome")
+    chromium = find_chromium()
     if chromium is None:
         skip("chromium is not installed; run scripts/install-deps --full")
-    status = use(Binary.of(options.server), {
+    status = use(Binary.of(SERVER), {
         "chromium": str(chromium),
-        "programs": os.path.dirname(os.path.abspath(options.server)),
+        "programs": BIN,
         "screenshots": options.screenshots and os.path.abspath(options.screenshots),
         "task": options.task,
         "site": os.path.join(SOURCES, "site") if options.from_disk else "",
@@ -127,7 +122,3 @@ def main() -> int:
     if status == 0 and not measures:
         print("console: people can work with it")
     return status
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,22 +1,18 @@
-#!/usr/bin/python3
 """Checks which pages a real member accepts: under its own names, behind nginx, and with --console=read-only."""
 
-import argparse
 import base64
 import contextlib
 import http.client
 import json
 import pathlib
 import subprocess
-import sys
 import tempfile
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster  # noqa: E402
-from e2e.support.nginx import nginx_before  # noqa: E402
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster
+from e2e.support.nginx import nginx_before
+from e2e.support.settings import SERVER
 
 KEY = {"key": base64.b64encode(b"k").decode()}
 CONSOLE = {"Conclave-Console": "1"}
@@ -95,24 +91,17 @@ def a_url_is_no_host_name(server, folder):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True, help="server program under test")
-    server = parser.parse_args().server
     with tempfile.TemporaryDirectory() as folder:
-        a_url_is_no_host_name(server, folder)
+        a_url_is_no_host_name(SERVER, folder)
         pair = Authority(f"{folder}/ca").issue(sans="DNS:certified.test")
         flags = ("--advertise-client-urls=http://Advertised.test:2379", "--console-hosts=proxy.test",
                  f"--cert-file={pair.cert}", f"--key-file={pair.key}")
-        with Cluster(Binary.of(server), flags=flags) as cluster, nginx_before(cluster.members[0].client_url) as proxy:
+        with Cluster(Binary.of(SERVER), flags=flags) as cluster, nginx_before(cluster.members[0].client_url) as proxy:
             member = cluster.members[0]
             own_names_work_and_others_do_not(member, proxy)
             browsers_find_the_console(member, proxy)
             watches_stream_through_nginx(proxy)
             assert grpc_put(member, ("origin", "https://proxy.test")) == grpc.StatusCode.OK
     flags = ("--console=read-only", "--console-hosts=proxy.test", "--cors=https://app.test")
-    with Cluster(Binary.of(server), flags=flags) as cluster, nginx_before(cluster.members[0].client_url) as proxy:
+    with Cluster(Binary.of(SERVER), flags=flags) as cluster, nginx_before(cluster.members[0].client_url) as proxy:
         read_only_pages_change_nothing(cluster.members[0], proxy)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,24 +1,20 @@
-#!/usr/bin/python3
 """Attacks a server and sees after each attack that it serves, on a connection from before and on a new one, and that
 nothing acknowledged is lost.
 
-    run.py --server build/release/bin/conclave
-    run.py --server etcd            etcd 3.4, as far as it bears the same
+    python3 -m e2e hostile
+    python3 -m e2e hostile --server etcd            etcd 3.4, as far as it bears the same
 """
 
 import argparse
-import os
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-import grpc  # noqa: E402
+import grpc
 
 from cluster import Binary, Cluster
+from e2e.api.hostile.attacks import ATTACKS, Refusal, Target, must, must_serve
 from e2e.support import rpc
-from e2e.api.hostile.attacks import ATTACKS, Refusal, Target, must, must_serve  # noqa: E402
-
+from e2e.support.settings import SERVER
 
 MEMORY_GROWTH_MAX_KB = 256 * 1024
 
@@ -46,17 +42,17 @@ class Witness:
         must(held == self._revisions, f"held {held}, acknowledged {self._revisions}")
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Hostile input; the server must stay up and lose nothing.")
-    parser.add_argument("--server", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--attack", action="append", default=[], help="only this one; may be repeated")
     parser.add_argument("--keep", action="store_true", help="keep the server's directory")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     chosen = [attack for attack in ATTACKS if not options.attack or attack.__name__ in options.attack]
     if not chosen:
-        parser.error(f"no such attack (expected some of: {', '.join(attack.__name__ for attack in ATTACKS)})")
+        sys.exit(f"no such attack (expected some of: {', '.join(attack.__name__ for attack in ATTACKS)})")
     failed = 0
-    with Cluster(Binary.of(options.server), 1, options.keep) as cluster:
+    with Cluster(Binary.of(SERVER), 1, options.keep) as cluster:
         member = cluster.members[0]
         target = Target(member.client_address, cluster.binary.kind == "conclave")
         witness = Witness(member.client_address)
@@ -82,7 +78,3 @@ def main() -> int:
                 return 1
     print(f"hostile: {len(chosen)} attacks, {failed} failed")
     return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,32 +1,28 @@
-#!/usr/bin/python3
 """Runs the restore commands of docs/operations/backup.md against the packaged unit and settings file, below a temporary root.
 
 The test stands in for systemd: it starts the member with the unit's environment and working directory. When it runs as root, the
 member runs as an unprivileged user, so a restore that leaves root's files behind fails.
 
-    documented.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl
+    python3 -m e2e restore_documented
 """
 
-import argparse
 import contextlib
 import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 from typing import Iterator
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Binary, Member, wait_until
-from e2e.support import rpc
 from cluster.ports import reserve_ports
+from e2e import REPOSITORY
+from e2e.support import rpc
+from e2e.support.settings import CTL, SERVER
 
-SOURCE = Path(__file__).resolve().parents[4]
-UNIT = (SOURCE / "packaging/conclave.service.in").read_text(encoding="utf-8")
-SETTINGS = (SOURCE / "packaging/debian/conclave.default").read_text(encoding="utf-8")
+UNIT = (REPOSITORY / "packaging/conclave.service.in").read_text(encoding="utf-8")
+SETTINGS = (REPOSITORY / "packaging/debian/conclave.default").read_text(encoding="utf-8")
 IS_ROOT = os.getuid() == 0
 SERVICE_UID, SERVICE_GID = (65534, 65534) if IS_ROOT else (os.getuid(), os.getgid())
 CLEAN_ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "CONCLAVE"))}
@@ -47,7 +43,7 @@ STATE_DIR = "/var/lib/" + unit_values("StateDirectory")[0]
 
 def documented(heading: str) -> str:
     """Returns the first shell block after a heading of docs/operations/backup.md."""
-    page = (SOURCE / "docs/operations/backup.md").read_text(encoding="utf-8")
+    page = (REPOSITORY / "docs/operations/backup.md").read_text(encoding="utf-8")
     return page.split(f"# {heading}\n", 1)[1].split("```sh\n", 1)[1].split("```", 1)[0]
 
 
@@ -147,7 +143,7 @@ class Site:
 
 
 def pages_use_the_data_directory_of_the_unit() -> None:
-    found = [(page.name, path) for page in [SOURCE / "README.md", *(SOURCE / "docs").rglob("*.md")]
+    found = [(page.name, path) for page in [REPOSITORY / "README.md", *(REPOSITORY / "docs").rglob("*.md")]
              for path in re.findall(rf"data-dir(?: |=|: )({STATE_DIR}[\w/.-]*)", page.read_text(encoding="utf-8"))]
     assert found and all(path == DATA_DIR for _, path in found), found
 
@@ -194,18 +190,10 @@ def a_cluster_is_restored_and_rejects_an_old_member(site: Site) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    arguments = parser.parse_args()
     pages_use_the_data_directory_of_the_unit()
     ports = reserve_ports(6)
     with tempfile.TemporaryDirectory(prefix="conclave-test-documented-") as directory:
-        site = Site(Path(directory), arguments.server, arguments.ctl, [port.number for port in ports])
+        site = Site(Path(directory), SERVER, CTL, [port.number for port in ports])
         for test in (a_single_member_is_restored, a_restore_one_level_too_high_is_noticed, a_cluster_is_restored_and_rejects_an_old_member):
             test(site)
             print(f"ok: {test.__name__}", flush=True)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,9 +1,8 @@
-#!/usr/bin/python3
 """Backups in real processes: what etcd has saved is restored into three members, and every one of them must have all of it
 as etcd had it. Then what must be refused, a restore above the revisions of the lost cluster, and a cluster that goes on with
 one of its three members.
 
-    run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl
+    python3 -m e2e restore
 """
 
 import argparse
@@ -12,17 +11,15 @@ import os
 import random
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.caller import Caller, password_of  # noqa: E402
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member  # noqa: E402
-from cluster.steady import LONG_ELECTION_TIMEOUT  # noqa: E402
-from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
-from e2e.support.values import expect_stored_once, large_bytes_of, mixed_value  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from cluster.steady import LONG_ELECTION_TIMEOUT
+from cluster.waiting import ETCDCTL_HANG_LIMITS
+from e2e.support.caller import Caller, password_of
+from e2e.support.settings import CTL, SERVER
+from e2e.support.values import expect_stored_once, large_bytes_of, mixed_value
 
 BUMP = 1_000_000
 LEASES = {7: 5000, 8: 6000, 9: 7000}
@@ -261,15 +258,14 @@ def out_of_a_data_directory(server: Binary, tool: Tool, database: str, wanted: d
     print("restored from etcd's data directory", flush=True)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--etcd", default="etcd", help="what the snapshot is made by")
-    arguments = parser.parse_args()
-    server = Binary.of(arguments.server)
+
+
+def main(arguments: argparse.Namespace) -> None:
+    server = Binary.of(SERVER)
     with tempfile.TemporaryDirectory(prefix="conclave-test-restore-") as directory:
-        tool = Tool(arguments.ctl, os.path.join(directory, "saved.db"))
+        tool = Tool(CTL, os.path.join(directory, "saved.db"))
         database = os.path.join(directory, "db")
         with Cluster(Binary.of(arguments.etcd)) as cluster:
             etcd = cluster.members[0]
@@ -285,7 +281,3 @@ def main() -> None:
         restored_thrice(server, tool, wanted, compacted)
         bumped(server, tool, wanted)
         out_of_a_data_directory(server, tool, database, wanted, compacted)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """TLS in real processes: who is let in, etcd's tools, members that are killed, certificates that are replaced under load,
 and a cluster that moves from http to https.
 
-    run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl --bench build/release/bin/conclave-bench [--replacements 100]
+    python3 -m e2e tls [--replacements 100]
 """
 
 import argparse
@@ -12,17 +11,15 @@ import pathlib
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 import threading
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, wait_until
+from cluster.ports import reserve_ports
+from cluster.waiting import ETCDCTL_HANG_LIMITS
+from e2e.api.tls.interoperation import check_interoperation
 from e2e.support import rpc
-from cluster.ports import reserve_ports  # noqa: E402
-from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
-from e2e.api.tls.interoperation import check_interoperation  # noqa: E402
+from e2e.support.settings import BENCH, CTL, SERVER
 
 KILLS = 3
 
@@ -237,28 +234,22 @@ def signed_by_members(binary: Binary, tls: Tls) -> None:
     print("members that sign their own certificates find each other", flush=True)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    parser.add_argument("--bench", required=True)
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--replacements", type=int, default=100)
-    options = parser.parse_args()
-    binary = Binary.of(options.server)
+
+
+def main(options: argparse.Namespace) -> None:
+    binary = Binary.of(SERVER)
     with tempfile.TemporaryDirectory(prefix="conclave-test-tls-") as directory:
-        check_interoperation(options.server, options.ctl, options.bench, directory)
+        check_interoperation(SERVER, CTL, BENCH, directory)
         who_is_refused(binary, directory)
         authority = Authority(os.path.join(directory, "good"))
         tls = Tls(authority.cert, authority.issue("own"), authority.issue("client"))
         with Cluster(binary, size=3, tls=tls) as cluster:
             kill_leaders(cluster)
         with Cluster(binary, size=3, tls=tls, steady=True) as cluster:  # an election would fail calls
-            tools(options.ctl, cluster, tls)
+            tools(CTL, cluster, tls)
             replace(cluster, authority, tls, options.replacements)
-            replace_authority(options.ctl, cluster, tls, directory)
+            replace_authority(CTL, cluster, tls, directory)
         from_http_to_https(binary, tls)
         signed_by_members(binary, tls)
-
-
-if __name__ == "__main__":
-    main()

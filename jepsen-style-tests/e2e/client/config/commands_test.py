@@ -1,27 +1,23 @@
-#!/usr/bin/python3
 """The `config` commands that work on files, folders and roles: apply, list, delete, grant, validate, get, diff and history.
 
-    commands_test.py --server build/dev/bin/conclave --ctl build/dev/bin/conclavectl [TEST ...]
+    python3 -m e2e config_commands [TEST ...]
 """
 
-import argparse
 import contextlib
 import json
 import os
 import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e import REPOSITORY
+from e2e.support.settings import BIN, CTL, SERVER
+from e2e.support.tool import Tool
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
-
-GUIDE = pathlib.Path(__file__).resolve().parents[4] / "docs/guides/configuration-from-git.md"
-OPTIONS = argparse.Namespace()
+GUIDE = REPOSITORY / "docs/guides/configuration-from-git.md"
 
 
 class StoreTest(unittest.TestCase):
@@ -31,11 +27,11 @@ class StoreTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(Binary.of(cls.server or OPTIONS.server), flags=("--bcrypt-cost=4",), steady=True))
+        cls.cluster = cls.enterClassContext(Cluster(Binary.of(cls.server or SERVER), flags=("--bcrypt-cost=4",), steady=True))
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.tool = Tool(OPTIONS.ctl, self.cluster, self.folder)
+        self.tool = Tool(CTL, self.cluster, self.folder)
         self.tool.environment |= {"ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s",
                                   "TMPDIR": str(self.folder)}
         self.tool.run("del", "--prefix", "config")
@@ -63,7 +59,7 @@ class ApplyTest(StoreTest):
 
     def test_the_commands_of_the_guide_work(self):
         script = "".join(re.findall(r"^```sh\n(.*?)^```$", GUIDE.read_text(), re.DOTALL | re.M))
-        path = f"{os.path.dirname(os.path.abspath(OPTIONS.ctl))}:{os.environ['PATH']}"
+        path = f"{BIN}:{os.environ['PATH']}"
         done = subprocess.run(["bash", "-ec", script], cwd=self.folder, env=self.tool.environment | {"PATH": path}, text=True,
                               capture_output=True, timeout=HANG_LIMIT_S, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -275,11 +271,3 @@ class GrantTest(StoreTest):
 
 class EtcdGrantTest(GrantTest):
     server = "etcd"
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description="The config commands that work on files, folders and roles.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    OPTIONS, rest = parser.parse_known_args()
-    unittest.main(argv=[sys.argv[0], *rest])

@@ -1,26 +1,23 @@
-#!/usr/bin/python3
 """Feature flags with real processes: publishing, `conclavectl flag eval`, and OFREP over plain HTTP.
 
-    flags_test.py --server build/dev/bin/conclave --ctl build/dev/bin/conclavectl
+    python3 -m e2e feature_flags
 """
 
-import argparse
 import contextlib
 import json
 import os
 import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
+from e2e import REPOSITORY
+from e2e.support.settings import CTL, SERVER
+from e2e.support.tool import Tool
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
-
-PAGE = pathlib.Path(__file__).resolve().parents[4] / "docs/guides/feature-flags.md"
+PAGE = REPOSITORY / "docs/guides/feature-flags.md"
 BULK = "/ofrep/v1/evaluate/flags"
 BOOLEAN = {"state": "ENABLED", "variants": {"on": True, "off": False}, "defaultVariant": "off"}
 FLAGS = {
@@ -203,15 +200,11 @@ def permissions_limits_and_origins(tool: Tool, member: Member, audit: pathlib.Pa
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Feature flags with real processes.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    arguments = parser.parse_args()
-    server = Binary.of(arguments.server)
+    server = Binary.of(SERVER)
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         with Cluster(server, size=3, steady=True) as cluster:
-            tool = Tool(arguments.ctl, cluster, folder)
+            tool = Tool(CTL, cluster, folder)
             the_guides_commands(tool, cluster.members[0])
             publishing_agrees_with_readers(tool)
             single_evaluation(cluster.members[0])
@@ -223,9 +216,5 @@ def main() -> int:
         flags = (f"--rate-limits-file={limits}", f"--audit-log={audit}", "--cors=https://shop.example", "--bcrypt-cost=4",
                  "--io-lanes=1")
         with Cluster(server, flags=flags) as cluster:
-            permissions_limits_and_origins(Tool(arguments.ctl, cluster, folder), cluster.members[0], audit)
+            permissions_limits_and_origins(Tool(CTL, cluster, folder), cluster.members[0], audit)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,21 +1,18 @@
-#!/usr/bin/python3
 """Publishes, edits and reads each configuration format with conclavectl and a real server."""
 
-import argparse
 import json
 import os
 import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e import REPOSITORY
+from e2e.support.settings import CTL, SERVER
+from e2e.support.tool import Tool
 
-from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
-
-GUIDE = pathlib.Path(__file__).resolve().parents[4] / "docs/reference/configuration-formats.md"
+GUIDE = REPOSITORY / "docs/reference/configuration-formats.md"
 
 
 def value(tool, name, *words):
@@ -84,12 +81,8 @@ def files_keep_their_meaning(tool):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    arguments = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=1) as cluster:
-        tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster:
+        tool = Tool(CTL, cluster, pathlib.Path(folder))
         guide_works_on_an_empty_store(tool)
         set_keeps_comments_and_types(tool)
         set_rejects_with_a_remedy(tool)
@@ -98,7 +91,3 @@ def main():
         a_name_that_is_not_stored_gets_a_warning(tool)
         set_keeps_the_meaning_of_unrecorded_yaml(tool)
         files_keep_their_meaning(tool)
-
-
-if __name__ == "__main__":
-    main()

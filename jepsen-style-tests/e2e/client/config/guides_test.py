@@ -1,22 +1,19 @@
-#!/usr/bin/python3
 """Runs the shell commands of the configuration guides that no other test runs, each page on an empty store."""
 
-import argparse
 import contextlib
 import os
 import pathlib
 import re
 import signal
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e import REPOSITORY
+from e2e.support.settings import CTL, SERVER
+from e2e.support.tool import Tool
 
-from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
-
-DOCS = pathlib.Path(__file__).resolve().parents[4] / "docs/guides"
+DOCS = REPOSITORY / "docs/guides"
 # Each page, with a part of the output that shows that it has reached its goal.
 PAGES = {"configuration.md": "which restores version 1", "configuration-rollouts.md": "more for the sale",
          "configuration-render.md": "server 10.0.0.2:80;"}
@@ -41,15 +38,7 @@ def output_of(tool, page):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    arguments = parser.parse_args()
     for page, expected in PAGES.items():
-        with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=1) as cluster:
-            text = output_of(Tool(arguments.ctl, cluster, pathlib.Path(folder)), page)
+        with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster:
+            text = output_of(Tool(CTL, cluster, pathlib.Path(folder)), page)
             assert expected in text, f"{page}\n{text}"
-
-
-if __name__ == "__main__":
-    main()

@@ -1,21 +1,18 @@
-#!/usr/bin/python3
 """Reads and publishes configurations over HTTP, as curl does, and checks who is recorded as the user."""
 
-import argparse
 import concurrent.futures
 import json
 import pathlib
 import re
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until
+from e2e import REPOSITORY
+from e2e.support.settings import CTL, SERVER
+from e2e.support.tool import Tool
 
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
-
-GUIDE = pathlib.Path(__file__).resolve().parents[4] / "docs/reference/configuration-api.md"
+GUIDE = REPOSITORY / "docs/reference/configuration-api.md"
 
 
 def post(member, path, request, **headers):
@@ -117,14 +114,14 @@ def concurrent_publishers_lose_nothing(cluster, tool):
         assert sum(numbers) == int(version["number"]) - 1, version
 
 
-def users_are_recorded_audited_and_limited(options, folder):
+def users_are_recorded_audited_and_limited(folder):
     authority = Authority(str(folder / "ca"))
     tls = Tls(authority.cert, authority.issue(), authority.issue("root"), peers=False)
     (folder / "limits.yaml").write_text("limits:\n  - {user: bob, methods: [Configuration/Publish], requests: 1/10min}\n")
     flags = (f"--audit-log={folder}/audit.log", f"--rate-limits-file={folder}/limits.yaml", "--bcrypt-cost=4")
-    with Cluster(Binary.of(options.server), tls=tls, flags=flags) as cluster:
+    with Cluster(Binary.of(SERVER), tls=tls, flags=flags) as cluster:
         member = cluster.members[0]
-        tool = Tool(options.ctl, cluster, folder)
+        tool = Tool(CTL, cluster, folder)
         tool.environment |= {"ETCDCTL_ENDPOINTS": member.client_url, "ETCDCTL_CACERT": authority.cert}
 
         def ctl(pair, *words):
@@ -161,20 +158,12 @@ def users_are_recorded_audited_and_limited(options, folder):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    options = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        with Cluster(Binary.of(options.server), size=3, steady=True) as cluster:
-            tool = Tool(options.ctl, cluster, folder)
+        with Cluster(Binary.of(SERVER), size=3, steady=True) as cluster:
+            tool = Tool(CTL, cluster, folder)
             the_guide_works(cluster, tool)
             mistakes_are_rejected(cluster)
             the_list_shows_versions_and_rollouts(cluster, tool)
             concurrent_publishers_lose_nothing(cluster, tool)
-        users_are_recorded_audited_and_limited(options, folder)
-
-
-if __name__ == "__main__":
-    main()
+        users_are_recorded_audited_and_limited(folder)

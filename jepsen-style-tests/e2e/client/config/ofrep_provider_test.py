@@ -1,22 +1,18 @@
-#!/usr/bin/python3
 """Evaluates flags with OpenFeature's own OFREP provider, which it installs from PyPI into --packages.
 
-    ofrep_provider_test.py --server build/dev/bin/conclave --ctl build/dev/bin/conclavectl --packages build/ofrep-provider
+    python3 -m e2e ofrep_provider
 """
 
-import argparse
 import json
-import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import Binary, Cluster  # noqa: E402
-from e2e.client.config.flags_test import FLAGS, post  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
+from cluster import Binary, Cluster
+from e2e.client.config.flags_test import FLAGS, post
+from e2e.support.settings import BUILD, CTL, SERVER
+from e2e.support.tool import Tool
 
 PACKAGES = ("openfeature-provider-ofrep==0.3.0", "openfeature-sdk==0.11.0", "requests==2.34.2")
 
@@ -79,16 +75,7 @@ def evaluate(tool: Tool, cluster: Cluster) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Evaluates flags with OpenFeature's own OFREP provider.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    parser.add_argument("--packages", required=True, type=pathlib.Path, help="the folder for the provider")
-    arguments = parser.parse_args()
-    install(arguments.packages)
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server)) as cluster:
-        evaluate(Tool(arguments.ctl, cluster, pathlib.Path(folder)), cluster)
+    install(pathlib.Path(BUILD, "ofrep-provider"))
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
+        evaluate(Tool(CTL, cluster, pathlib.Path(folder)), cluster)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

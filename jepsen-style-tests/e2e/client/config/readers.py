@@ -1,32 +1,26 @@
-#!/usr/bin/python3
 """Dynamic configuration with real servers and processes: the command line, the pages' examples, a service that is killed, a
 roll-out whose conductor is killed, and many readers at once.
 
-    run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl --readers build/release/bin/conclave-config-readers
-        --examples build/release/bin/examples [--thorough]
+    python3 -m e2e dynamic_config [--thorough]
 
 It prints how long things took, but checks no latency. --thorough has a thousand readers.
 """
 
 import argparse
 import json
-import os
 import pathlib
 import re
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 from typing import Any, Callable
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.support.tool import Tool, read_until  # noqa: E402
-from e2e.support.ctl import pause  # noqa: E402
-
-REPOSITORY = pathlib.Path(__file__).resolve().parents[4]
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e import REPOSITORY
+from e2e.support.ctl import pause
+from e2e.support.settings import BIN, CTL, EXAMPLES, SERVER
+from e2e.support.tool import Tool, many_readers, read_until
 
 
 def commands(tool: Tool) -> None:
@@ -195,53 +189,26 @@ def roll_out(tool: Tool, examples: str) -> None:
             process.wait()
 
 
-def many_readers(tool: Tool, program: str, count: int, changes: int, pause_s: float,
-                 while_open: Callable[[], None] = lambda: None) -> None:
-    """One change reaches all readers."""
-    tool.run("config", "publish", tool.file("many.json", {"number": 0}))
-    with subprocess.Popen([program, tool.endpoints, "many", str(count)], text=True, stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE) as readers:
-        assert readers.stdin is not None and readers.stdout is not None
-        read_until(readers, "^open ")
-        took = []
-        for number in range(1, changes + 1):
-            readers.stdin.write(f"{number}\n")
-            readers.stdin.flush()
-            took.append(int(read_until(readers, "^reached ").split()[1]))
-            time.sleep(pause_s)  # separates the measurements
-        while_open()
-        readers.stdin.close()
-    assert min(took) >= 0, took
-    print(f"a change reaches {count} readers in {sorted(took)} ms", flush=True)
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Dynamic configuration with real servers and processes.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--ctl", required=True, help="conclavectl")
-    parser.add_argument("--readers", required=True, help="conclave-config-readers")
-    parser.add_argument("--examples", required=True, help="the folder of the example programs")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--thorough", action="store_true", help="more of everything")
-    arguments = parser.parse_args()
+
+
+def main(arguments: argparse.Namespace) -> int:
 
     def give_up(*_: object) -> None:
         raise TimeoutError("not within the time limit")
     signal.signal(signal.SIGALRM, give_up)
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=3) as cluster:
-        tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=3) as cluster:
+        tool = Tool(CTL, cluster, pathlib.Path(folder))
         steps: list[Callable[[], None]] = [
             lambda: commands(tool),
             lambda: editing(tool),
             lambda: texts_stay_texts(tool),
-            lambda: pages(tool, arguments.examples),
-            lambda: service(tool, cluster, arguments.examples),
-            lambda: roll_out(tool, arguments.examples),
-            lambda: many_readers(tool, arguments.readers, *((1000, 10, 1) if arguments.thorough else (100, 2, 0))),
+            lambda: pages(tool, EXAMPLES),
+            lambda: service(tool, cluster, EXAMPLES),
+            lambda: roll_out(tool, EXAMPLES),
+            lambda: many_readers(tool, f"{BIN}/conclave-config-readers", *((1000, 10, 1) if arguments.thorough else (100, 2, 0))),
         ]
         for step in steps:
             step()
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,5 +1,5 @@
-// Many services that read one configuration, for readers.py: tells how long a change takes to all of
-// them. Each line of standard input is a number that is published; the answer is a line as well.
+// Many services that read one configuration, for readers.py: tells how long a change takes to all
+// of them. Each line of standard input is a number that is published; the answer is a line as well.
 //
 //   conclave-config-readers ENDPOINTS NAME COUNT
 #include <algorithm>

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests `conclavectl config render` and `config watch` with real processes, and with a real nginx."""
 
 import http.client
@@ -8,17 +7,16 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from cluster.ports import reserve_ports
+from e2e.support.ctl import Started, is_unlocked, wait_unlocked
+from e2e.support.nginx import nginx_command, nginx_configuration
+from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
-from e2e.support.ctl import OPTIONS, Started, is_unlocked, main, wait_unlocked
 
 NO_LIMIT = "--exec-timeout=0"
 
@@ -30,12 +28,12 @@ class ReaderTest(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(self.folder)
-        self.cluster = self.enterContext(Cluster(Binary.of(OPTIONS.server), steady=True))
-        self.tool = Tool(OPTIONS.ctl, self.cluster, self.folder)
+        self.cluster = self.enterContext(Cluster(Binary.of(SERVER), steady=True))
+        self.tool = Tool(CTL, self.cluster, self.folder)
         self.out = self.folder / "out"
 
     def start(self, *words):
-        process = Started([OPTIONS.ctl, "config", *words], self.tool.environment)
+        process = Started([CTL, "config", *words], self.tool.environment)
         self.addCleanup(process.close)
         return process
 
@@ -152,7 +150,7 @@ class Files(ReaderTest):
         os.mkdir("unreadable", 0o300)
         self.addCleanup(os.chmod, "unreadable", 0o700)
         obey_modes = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
-        done = subprocess.run([*obey_modes, OPTIONS.ctl, "config", "render", "app", "--once", "--to", "unreadable/out"],
+        done = subprocess.run([*obey_modes, CTL, "config", "render", "app", "--once", "--to", "unreadable/out"],
                               env=self.tool.environment, capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("cannot sync its folder", done.stderr)
@@ -275,20 +273,9 @@ class Watch(ReaderTest):
             self.wait_state("applied", 1)
 
 
-NGINX_TEMPLATE = """\
-daemon off;
-pid nginx.pid;
-error_log stderr notice;
-events {}
-http {
-  access_log off;
-  client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
-  server {
-    listen 127.0.0.1:PORT;
+NGINX_LOCATIONS = """\
     location / { {{directive}} 200 "{{answer}}"; }
     location /health { return {{health}} "{{answer}}"; }
-  }
-}
 """
 # Signals nginx, waits until it serves the new file, and fails if it is unhealthy then.
 NGINX_RELOAD = """\
@@ -318,12 +305,12 @@ class Nginx(ReaderTest):
         self.port = reserved.number
         prefix = self.folder / "nginx"
         prefix.mkdir()
-        nginx = ["/usr/sbin/nginx", "-p", str(prefix), "-e", "stderr"]
+        nginx = nginx_command(str(prefix))
         if os.geteuid() == 0:
             self.folder.chmod(0o755)
             os.chown(prefix, 65534, 65534)
             nginx = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", *nginx]
-        flags = ("--template", self.tool.file("template", NGINX_TEMPLATE.replace("PORT", str(self.port))), "--mode=644",
+        flags = ("--template", self.tool.file("template", nginx_configuration(self.port, NGINX_LOCATIONS, "notice")), "--mode=644",
                  "--check", " ".join(nginx) + ' -t -c "$1"', NO_LIMIT)
         target = str(prefix / "nginx.conf")
         self.once(*flags, to=target)
@@ -382,7 +369,3 @@ class Nginx(ReaderTest):
             client.join()
         self.assertEqual(answers - {"200 unhealthy"}, {f"200 v{number}" for number in (1, 2, 3, 4, 5, 7, 10)})
         self.assertNotIn("[emerg]", server.output())
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

@@ -1,22 +1,18 @@
-#!/usr/bin/python3
 """Tests `config publish`, `resume`, `conduct` and `status` with a real server. The tests write the readers' reports themselves.
 
-    rollouts_test.py --server build/dev/bin/conclave --ctl build/dev/bin/conclavectl
+    python3 -m e2e config_rollouts
 """
 
-import argparse
 import contextlib
 import json
-import os
 import pathlib
 import signal
 import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.support.tool import Tool, read_until  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support.settings import CTL, SERVER
+from e2e.support.tool import Tool, read_until
 
 BAD_ARGUMENTS = 128
 LARGE = 200_000
@@ -147,19 +143,11 @@ def status_shows_the_user(tool, _cluster):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    arguments = parser.parse_args()
     signal.signal(signal.SIGALRM, lambda *_: sys.exit("a command hangs"))
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server)) as cluster:
-        tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
+        tool = Tool(CTL, cluster, pathlib.Path(folder))
         for test in (no_option_is_ignored, a_change_that_no_instance_can_try_is_not_staged,
                      a_stopped_rollout_says_why_and_can_be_resumed, status_shows_layers,
                      history_and_reports_cause_no_reads_of_documents, status_shows_the_user):
             test(tool, cluster)
             print(test.__name__, flush=True)
-
-
-if __name__ == "__main__":
-    main()

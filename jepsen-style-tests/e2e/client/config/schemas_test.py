@@ -1,22 +1,19 @@
-#!/usr/bin/python3
 """`conclavectl config schema` with schema files as people have them."""
 
-import argparse
 import json
 import os
 import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e import REPOSITORY
+from e2e.support.settings import CTL, SERVER
+from e2e.support.tool import Tool
 
-from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
-from e2e.support.tool import Tool  # noqa: E402
-
-GUIDE = pathlib.Path(__file__).resolve().parents[4] / "docs/guides/configuration-schemas.md"
+GUIDE = REPOSITORY / "docs/guides/configuration-schemas.md"
 
 
 def guide(tool):
@@ -89,15 +86,7 @@ def validate_and_apply_take_refs(tool):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--ctl", required=True)
-    arguments = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(arguments.server), size=1) as cluster:
-        tool = Tool(arguments.ctl, cluster, pathlib.Path(folder))
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster:
+        tool = Tool(CTL, cluster, pathlib.Path(folder))
         for test in (guide, schema_before_its_document, files_are_converted, references_are_embedded, validate_and_apply_take_refs):
             test(tool)
-
-
-if __name__ == "__main__":
-    main()

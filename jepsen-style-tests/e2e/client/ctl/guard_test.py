@@ -1,9 +1,8 @@
-#!/usr/bin/python3
 """The guardian of `elect run` and `lock run`, with real processes and without a store.
 
-    guard_test.py PLAYER [--timing] [unittest's arguments]
+    python3 -m e2e ctl_guard [--timing] [unittest's arguments]
 
-PLAYER is conclave-guard-player: the tool's side with a lease of its own. The command and all of its children must
+conclave-guard-player is the tool's side with a lease of its own. The command and all of its children must
 exit when the lease is lost, and not earlier. --timing also checks that they exit before the lease expires, and that
 SIGTERM arrives early enough to be handled.
 """
@@ -20,12 +19,12 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, wait_until  # noqa: E402
-from e2e.support.ctl import LONG_TTL_S, OPTIONS, is_unlocked, main, pause, wait_unlocked  # noqa: E402
+from cluster import HANG_LIMIT_S, wait_until
+from e2e.support.ctl import LONG_TTL_S, is_unlocked, pause, wait_unlocked
+from e2e.support.settings import BIN, TIMING
 
 TTL_MS = 3000
+PLAYER = f"{BIN}/conclave-guard-player"
 LONG_TTL_MS = 1000 * LONG_TTL_S
 NS_PER_MS = 1_000_000
 KILL_MARGIN_MS = 500
@@ -107,7 +106,7 @@ class Run:
         self._beats = os.path.join(directory, "beats")
         self._lease = os.path.join(directory, "lease")
         heart = [*wrapper, sys.executable, "-c", HEART, self._beats, on_term, str(children)]
-        self.process = subprocess.Popen([OPTIONS.player, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease},
+        self.process = subprocess.Popen([PLAYER, str(ttl_ms), *heart], env={**os.environ, "PLAYED_LEASE": self._lease},
                                         stdin=subprocess.DEVNULL, start_new_session=True)
         wait_until(lambda: self.count("started") == children + 1, HANG_LIMIT_S, "the command to run")
 
@@ -172,14 +171,14 @@ class GuardTest(unittest.TestCase):
         """Waits for the command to exit and returns that time. With --timing, checks that it exited before the lease
         expired, and that it handled `sigterms` signals before it was killed."""
         exited = run.wait_exited()
-        if OPTIONS.timing:
+        if TIMING:
             self.assertLess(run.last("beat"), run.lease_ends()[-1])
             if sigterms is not None:
                 self.assertEqual(run.count("asked"), sigterms)
         return exited
 
     def play(self, *command: str, ttl_ms: int = LONG_TTL_MS, **how: object) -> subprocess.CompletedProcess:
-        return subprocess.run([OPTIONS.player, str(ttl_ms), *command], capture_output=True, text=True,
+        return subprocess.run([PLAYER, str(ttl_ms), *command], capture_output=True, text=True,
                               timeout=HANG_LIMIT_S, **how)
 
     # ---- nothing goes wrong ----
@@ -230,7 +229,7 @@ class GuardTest(unittest.TestCase):
 
     def start_script(self, script: str, *wrapper: str) -> subprocess.Popen:
         """Starts a shell script, and blocks until it has printed "ready"."""
-        process = subprocess.Popen([OPTIONS.player, str(LONG_TTL_MS), *wrapper, "bash", "-c", script], stdout=subprocess.PIPE,
+        process = subprocess.Popen([PLAYER, str(LONG_TTL_MS), *wrapper, "bash", "-c", script], stdout=subprocess.PIPE,
                                    stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
@@ -257,12 +256,12 @@ class GuardTest(unittest.TestCase):
         start = ("env", "--ignore-signal=HUP,CHLD,PIPE", "--block-signal=USR2,TERM")
         show = ("env", "--list-signal-handling", "true")
         direct, wrapped = (subprocess.run([*start, *wrapper, *show], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=True)
-                           for wrapper in ((), (OPTIONS.player, str(LONG_TTL_MS))))
+                           for wrapper in ((), (PLAYER, str(LONG_TTL_MS))))
         self.assertIn("CHLD", direct.stderr)
         self.assertEqual(wrapped.stderr, direct.stderr)
 
     def test_socket_activation_names_the_command(self) -> None:
-        command = ["sh", "-c", 'LISTEN_PID=$$ exec "$@"', "sh", OPTIONS.player, str(LONG_TTL_MS), "sh", "-c", 'test "$LISTEN_PID" = $$']
+        command = ["sh", "-c", 'LISTEN_PID=$$ exec "$@"', "sh", PLAYER, str(LONG_TTL_MS), "sh", "-c", 'test "$LISTEN_PID" = $$']
         self.assertEqual(subprocess.run(command, timeout=HANG_LIMIT_S).returncode, 0)
 
     # ---- the hold runs out ----
@@ -362,7 +361,7 @@ class GuardTest(unittest.TestCase):
 
     def test_children_that_the_tool_inherited_are_not_killed(self) -> None:
         script = f'sleep {HANG_LIMIT_S} >&- & echo $!; exec "$0" {LONG_TTL_MS} sh -c "kill -KILL 0"'
-        done = subprocess.run(["sh", "-c", script, OPTIONS.player], stdout=subprocess.PIPE, timeout=HANG_LIMIT_S)
+        done = subprocess.run(["sh", "-c", script, PLAYER], stdout=subprocess.PIPE, timeout=HANG_LIMIT_S)
         self.assertEqual(done.returncode, 128 + signal.SIGKILL)
         self.assertTrue(is_running(int(done.stdout)))
         os.kill(int(done.stdout), signal.SIGKILL)
@@ -374,7 +373,7 @@ class Shell:
     def __init__(self) -> None:
         self.pid, self._terminal = pty.fork()
         if self.pid == 0:
-            os.environ.update(PS1="ready$ ", TERM="dumb", PLAYER=OPTIONS.player)
+            os.environ.update(PS1="ready$ ", TERM="dumb", PLAYER=PLAYER)
             os.execvp("bash", ["bash", "--norc", "--noprofile", "--noediting", "-i"])
         self._seen = ""
         self.expect(r"ready\$ ")
@@ -461,7 +460,3 @@ class TerminalTest(unittest.TestCase):
         self.shell.type("mine\n")
         self.shell.expect("<mine>")
         self.shell.expect(r"ready\$ ")
-
-
-if __name__ == "__main__":
-    main("player")

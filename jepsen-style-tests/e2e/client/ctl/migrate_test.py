@@ -1,27 +1,23 @@
-#!/usr/bin/python3
 """`conclavectl migrate` from Debian's etcd to Conclave and back, while clients write.
 
-    migrate_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
+    python3 -m e2e ctl_migrate [--timing] [unittest's arguments]
 """
 
 import itertools
-import os
 import random
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-import grpc  # noqa: E402
+import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.client.ctl.proxy import Proxy
 from e2e.support import rpc
-from e2e.support.ctl import LONG_TTL_S, OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
-from e2e.client.ctl.proxy import Proxy  # noqa: E402
+from e2e.support.ctl import LONG_TTL_S, pause, take_identity, tool_environment
+from e2e.support.settings import CTL, SERVER
 
 ALL = {"key": b"\0", "range_end": b"\0"}
 MARKER = b"conclave/migration"
@@ -93,7 +89,7 @@ class MigrateTest(unittest.TestCase):
         self.output = tempfile.NamedTemporaryFile(prefix="conclave-migrate-")  # noqa: SIM115, closed below
         self.addCleanup(self.output.close)
         process = subprocess.Popen(
-            [OPTIONS.ctl, "migrate", "--from", source.endpoints[0], "--endpoints", destination.endpoints[0], *flags],
+            [CTL, "migrate", "--from", source.endpoints[0], "--endpoints", destination.endpoints[0], *flags],
             stdin=subprocess.DEVNULL, stdout=self.output, stderr=subprocess.STDOUT, start_new_session=True, env=tool_environment())
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -134,7 +130,7 @@ class MigrateTest(unittest.TestCase):
             self.assertEqual(self.pairs(destination), self.pairs(source))
 
     def test_a_busy_etcd(self) -> None:
-        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        etcd, conclave = self.cluster("etcd"), self.cluster(SERVER)
         source, destination = self.connection(etcd), self.connection(conclave)
         for i in range(3000):
             source.call("KV.Put", key=b"old%05d" % i, value=random.Random(i).randbytes(1000))
@@ -159,7 +155,7 @@ class MigrateTest(unittest.TestCase):
         self.assertRegex(said, r"holds what the source held at revision \d+: \d+ keys, \d+ leases")
 
     def test_leases_keep_their_expiry_on_request(self) -> None:
-        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        etcd, conclave = self.cluster("etcd"), self.cluster(SERVER)
         source, destination = self.connection(etcd), self.connection(conclave)
 
         def lease(side: rpc.Connection, number: int):
@@ -186,7 +182,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), {b"session": (b"v", renewed)})
 
     def test_leases_keep_their_ttl(self) -> None:
-        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        old, new = self.cluster(SERVER), self.cluster(SERVER)
         source, destination = self.connection(old), self.connection(new)
         for number in (7, 8):
             source.call("Lease.LeaseGrant", TTL=LONG_TTL_S, ID=number)
@@ -203,7 +199,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), self.pairs(source))
 
     def timing_short_lease_is_renewed_at_the_destination(self) -> None:
-        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        etcd, conclave = self.cluster("etcd"), self.cluster(SERVER)
         source, destination = self.connection(etcd), self.connection(conclave)
         session = source.call("Lease.LeaseGrant", TTL=6, ID=7).ID
         source.call("Lease.LeaseGrant", TTL=1000, ID=8)
@@ -230,7 +226,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), {b"session": (b"v", session)})
 
     def test_users_and_the_way_back(self) -> None:
-        conclave, etcd = self.cluster(OPTIONS.server), self.cluster("etcd")
+        conclave, etcd = self.cluster(SERVER), self.cluster("etcd")
         source, destination = self.connection(conclave), self.connection(etcd)
         source.call("KV.Put", key=b"a", value=b"1")
         permission = {"permType": "READ", "key": b"a", "range_end": b"b"}
@@ -268,7 +264,7 @@ class MigrateTest(unittest.TestCase):
         return sorted((each.key, each.range_end, each.permType) for each in side.call("Auth.RoleGet", role="app").perm)
 
     def test_deleted_users_and_roles_are_deleted_at_the_destination(self) -> None:
-        old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
+        old, new = (self.cluster(SERVER, flags=("--bcrypt-cost=4",)) for _ in range(2))
         source, destination = self.connection(old), self.connection(new)
         for name in ("between", "during", "root", "stays"):
             self.add_user(source, name)
@@ -288,7 +284,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), {})
 
     def test_users_are_copied_again_at_the_switch(self) -> None:
-        old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
+        old, new = (self.cluster(SERVER, flags=("--bcrypt-cost=4",)) for _ in range(2))
         source, destination = self.connection(old), self.connection(new)
         self.add_user(source, "deleted")
         process = self.start(old, new, "--until-switched")
@@ -302,7 +298,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), {b"a": (b"new", 0)})
 
     def test_duplicate_permissions_are_merged_and_empty_ranges_skipped(self) -> None:
-        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        etcd, conclave = self.cluster("etcd"), self.cluster(SERVER)
         source, destination = self.connection(etcd), self.connection(conclave)
         source.call("Auth.RoleAdd", rpc.pb.AuthRoleAddRequest(name="app"))
         # A grant in etcd compares only the first permission with the same key.
@@ -316,7 +312,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.permissions(destination), [(b"a", b"", 0), (b"a", b"b", 2), (b"c", b"\0", 1)])
 
     def test_a_reduced_permission_replaces_the_old_one_in_etcd(self) -> None:
-        conclave, etcd = self.cluster(OPTIONS.server), self.cluster("etcd")
+        conclave, etcd = self.cluster(SERVER), self.cluster("etcd")
         source, destination = self.connection(conclave), self.connection(etcd)
         source.call("Auth.RoleAdd", rpc.pb.AuthRoleAddRequest(name="app"))
         self.grant(source, "READ", b"a", b"")
@@ -328,8 +324,8 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.permissions(destination), [(b"a", b"", 0), (b"a", b"b", 0)])
 
     def test_equal_cluster_ids_are_rejected_only_for_the_same_cluster(self) -> None:
-        old = self.cluster(OPTIONS.server)
-        new = self.cluster(OPTIONS.server, prepare=lambda member: take_identity(member, old))
+        old = self.cluster(SERVER)
+        new = self.cluster(SERVER, prepare=lambda member: take_identity(member, old))
         source, destination = self.connection(old), self.connection(new)
         header = source.call("KV.Put", key=b"a", value=b"1").header
         self.assertEqual(destination.call("Maintenance.Status").header.cluster_id, header.cluster_id)
@@ -343,8 +339,8 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(source.call("KV.Range", key=b"a").header.revision, header.revision)
 
     def test_an_unfinished_copy_is_not_resumed_from_another_cluster_with_the_same_id(self) -> None:
-        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
-        empty = self.cluster(OPTIONS.server, prepare=lambda member: take_identity(member, old))
+        old, new = self.cluster(SERVER), self.cluster(SERVER)
+        empty = self.cluster(SERVER, prepare=lambda member: take_identity(member, old))
         self.connection(old).call("KV.Put", key=b"a", value=b"1")
         process = self.start(old, new)
         self.wait_for("following: 0 revisions behind", process)
@@ -355,7 +351,7 @@ class MigrateTest(unittest.TestCase):
         self.assertIn(b"a", self.pairs(self.connection(new)))
 
     def test_a_resumed_copy_does_not_overwrite_clients(self) -> None:
-        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        old, new = self.cluster(SERVER), self.cluster(SERVER)
         self.connection(old).call("KV.Put", key=b"a", value=b"old")
         process = self.start(old, new)
         self.wait_for("following: 0 revisions behind", process)
@@ -368,7 +364,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination)[b"a"], (b"new", 0))
 
     def test_the_destination_may_restart_while_users_are_copied(self) -> None:
-        old, new = self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)), self.cluster(OPTIONS.server)
+        old, new = self.cluster(SERVER, flags=("--bcrypt-cost=4",)), self.cluster(SERVER)
         source, names = self.connection(old), [f"user{i:02}" for i in range(20)]
         for name in names:
             self.add_user(source, name)
@@ -382,7 +378,7 @@ class MigrateTest(unittest.TestCase):
         self.expect_users(self.connection(new), names)
 
     def test_rate_limits_delay_the_copy(self) -> None:
-        old, new = (self.cluster(OPTIONS.server, flags=("--bcrypt-cost=4",)) for _ in range(2))
+        old, new = (self.cluster(SERVER, flags=("--bcrypt-cost=4",)) for _ in range(2))
         source, destination = self.connection(old), self.connection(new)
         self.add_user(source, "app")
         source.call("KV.Put", key=b"a", value=b"1")
@@ -395,7 +391,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), self.pairs(source))
 
     def copy_through_proxies(self, count: int, size: int, *flags: str, **options) -> None:
-        old, new = self.cluster(OPTIONS.server), self.cluster(OPTIONS.server)
+        old, new = self.cluster(SERVER), self.cluster(SERVER)
         source, destination = self.connection(old), self.connection(new)
         for i in range(count):
             source.call("KV.Put", key=b"%d" % i, value=bytes(size))
@@ -414,7 +410,7 @@ class MigrateTest(unittest.TestCase):
         self.copy_through_proxies(1, 400_000, "--command-timeout=500ms", bytes_per_s=500_000)
 
     def test_it_ends_with_the_switch(self) -> None:
-        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        etcd, conclave = self.cluster("etcd"), self.cluster(SERVER)
         source, destination = self.connection(etcd), self.connection(conclave)
         source.call("KV.Put", key=b"a", value=b"old")
         process = self.start(etcd, conclave, "--until-switched")
@@ -428,7 +424,7 @@ class MigrateTest(unittest.TestCase):
         self.assertEqual(self.pairs(destination), {b"a": (b"new", 0)})
 
     def test_what_is_there_stays(self) -> None:
-        etcd, conclave = self.cluster("etcd"), self.cluster(OPTIONS.server)
+        etcd, conclave = self.cluster("etcd"), self.cluster(SERVER)
         destination = self.connection(conclave)
         destination.call("KV.Put", key=b"other", value=b"1")
         self.assertEqual(self.start(etcd, conclave).wait(HANG_LIMIT_S), 1)
@@ -438,7 +434,3 @@ class MigrateTest(unittest.TestCase):
         self.end(process)
         self.assertEqual(self.pairs(destination), {})
         self.assertEqual(self.start(conclave, conclave).wait(HANG_LIMIT_S), 128)
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

@@ -1,21 +1,17 @@
-#!/usr/bin/python3
 """`conclavectl make-mirror` between two real servers, whatever happens to either.
 
-    mirror_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
+    python3 -m e2e ctl_mirror [unittest's arguments]
 """
 
-import os
 import signal
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.client.ctl.proxy import Proxy
 from e2e.support import rpc
-from e2e.support.ctl import OPTIONS, main, pause, take_identity, tool_environment  # noqa: E402
-from e2e.client.ctl.proxy import Proxy  # noqa: E402
+from e2e.support.ctl import pause, take_identity, tool_environment
+from e2e.support.settings import CTL, SERVER
 
 
 class MirrorTest(unittest.TestCase):
@@ -24,13 +20,13 @@ class MirrorTest(unittest.TestCase):
         self.destination = self.cluster()
 
     def cluster(self, **options) -> Cluster:
-        cluster = Cluster(Binary.of(OPTIONS.server), 1, **options)
+        cluster = Cluster(Binary.of(SERVER), 1, **options)
         cluster.__enter__()
         self.addCleanup(cluster.__exit__, None, None, None)
         return cluster
 
     def ctl(self, cluster: Cluster, *arguments: str) -> str:
-        return subprocess.run([OPTIONS.ctl, "--endpoints", cluster.endpoints[0], *arguments], text=True, check=True,
+        return subprocess.run([CTL, "--endpoints", cluster.endpoints[0], *arguments], text=True, check=True,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=HANG_LIMIT_S,
                               env=tool_environment()).stdout
 
@@ -49,7 +45,7 @@ class MirrorTest(unittest.TestCase):
         return proxy
 
     def mirror(self, *flags: str, source: Proxy | None = None, destination: Proxy | None = None) -> subprocess.Popen:
-        process = subprocess.Popen([OPTIONS.ctl, "--endpoints", (source or self.source).endpoints[0], "make-mirror",
+        process = subprocess.Popen([CTL, "--endpoints", (source or self.source).endpoints[0], "make-mirror",
                                     (destination or self.destination).endpoints[0], *flags], env=tool_environment(),
                                    text=True, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, start_new_session=True)
         self.addCleanup(process.stderr.close)
@@ -149,7 +145,3 @@ class MirrorTest(unittest.TestCase):
         self.expect({"a": "2", "c": "1", "d": "1", "e": "1", "other": "1"})
         mirror.kill()
         self.assertIn("copying all keys again", mirror.stderr.read())
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

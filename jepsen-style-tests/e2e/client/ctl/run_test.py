@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """`conclavectl elect run` and `lock run` against a cluster of real servers.
 
-    run_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
+    python3 -m e2e ctl_run [--timing] [unittest's arguments]
 
 Whatever is killed or stopped, the command must exit and the next holder must get a higher token. --timing also checks that
 the command exits before its lease expires, so that two commands never run at once.
@@ -16,10 +15,9 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.support.ctl import LONG_TTL_S, OPTIONS, main, pause, tool_environment, wait_unlocked  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support.ctl import LONG_TTL_S, pause, tool_environment, wait_unlocked
+from e2e.support.settings import CTL, SERVER, TIMING
 
 TTL_S = 5
 RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall
@@ -46,7 +44,7 @@ CLUSTER: Cluster
 
 def setUpModule() -> None:  # noqa: N802, unittest's name
     global CLUSTER
-    CLUSTER = Cluster(Binary.of(OPTIONS.server), 3)
+    CLUSTER = Cluster(Binary.of(SERVER), 3)
     CLUSTER.__enter__()
 
 
@@ -63,14 +61,14 @@ class RunTest(unittest.TestCase):
         self.environment["ETCDCTL_ENDPOINTS"] = ",".join(CLUSTER.endpoints)
 
     def start(self, *arguments: str, **how: object) -> subprocess.Popen:
-        process = subprocess.Popen([OPTIONS.ctl, *arguments], env=self.environment, text=True, start_new_session=True,
+        process = subprocess.Popen([CTL, *arguments], env=self.environment, text=True, start_new_session=True,
                                    **{"stdin": subprocess.DEVNULL, **how})
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run([OPTIONS.ctl, *arguments], env=self.environment, text=True, capture_output=True,
+        return subprocess.run([CTL, *arguments], env=self.environment, text=True, capture_output=True,
                               timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL)
 
     def start_runner(self, how: str, name: str, runner: str, ttl_s: int = LONG_TTL_S, on_term: str = "ignore") -> subprocess.Popen:
@@ -105,7 +103,7 @@ class RunTest(unittest.TestCase):
         self.wait_for("second begins")
         wait_unlocked(self.log + ".first")
         lines = self.lines()
-        if OPTIONS.timing:
+        if TIMING:
             begins = next(i for i, line in enumerate(lines) if line.startswith("second begins"))
             self.assertEqual([line for line in lines[begins:] if line.startswith("first")], [])
         tokens = [int(line.split("@")[-1]) for line in lines if " begins " in line]
@@ -191,12 +189,12 @@ class RunTest(unittest.TestCase):
         self.wait_for("second begins")
 
     def test_leader_of_the_store_is_killed(self) -> None:
-        process = self.start_runner("lock", "steady", "first", TTL_S if OPTIONS.timing else LONG_TTL_S, on_term="exit")
+        process = self.start_runner("lock", "steady", "first", TTL_S if TIMING else LONG_TTL_S, on_term="exit")
         self.wait_for("first begins")
         leader = CLUSTER.leader()
         leader.kill()
         wait_until(lambda: CLUSTER.leader() is not leader, HANG_LIMIT_S, "another leader")
-        if OPTIONS.timing:
+        if TIMING:
             time.sleep(2 * TTL_S)  # only renewals at the new leader keep the lock for this long
         leader.start()
         leader.wait_healthy(HANG_LIMIT_S)
@@ -205,7 +203,3 @@ class RunTest(unittest.TestCase):
         runs = len(self.lines())
         wait_until(lambda: len(self.lines()) > runs, HANG_LIMIT_S, "the command to run on")
         self.assertEqual(sum(" begins " in line for line in self.lines()), 1)
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """What conclavectl does for people, on real terminals and with real servers: completion, contexts, escaping and `top`.
 
-    terminal_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
+    python3 -m e2e ctl_terminal [--timing] [unittest's arguments]
 
 It needs bash, zsh, fish and etcd. Completion and `top` stop waiting for a member after about a second. Without --timing
 the tests ask again when that happens. With --timing the first answer counts, and completion must keep its time limit.
@@ -20,19 +19,16 @@ import signal
 import stat
 import struct
 import subprocess
-import sys
 import tempfile
 import termios
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from cluster.ports import reserve_ports
 from e2e.support import rpc
-from cluster.ports import reserve_ports  # noqa: E402
-from e2e.support.ctl import LONG_TTL_S, OPTIONS, main, tool_environment  # noqa: E402
-
+from e2e.support.ctl import LONG_TTL_S, tool_environment
+from e2e.support.settings import BIN, CTL, SERVER, TIMING
 
 UNUSED_ENDPOINT = f"127.0.0.1:{reserve_ports(1)[0].number}"
 COMPLETION_LIMIT_S = 1.2  # docs/guides/conclavectl-at-a-terminal.md
@@ -72,7 +68,7 @@ CLUSTER: Cluster
 
 def setUpModule() -> None:  # noqa: N802, unittest's name
     global CLUSTER
-    CLUSTER = Cluster(Binary.of(OPTIONS.server), 3)
+    CLUSTER = Cluster(Binary.of(SERVER), 3)
     CLUSTER.__enter__()
 
 
@@ -135,7 +131,7 @@ class TerminalTest(unittest.TestCase):
         self.environment.pop("NO_COLOR", None)
         self.environment.update(ETCDCTL_ENDPOINTS=",".join(CLUSTER.endpoints), TERM="xterm", HOME=self.directory,
                                 LANG="C.UTF-8", LC_ALL="C.UTF-8", XDG_CONFIG_HOME=self.directory,
-                                PATH=":".join([os.path.dirname(OPTIONS.ctl), self.directory, os.environ["PATH"]]))
+                                PATH=":".join([BIN, self.directory, os.environ["PATH"]]))
 
     def start(self, *command: str, columns: int = 200) -> Terminal:
         self.assertIsNotNone(shutil.which(command[0]), f"{command[0]} is not installed: run scripts/install-deps --ci")
@@ -144,7 +140,7 @@ class TerminalTest(unittest.TestCase):
         return terminal
 
     def ctl(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run([OPTIONS.ctl, *arguments], env=self.environment, text=True, capture_output=True,
+        return subprocess.run([CTL, *arguments], env=self.environment, text=True, capture_output=True,
                               timeout=HANG_LIMIT_S, stdin=subprocess.DEVNULL, cwd=self.directory)
 
     def write_contexts(self, text: str) -> str:
@@ -160,13 +156,13 @@ class CompletionTest(TerminalTest):
         super().setUp()
         for number, key in enumerate([*KEYS, *HIDDEN]):
             self.assertEqual(self.ctl("put", "--", key, f"value{number}").stdout, "OK\n")
-        self.completer = OPTIONS.ctl
-        if not OPTIONS.timing:
+        self.completer = CTL
+        if not TIMING:
             folder = os.path.join(self.directory, "bin")
             os.mkdir(folder)
             self.completer = os.path.join(folder, "conclavectl")
             with open(self.completer, "w", encoding="utf-8") as stream:
-                stream.write(UNHURRIED_TOOL.format(ctl=shlex.quote(OPTIONS.ctl), limit_s=HANG_LIMIT_S))
+                stream.write(UNHURRIED_TOOL.format(ctl=shlex.quote(CTL), limit_s=HANG_LIMIT_S))
             os.chmod(self.completer, 0o700)
             self.environment["PATH"] = f"{folder}:{self.environment['PATH']}"
 
@@ -235,7 +231,7 @@ class CompletionTest(TerminalTest):
     def test_names_of_the_store(self) -> None:
         self.ctl("put", "config/checkout", "{}")
         self.ctl("put", "config/checkout@eu", "{}")
-        lock = subprocess.Popen([OPTIONS.ctl, "lock", "run", f"--ttl={LONG_TTL_S}", "jobs/backup", "--", "sleep", "1000"],
+        lock = subprocess.Popen([CTL, "lock", "run", f"--ttl={LONG_TTL_S}", "jobs/backup", "--", "sleep", "1000"],
                                 env=self.environment)
         self.addCleanup(lock.wait)
         self.addCleanup(lock.terminate)
@@ -257,7 +253,7 @@ class CompletionTest(TerminalTest):
         done = self.ctl("__complete", "bash", line, "a")
         took_s = time.monotonic() - begin
         self.assertEqual((done.returncode, done.stdout.strip(), done.stderr), (0, "", ""))
-        if OPTIONS.timing:
+        if TIMING:
             self.assertLess(took_s, COMPLETION_LIMIT_S + PROCESS_START_S)
 
     def test_silent_and_quick_without_a_store(self) -> None:
@@ -325,7 +321,7 @@ class EscapeTest(TerminalTest):
 
     def shown(self, *arguments: str, until: str | None = None) -> str:
         """Returns what the command writes to a terminal, and checks that it has no control characters or invalid UTF-8."""
-        terminal = self.start("sh", "-c", '"$@"; echo THE END', "sh", OPTIONS.ctl, *arguments)
+        terminal = self.start("sh", "-c", '"$@"; echo THE END', "sh", CTL, *arguments)
         text = terminal.expect(until or "THE END").replace("\r\n", "\n").removesuffix("THE END")
         self.assertNotRegex(text, "[\x00-\x08\x0b-\x1f\x7f-\x9f\u202e\ufffd]", arguments)
         return text
@@ -341,7 +337,7 @@ class EscapeTest(TerminalTest):
         self.assertIn(self.ESCAPED, self.shown("lease", "timetolive", f"{lease:x}", "--keys"))
         for form in ("fields", "protobuf"):
             self.assertIn(self.ESCAPED, self.shown("get", key, "-w", form))
-        piped = subprocess.run([OPTIONS.ctl, "get", key], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
+        piped = subprocess.run([CTL, "get", key], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
         self.assertEqual(piped.stdout, key.encode() + b"\n" + value + b"\n")
         self.assertEqual(self.shown("del", key, "--prev-kv"), "1\n" + pair)
 
@@ -372,7 +368,7 @@ class EscapeTest(TerminalTest):
         def rename(member) -> None:
             member.cluster_flags = [f"--name={self.CONTROLS}", f"--initial-cluster={self.CONTROLS}={member.peer_url}"]
 
-        with Cluster(Binary.of(OPTIONS.server), 1, prepare=rename) as cluster:
+        with Cluster(Binary.of(SERVER), 1, prepare=rename) as cluster:
             self.environment.update(ETCDCTL_ENDPOINTS=cluster.endpoints[0], TERM="dumb")
             self.assertIn(self.ESCAPED, self.shown("member", "list"))
             table = self.shown("member", "list", "-w", "table")
@@ -389,7 +385,7 @@ class EscapeTest(TerminalTest):
         self.assertIn(self.ESCAPED, self.shown("config", "publish", self.CONTROLS))
         self.environment["ETCDCTL_UNKNOWN"] = self.CONTROLS
         self.assertIn(self.ESCAPED, self.shown("version"))
-        piped = subprocess.run([OPTIONS.ctl, "version"], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
+        piped = subprocess.run([CTL, "version"], env=self.environment, capture_output=True, timeout=HANG_LIMIT_S)
         self.assertIn(self.CONTROLS.encode(), piped.stderr)
 
 
@@ -409,7 +405,7 @@ class TopTest(TerminalTest):
         raise TimeoutError(f"no {pattern!r} in a table but {terminal.seen!r}")
 
     def test_table_follows_the_cluster(self) -> None:
-        top = self.start(OPTIONS.ctl, "top", columns=120)
+        top = self.start(CTL, "top", columns=120)
         self.frame(top, r"3 of 3 members answer")
         self.ctl("put", "a", "b")
         self.frame(top, r"m\d +leader +\d")
@@ -430,7 +426,7 @@ class TopTest(TerminalTest):
         top.expect(re.escape("\x1b[?1049l"))
 
     def test_lost_majority(self) -> None:
-        top = self.start(OPTIONS.ctl, "top", columns=120)
+        top = self.start(CTL, "top", columns=120)
         self.frame(top, "leader m.*3 of 3")
         for member in CLUSTER.members[:2]:
             member.kill()
@@ -444,7 +440,7 @@ class TopTest(TerminalTest):
         """Returns the first run of `top` whose output matches `complete`."""
         def take() -> subprocess.CompletedProcess | None:
             done = self.ctl("top", "--interval", "200ms", *flags)
-            return done if OPTIONS.timing or re.search(complete, done.stdout) else None
+            return done if TIMING or re.search(complete, done.stdout) else None
         return wait_until(take, HANG_LIMIT_S, f"a sample that matches {complete!r}")
 
     def check_sample(self, endpoints: list[str], count: int) -> None:
@@ -470,7 +466,3 @@ class TopTest(TerminalTest):
     def test_etcd(self) -> None:
         with Cluster(Binary.of("etcd")) as cluster:
             self.check_sample(cluster.endpoints, 1)
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

@@ -1,28 +1,25 @@
-#!/usr/bin/python3
 """Long-running commands of conclavectl authenticate again when their token is rejected, or fail with a message.
 Commands that need no quorum can authenticate without one.
 
-    token_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [--timing] [unittest's arguments]
+    python3 -m e2e ctl_token [--timing] [unittest's arguments]
 
 --timing adds a test with a short lease.
 """
 
 import os
 import shutil
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from e2e.support.ctl import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support.ctl import LONG_TTL_S, Started, ToolTest, tool_environment
+from e2e.support.settings import SERVER
 
 RENEWED_TTL_S = 20  # renewed after a third of it, and long enough to survive a stall
 
 
 class TokenTest(ToolTest):
     def setUp(self) -> None:
-        cluster = self.enterContext(Cluster(Binary.of(OPTIONS.server), flags=("--bcrypt-cost=4",)))
+        cluster = self.enterContext(Cluster(Binary.of(SERVER), flags=("--bcrypt-cost=4",)))
         self.member = cluster.members[0]
         self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": cluster.endpoints[0]}
         for command in ("user add root:p", "user grant-role root root", "user add ada:p", "auth enable"):
@@ -74,7 +71,7 @@ class TokenTest(ToolTest):
 
 class NoQuorumTest(ToolTest):
     def test_status_and_snapshot_need_no_quorum(self) -> None:
-        cluster = self.enterContext(Cluster(Binary.of(OPTIONS.server), 2, flags=("--bcrypt-cost=4",)))
+        cluster = self.enterContext(Cluster(Binary.of(SERVER), 2, flags=("--bcrypt-cost=4",)))
         self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": cluster.endpoints[0]}
         for command in ("user add root:p", "user grant-role root root", "auth enable"):
             self.ctl(*command.split()).check_returncode()
@@ -85,7 +82,3 @@ class NoQuorumTest(ToolTest):
         self.ctl("endpoint", "status", "--user=root:p").check_returncode()
         self.ctl("snapshot", "save", path, "--user=root:p").check_returncode()
         self.assertGreater(os.path.getsize(path), 0)
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

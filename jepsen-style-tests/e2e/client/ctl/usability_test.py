@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Tests the help, member names, durations, error messages and `status` of conclavectl with real servers.
 
-    usability_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
+    python3 -m e2e ctl_usability [unittest's arguments]
 
 It needs etcd and openssl.
 """
@@ -12,16 +11,14 @@ import socket
 import socketserver
 import ssl
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Pair, Tls  # noqa: E402
-from cluster.ports import reserve_ports  # noqa: E402
-from e2e.support.ctl import OPTIONS, ToolTest, main, tool_environment  # noqa: E402
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Pair, Tls
+from cluster.ports import reserve_ports
+from e2e.support.ctl import ToolTest, tool_environment
+from e2e.support.settings import CTL, SERVER
 
 CLOSED_PORTS = reserve_ports(2)
 CLOSED, OTHER_CLOSED = (f"127.0.0.1:{port.number}" for port in CLOSED_PORTS)
@@ -34,7 +31,7 @@ class UsabilityTest(ToolTest):
         self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": CLOSED, "XDG_CONFIG_HOME": directory}
 
     def cluster(self, size: int = 1, server: str = "", **options) -> Cluster:
-        cluster = self.enterContext(Cluster(Binary.of(server or OPTIONS.server), size, **options))
+        cluster = self.enterContext(Cluster(Binary.of(server or SERVER), size, **options))
         self.environment["ETCDCTL_ENDPOINTS"] = ",".join(cluster.endpoints)
         return cluster
 
@@ -78,7 +75,7 @@ class ArgumentTest(UsabilityTest):
     def test_durations(self) -> None:
         self.cluster()
         self.assertIn("TTL(300s)", self.output("lease", "grant", "5m"))
-        show = ("--", "sh", "-c", '"$0" lease timetolive "${ETCD_LOCK_KEY#*/}"', OPTIONS.ctl)
+        show = ("--", "sh", "-c", '"$0" lease timetolive "${ETCD_LOCK_KEY#*/}"', CTL)
         self.assertIn("TTL(3690s)", self.output("lock", "--ttl", "1h1m30s", "a", *show))
         self.assertIn("is rounded up to 900s", self.ctl("lock", "run", "--ttl", "899.5", "a", *show).stderr)
         fraction = self.ctl("lease", "grant", "1500ms")
@@ -214,7 +211,3 @@ class StatusTest(UsabilityTest):
         self.output("put", "a", "x" * 48000)
         self.assertIn("database space exceeded", self.ctl("put", "b", "x" * 48000).stderr)
         self.assertEqual(self.status("NOSPACE", 8)["alarms"], [{"type": "NOSPACE", "member": "m0"}])
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

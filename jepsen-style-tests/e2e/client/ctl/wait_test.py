@@ -1,20 +1,17 @@
-#!/usr/bin/python3
 """How `lock run` and `elect run` wait: time limits, --hold-at-least, messages, and what the command inherits.
 
-    wait_test.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl [unittest's arguments]
+    python3 -m e2e ctl_wait [unittest's arguments]
 """
 
-import os
 import re
 import signal
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from cluster.ports import reserve_ports  # noqa: E402
-from e2e.support.ctl import LONG_TTL_S, OPTIONS, Started, ToolTest, main, tool_environment  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from cluster.ports import reserve_ports
+from e2e.support.ctl import LONG_TTL_S, Started, ToolTest, tool_environment
+from e2e.support.settings import CTL, SERVER
 
 LONG_TTL = f"--ttl={LONG_TTL_S}"
 NOT_ACQUIRED = 75
@@ -25,7 +22,7 @@ ON_TERMINAL = (sys.executable, "-c", "import os, pty, sys; sys.exit(os.waitstatu
 class WaitTest(ToolTest):
     @classmethod
     def setUpClass(cls) -> None:
-        cluster = cls.enterClassContext(Cluster(Binary.of(OPTIONS.server)))
+        cluster = cls.enterClassContext(Cluster(Binary.of(SERVER)))
         cls.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": cluster.endpoints[0]}
 
     def outcome(self, how: str, *arguments: str) -> tuple[int, str]:
@@ -140,14 +137,10 @@ class WaitTest(ToolTest):
         waiter.expect(f"no answer from {endpoint}")
 
     def test_durations(self) -> None:
-        show = ("ttl", "--", "sh", "-c", '"$0" lease timetolive "${ETCD_LOCK_KEY#*/}"', OPTIONS.ctl)
+        show = ("ttl", "--", "sh", "-c", '"$0" lease timetolive "${ETCD_LOCK_KEY#*/}"', CTL)
         for ttl in ("90", "90s", "1m30s", "89.5"):
             self.assertIn("TTL(90s)", self.ctl("lock", "run", "--ttl", ttl, *show).stdout)
         for flags, status in (("--ttl=0", 128), ("--wait=-1", 128), ("--hold-at-least=-1s", 128), ("--try --wait=1", 128),
                               ("-E 256", 128), ("--wait=soon", 1), ("--wait=", 1), ("--ttl=99999999999999999999", 1)):
             done = self.ctl("lock", "run", *flags.split(), "bad", *ECHO)
             self.assertEqual((done.returncode, done.stdout), (status, ""), flags)
-
-
-if __name__ == "__main__":
-    main("--server", "--ctl")

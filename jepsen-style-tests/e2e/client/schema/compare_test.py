@@ -1,17 +1,16 @@
-#!/usr/bin/python3
 """Compares the verdicts of schemas with those of python3-jsonschema, for random schemas, and with the public cases of
 drafts 4, 6 and 7 (json-schema-test-suite). The argument is the program conclave-schema-judge."""
 
 import json
 import pathlib
 import random
-import sys
 import unittest
 
 import jsonschema
-from corpus import check_suite, judge
 
-JUDGE = ""
+from e2e.client.schema.corpus import check_suite, judge
+from e2e.support.settings import SCHEMA_JUDGE
+
 SEED = 1
 SCHEMAS = 3000
 VALUES = 8
@@ -91,7 +90,7 @@ class ComparedTest(unittest.TestCase):
         generator = Generator(SEED)
         cases = [generator.case() for _ in range(SCHEMAS)]
         fitting = 0
-        for case, answer in zip(cases, judge(JUDGE, cases), strict=True):
+        for case, answer in zip(cases, judge(SCHEMA_JUDGE, cases), strict=True):
             validator = jsonschema.Draft202012Validator(case["schema"])
             expected = [validator.is_valid(value) for value in case["values"]]
             self.assertEqual(answer, expected, json.dumps(case))
@@ -102,11 +101,6 @@ class ComparedTest(unittest.TestCase):
 
     def test_public_cases(self):
         self.assertTrue(SUITE.is_dir(), "json-schema-test-suite is not installed: run scripts/install-deps --tests")
-        passed, failures = check_suite(JUDGE, SUITE)
+        passed, failures = check_suite(SCHEMA_JUDGE, SUITE)
         self.assertEqual(failures, [])
         self.assertGreater(passed, 1000)
-
-
-if __name__ == "__main__":
-    JUDGE = sys.argv.pop(1)
-    unittest.main()

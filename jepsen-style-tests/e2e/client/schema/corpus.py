@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Checks the validator with public files that are not part of the repository.
 
-    corpus.py build/dev/bin/conclave-schema-judge --suite JSON-Schema-Test-Suite/tests --real schemastore/src/schemas/json
+    python3 -m e2e schema_corpus --suite JSON-Schema-Test-Suite/tests --real schemastore/src/schemas/json
 
 --suite: every case that needs no remote document must pass.
 --real: 95 % of the self-contained schemas must be accepted, and python3-jsonschema must agree on generated values.
@@ -17,6 +16,8 @@ import sys
 from typing import Any
 
 import jsonschema
+
+from e2e.support.settings import SCHEMA_JUDGE
 
 DRAFTS = {
     "draft4": "http://json-schema.org/draft-04/schema#",
@@ -121,26 +122,22 @@ def check_real(program: str, folder: pathlib.Path) -> list[str]:
     return failures
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("judge", help="the program conclave-schema-judge")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--suite", type=pathlib.Path, help="a folder with draft4, draft6 and so on")
     parser.add_argument("--real", type=pathlib.Path, help="a folder of schemas")
-    arguments = parser.parse_args()
+
+
+def main(arguments: argparse.Namespace) -> int:
     if not arguments.suite and not arguments.real:
-        parser.error("give --suite or --real")
+        sys.exit("give --suite or --real")
     failures: list[str] = []
     if arguments.suite:
-        passed, failures = check_suite(arguments.judge, arguments.suite)
+        passed, failures = check_suite(SCHEMA_JUDGE, arguments.suite)
         print(f"{passed} cases of the suite pass")
         if passed == 0:
             failures.append(f"there are no cases in {arguments.suite}")
     if arguments.real:
-        failures += check_real(arguments.judge, arguments.real)
+        failures += check_real(SCHEMA_JUDGE, arguments.real)
     for failure in failures:
         print(f"FAILED: {failure}")
     return 1 if failures else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,5 +1,5 @@
-// A process that uses the client library, for the tests: it does one thing and says on standard output
-// what comes of it, a line each.
+// A process that uses the client library, for the tests: it does one thing and says on standard
+// output what comes of it, a line each.
 //
 //   conclave-client-driver lead ENDPOINTS NAME TTL_S    leads until it is told "release"
 //   conclave-client-driver insist ENDPOINTS NAME TTL_S  leads on though it is asked to stop

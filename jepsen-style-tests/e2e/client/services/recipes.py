@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """The client library in real processes: services that are killed, members that are killed or stand still, and programs of
 etcd in the same election.
 
-    run.py --server build/release/bin/conclave --driver build/release/bin/conclave-client-driver [--thorough] [--timing]
+    python3 -m e2e services [--thorough] [--timing]
 
 It checks the order of events. --timing also checks how long a handover and a call take, and needs an idle machine.
 --thorough does more of everything.
@@ -10,76 +9,21 @@ It checks the order of events. --timing also checks how long a handover and a ca
 
 import argparse
 import json
-import os
 import select
 import signal
 import subprocess
-import sys
 import time
 from typing import Callable
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
-from cluster.waiting import ETCDCTL_HANG_LIMITS  # noqa: E402
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from cluster.waiting import ETCDCTL_HANG_LIMITS
+from e2e.support.driver import LONG_TTL, Driver
+from e2e.support.settings import DRIVER, SERVER, TIMING
 
 TTL_S = 3
-LONG_TTL = "1000"  # seconds; longer than the test, so the lease needs no renewal
 DEFAULT_TTL_S = 10  # HoldOptions::ttl
 DEFAULT_TIMEOUT_S = 5  # ClientOptions::timeout
 AT_ONCE_S = 0.1  # docs/guides/elections.md: a release is followed "at once"
-
-
-class Driver:
-    """A process that uses the library. A context manager: leaving kills it."""
-
-    def __init__(self, program: str, cluster: Cluster, mode: str, *arguments: str, user: str = ""):
-        endpoints = user + ",".join(cluster.endpoints)
-        self._process = subprocess.Popen([program, mode, endpoints, *arguments], text=True, bufsize=1,
-                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-
-    def __enter__(self) -> "Driver":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.kill()
-
-    def line(self, begins: str) -> list[str]:
-        """The words of the next line, which must begin so."""
-        assert self._process.stdout is not None
-        signal.alarm(HANG_LIMIT_S)
-        words = self._process.stdout.readline().split()
-        signal.alarm(0)
-        assert words and words[0] == begins, f"wanted {begins}, got {words}"
-        return words
-
-    def has_said(self, within_s: float) -> bool:
-        """Whether there is a line to be read; waits for it so long."""
-        return bool(select.select([self._process.stdout], [], [], within_s)[0])
-
-    def say(self, command: str) -> None:
-        assert self._process.stdin is not None
-        self._process.stdin.write(command + "\n")
-        self._process.stdin.flush()
-
-    def progress(self, operations: int) -> None:
-        """Blocks until every thread of the driver's load has completed so many more operations."""
-        self.say(f"progress {operations}")
-        self.line("progressed")
-
-    def finish(self, begins: str) -> dict[str, int]:
-        """Stops the driver's load and returns its counters by name."""
-        self.say("finish")
-        words = self.line(begins)
-        words = words[len(words) % 2:]
-        return dict(zip(words[::2], map(int, words[1::2]), strict=True))
-
-    def signal(self, number: int) -> None:
-        self._process.send_signal(number)
-
-    def kill(self) -> None:
-        self._process.kill()
-        self._process.wait()
 
 
 def etcdctl(cluster: Cluster, *arguments: str) -> list[str]:
@@ -240,33 +184,27 @@ def signed_in(program: str) -> None:
     print("etcd with users: the campaign goes on when its token ends", flush=True)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="The client library in real processes.")
-    parser.add_argument("--server", required=True, help="server program under test")
-    parser.add_argument("--driver", required=True, help="conclave-client-driver")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--thorough", action="store_true", help="more of everything")
-    parser.add_argument("--timing", action="store_true", help="also check latencies; needs an idle machine")
-    arguments = parser.parse_args()
-    binary = Binary.of(arguments.server)
-    thorough, timing, exact = arguments.thorough, arguments.timing, binary.kind == "conclave"
+
+
+def main(arguments: argparse.Namespace) -> int:
+    binary = Binary.of(SERVER)
+    thorough, timing, exact = arguments.thorough, TIMING, binary.kind == "conclave"
 
     def give_up(*_: object) -> None:
         raise TimeoutError("no line in time")
     signal.signal(signal.SIGALRM, give_up)
     steps: list[Callable[[Cluster], None]] = [
-        lambda cluster: hand_over(arguments.driver, cluster, 20 if thorough else 2, timing),
-        lambda cluster: insisting(arguments.driver, cluster),
-        lambda cluster: leaders_of_the_store(arguments.driver, cluster, 10 if thorough else 2, timing),
-        lambda cluster: turns_with_etcdctl(arguments.driver, cluster),
-        lambda cluster: count(arguments.driver, cluster, *((20, 100) if thorough else (3, 20)), exact),
-        lambda cluster: standing_still(arguments.driver, cluster, exact, timing),
+        lambda cluster: hand_over(DRIVER, cluster, 20 if thorough else 2, timing),
+        lambda cluster: insisting(DRIVER, cluster),
+        lambda cluster: leaders_of_the_store(DRIVER, cluster, 10 if thorough else 2, timing),
+        lambda cluster: turns_with_etcdctl(DRIVER, cluster),
+        lambda cluster: count(DRIVER, cluster, *((20, 100) if thorough else (3, 20)), exact),
+        lambda cluster: standing_still(DRIVER, cluster, exact, timing),
     ]
     with Cluster(binary, size=3) as cluster:
         for step in steps:
             step(cluster)
-    signed_in(arguments.driver)
+    signed_in(DRIVER)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -8,19 +8,14 @@ import os
 import shutil
 import subprocess
 
+from e2e import REPOSITORY
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-BUILD = os.path.join(os.path.dirname(os.path.dirname(HERE)), "build")
+BUILD = REPOSITORY / "build"
 
 
 class UnavailableError(Exception):
     """A client cannot be had here; says why."""
-
-
-def _tool(name: str) -> str:
-    path = shutil.which(name)
-    if path is None:
-        raise UnavailableError(f"{name} is not installed; run scripts/install-deps --full")
-    return path
 
 
 def _fetched(description: str, command: list[str]) -> str:
@@ -35,22 +30,20 @@ def _fetched(description: str, command: list[str]) -> str:
     os.makedirs(unfinished)
     shutil.copy(os.path.join(HERE, description), unfinished)
     if subprocess.run(command, cwd=unfinished, stdin=subprocess.DEVNULL, check=False).returncode != 0:
-        raise UnavailableError(f"{os.path.basename(command[0])} cannot fetch what {description} names")
+        raise UnavailableError(f"{command[0]} cannot fetch what {description} names")
     os.replace(unfinished, directory)
     return directory
 
 
 def jetcd() -> list[str]:
     """The command that runs jetcd/Smoke.java."""
-    java = _tool("java")
-    fetched = _fetched("jetcd/pom.xml", [_tool("mvn"), "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
+    fetched = _fetched("jetcd/pom.xml", ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
     # One pass of the compiler is enough for a program that lives some seconds.
-    return [java, "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-cp", os.path.join(fetched, "jars", "*"),
+    return ["java", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-cp", os.path.join(fetched, "jars", "*"),
             os.path.join(HERE, "jetcd", "Smoke.java")]
 
 
 def etcd3() -> list[str]:
     """The command that runs etcd3/smoke.js."""
-    node = _tool("node")
-    fetched = _fetched("etcd3/package.json", [_tool("npm"), "install", "--ignore-scripts", "--no-audit", "--no-fund"])
-    return ["env", f"NODE_PATH={os.path.join(fetched, 'node_modules')}", node, os.path.join(HERE, "etcd3", "smoke.js")]
+    fetched = _fetched("etcd3/package.json", ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund"])
+    return ["env", f"NODE_PATH={os.path.join(fetched, 'node_modules')}", "node", os.path.join(HERE, "etcd3", "smoke.js")]

@@ -1,26 +1,22 @@
-#!/usr/bin/python3
 """Whether etcd's clients for Java and Node.js get on with a cluster of three members whose leader is killed.
 
-    run.py --server build/release/bin/conclave --client jetcd
+    python3 -m e2e client_jetcd client_etcd3
 
 Ends with 77 where the client cannot be had. Each client is a small program that gets the members' URLs. It prints "kill" when
 the leader is to be killed, is told "killed" once that is done, and prints "done" when all has gone well.
 """
 
 import argparse
-import os
 import signal
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.compat.clients import packages  # noqa: E402
-from cluster import Binary, Cluster, wait_until  # noqa: E402
+from cluster import Binary, Cluster, wait_until
+from e2e import SKIPPED
+from e2e.compat.clients import packages
+from e2e.support.settings import SERVER
 
 CLIENTS = {"jetcd": packages.jetcd, "etcd3": packages.etcd3}
-SKIPPED = 77
 LIMIT_S = 90
 
 
@@ -45,11 +41,11 @@ def use(cluster: Cluster, command: list[str]) -> bool:
             client.kill()
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Uses a cluster through a client of another language.")
-    parser.add_argument("--server", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--client", required=True, choices=CLIENTS)
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     try:
         command = CLIENTS[options.client]()
     except packages.UnavailableError as error:
@@ -57,11 +53,7 @@ def main() -> int:
         return SKIPPED
     signal.alarm(LIMIT_S)
     began = time.monotonic()
-    with Cluster(Binary.of(options.server), size=3) as cluster:
+    with Cluster(Binary.of(SERVER), size=3) as cluster:
         well = use(cluster, command)
     print(f"{options.client}: {'served' if well else 'FAILED'} in {time.monotonic() - began:.1f} s")
     return 0 if well else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """Runs every case against two clusters and compares. Exit status 1 when any answer differs.
 
-    run.py --subject build/release/bin/conclave        ours beside Debian's etcd
-    run.py --subject etcd                               etcd beside etcd: proves that the cases are deterministic
+    python3 -m e2e differential                  ours beside Debian's etcd
+    python3 -m e2e differential --server etcd    etcd beside etcd: proves that the cases are deterministic
 """
 
 import argparse
@@ -16,12 +15,11 @@ import tempfile
 import time
 from typing import Iterator
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import Authority, Binary, Cluster, Pair, Tls  # noqa: E402
-from e2e.compat.differential import cases  # noqa: E402
-from e2e.compat.differential.side import Side  # noqa: E402
-from e2e.compat.differential.steps import Case  # noqa: E402
+from cluster import Authority, Binary, Cluster, Pair, Tls
+from e2e.compat.differential import cases
+from e2e.compat.differential.side import Side
+from e2e.compat.differential.steps import Case
+from e2e.support.settings import SERVER, TIMING
 
 LINE_CHARACTERS_MAX = 400
 CERTIFIED_USERS = ("root", "ada", "bob", "nobody")
@@ -119,26 +117,21 @@ class Comparison:
             print(f"\n== {where}\n$ {step.title}\n{diff or '(they differ beyond what is shown of a line)'}", flush=True)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Compares the answers of two servers to the same commands.")
-    parser.add_argument("--subject", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--reference", default="etcd", help="server program to compare with (default: etcd)")
     parser.add_argument("--topic", action="append", default=[], help="only this topic; may be repeated")
     parser.add_argument("--keep", action="store_true", help="keep the clusters' directories")
     parser.add_argument("--verbose", action="store_true", help="print every answer of the reference")
-    parser.add_argument("--timing", action="store_true", help="also run the cases that need an idle machine")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     began = time.monotonic()
-    chosen = cases_of(options.topic, options.timing)
+    chosen = cases_of(options.topic, TIMING)
     comparison = Comparison(options.verbose)
-    binaries = (Binary.of(options.reference), Binary.of(options.subject))
+    binaries = (Binary.of(options.reference), Binary.of(SERVER))
     for part in grouped(chosen):
         with clusters(binaries, part[0][1], options.keep) as (reference, subject, certificates):
             comparison.run_all(part, Side(reference, certificates), Side(subject, certificates))
     print(f"differential: {comparison.steps} steps of {len(chosen)} cases, {comparison.differences} differ, "
           f"{time.monotonic() - began:.0f} s")
     return 1 if comparison.differences else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

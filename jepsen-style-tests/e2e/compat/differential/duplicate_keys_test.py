@@ -1,14 +1,9 @@
-#!/usr/bin/python3
 """The two rules for keys that a transaction writes twice."""
 
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.rpc import pb  # noqa: E402
-from e2e.compat.differential.duplicate_keys import reference_refuses, writes_a_key_twice  # noqa: E402
+from e2e.compat.differential.duplicate_keys import reference_refuses, writes_a_key_twice
+from e2e.support.rpc import pb
 
 
 def put(key):
@@ -38,7 +33,3 @@ class DuplicateKeys(unittest.TestCase):
     def test_the_reference_overlooks(self):
         self.expect(True, False, put(b"b"), delete(b"a", b"\x00"))
         self.expect(True, False, nested(put(b"a")), nested(delete(b"a")))
-
-
-if __name__ == "__main__":
-    unittest.main()

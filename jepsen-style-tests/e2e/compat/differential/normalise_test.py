@@ -1,13 +1,8 @@
-#!/usr/bin/python3
 """Tests of what a comparison ignores, and above all of what it does not."""
 
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.compat.differential.normalise import Normaliser  # noqa: E402
+from e2e.compat.differential.normalise import Normaliser
 
 KNOWN = {
     "127.0.0.1:1001": "<client0>",
@@ -105,7 +100,3 @@ class NormaliserTest(unittest.TestCase):
         self.assertEqual(self.normaliser.text("b\na\n", any_order=True), "a\nb\n")
         self.assertEqual(self.normaliser.text('[{"e":"2"},{"e":"1"}]\n', any_order=True),
                          self.normaliser.text('[{"e":"1"},{"e":"2"}]\n', any_order=True))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,15 +1,10 @@
-#!/usr/bin/python3
 """What the comparison of random replies must find, and what it must let pass."""
 
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support.rpc import pb  # noqa: E402
-from e2e.compat.differential.random_replies import Failure, LeaseSymbols, differing  # noqa: E402
-from e2e.compat.differential.random_watches import decoded_event, settle_compacted_revision  # noqa: E402
+from e2e.compat.differential.random_replies import Failure, LeaseSymbols, differing
+from e2e.compat.differential.random_watches import decoded_event, settle_compacted_revision
+from e2e.support.rpc import pb
 
 BY_VERSION = pb.RangeRequest(key=b"a", range_end=b"z", sort_target=pb.RangeRequest.VERSION)
 
@@ -107,7 +102,3 @@ class CompactedRevisionTest(unittest.TestCase):
         settle_compacted_revision(7, reference, subject)
         self.assertEqual(reference, subject)
         self.assertEqual([decoded_event(each).kv.mod_revision for each in subject], [7, 8])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,9 +1,8 @@
-#!/usr/bin/python3
 """Sends the same random requests to two servers, one after the other, and compares all replies and event streams.
 
-    random_run.py --subject build/release/bin/conclave                  ours beside Debian's etcd, a fresh seed
-    random_run.py --subject ... --seed 7 --requests 50000               again, or longer
-    random_run.py --subject etcd                                        etcd beside etcd: must find nothing
+    python3 -m e2e differential_random_fresh                       ours beside Debian's etcd, a fresh seed
+    python3 -m e2e differential_random --seed 7 --requests 50000   again, or longer
+    python3 -m e2e differential_random --server etcd               etcd beside etcd: must find nothing
 
 Exit status 1 when anything differs. docs/internals/testing.md says what is compared.
 """
@@ -12,20 +11,17 @@ import argparse
 import collections
 import os
 import random
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-import grpc  # noqa: E402
+import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e.compat.differential.random_replies import Failure, LeaseSymbols, decode, differing, replace_leases, split_header
+from e2e.compat.differential.random_requests import SYMBOL_BASE, Generator, Request
+from e2e.compat.differential.random_watches import Channel, Difference, Watches
 from e2e.support import rpc
-from e2e.support.rpc import pb  # noqa: E402
-from e2e.compat.differential.random_replies import (  # noqa: E402
-    Failure, LeaseSymbols, decode, differing, replace_leases, split_header)
-from e2e.compat.differential.random_requests import SYMBOL_BASE, Generator, Request  # noqa: E402
-from e2e.compat.differential.random_watches import Channel, Difference, Watches  # noqa: E402
+from e2e.support.rpc import pb
+from e2e.support.settings import SERVER
 
 METHODS = ("KV.Range", "KV.Put", "KV.DeleteRange", "KV.Txn", "KV.Compact", "Lease.LeaseGrant", "Lease.LeaseRevoke",
            "Lease.LeaseTimeToLive", "Lease.LeaseLeases")
@@ -201,7 +197,7 @@ class Run:
 def difference_text(run: Run, difference: Difference, seed: int, options: argparse.Namespace) -> str:
     """A difference with its request and how to see it again."""
     request = "" if run.request is None else f"-- {run.request.method}\n{shortened(str(run.request.message))}\n"
-    command = (f"{sys.argv[0]} --reference {options.reference} --subject {options.subject} --seed {seed} "
+    command = (f"python3 -m e2e differential_random --reference {options.reference} --server {SERVER} --seed {seed} "
                f"--members {options.members}")
     return (f"\n== seed {seed}, request {run.requests}\n{request}{shortened(str(difference))}\n"
             f"-- again: {command} --requests {run.requests}")
@@ -215,7 +211,7 @@ def run_seed(options: argparse.Namespace, seed: int, requests: int, counts: coll
     """Runs a seed on a fresh pair of servers; returns how many requests were made, and whether all were answered alike."""
     parent = MEMORY if os.path.isdir(MEMORY) else None  # what is on disk is no matter here
     with (Cluster(Binary.of(options.reference), options.members, parent=parent) as reference,
-          Cluster(Binary.of(options.subject), options.members, parent=parent) as subject):
+          Cluster(Binary.of(SERVER), options.members, parent=parent) as subject):
         run = Run([reference, subject], seed, counts)
         began = shown = time.monotonic()
         try:
@@ -233,16 +229,16 @@ def run_seed(options: argparse.Namespace, seed: int, requests: int, counts: coll
             run.close()
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Compares two servers' answers to the same random requests.")
-    parser.add_argument("--subject", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--reference", default="etcd", help="server program to compare with (default: etcd)")
     parser.add_argument("--seed", type=int, help="default: a fresh one")
     parser.add_argument("--requests", type=int, default=5000, help="of all seeds together")
     parser.add_argument("--members", type=int, default=1, choices=(1, 3), help="of three, a follower is asked")
     parser.add_argument("--keep-going", action="store_true",
                         help="after a difference go on with the next seed, until all requests are made")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     seed = random.SystemRandom().randrange(1 << 32) if options.seed is None else options.seed
     print(f"random_run: seed {seed}", flush=True)
     began = time.monotonic()
@@ -257,7 +253,3 @@ def main() -> int:
         print(f"{count:8} {what}")
     print(f"random_run: {done} requests, {differences} differences, {time.monotonic() - began:.0f} s")
     return 1 if differences else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,27 +1,23 @@
-#!/usr/bin/python3
 """Sends the same random changes of users and roles, and requests of users who hold them, to two servers, one after the
 other, and compares all replies.
 
-    random_users.py --subject build/release/bin/conclave                a fresh seed beside Debian's etcd
-    random_users.py --subject ... --reference ETCD --seed 7             again, beside another etcd
+    python3 -m e2e differential_random_users --seed 7                     beside Debian's etcd
+    python3 -m e2e differential_random_users --reference ETCD --seed 7    beside another etcd
 
 Exit status 1 when anything differs.
 """
 
 import argparse
 import collections
-import os
 import random
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
-from e2e.support.caller import Caller, password_of  # noqa: E402
 from cluster import Binary, Cluster
 from e2e.support import rpc
+from e2e.support.caller import Caller, password_of
+from e2e.support.settings import SERVER
 
 USERS = ("root", "ada", "bob", "eve")
 ROLES = ("one", "two", "three")
@@ -137,19 +133,19 @@ class Side:
         return f"ok, revision {revision}\n{response}"
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Compares two servers' answers to users with random permissions.")
-    parser.add_argument("--subject", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--reference", default="etcd", help="server program to compare with (default: etcd)")
     parser.add_argument("--seed", type=int, help="default: a fresh one")
     parser.add_argument("--requests", type=int, default=4000)
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     seed = random.SystemRandom().randrange(1 << 32) if options.seed is None else options.seed
     began = time.monotonic()
     counts: collections.Counter = collections.Counter()
     flags = ("--bcrypt-cost=4",)
     with (Cluster(Binary.of(options.reference), flags=flags) as reference,
-          Cluster(Binary.of(options.subject), flags=flags) as subject):
+          Cluster(Binary.of(SERVER), flags=flags) as subject):
         sides = [Side(reference), Side(subject)]
         generator = Generator(seed, any(side.old for side in sides))
         for number in range(options.requests):
@@ -158,13 +154,10 @@ def main() -> int:
             counts[f"{method}: {answers[0].partition(', rev')[0]}"] += 1
             if answers[0] != answers[1]:
                 print(f"== request {number}: {user} {method} {fields}\n-- reference\n{answers[0]}\n-- subject\n{answers[1]}\n"
-                      f"-- again: {sys.argv[0]} --reference {options.reference} --subject {options.subject} --seed {seed}")
+                      f"-- again: python3 -m e2e differential_random_users --reference {options.reference} --server {SERVER} "
+                      f"--seed {seed} --requests {options.requests}")
                 return 1
     for what, count in sorted(counts.items()):
         print(f"{count:8} {what}")
     print(f"random_users: seed {seed}, {options.requests} requests, no difference, {time.monotonic() - began:.0f} s")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

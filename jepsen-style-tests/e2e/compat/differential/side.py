@@ -10,9 +10,10 @@ import tempfile
 import grpc
 
 from cluster import HANG_LIMIT_S, Cluster, Pair
-from e2e.support import rpc
 from cluster.cluster import member_id
 from e2e.compat.differential.normalise import Normaliser
+from e2e.support import rpc
+from e2e.support.rpc import message_of
 
 ETCDCTL = "etcdctl"
 FILLER_KEY = b"\x00align"
@@ -212,11 +213,6 @@ class Side:
         except grpc.RpcError as error:
             return f"{error.code().name}: {error.details()}\n"
         return message_text(response)
-
-
-def message_of(method: str, **fields):
-    """The request of a method with these fields, of which one may be called name."""
-    return type(rpc.request_of(method))(**fields)
 
 
 def message_text(message) -> str:

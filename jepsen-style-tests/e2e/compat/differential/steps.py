@@ -15,10 +15,11 @@ import grpc
 from google.protobuf.message import DecodeError
 
 from cluster import HANG_LIMIT_S, wait_until
-from e2e.support import rpc
 from cluster.ports import reserve_ports
 from e2e.compat.differential.random_watches import UNSYNCED
-from e2e.compat.differential.side import Command, Side, message_of, message_text
+from e2e.compat.differential.side import Command, Side, message_text
+from e2e.support import rpc
+from e2e.support.rpc import message_of
 
 # Addresses at which nothing listens, the same for both sides.
 UNUSED = [f"127.0.0.1:{port.number}" for port in reserve_ports(3)]

@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """Runs the cases with conclavectl beside etcdctl, each on a cluster of its own. Exit status 1 when any answer differs.
 
-    tool_run.py --server build/release/bin/conclave --ctl build/release/bin/conclavectl
-    tool_run.py ... --newest       beside etcdctl of today instead of Debian's: 77 unless newest_etcd.py has built it
+    python3 -m e2e ctl_differential
+    python3 -m e2e ctl_differential --newest       beside etcdctl of today instead of Debian's: 77 unless newest_etcd.py has built it
 
 Debian's is of 3.4: what etcdctl itself has changed since is left out of its comparison.
 """
@@ -11,21 +10,19 @@ import argparse
 import dataclasses
 import os
 import re
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import Binary, Cluster, Pair  # noqa: E402
-from e2e.compat.differential.newest_etcd import path_of  # noqa: E402
-from e2e.compat.differential.comparison import Comparison, cases_of, clusters, grouped  # noqa: E402
-from e2e.compat.differential.side import ETCDCTL, Side  # noqa: E402
-from e2e.compat.differential.steps import Case, Meant, Run  # noqa: E402
+from cluster import Binary, Cluster, Pair
+from e2e import SKIPPED
+from e2e.compat.differential.comparison import Comparison, cases_of, clusters, grouped
+from e2e.compat.differential.newest_etcd import path_of
+from e2e.compat.differential.side import ETCDCTL, Side
+from e2e.compat.differential.steps import Case, Meant, Run
+from e2e.support.settings import CTL, SERVER, TIMING
 
 TOPICS = ["certificates", "cluster", "commands", "compaction", "delete", "errors", "formats", "get", "lease", "permissions", "put",
           "recipes", "txn", "users", "watch"]
 NEWER_TOPICS = ["newer_commands"]
-SKIPPED = 77
 
 # Commands whose answers are meant to differ, and why.
 MEANT = {
@@ -164,24 +161,18 @@ def compare(server: str, tools: list[str], newest: bool, topics: list[str], verb
     return comparison.differences == 0
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Compares conclavectl with etcdctl.")
-    parser.add_argument("--server", required=True, help="the server of both clusters")
-    parser.add_argument("--ctl", required=True, type=os.path.abspath, help="conclavectl")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--newest", action="store_true", help="compare with the newest etcdctl, not with Debian's")
     parser.add_argument("--topic", action="append", default=[], help="only this topic; may be repeated")
     parser.add_argument("--verbose", action="store_true", help="print every answer of etcdctl")
-    parser.add_argument("--timing", action="store_true", help="also run the cases that need an idle machine")
-    options = parser.parse_args()
+
+
+def main(options: argparse.Namespace) -> int:
     etcdctl = path_of("etcdctl") if options.newest else ETCDCTL
     if options.newest and not os.path.exists(etcdctl):
         print("SKIPPED: ctl_differential_newest: the newest etcdctl is not built; run scripts/install-deps --full")
         return SKIPPED
     topics = TOPICS + (NEWER_TOPICS if options.newest else [])
-    same = compare(options.server, [etcdctl, options.ctl], options.newest, options.topic or topics, options.verbose,
-                   options.timing)
+    same = compare(SERVER, [etcdctl, CTL], options.newest, options.topic or topics, options.verbose,
+                   TIMING)
     return 0 if same else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())

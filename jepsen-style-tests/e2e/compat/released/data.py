@@ -7,16 +7,13 @@ Addresses are part of the data, so its ports are always the same: no other test 
 
 import base64
 import os
-import sys
 import tarfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-import grpc  # noqa: E402
+import grpc
 
 from cluster import Binary, Member
+from cluster.ports import RELEASED_PORTS
 from e2e.support import rpc
-from cluster.ports import RELEASED_PORTS  # noqa: E402
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 ARCHIVE = "data.tar.xz"

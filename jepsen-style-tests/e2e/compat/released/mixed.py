@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Exchanges the members of a cluster one by one for those of another version, under load, and holds all to every write.
 
 The cluster begins with --previous. One member after another is stopped and started as --server, then back again unless
@@ -10,26 +9,24 @@ The upgrade is then repeated with values of mixed sizes under overwrites and com
 snapshot from the other. A previous version without value files must reject the upgraded data directory, so on the way back
 each member is removed and added again. Last, a single member with large values is upgraded while it is killed repeatedly.
 
-    mixed.py --previous OLD/conclave --server build/release/bin/conclave --load build/release/bin/conclave-crash-load
+    python3 -m e2e released_mixed --previous OLD/conclave
 """
 
 import argparse
-import os
 import random
 import shutil
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-import grpc  # noqa: E402
+import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed, wait_until
+from cluster.cluster import member_id
+from cluster.member import POLL_TIMEOUT_S
 from e2e.support import rpc
-from cluster.cluster import member_id  # noqa: E402
-from e2e.support.churn import Churn  # noqa: E402
-from e2e.faults.crash.scenario import CrashTest, now_us  # noqa: E402
-from e2e.support.values import Values, store_files, total_bytes, value_files  # noqa: E402
+from e2e.support.churn import Churn
+from e2e.support.crash_load import CrashTest, now_us
+from e2e.support.settings import BIN, SERVER
+from e2e.support.values import Values, store_files, total_bytes, value_files
 
 # Logs that are let go soon, so that who comes back is often sent a snapshot.
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")
@@ -39,6 +36,22 @@ UNKNOWN_FORMAT = "8+6"
 CLUSTER_KEYS = range(200)
 ALONE_KEYS = range(4000)
 KILLS = 20
+
+
+class GrpcCluster(Cluster):
+    """Finds and moves the leader by gRPC, because release 52b0e14 has no JSON gateway."""
+
+    def _leader_known_to(self, member: Member) -> int:
+        status = rpc.status_or_none(member.client_address, POLL_TIMEOUT_S)
+        return 0 if status is None else status.leader
+
+    def _ask_to_move_leader(self, leader: Member, target_id: int) -> None:
+        with rpc.Connection(leader.client_address) as connection:
+            try:
+                connection.call("Maintenance.MoveLeader", targetID=target_id)
+            except grpc.RpcError as error:
+                if error.code() not in rpc.INTERRUPTED and "not leader" not in error.details():
+                    raise
 
 
 class MixedTest(CrashTest):
@@ -153,7 +166,7 @@ def with_large_values(cluster: Cluster, test: MixedTest, server: Binary, one_way
 def upgrade_alone(previous: Binary, server: Binary, keep: bool) -> None:
     """Checks that large values of the previous version survive kills of the new one, and that their space comes back."""
     values, chance = Values(1), random.Random(1)
-    with Cluster(previous, 1, keep) as cluster:
+    with GrpcCluster(previous, 1, keep) as cluster:
         member = cluster.members[0]
         values.put(member, ALONE_KEYS)
         member.kill()
@@ -176,18 +189,17 @@ def upgrade_alone(previous: Binary, server: Binary, keep: bool) -> None:
         values.expect_at(member)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Members of two versions in one cluster, under load.")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--previous", required=True, help="server program that the cluster begins with")
-    parser.add_argument("--server", required=True, help="server program that takes its place")
-    parser.add_argument("--load", required=True, help="conclave-crash-load")
     parser.add_argument("--one-way", action="store_true", help="do not go back to the previous one")
     parser.add_argument("--keep", action="store_true", help="keep the cluster's directory")
-    options = parser.parse_args()
-    previous, server = Binary.of(options.previous), Binary.of(options.server)
+
+
+def main(options: argparse.Namespace) -> int:
+    previous, server = Binary.of(options.previous), Binary.of(SERVER)
     for upgrade in (with_small_values, with_large_values):
-        with Cluster(previous, 3, options.keep, SHORT_LOGS) as cluster:
-            test = MixedTest(cluster, options.load)
+        with GrpcCluster(previous, 3, options.keep, SHORT_LOGS) as cluster:
+            test = MixedTest(cluster, f"{BIN}/conclave-crash-load")
             try:
                 upgrade(cluster, test, server, options.one_way)
                 load = test.stop_load()
@@ -200,7 +212,3 @@ def main() -> int:
             return 1
     upgrade_alone(previous, server, options.keep)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,10 +1,9 @@
-#!/usr/bin/python3
 """Opens the data of every released version with this one, and compares all that it answers.
 
 What a release has stored must open whole: every key of today and of the past, leases with their keys, members, HashKV.
 Then a write must succeed, and every member must end with status 0 when it is asked to.
 
-    run.py --server build/release/bin/conclave [--release 52b0e14]
+    python3 -m e2e released [--release 52b0e14]
 
 A release whose data is not here yet gets it by record.py.
 """
@@ -12,15 +11,13 @@ A release whose data is not here yet gets it by record.py.
 import argparse
 import json
 import os
-import sys
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import Binary, Member
+from cluster.ports import hold_released_ports
+from e2e.compat.released import data
 from e2e.support import rpc
-from cluster.ports import hold_released_ports  # noqa: E402
-from e2e.compat.released import data  # noqa: E402
+from e2e.support.settings import SERVER
 
 
 def differences(member: Member, expected: dict) -> list[str]:
@@ -59,12 +56,12 @@ def check(binary: Binary, release: str, cluster: str) -> list[str]:
     return faults
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Data of released versions must open whole.")
-    parser.add_argument("--server", required=True, help="server program under test")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--release", action="append", help="only this one; may be given more than once")
-    options = parser.parse_args()
-    binary = Binary.of(options.server)
+
+
+def main(options: argparse.Namespace) -> int:
+    binary = Binary.of(SERVER)
     releases = options.release or data.releases()
     assert releases, "there is no data of any release"
     well = True
@@ -75,7 +72,3 @@ def main() -> int:
                 well &= not faults
                 print(*(f"{release} {cluster}: {fault}" for fault in faults or ["as it was"]), sep="\n", flush=True)
     return 0 if well else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Makes the folder of a release that run.py opens from then on: data of every kind, and what is answered about it.
 
-    record.py --server build/release/bin/conclave --release COMMIT
+    python3 -m e2e released_record --release COMMIT
 
 Run it with the program of the commit that is released, and add the folder to the tree.
 """
@@ -9,16 +8,14 @@ Run it with the program of the commit that is released, and add the folder to th
 import argparse
 import json
 import os
-import sys
 import tarfile
 import tempfile
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
 from cluster import Binary, Member
+from cluster.ports import hold_released_ports
+from e2e.compat.released import data
 from e2e.support import rpc
-from cluster.ports import hold_released_ports  # noqa: E402
-from e2e.compat.released import data  # noqa: E402
+from e2e.support.settings import SERVER
 
 KEYS = 400
 KEYS_PER_TXN = 50
@@ -79,12 +76,12 @@ def record(binary: Binary, cluster: str, directory: str) -> None:
             os.remove(member.log_path)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description="Record the data of a release.")
-    parser.add_argument("--server", required=True, help="the program that is released")
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--release", required=True, help="its commit, which names the folder")
-    options = parser.parse_args()
-    binary = Binary.of(options.server)
+
+
+def main(options: argparse.Namespace) -> int:
+    binary = Binary.of(SERVER)
     with hold_released_ports(), tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory:
         for cluster in data.CLUSTERS:
             record(binary, cluster, directory)
@@ -95,7 +92,3 @@ def main() -> int:
             archive.add(directory, arcname=".")
     print(f"{archive_path}: {os.path.getsize(archive_path)} bytes")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Kills members at random moments while writes and compactions go on, and makes their stores again from their logs.
 
 After a random delay a member (of three: one of them, sometimes all) is killed and started at once, --kills times.
@@ -8,8 +7,7 @@ no compacted revision may ever be seen lower than one that was acknowledged. At 
 back as run.py does. Then every member is stopped and loses its storage engine: from its log, which was kept from the
 first entry on, it must come to the same revision and the same HashKV.
 
-    compaction.py --server build/release/bin/conclave --load build/release/bin/conclave-crash-load \\
-      --wal build/release/bin/conclave-wal --kills 500
+    conclave-chaos run --scenario compaction --kills 500
 """
 
 import os
@@ -17,21 +15,17 @@ import random
 import re
 import shutil
 import subprocess
-import sys
 import time
 from typing import Any, NamedTuple
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
-from chaos import trial_command  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
+from chaos.trial import Trial
 from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
 from e2e.support import rpc
-from e2e.support.churn import LAST, Churn  # noqa: E402
-from e2e.faults.crash.scenario import REJOIN_WITHIN_S, CrashTest, now_us  # noqa: E402
-from e2e.support.values import COMPACTED, Values, await_collected, value_files  # noqa: E402
+from e2e.support.churn import LAST, Churn
+from e2e.support.crash_load import REJOIN_WITHIN_S, CrashTest, now_us
+from e2e.support.values import COMPACTED, Values, await_collected, value_files
 
 DELAY_S = (0.05, 0.6)
 ALL_PART = 0.25  # of the kills, with three members
@@ -224,7 +218,3 @@ def run(trial: Trial) -> None:
             test.close()
     print(f"{load['acknowledged']} writes acknowledged, {load['failed']} failed, {test.churn.changes} changes and "
           f"{test.churn.compactions} compactions, {len(test.value_files_seen)} value files; {'all is well' if trial.is_well() else 'NOT ALL IS WELL'}")
-
-
-if __name__ == "__main__":
-    sys.exit(trial_command.main(__file__, run, options))

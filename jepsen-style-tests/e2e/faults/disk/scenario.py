@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Disks in trouble under a cluster of real members, each on a loop-mounted file system of its own.
 
 frozen  The leader's disk freezes, --rounds times: writes must be acknowledged again within 3 s. Thawed, the old leader
@@ -9,7 +8,7 @@ full    A member's disk fills up, a follower's and then the leader's: it raises 
 values  Large values fill the disks. After deletes and a compaction the space comes back, and the alarm ends by itself.
 power   All disks lose power at once, --rounds times, while values of mixed sizes are overwritten and compacted.
 
-    run.py --server build/release/bin/conclave --load build/release/bin/conclave-crash-load --topic frozen --rounds 20
+    python3 -m e2e disk --topic frozen --rounds 20
 
 Needs root, for mount and fsfreeze; where they cannot be had it says so and ends with status 77, which is a skipped test.
 """
@@ -17,26 +16,22 @@ Needs root, for mount and fsfreeze; where they cannot be had it says so and ends
 import os
 import random
 import statistics
-import sys
 import threading
 import time
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import grpc
 
-import grpc  # noqa: E402
-
-from chaos import trial_command  # noqa: E402
-from chaos.target import Refused  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
+from chaos.target import Refused
+from chaos.trial import Trial
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
+from e2e.faults.disk.volume import Volume, why_not
 from e2e.support import rpc
-from e2e.support.churn import Churn  # noqa: E402
-from e2e.support.gaps import longest_gap_us  # noqa: E402
-from e2e.faults.crash.scenario import CrashTest, now_us  # noqa: E402
-from e2e.support.values import Values, await_collected, value_files  # noqa: E402
-from e2e.faults.damage import FROM_LOG, FROM_PEER, said  # noqa: E402
-from e2e.faults.disk.volume import Volume, why_not  # noqa: E402
+from e2e.support.churn import Churn
+from e2e.support.crash_load import CrashTest, now_us
+from e2e.support.gaps import longest_gap_us
+from e2e.support.repair_log import FROM_LOG, FROM_PEER, said
+from e2e.support.values import Values, await_collected, value_files
 
 VOLUME_MEBIBYTES = 512
 GAP_MAX_S = 3
@@ -328,7 +323,3 @@ def run(trial: Trial) -> None:
         print(f"{topic}: {load['acknowledged']} writes acknowledged; {'well' if trial.is_well() else 'NOT WELL'}", flush=True)
         if not trial.is_well():
             return
-
-
-if __name__ == "__main__":
-    sys.exit(trial_command.main(__file__, run, options))

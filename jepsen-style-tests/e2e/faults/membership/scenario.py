@@ -1,27 +1,22 @@
-#!/usr/bin/python3
 """Changes the members of a cluster under load: grows it from 1 to 3 to 5, replaces each member, shrinks it to 1.
 
 All by etcdctl, as an operator would. Every write must succeed within 2 s, tried again where it failed, and every
 acknowledged one must be there in the end. Who was removed must end by itself and never come back; who lost its data must
 say that it has to be replaced.
 
-    run.py --server build/release/bin/conclave --rounds 50
+    conclave-chaos run --scenario membership --rounds 50
 """
 
 import json
-import os
 import signal
 import sys
 import time
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import trial_command  # noqa: E402
-from chaos.trial import Trial  # noqa: E402
-from cluster import HANG_LIMIT_S  # noqa: E402
-from e2e.support.changing_cluster import ChangingCluster  # noqa: E402
-from e2e.faults.membership.load import Load  # noqa: E402
+from chaos.trial import Trial
+from cluster import HANG_LIMIT_S
+from e2e.faults.membership.load import Load
+from e2e.support.changing_cluster import ChangingCluster
 
 WRITTEN_WITHIN_S = 2
 
@@ -101,7 +96,3 @@ def run(trial: Trial) -> None:
     if trial.options.json:
         print(json.dumps({"rounds": rounds, "acknowledged": acknowledged, "slow": len(slow),
                           "worst_ms": round(load.worst_s * 1000), "lost": len(lost), "well": trial.is_well()}))
-
-
-if __name__ == "__main__":
-    sys.exit(trial_command.main(__file__, run, options))

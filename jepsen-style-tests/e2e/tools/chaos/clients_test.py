@@ -1,23 +1,19 @@
-#!/usr/bin/python3
 """conclave-chaos-clients on real servers: it passes them while their leader is killed, finds a client that overwrites keys
 behind the workload's back, and tells members that differ.
 
-    run_test.py --server build/release/bin/conclave --clients build/release/bin/conclave-chaos-clients
+    python3 -m e2e chaos_clients
 """
 
-import argparse
 import json
-import os
 import re
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 from typing import Any, Self
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support import rpc
+from e2e.support.settings import CHAOS_CLIENTS, SERVER
 
 CHECKED_MIN = 10
 
@@ -86,8 +82,6 @@ def passes_while_leaders_die(server: str, program: str) -> None:
 
 
 def finds_a_thief(server: str, program: str) -> None:
-    from cluster import rpc  # generates the messages
-
     with Cluster(Binary.of(server)) as cluster, rpc.Connection(cluster.endpoints[0]) as connection:
         def retired_key() -> bytes:
             """Returns a key that the clients no longer write but read at the end, or nothing if there is none yet."""
@@ -118,14 +112,6 @@ def tells_members_that_differ(server: str, program: str) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--clients", required=True)
-    arguments = parser.parse_args()
-    passes_while_leaders_die(arguments.server, arguments.clients)
-    finds_a_thief(arguments.server, arguments.clients)
-    tells_members_that_differ(arguments.server, arguments.clients)
-
-
-if __name__ == "__main__":
-    main()
+    passes_while_leaders_die(SERVER, CHAOS_CLIENTS)
+    finds_a_thief(SERVER, CHAOS_CLIENTS)
+    tells_members_that_differ(SERVER, CHAOS_CLIENTS)

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Tests of the faults between programs and a real member, with gRPC and HTTP clients, with and without TLS.
 
-    link_faults_test.py build/release/bin/conclave
+    python3 -m e2e chaos_link_faults
 """
 
 import base64
@@ -14,14 +13,14 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from chaos.kinds import KINDS, Hit
+from chaos.programs import Program
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, wait_until
+from e2e import REPOSITORY
+from e2e.support.settings import SERVER
 
-from chaos.kinds import KINDS, Hit  # noqa: E402
-from chaos.programs import Program  # noqa: E402
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, wait_until  # noqa: E402
-
-SERVER = "conclave"
 QUICK_RECONNECT = {"GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS": "20"}  # else an idle channel notices a new connection after 5 s
+WRITER = ("env", f"PYTHONPATH={REPOSITORY}/jepsen-style-tests", sys.executable, "-B", "-m", __name__)
 PROTOCOLS = ("http", "grpc")
 
 
@@ -37,8 +36,9 @@ def write_for_ever(protocol: str, port: str, *files: str) -> None:
     member = Member(None, "", "", int(port), 0, Tls(files[0], Pair(*files[1:]), Pair(*files[1:])) if files else None)
     failures: tuple = (OSError,)
     if protocol == "grpc":
-        from e2e.support import rpc
         from grpc import RpcError
+
+        from e2e.support import rpc
         connection, failures = rpc.Connection(member.client_address, member.client_tls), (RpcError,)
     for number in itertools.count():
         value = f"{os.getpid()}/{number}"
@@ -78,7 +78,7 @@ class LinkFaultsTest(unittest.TestCase):
         cls.member = cls.cluster.members[0]
         programs = []
         for name, protocol in (*zip(PROTOCOLS, PROTOCOLS, strict=True), ("bystander", "http")):
-            command = ["sh", "-c", '"$@" & wait', "sh", sys.executable, __file__, "--write", protocol, str(cls.member.advertised_client_port), *files]
+            command = ["sh", "-c", '"$@" & wait', "sh", *WRITER, protocol, str(cls.member.advertised_client_port), *files]
             programs.append(Program(name, command, cls.cluster.environment | QUICK_RECONNECT | {"NAME": name}, cls.cluster.directory, time.monotonic))
             cls.addClassCleanup(programs[-1].kill)
             programs[-1].start()
@@ -159,7 +159,4 @@ class TlsLinkFaultsTest(LinkFaultsTest):
 
 
 if __name__ == "__main__":
-    if sys.argv[1] == "--write":
-        write_for_ever(*sys.argv[2:])
-    SERVER = sys.argv.pop(1)
-    unittest.main()
+    write_for_ever(*sys.argv[1:])

@@ -1,20 +1,17 @@
-#!/usr/bin/python3
 """Cuts the power of real members: an acknowledged write survives by default, and is lost with --unsafe-no-fsync.
 
-    power_loss_test.py PROGRAMS
+    python3 -m e2e chaos_power_loss
 """
 
 import os
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos.store import ask_any, encoded  # noqa: E402
-from cluster import HANG_LIMIT_S, Binary, Cluster  # noqa: E402
-from cluster.control import Control  # noqa: E402
+from chaos.store import ask_any, encoded
+from cluster import HANG_LIMIT_S, Binary, Cluster
+from cluster.control import Control
+from e2e.support.settings import CHAOS, SERVER
 
 # A scenario in Python, because a schedule cannot wait for the write on a slow machine.
 SCENARIO = '''"""All members lose power after a write."""
@@ -37,13 +34,11 @@ def run(trial):
 
 
 class PowerLossTest(unittest.TestCase):
-    programs = ""
-
     def _assert_verdict(self, status: int, verdict: str, *arguments: str) -> None:
         with tempfile.NamedTemporaryFile("w", suffix=".py") as scenario:
             scenario.write(SCENARIO)
             scenario.flush()
-            done = subprocess.run([os.path.join(self.programs, "conclave-chaos"), "run", "--scenario", scenario.name, *arguments],
+            done = subprocess.run([CHAOS, "run", "--scenario", scenario.name, *arguments],
                                   stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
                                   env=os.environ | {"PYTHONDONTWRITEBYTECODE": "1"})
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
@@ -56,7 +51,7 @@ class PowerLossTest(unittest.TestCase):
         self._assert_verdict(1, "FAIL", "--flag=--unsafe-no-fsync")
 
     def test_only_the_cluster_command_power_loss_discards_data(self) -> None:
-        with Cluster(Binary.of(os.path.join(self.programs, "conclave")), flags=("--unsafe-no-fsync",), links=True) as cluster:
+        with Cluster(Binary.of(SERVER), flags=("--unsafe-no-fsync",), links=True) as cluster:
             ask_any(cluster.endpoints, "kv/put", HANG_LIMIT_S, key=encoded("key"))
             for request, survives in (('{"do":"kill","member":"m0"}', True), ('{"do":"power_loss","member":"all"}', False)):
                 self.assertEqual(Control(cluster).answer(request), {"ok": True})
@@ -65,8 +60,3 @@ class PowerLossTest(unittest.TestCase):
 
     def test_etcd_is_rejected_with_the_reason(self) -> None:
         self.assertIn("written in Go", Cluster(Binary("etcd", "etcd"), links=True).why_not("power_loss"))
-
-
-if __name__ == "__main__":
-    PowerLossTest.programs = os.path.abspath(sys.argv[1])
-    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])

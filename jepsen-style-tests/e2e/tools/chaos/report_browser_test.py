@@ -1,18 +1,15 @@
-#!/usr/bin/python3
 """The report in a headless Chromium. Ends with status 77 where there is none. --timing adds a limit on the CPU time of a page."""
 
 import os
-import sys
 import tempfile
 import unittest
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from e2e.support import report_sample  # noqa: E402
-from e2e.support.browser import Browser, find_chromium  # noqa: E402
-from chaos.report import write_report  # noqa: E402
-from chaos.report_index import write_index  # noqa: E402
+from chaos.report import write_report
+from chaos.report_index import write_index
+from e2e.support import report_sample
+from e2e.support.browser import Browser, find_chromium
+from e2e.support.settings import TIMING
 
 WIDTHS = (1280, 400)
 EVIL = "<img src=x onerror=alert(1)>\u202e\x07" + 1000 * "k"
@@ -25,7 +22,6 @@ CLICK_AND_READ = """new Promise(done => {
   button.click();
 })"""
 TOO_WIDE = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
-SKIPPED = 77
 
 
 def spoilt() -> dict[str, Any]:
@@ -51,7 +47,10 @@ def spoilt_service() -> dict[str, Any]:
 
 class ReportTest(unittest.TestCase):
     browser: Browser
-    timing = False
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.browser = cls.enterClassContext(Browser(find_chromium()))
 
     def setUp(self) -> None:
         self.directory = tempfile.TemporaryDirectory()
@@ -82,7 +81,7 @@ class ReportTest(unittest.TestCase):
         self.assert_seen(".lane.fault .bar", len(result["faults"]))
         self.assert_seen(".lane.leader .bar", len(result["leaders"]))
         self.assert_seen(".stem", len(result["recoveries"]))
-        if self.timing:
+        if TIMING:
             self.assertLess(self.browser.processor_time_s(), 1)
 
     def test_draws_a_violation(self):
@@ -114,7 +113,7 @@ class ReportTest(unittest.TestCase):
     def test_draws_an_hour_of_thirty_copies(self):
         self.open(report_sample.service(3600, 30))
         self.assert_seen(".copy .term", 180)
-        if self.timing:
+        if TIMING:
             self.assertLess(self.browser.processor_time_s(), 2)
 
     def test_idle_copies_share_a_lane(self):
@@ -173,17 +172,3 @@ class ReportTest(unittest.TestCase):
                 self.open({name: part for name, part in whole.items() if name not in missing})
                 self.assertTrue(self.text(".readout"))
                 self.assertEqual(self.browser.errors, [])
-
-
-def main() -> int:
-    program = find_chromium()
-    if program is None:
-        print("SKIPPED: the report in a browser: there is no Chromium here; `apt-get install chromium` has it")
-        return SKIPPED
-    ReportTest.timing = "--timing" in sys.argv
-    with Browser(program) as ReportTest.browser:
-        return 0 if unittest.main(argv=[word for word in sys.argv if word != "--timing"], exit=False).result.wasSuccessful() else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,15 +1,14 @@
-#!/usr/bin/python3
 """Saves runs on a real member with --history, and checks that `judge` gives their verdicts again.
 
-    saved_run_test.py --programs build/release/bin
+    python3 -m e2e chaos_saved_run
 """
 
-import argparse
 import json
-import os
 import pathlib
 import subprocess
 import tempfile
+
+from e2e.support.settings import CHAOS
 
 # The program writes the same number twice, and then creates the file that the scenario waits for.
 PYTHON_SCENARIO = '''"""Two loads and a service that loses an update."""
@@ -35,12 +34,12 @@ properties:
 """
 
 
-def judged_like_the_run(programs: str, scenario: pathlib.Path, status: int, *options: str) -> dict:
+def judged_like_the_run(scenario: pathlib.Path, status: int, *options: str) -> dict:
     """Runs the scenario and judges its history. Returns the second result."""
     saved, output = scenario.with_suffix(".saved"), scenario.with_suffix(".json")
     for words in (["run", "--scenario", scenario, "--seed", "1", "--history", saved, *options],
                   ["judge", saved, "--result", output, "--report", scenario.with_suffix(".html")]):
-        done = subprocess.run([os.path.join(programs, "conclave-chaos"), *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        done = subprocess.run([CHAOS, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == status, f"{words[0]}: status {done.returncode}\n{done.stdout}{done.stderr}"
         scenario.unlink(missing_ok=True)  # judge must not need it
     first, second = (json.loads(path.read_text()) for path in (saved / "result.json", output))
@@ -56,19 +55,12 @@ def checked_again(result: dict) -> list[str]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="conclave-chaos judge on real runs.")
-    parser.add_argument("--programs", required=True, help="the folder of conclave-chaos")
-    programs = os.path.abspath(parser.parse_args().programs)
     with tempfile.TemporaryDirectory(prefix="chaos-test-") as directory:
         in_yaml, in_python = pathlib.Path(directory, "idle.yaml"), pathlib.Path(directory, "counter.py")
         in_yaml.write_text(YAML_SCENARIO)
-        found = checked_again(judged_like_the_run(programs, in_yaml, 2, "--members=1", "--time=1s", "--faults=none", "--workload=register", "--rate=200"))
+        found = checked_again(judged_like_the_run(in_yaml, 2, "--members=1", "--time=1s", "--faults=none", "--workload=register", "--rate=200"))
         assert found == ["register", "UNKNOWN no lost update: count"], found
         in_python.write_text(PYTHON_SCENARIO)
-        found = checked_again(judged_like_the_run(programs, in_python, 1))
+        found = checked_again(judged_like_the_run(in_python, 1))
         assert found == ["register", "register", "FAIL no lost update: count"], found
     print("judge gives the verdicts of both runs again")
-
-
-if __name__ == "__main__":
-    main()

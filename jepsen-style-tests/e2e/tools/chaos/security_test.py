@@ -1,24 +1,20 @@
-#!/usr/bin/python3
 """Tests of conclave-chaos with TLS and users, on real members.
 
-    security_test.py build/release/bin
+    python3 -m e2e chaos_security
 """
 
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from chaos.security import Security
+from chaos.store import Credentials, Stream, ask, encoded
+from chaos.target import started
+from cluster import HANG_LIMIT_S, Binary
+from e2e.support.settings import BIN, CHAOS, SERVER
 
-from chaos.security import Security  # noqa: E402
-from chaos.store import Credentials, Stream, ask, encoded  # noqa: E402
-from chaos.target import started  # noqa: E402
-from cluster import HANG_LIMIT_S, Binary  # noqa: E402
-
-PROGRAMS = "build/release/bin"
 PASSWORD = "open:sesame"
 TROUBLE = 3
 # Succeeds if the programs' environment lets conclavectl write below jobs/ and read below settings/, and nothing else.
@@ -30,9 +26,9 @@ ctl put jobs/a 1 && ctl get settings/a && ctl put settings/a 1 | grep 'permissio
 
 def run(*words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
-    return subprocess.run([os.path.join(PROGRAMS, "conclave-chaos"), "run", "--seed", "1", "--rate", "100", "--reduce-time", "0",
+    return subprocess.run([CHAOS, "run", "--seed", "1", "--rate", "100", "--reduce-time", "0",
                            "--recovery-max", f"{HANG_LIMIT_S}s", *words],
-                          env=environment | {"PATH": f"{PROGRAMS}:{os.environ['PATH']}"} | variables, stdin=subprocess.DEVNULL,
+                          env=environment | {"PATH": f"{BIN}:{os.environ['PATH']}"} | variables, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, check=False)
 
 
@@ -67,7 +63,7 @@ class RunningClusterTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         security = Security(Credentials(tls=True, user="admin", password=PASSWORD))
-        cls.target = cls.enterClassContext(started(Binary.of(os.path.join(PROGRAMS, "conclave")), 1, False, security=security))
+        cls.target = cls.enterClassContext(started(Binary.of(SERVER), 1, False, security=security))
         cls.address = cls.target.addresses["m0"]
         cls.words = ["--endpoints", cls.address, "--workload", "register,election", "--faults", "none", "--time", "1s"]
         cls.files = [f"--{name}={cls.target.environment[f'ETCDCTL_{name.upper()}']}" for name in ("cacert", "cert", "key")]
@@ -97,8 +93,3 @@ class RunningClusterTest(unittest.TestCase):
             done = run(*self.words, *words)
             self.assertEqual(done.returncode, TROUBLE, words)
             self.assertIn(error, done.stderr)
-
-
-if __name__ == "__main__":
-    PROGRAMS = os.path.abspath(sys.argv.pop(1))
-    unittest.main()

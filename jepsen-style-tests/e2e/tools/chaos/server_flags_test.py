@@ -1,21 +1,19 @@
-#!/usr/bin/python3
 """Tests `conclave-chaos run --flag` and `flags` in a scenario. power_loss_test.py shows a flag that takes effect.
 
-    server_flags_test.py PROGRAMS
+    python3 -m e2e chaos_server_flags
 """
 
 import os
 import subprocess
-import sys
 import tempfile
 import unittest
 
+from e2e.support.settings import CHAOS
+
 
 class ServerFlagsTest(unittest.TestCase):
-    programs = ""
-
     def _assert_rejected(self, message: str, *arguments: str) -> None:
-        done = subprocess.run([os.path.join(self.programs, "conclave-chaos"), "run", "--members=1", "--faults=none", "--time=1s", *arguments],
+        done = subprocess.run([CHAOS, "run", "--members=1", "--faults=none", "--time=1s", *arguments],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn(message, done.stderr)
@@ -43,8 +41,3 @@ class ServerFlagsTest(unittest.TestCase):
 
     def test_rejects_flags_for_a_running_cluster(self) -> None:
         self._assert_rejected("cannot pass server flags with --endpoints", "--flag=--snapshot-count=1000", "--endpoints=no-address")
-
-
-if __name__ == "__main__":
-    ServerFlagsTest.programs = os.path.abspath(sys.argv[1])
-    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])

@@ -1,34 +1,28 @@
-#!/usr/bin/python3
 """Tests conclave-chaos with a user's service on real processes: one pair of the gallery, and the record of exits and writes.
 
-    service_test.py PROGRAMS
+    python3 -m e2e chaos_service
 """
 
 import json
-import os
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
 
 import yaml
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from chaos import catalogue  # noqa: E402
-from chaos.evidence import Keys  # noqa: E402
-from chaos.programs import Program  # noqa: E402
-from chaos.store import ask_any, encoded  # noqa: E402
-from chaos.witness import Witness  # noqa: E402
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until  # noqa: E402
+from chaos import catalogue
+from chaos.evidence import Keys
+from chaos.programs import Program
+from chaos.store import ask_any, encoded
+from chaos.witness import Witness
+from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support.settings import CHAOS, SERVER
 
 DEPOSE = {"seconds": 6, "faults": [{"kind": "pause-program", "at_s": 0.5, "for_s": 0.5, "members": ["leading-copy"], "past_lease": True}]}
 
 
 class ServiceTest(unittest.TestCase):
-    programs = ""
-
     def setUp(self):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
 
@@ -39,7 +33,7 @@ class ServiceTest(unittest.TestCase):
         scenario["properties"][0]["one-leader"]["lease"] = scenario["properties"][1]["recovers"]["within"] = HANG_LIMIT_S
         with open(f"{self.folder}/scenario.yaml", "w", encoding="utf-8") as file:
             yaml.safe_dump(scenario, file)
-        done = subprocess.run([f"{self.programs}/conclave-chaos", "run", "--scenario=scenario.yaml", "--members=1", f"--env=FIXED={fixed}",
+        done = subprocess.run([CHAOS, "run", "--scenario=scenario.yaml", "--members=1", f"--env=FIXED={fixed}",
                                f"--schedule={json.dumps(DEPOSE)}", "--reduce-time=0", "--result=result.json"],
                               cwd=self.folder, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1 - fixed, done.stdout + done.stderr)
@@ -65,7 +59,7 @@ class ServiceTest(unittest.TestCase):
         self.assertEqual(([life.status for life in program.lives], program.lines[0][1], program.errors[0][1]), ([7], "out", "err"))
 
     def test_a_compaction_leaves_a_gap_only_in_keys_that_changed_unseen(self):
-        with Cluster(Binary.of(f"{self.programs}/conclave"), links=True) as cluster:
+        with Cluster(Binary.of(SERVER), links=True) as cluster:
             def call(method, **fields):
                 return int(ask_any(cluster.endpoints, method, HANG_LIMIT_S, timeout_s=HANG_LIMIT_S, **fields)["header"]["revision"])
             quiet, busy = Keys("quiet"), Keys("busy/", is_prefix=True)
@@ -82,8 +76,3 @@ class ServiceTest(unittest.TestCase):
                 revision = call("kv/put", key=encoded("quiet"), value=encoded("after"))
                 self.assertEqual(witness.catch_up(HANG_LIMIT_S), {quiet: revision, busy: None})
                 self.assertEqual([write.value for write in witness.writes()["quiet"]], ["before", "after"])
-
-
-if __name__ == "__main__":
-    ServiceTest.programs = os.path.abspath(sys.argv[1])
-    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])

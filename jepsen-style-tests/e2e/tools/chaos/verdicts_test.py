@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """The workloads of conclave-chaos-clients fail behind a proxy that drops acknowledged writes, or drops or doubles one watch event.
 They pass on a correct store, also while it is compacted. A saved history always gets the verdicts of its run.
 
-    verdicts_test.py --server build/release/bin/conclave --clients build/release/bin/conclave-chaos-clients [--full]
+    python3 -m e2e chaos_verdicts [--full]
 """
 
 import argparse
@@ -10,18 +9,16 @@ import contextlib
 import functools
 import os
 import re
-import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-
-from e2e.tools.chaos.faulty_proxy import FaultyProxy, OneWrongEvent
 from chaos.load import ClientsFailed, Load, judged_again, workloads_of
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from e2e.support import rpc
+from e2e.support.settings import CHAOS_CLIENTS, SERVER
+from e2e.tools.chaos.faulty_proxy import FaultyProxy, OneWrongEvent
 
 # For each workload: a pattern for the keys whose puts are dropped, and how many. A client that times out does not get the acknowledgement.
 # Rollouts of config are dropped too, because one that starts can keep its operator busy for 20 s.
@@ -115,27 +112,22 @@ def all_pass_beside_compactions(server, program):
     return "all workloads pass beside compactions and a killed member"
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--server", required=True)
-    parser.add_argument("--clients", required=True)
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--full", action="store_true", help="run the slow cases instead of the quick ones")
-    options = parser.parse_args()
-    program = options.clients
+
+
+def main(options: argparse.Namespace):
+    program = CHAOS_CLIENTS
     assert sorted(DROPPED) == sorted(workloads_of(program))
     # These sleep for seconds at a time.
     slow = ("config", "election", "lock")
-    with Cluster(Binary.of(options.server)) as cluster, ThreadPoolExecutor(4) as pool:
+    with Cluster(Binary.of(SERVER)) as cluster, ThreadPoolExecutor(4) as pool:
         member = cluster.endpoints[0]
         cases = [pool.submit(dropped_writes_fail, program, member, name) for name in DROPPED if (name in slow) == options.full]
         if options.full:
-            print(all_pass_beside_compactions(options.server, program), flush=True)
+            print(all_pass_beside_compactions(SERVER, program), flush=True)
         else:
             cases += [pool.submit(one_wrong_event_fails, program, member, doubles) for doubles in (False, True)]
             cases += [pool.submit(case, program, member) for case in (a_correct_store_passes_the_shortest_run, a_bad_history_is_an_error)]
         for case in cases:
             print(case.result(), flush=True)
-
-
-if __name__ == "__main__":
-    main()

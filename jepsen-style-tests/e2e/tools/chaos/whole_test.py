@@ -1,27 +1,24 @@
-#!/usr/bin/python3
 """conclave-chaos as users run it, on real members: a run with load and a service beside it, in which a leader is killed and another
 one cut off, a scenario in Python, and a run that is killed itself.
 
-    whole_test.py --programs build/release/bin [--timing]
+    python3 -m e2e chaos [--timing]
 
 With --timing the tool checks its default latency bounds, and the run must reach a number of operations.
 """
 
-import argparse
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import time
 
 import yaml
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from chaos.catalogue import path_of
+from cluster import HANG_LIMIT_S
+from e2e.support.settings import BIN, TIMING
 
-from cluster import HANG_LIMIT_S  # noqa: E402
-
-WORKER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "scenarios", "worker.yaml")
+WORKER = path_of("worker")
 DEPOSE = {"kind": "pause-program", "at_s": 0.2, "for_s": 1.0, "members": ["leading-copy"], "past_lease": True}
 TIMED_SCHEDULE = {"seconds": 7.0, "faults": [
     DEPOSE,
@@ -132,16 +129,8 @@ def leaves_nothing(tool: Tool, directory: str) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="conclave-chaos on real members.")
-    parser.add_argument("--programs", required=True, help="the folder of conclave-chaos and examples")
-    parser.add_argument("--timing", action="store_true", help="add the latency checks")
-    options = parser.parse_args()
-    tool = Tool(os.path.abspath(options.programs), options.timing)
+    tool = Tool(BIN, TIMING)
     for step in (passes, breaks_by_itself, leaves_nothing):
         with tempfile.TemporaryDirectory(prefix="chaos-test-") as directory:
             step(tool, directory)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Faults of a real cluster, by Python and by the command conclave-cluster.
 
-    faults_test.py build/release/bin/conclave build/release/bin/conclave-cluster
+    python3 -m e2e cluster_faults
 """
 
 import base64
@@ -11,16 +10,14 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from cluster import HANG_LIMIT_S, Binary, Cluster, FaultRefused, Member, wait_until
+from cluster.status import status_of
+from e2e.support.settings import BIN, SERVER
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, FaultRefused, Member, wait_until  # noqa: E402
-from cluster.status import status_of  # noqa: E402
-
-SERVER, COMMAND = "conclave", "conclave-cluster"
+COMMAND = f"{BIN}/conclave-cluster"
 SLOW_MS = 150
 
 
@@ -139,8 +136,3 @@ class CommandTest(unittest.TestCase):
             self.assertGreaterEqual(len(processes_of(directory)), 4)
             tool.send_signal(signal.SIGKILL)
             wait_until(lambda: not os.path.exists(directory) and not processes_of(directory), HANG_LIMIT_S, f"{directory} is gone")
-
-
-if __name__ == "__main__":
-    SERVER, COMMAND = sys.argv[1:3]
-    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Tests the undo journal of the preloaded library, and the rollback. A Python process stands in for a member.
 
-    power_loss_test.py LIBRARY
+    python3 -m e2e power_loss_test
 """
 
 import os
@@ -13,10 +12,9 @@ import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster.power_loss import roll_back  # noqa: E402
-from cluster.preload import Preload  # noqa: E402
+from cluster.power_loss import roll_back
+from cluster.preload import Preload
+from e2e.support.settings import FAULTS_LIBRARY
 
 HELPERS = """
 import os, shutil, sys
@@ -62,13 +60,11 @@ for number in itertools.count(int(open("state").read()) + 1):
 
 
 class PowerLossTest(unittest.TestCase):
-    library = ""
-
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self._data = os.path.join(directory.name, "data")
-        self._preload = Preload(self.library, os.path.join(directory.name, "control"), self._data)
+        self._preload = Preload(FAULTS_LIBRARY, os.path.join(directory.name, "control"), self._data)
         self.addCleanup(self._preload.close)
 
     def _start(self, code: str) -> subprocess.Popen:
@@ -174,8 +170,3 @@ class PowerLossTest(unittest.TestCase):
             for name, content in files.items():
                 self.assertIn(int(content[:8]) - synced[name], (0, 1), name)  # 1: synced, but killed before it printed
                 synced[name] = int(content[:8])
-
-
-if __name__ == "__main__":
-    PowerLossTest.library = os.path.abspath(sys.argv[1])
-    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])

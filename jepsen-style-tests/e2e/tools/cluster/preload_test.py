@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """Tests of what makes bad disks and clocks: the preloaded library, and the interceptor of system calls. This interpreter stands in
 for a member.
 
-    preload_test.py LIBRARY [--timing]
+    python3 -m e2e preload_test [--timing]
 
 The option --timing adds upper bounds on how long calls take.
 """
@@ -14,10 +13,9 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-
-from cluster import HANG_LIMIT_S, interceptor, wait_until  # noqa: E402
-from cluster.preload import Preload  # noqa: E402
+from cluster import HANG_LIMIT_S, interceptor, wait_until
+from cluster.preload import Preload
+from e2e.support.settings import FAULTS_LIBRARY, TIMING
 
 TRIES = 20
 ROUNDING_S = 0.001
@@ -56,15 +54,13 @@ for line in sys.stdin:
 class VictimTest(unittest.TestCase):
     """Starts a victim on a disk of its own."""
 
-    library: str | None = None
-    timing = False
     wrapper: tuple[str, ...] = ()
 
     def setUp(self) -> None:
         self._directory = tempfile.TemporaryDirectory()
         self._disk = os.path.join(self._directory.name, "disk")
         os.mkdir(self._disk)
-        self._preload = Preload(self.library, os.path.join(self._directory.name, "control"), self._disk)
+        self._preload = Preload(FAULTS_LIBRARY, os.path.join(self._directory.name, "control"), self._disk)
         self._victim = subprocess.Popen(
             [*self.wrapper, sys.executable, "-c", VICTIM, self._disk], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1,
             env=os.environ | self._preload.environment)
@@ -82,7 +78,7 @@ class VictimTest(unittest.TestCase):
 
     def _assert_takes_less(self, limit_s: float, work: str) -> None:
         """Checks the fastest of several runs against the limit with --timing, and one run against the hang limit without."""
-        tries, limit_s = (TRIES, limit_s) if self.timing else (1, HANG_LIMIT_S)
+        tries, limit_s = (TRIES, limit_s) if TIMING else (1, HANG_LIMIT_S)
         self.assertTrue(any(self._ask(f"took(lambda: {work})") < limit_s for _ in range(tries)), f"{work} takes {limit_s} s or more")
 
     def _assert_ahead(self, clock: str, offset_s: float) -> None:
@@ -173,9 +169,3 @@ class InterceptorTest(VictimTest):
         self.assertEqual(self._ask("failure(lambda: os.fsync(f))"), "EIO")
         self._preload.heal()
         self.assertIsNone(self._ask("failure(lambda: os.posix_fallocate(f, 0, 100000) or os.fsync(f))"))
-
-
-if __name__ == "__main__":
-    PreloadTest.library = sys.argv[1]
-    PreloadTest.timing = "--timing" in sys.argv
-    unittest.main(argv=[sys.argv[0], *(word for word in sys.argv[2:] if word != "--timing")])

@@ -1,0 +1,1 @@
+"""TLS on every listener, with our clients and with other programs."""

@@ -1,0 +1,175 @@
+"""Declares every test that is written in Python. The runner and CMake both read this list, so it imports only the standard library.
+
+The module of a test has one of three forms:
+  a function `main()`        It passes unless it raises or returns a status. For options of its own, the module also has
+                             `add_options(parser)`, and `main` takes the parsed options.
+  cases of unittest          Methods whose names begin with `timing_` run only with --timing.
+  `run` and `options`        A scenario of conclave-chaos that is skipped where the machine cannot inject its faults.
+
+A module takes the paths of the programs from e2e.support.settings.
+"""
+
+import dataclasses
+from typing import Any
+
+
+@dataclasses.dataclass(frozen=True)
+class Test:
+    """One test. Lists are words with spaces between them."""
+
+    name: str
+    labels: str  # cmake/tests.cmake explains them; a test without any runs only by name
+    module: str  # an importable name, or FOLDER/NAME in the repository; empty for `conclave-chaos run`
+    programs: str = ""  # needed in the folder of the build's programs
+    tools: str = ""  # needed on PATH; a|b accepts either
+    arguments: str = ""  # {bin} is the folder of the programs
+    environment: str = ""  # NAME=value
+    cost: int = 0  # seconds; CTest starts the costly tests first
+    skips: bool = False  # a missing tool skips the test instead of failing it
+    old_kernel: bool = False  # system calls that Linux 5.10 lacks fail
+
+    @property
+    def tier(self) -> int:
+        """Returns the first tier of scripts/test that runs the test, or 0 if none does."""
+        labels = set(self.labels.split())
+        return 3 if labels & {"full", "timing"} else 2 if "ci" in labels else 1 if labels else 0
+
+
+TESTS: dict[str, Test] = {}
+
+
+def add(name: str, labels: str, module: str, programs: str = "", tools: str = "", **more: Any) -> None:
+    assert name not in TESTS, f"two tests are named {name}"
+    TESTS[name] = Test(name, labels, module, programs, tools, **more)
+
+
+def add_variant(name: str, labels: str, of: str, **changes: Any) -> None:
+    """Adds a test that runs the module of an earlier one. The label `timing` implies --timing."""
+    add(**dataclasses.asdict(TESTS[of]) | {"name": name, "labels": labels, "cost": 0} | changes)
+
+
+def add_scenario(name: str, labels: str, arguments: str, programs: str, tools: str = "") -> None:
+    add(name, f"e2e load {labels}".strip(), "", f"{CHAOS} {programs}".strip(), f"protoc {tools}".strip(), arguments=f"--scenario {arguments}")
+
+
+SERVER = "conclave"
+CTL = "conclave conclavectl"
+BENCH = "conclave conclave-bench"
+CHAOS = "conclave conclave-chaos conclave-chaos-clients conclave-links libconclave_faults.so"
+ETCD = "etcd etcdctl protoc"
+NGINX = "/usr/sbin/nginx"
+CHROMIUM = "chromium|google-chrome"
+
+# ---- tier 1: unit tests ----
+
+add("cluster_test", "unit", "cluster.cluster_test")
+add("preload_test", "unit", "e2e.tools.cluster.preload_test", "libconclave_faults.so")
+add("power_loss_test", "unit", "e2e.tools.cluster.power_loss_test", "libconclave_faults.so")
+add("normalise_test", "unit", "e2e.compat.differential.normalise_test")
+for topic in ("duplicate_keys", "random_replies"):
+    add(f"{topic}_test", "unit", f"e2e.compat.differential.{topic}_test", tools="protoc")
+add("crash_gaps_test", "unit", "e2e.support.gaps_test")
+add("bench_judge_test", "unit", "benchmarks.judge_test")
+for topic in ("schedule", "nemesis", "judging", "properties", "aim", "run", "trial", "report", "overload", "history"):
+    add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
+add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
+add("e2e_runner_test", "unit", "e2e.runner_test")
+
+# ---- tier 1: real processes ----
+
+add("differential", "e2e", "e2e.compat.differential.comparison", SERVER, f"{ETCD} openssl", cost=60)
+add("released", "e2e", "e2e.compat.released.old_data", SERVER, "protoc")
+add("services", "e2e load", "e2e.client.services.recipes", "conclave conclave-client-driver", "etcd etcdctl")
+add("services_following", "e2e", "e2e.client.services.following", f"{CTL} conclave-client-driver")
+add("config_formats", "e2e", "e2e.client.config.formats_test", CTL, cost=3)
+add("dynamic_config", "e2e", "e2e.client.config.readers", f"{CTL} conclave-config-readers examples/limits", cost=30)
+add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git")
+add("config_guides", "e2e", "e2e.client.config.guides_test", CTL)
+add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
+add("config_rollouts", "e2e", "e2e.client.config.rollouts_test", CTL)
+add("config_render", "e2e", "e2e.client.config.render_test", CTL, f"{NGINX} curl")
+add("feature_flags", "e2e", "e2e.client.config.flags_test", CTL, "curl")
+add("console_server", "e2e", "e2e.api.console.server_test", SERVER, f"{NGINX} openssl")
+add("config_http", "e2e", "e2e.client.config.http_test", CTL, "curl openssl")
+add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "conclave-crash-load")
+
+# ---- tier 2 ----
+
+add("ctl_guard", "e2e ci", "e2e.client.ctl.guard_test", "conclave-guard-player")
+for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
+    add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
+add("ctl_migrate", "e2e ci load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
+add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
+add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
+add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
+add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "protoc")
+add("backup_files", "e2e ci", "e2e.api.backup.files", CTL, "protoc")
+add("auth", "e2e ci load", "e2e.api.auth.permissions", "conclave conclave-client-driver conclave-wal", "protoc curl openssl")
+add("metrics", "e2e ci", "e2e.api.metrics", SERVER, "protoc")
+add("gateway", "e2e ci", "e2e.api.gateway", SERVER)
+add("starting", "e2e ci", "e2e.api.starting", SERVER, "protoc")
+add("serving", "e2e ci load", "e2e.api.serving", SERVER, "etcdctl protoc")
+add("hostile", "e2e ci load", "e2e.api.hostile.survival", SERVER, "protoc curl")
+add("backup_save", "e2e ci load", "e2e.api.backup.save", SERVER, ETCD)
+add("ranges", "e2e ci load", "e2e.api.ranges", BENCH, "protoc", arguments="--seconds 1")
+add("differential_random", "e2e ci", "e2e.compat.differential.random_run", SERVER, "etcd protoc", arguments="--seed 1 --requests 5000")
+add("differential_random_users", "e2e ci", "e2e.compat.differential.random_users", SERVER, "etcd protoc",
+    arguments="--seed 1 --requests 2500")
+add("cluster_faults", "e2e ci", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
+add("chaos_link_faults", "e2e ci", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
+add("chaos_security", "e2e ci load", "e2e.tools.chaos.security_test", CHAOS, "openssl")
+add("bench_smoke", "e2e ci load", "benchmarks.smoke", BENCH, old_kernel=True)
+add("chaos", "e2e ci load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
+add("chaos_service", "e2e ci", "e2e.tools.chaos.service_test", CHAOS)
+add("chaos_server_flags", "e2e ci", "e2e.tools.chaos.server_flags_test", CHAOS)
+add("chaos_power_loss", "e2e ci load", "e2e.tools.chaos.power_loss_test", CHAOS, "etcd")
+add("chaos_saved_run", "e2e ci", "e2e.tools.chaos.saved_run_test", f"{CHAOS} conclavectl")
+add("chaos_clients", "e2e ci load", "e2e.tools.chaos.clients_test", "conclave conclave-chaos-clients", "protoc")
+add("chaos_verdicts", "e2e ci load", "e2e.tools.chaos.verdicts_test", "conclave conclave-chaos-clients", "protoc")
+add_scenario("damage", "ci", "damage --alone", "conclave-crash-load")
+add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-load conclave-wal")
+add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
+add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
+add("released_programs", "e2e ci packaging", "packaging/released", "conclave released-52b0e14 released-437198c released-437198c-kit",
+    "cmake ninja", arguments="in-tree")
+
+# ---- tier 3 ----
+
+add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
+add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
+for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
+    add(f"client_{client}", "e2e full", "e2e.compat.clients.smoke", SERVER, tools, arguments=f"--client {client}", skips=True)
+add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
+add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
+add("instructions", "e2e full load", "benchmarks.instructions", BENCH, "valgrind")
+# Clients must see no difference where connections have threads of their own, which few test machines have cores for.
+LANES = "CONCLAVE_IO_LANES=2"
+add_variant("hostile_lanes", "e2e full", "hostile", environment=LANES)
+add_variant("differential_lanes", "e2e full", "differential", environment=LANES)
+add_variant("differential_random_fresh", "e2e full", "differential_random", environment=LANES, arguments="--requests 4000")
+# Most of the time goes into the subprojects, which build the client without optimisation.
+for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
+    add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
+for way in ("subproject", "installed"):
+    add(f"released_programs_{way}", "e2e slow full packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
+
+# ---- tier 3: latency and throughput, with the documented bounds ----
+
+add_variant("preload_timing", "timing", "preload_test")
+for test in ("ctl_guard", "ctl_run", "ctl_token", "ctl_terminal", "ctl_migrate", "services", "auth", "differential", "ctl_differential", "chaos"):
+    add_variant(f"{test}_timing", "e2e timing", test)
+add("chaos_report_browser", "e2e timing", "e2e.tools.chaos.report_browser_test", tools=CHROMIUM, skips=True)
+add_variant("bench_smoke_timing", "e2e timing", "bench_smoke", old_kernel=False)
+add_variant("differential_check_perf", "e2e slow timing", "differential", arguments="--topic check_perf")
+add_variant("ranges_timing", "e2e timing", "ranges", arguments="")
+add("disk", "e2e timing", "e2e.faults.disk.scenario", "conclave conclave-crash-load", "protoc",
+    arguments="--seed 1 --load {bin}/conclave-crash-load")
+add_scenario("crash_timing", "timing", "crash --exchange {bin}/conclave", "conclave-crash-load")
+add_scenario("membership_timing", "timing slow", "membership", "", "etcdctl")
+add_scenario("catchup_timing", "timing", "catchup", "conclave-crash-load conclave-bench")
+
+# ---- by name only: these need files that the repository does not have, or write to it ----
+
+add("released_mixed", "", "e2e.compat.released.mixed", "conclave conclave-crash-load", "protoc")
+add("released_record", "", "e2e.compat.released.record", SERVER, "protoc")
+add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")

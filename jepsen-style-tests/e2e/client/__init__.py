@@ -1,0 +1,1 @@
+"""The client library and conclavectl against real servers."""

@@ -1,0 +1,1 @@
+"""Locks, elections and watches of the client library in real processes."""

@@ -1,0 +1,1 @@
+"""Compatibility with etcd, with its clients and with earlier releases."""

@@ -1,0 +1,1 @@
+"""Scenarios of conclave-chaos that test the server itself. They run only from a build folder."""

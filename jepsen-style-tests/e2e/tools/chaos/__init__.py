@@ -1,0 +1,1 @@
+"""conclave-chaos and conclave-chaos-clients against real clusters."""

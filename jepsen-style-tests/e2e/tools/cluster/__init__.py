@@ -1,0 +1,1 @@
+"""conclave-cluster, and the preloaded library that injects faults."""
