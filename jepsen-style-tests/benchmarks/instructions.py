@@ -4,7 +4,7 @@ One member runs under callgrind, once with --operations of a load and once with 
 what the additional ones took. Each load has a figure in instructions.json: more than that by a twentieth is a
 failure, less by a twentieth asks for a new figure. With --record the figures of this run are written there.
 
-    run: instructions.py --server build/release/bin/conclave --bench build/release/bin/conclave-bench
+    python3 -m e2e --bin ../build/release/bin instructions
 """
 
 import argparse

@@ -32,6 +32,7 @@ PROGRAM = "python3 -m e2e"
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 # scripts/install-deps installs Debian's Python packages, which only this interpreter finds.
 DEBIAN_PYTHON = "/usr/bin/python3"
+HELP = {"-h", "--help"}
 INSTALL_OPTIONS = {1: "--tests", 2: "--ci"}
 
 
@@ -41,7 +42,7 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument("--bin", type=os.path.abspath, default=str(DEFAULT_BIN), metavar="FOLDER",
                         help="the folder of the programs under test (default: build/dev/bin)")
     parser.add_argument("--server", default="", metavar="PROGRAM", help="test another server, such as etcd, instead of FOLDER/conclave")
-    parser.add_argument("--timing", action="store_true", help="also check latencies; needs an idle machine")
+    parser.add_argument("--timing", action="store_true", help="add the latency checks of the tests that have any; needs an idle machine")
     parser.add_argument("--tier", type=int, choices=(1, 2, 3), help="select the tests of this tier and of the lower ones")
     parser.add_argument("--list", action="store_true", help="print the tests instead of running them")
     parser.add_argument("--list-for-cmake", action="store_true", help=argparse.SUPPRESS)
@@ -97,21 +98,26 @@ def import_test(test: Test) -> ModuleType:
         sys.exit(f"{test.name}: {sys.executable} has no module {error.name}; {install_hint(test)}")
 
 
+def defines(module: ModuleType, name: str) -> bool:
+    """Returns true if the module has a function of this name that it has not imported."""
+    return getattr(getattr(module, name, None), "__module__", None) == module.__name__
+
+
 def run_module(test: Test, module: ModuleType, server: str, words: Sequence[str]) -> int:
     """Runs a module in the way that catalogue.py describes, and returns the exit status."""
     command = f"{PROGRAM} {test.name}"
-    if hasattr(module, "main"):
+    if defines(module, "main"):
         parser = argparse.ArgumentParser(prog=command, description=module.__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-        if hasattr(module, "add_options"):
+        if defines(module, "add_options"):
             module.add_options(parser)
         options = parser.parse_args(words)
         return (module.main(options) if inspect.signature(module.main).parameters else module.main()) or 0
-    if hasattr(module, "run") and hasattr(module, "options"):
+    if defines(module, "run") and defines(module, "options"):
         trial_command = importlib.import_module("chaos.trial_command")
-        return int(trial_command.main(module.__file__, module.run, module.options, command.split(), ["--server", server, *words]))
+        return trial_command.main(module.__file__, module.run, module.options, command.split(), ["--server", server, *words])
     loader = unittest.TestLoader()
     if os.environ["E2E_TIMING"] == "1":
-        loader.testMethodPrefix = ("test", "timing_")  # type: ignore[assignment]  # it is passed to str.startswith
+        loader.testMethodPrefix = ("test", "timing_")
     result = unittest.main(module, argv=[command, *words], testLoader=loader, verbosity=2, exit=False).result
     if result.testsRun == 0 and not result.skipped and result.wasSuccessful():
         sys.exit(f"{test.name}: no case was selected")
@@ -120,7 +126,8 @@ def run_module(test: Test, module: ModuleType, server: str, words: Sequence[str]
 
 def run_one(test: Test, options: argparse.Namespace, words: Sequence[str]) -> int:
     """Runs the test in this process, and returns the exit status."""
-    if not {"-h", "--help"} & set(words) and (status := report_missing(test, options)):
+    prints_help = test.module and HELP & set(words)  # the help of a scenario needs conclave-chaos
+    if not prints_help and (status := report_missing(test, options)):
         return status
     server = os.path.abspath(shutil.which(options.server) or options.server) if options.server else f"{options.bin}/conclave"
     os.environ.update(E2E_BIN=options.bin, E2E_SERVER=server, E2E_TIMING=str(int(options.timing or "timing" in test.labels.split())))
@@ -130,8 +137,6 @@ def run_one(test: Test, options: argparse.Namespace, words: Sequence[str]) -> in
         forbid_newer_calls()
     if not test.module:
         chaos = f"{options.bin}/conclave-chaos"
-        if not os.path.exists(chaos):
-            return report_missing(test, options)
         os.execv(chaos, [chaos, "run", "--server", server, "--seed", "1", *words])
     return run_module(test, import_test(test), server, words)
 
@@ -162,7 +167,7 @@ def main(arguments: Sequence[str]) -> int:
     options, rest = parser.parse_known_args(arguments)
     names = list(itertools.takewhile(TESTS.__contains__, rest))
     words = rest[len(names):]
-    if len(names) != 1 and {"-h", "--help"} & set(words):
+    if len(names) != 1 and HELP & set(words):
         parser.print_help()
         return 0
     if words and (len(names) != 1 or options.list):

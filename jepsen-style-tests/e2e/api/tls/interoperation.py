@@ -1,4 +1,4 @@
-"""Certificates, files and clients that work with etcd, tested against one member. run.py calls these checks."""
+"""Certificates, files and clients that work with etcd, tested against one member. connections.py calls these checks."""
 
 import os
 import pathlib

@@ -1,1 +1,1 @@
-"""Clients of other languages that know etcd. `run.py` is the program."""
+"""Clients of other languages that know etcd. `smoke.py` is the program."""

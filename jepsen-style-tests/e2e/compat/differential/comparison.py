@@ -32,7 +32,7 @@ def cases_of(topics: list[str], timing: bool) -> list[tuple[str, Case]]:
     found = sorted(module.name for module in pkgutil.iter_modules(cases.__path__))
     unknown = set(topics) - set(found)
     if unknown:
-        sys.exit(f"run.py: no topic {', '.join(sorted(unknown))} (expected some of: {', '.join(found)})")
+        sys.exit(f"differential: no topic {', '.join(sorted(unknown))} (expected some of: {', '.join(found)})")
     pairs = []
     for topic in topics or found:
         module = importlib.import_module(f"differential.cases.{topic}")

@@ -1,4 +1,4 @@
-"""Makes the folder of a release that run.py opens from then on: data of every kind, and what is answered about it.
+"""Makes the folder of a release that old_data.py opens from then on: data of every kind, and what is answered about it.
 
     python3 -m e2e released_record --release COMMIT
 
@@ -52,7 +52,7 @@ def fill(connection: rpc.Connection) -> tuple[int, list[int]]:
 
 
 def write_answers(member: Member, path: str, revision: int, past: list[int]) -> None:
-    """What the member answers, as run.py expects it."""
+    """What the member answers, as old_data.py expects it."""
     with open(path, "w", encoding="utf-8") as file:
         json.dump(data.answers(member, revision, past), file, sort_keys=True)
 

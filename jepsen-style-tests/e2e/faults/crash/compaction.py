@@ -1,10 +1,10 @@
 """Kills members at random moments while writes and compactions go on, and makes their stores again from their logs.
 
 After a random delay a member (of three: one of them, sometimes all) is killed and started at once, --kills times.
-Meanwhile the load of run.py writes, and some keys are changed and compacted over and over (churn.py). Their values
+Meanwhile the load of scenario.py writes, and some keys are changed and compacted over and over (churn.py). Their values
 have mixed sizes, so the kills also meet flushes and garbage collection of value files. No revision and
 no compacted revision may ever be seen lower than one that was acknowledged. At the end each acknowledged write is read
-back as run.py does. Then every member is stopped and loses its storage engine: from its log, which was kept from the
+back as scenario.py does. Then every member is stopped and loses its storage engine: from its log, which was kept from the
 first entry on, it must come to the same revision and the same HashKV.
 
     conclave-chaos run --scenario compaction --kills 500
