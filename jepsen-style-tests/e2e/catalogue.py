@@ -102,7 +102,7 @@ add("ctl_migrate", "e2e ci load", "e2e.client.ctl.migrate_test", CTL, "etcd prot
 add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
-add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "protoc")
+add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
 add("backup_files", "e2e ci", "e2e.api.backup.files", CTL, "protoc")
 add("auth", "e2e ci load", "e2e.api.auth.permissions", "conclave conclave-client-driver conclave-wal", "protoc curl openssl")
 add("metrics", "e2e ci", "e2e.api.metrics", SERVER, "protoc")

@@ -1,145 +1,50 @@
-"""Runs the restore commands of docs/operations/backup.md against the packaged unit and settings file, below a temporary root.
+"""Runs the commands of production.md, upgrading.md, disaster-recovery.md and backup.md in docs/operations.
 
-The test stands in for systemd: it starts the member with the unit's environment and working directory. When it runs as root, the
-member runs as an unprivileged user, so a restore that leaves root's files behind fails.
+The machines are simulated (machines.py), and an upgrade restarts the same program. Run the test as root to check file ownership too.
 
     python3 -m e2e restore_documented
 """
 
-import contextlib
-import os
+import json
 import re
 import shutil
-import subprocess
 import tempfile
 from pathlib import Path
-from typing import Iterator
 
-from cluster import HANG_LIMIT_S, Binary, Member, wait_until
-from cluster.ports import reserve_ports
+from cluster import HANG_LIMIT_S, wait_until
+from cluster.steady import LONG_ELECTION_TIMEOUT
 from e2e import REPOSITORY
-from e2e.support import rpc
-from e2e.support.settings import CTL, SERVER
+from e2e.api.restore.machines import DATA_DIR, SERVICE_UID, STATE_DIR, Machine, Site, blocks
 
-UNIT = (REPOSITORY / "packaging/conclave.service.in").read_text(encoding="utf-8")
-SETTINGS = (REPOSITORY / "packaging/debian/conclave.default").read_text(encoding="utf-8")
-IS_ROOT = os.getuid() == 0
-SERVICE_UID, SERVICE_GID = (65534, 65534) if IS_ROOT else (os.getuid(), os.getgid())
-CLEAN_ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "CONCLAVE"))}
+ALL_ORDERS = "conclavectl get orders/ --prefix"
+ORDERS = "orders/1\npaid\norders/2 b\ntwo lines\n\n\n"
 
 
-def unit_values(key: str) -> list[str]:
-    return re.findall(rf"^{key}=(.*)$", UNIT, re.MULTILINE)
+def production(heading: str) -> str:
+    return blocks("production.md", heading)[0]
 
 
-def variables(lines: list[str]) -> dict[str, str]:
-    return dict(line.split("=", 1) for line in lines)
+def recovery(heading: str) -> str:
+    return blocks("disaster-recovery.md", heading)[0]
 
 
-UNIT_ENVIRONMENT = variables(unit_values("Environment"))
-DATA_DIR = UNIT_ENVIRONMENT["ETCD_DATA_DIR"]
-STATE_DIR = "/var/lib/" + unit_values("StateDirectory")[0]
+def header(machine: Machine) -> dict:
+    """Returns the cluster ID and the revision of a linearizable read."""
+    return json.loads(machine.run("conclavectl get orders/1 -w json"))["header"]
 
 
-def documented(heading: str) -> str:
-    """Returns the first shell block after a heading of docs/operations/backup.md."""
-    page = (REPOSITORY / "docs/operations/backup.md").read_text(encoding="utf-8")
-    return page.split(f"# {heading}\n", 1)[1].split("```sh\n", 1)[1].split("```", 1)[0]
+def expect_cluster_of_three(machines: list[Machine]) -> None:
+    for machine in machines:
+        machine.wait_healthy()
+        endpoint = f" --endpoints https://{machine.address}:2379"
+        assert machine.run(ALL_ORDERS + endpoint) == ORDERS
+        members = json.loads(machine.run("conclavectl member list -w json" + endpoint))["members"]
+        assert len(members) == 3, members
 
 
-class Machine(Member):
-    """The packaged service on the machine that the docs call 10.0.0.NUMBER."""
-
-    def __init__(self, site: "Site", number: int, clustered: bool):
-        self.root = site.directory / f"machine{number}"
-        self.root.mkdir()
-        self.root.chmod(0o755)
-        super().__init__(site.server, f"m{number}", str(self.root), site.ports[number + 2], site.ports[number - 1])
-        self._site = site
-        self._number = number
-        self._clustered = clustered
-        for path in (self.root / "var", self.root / "var/lib"):
-            path.mkdir()
-            path.chmod(0o755)
-
-    def localize(self, text: str) -> str:
-        """Replaces the paths, addresses and account of the docs and the package with those of this machine."""
-        text = re.sub(r"(--name |ETCD_NAME=)m1\b", rf"\g<1>{self.name}", text)
-        text = re.sub(r"(peer-urls |PEER_URLS=)http://10\.0\.0\.1:", rf"\g<1>http://10.0.0.{self._number}:", text)
-        text = re.sub(r"10\.0\.0\.(\d):2380", lambda match: f"127.0.0.1:{self._site.ports[int(match[1]) - 1]}", text)
-        user = unit_values("User")[0]
-        text = text.replace(f"{user}:{user}", f"{SERVICE_UID}:{SERVICE_GID}").replace("%H", "host")
-        return text.replace("/var/lib/", f"{self.root}/var/lib/")
-
-    def start(self) -> None:
-        """Does what `systemctl start` does. The settings are the examples in the packaged file."""
-        state = Path(self.localize(STATE_DIR))
-        if not state.exists():
-            state.mkdir(int(unit_values("StateDirectoryMode")[0], 8))
-            os.chown(state, SERVICE_UID, SERVICE_GID)
-        names = r"NAME|\w+_PEER_URLS|INITIAL_CLUSTER" if self._clustered else r"\w+_PEER_URLS"
-        settings = UNIT_ENVIRONMENT | variables(re.findall(rf"^#(ETCD_(?:{names})=.*)$", SETTINGS, re.MULTILINE))
-        environment = variables([self.localize(f"{name}={value}") for name, value in settings.items()])
-        environment |= {"ETCD_LISTEN_CLIENT_URLS": self.client_url, "ETCD_ADVERTISE_CLIENT_URLS": self.client_url}
-        if not self._clustered:
-            environment["ETCD_INITIAL_CLUSTER"] = f"host={self.peer_url}"
-        account = [f"--reuid={SERVICE_UID}", f"--regid={SERVICE_GID}", "--clear-groups"] if IS_ROOT else []
-        with open(self.log_path, "wb") as log:
-            self._process = subprocess.Popen(
-                ["setpriv", *account, "--pdeathsig", "KILL", "--", self.binary.path], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                cwd=self.localize(unit_values("WorkingDirectory")[0]), env=CLEAN_ENVIRONMENT | environment)
-
-    def run(self, commands: str) -> None:
-        """Runs commands of the docs, one by one. Raises CalledProcessError if one fails."""
-        for command in self.localize(commands).replace("\\\n", "").splitlines():
-            if command == "systemctl stop conclave":
-                self.terminate()
-            elif re.fullmatch(r"systemctl start (--no-block )?conclave", command):
-                self.start()
-            else:
-                assert "systemctl" not in command, f"this test cannot stand in for: {command}"
-                environment = {"PATH": f"{self._site.tools}:{os.environ['PATH']}", "ETCDCTL_ENDPOINTS": self.client_address,
-                               "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s"}
-                subprocess.run(["bash", "-ec", command], cwd=self._site.directory, env=CLEAN_ENVIRONMENT | environment, check=True,
-                               stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S)
-
-    def read(self) -> tuple[list[bytes], int]:
-        """Returns the values of the test's key, and the cluster ID."""
-        self.wait_healthy()
-        with rpc.Connection(self.client_address) as connection:
-            answer = connection.call("KV.Range", key=b"orders/1")
-        return [pair.value for pair in answer.kvs], answer.header.cluster_id
-
-    def log(self) -> str:
-        return Path(self.log_path).read_text(encoding="utf-8")
-
-    def expect_exit(self, message: str) -> None:
-        wait_until(lambda: not self.is_running() or self.is_healthy(), HANG_LIMIT_S, "the member to exit")
-        assert not self.is_running() and self.exit_status == 1 and message in self.log(), self.log()
-
-
-class Site:
-    """What the machines share: programs, ports, and the directory with backup.db."""
-
-    def __init__(self, directory: Path, server: str, ctl: str, ports: list[int]):
-        self.directory = directory
-        self.ports = ports
-        self.tools = os.path.dirname(os.path.abspath(ctl))
-        directory.chmod(0o755)
-        # The service's user may have no access to the build directory.
-        copy = Path(shutil.copy(server, directory))
-        copy.chmod(0o755)
-        self.server = Binary("conclave", str(copy))
-
-    @contextlib.contextmanager
-    def machines(self, count: int) -> Iterator[list[Machine]]:
-        machines = [Machine(self, number, clustered=count > 1) for number in range(1, count + 1)]
-        try:
-            yield machines
-        finally:
-            for machine in machines:
-                machine.kill()
-                shutil.rmtree(machine.root)
+def expect_exit(machine: Machine, message: str) -> None:
+    wait_until(lambda: not machine.is_running() or machine.is_healthy(), HANG_LIMIT_S, "the member to exit")
+    assert not machine.is_running() and machine.exit_status == 1 and message in machine.log(), machine.log()
 
 
 def pages_use_the_data_directory_of_the_unit() -> None:
@@ -150,50 +55,151 @@ def pages_use_the_data_directory_of_the_unit() -> None:
 
 def a_single_member_is_restored(site: Site) -> None:
     with site.machines(1) as (machine,):
-        machine.start()
-        machine.wait_healthy()
-        machine.run("conclavectl put orders/1 paid\n" + documented("Save and check") + "conclavectl del orders/1")
-        machine.run(documented("Restore") + documented("A single member"))
-        assert machine.read()[0] == [b"paid"]
+        machine.run("systemctl start conclave\nconclavectl put orders/1 paid")
+        machine.run(blocks("backup.md", "Save a snapshot")[0] + "conclavectl del orders/1")
+        machine.run(recovery("Restore from a backup") + recovery("A single member"))
+        assert machine.run(ALL_ORDERS) == "orders/1\npaid\n"
         assert f"--peer-urls={machine.peer_url}" in machine.log(), machine.log()
 
 
 def a_restore_one_level_too_high_is_noticed(site: Site) -> None:
-    wrong = documented("A single member").replace(DATA_DIR, STATE_DIR)
+    wrong = recovery("A single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
     with site.machines(1) as (machine,):
         machine.run(wrong)
-        machine.expect_exit("cannot start an empty cluster")
+        expect_exit(machine, "cannot start an empty cluster")
     with site.machines(1) as (machine,):
         # Without the chown, the service's user cannot look into what root has restored.
         machine.run(f"mkdir {STATE_DIR}\nchown {SERVICE_UID} {STATE_DIR}\n" + re.sub(r"chown.*\n", "", wrong))
-        machine.expect_exit("cannot start an empty cluster")
+        expect_exit(machine, "cannot start an empty cluster")
 
 
-def a_cluster_is_restored_and_rejects_an_old_member(site: Site) -> None:
-    with site.machines(3) as machines:
-        first, second, old = machines
-        for machine in machines:
-            machine.start()
-        old_id = [machine.read()[1] for machine in machines][0]
-        # The old member keeps running with a longer log than the restored ones, so it would win an election.
-        for machine in (first, second):
-            machine.run(documented("Restore"))
-        first.run(documented("A cluster"))
-        wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
-        second.run(documented("A cluster"))
-        values, new_id = first.read()
-        assert values == [b"paid"] and new_id != old_id, (values, new_id)
-        old.run(documented("Restore") + documented("A cluster"))
-        for machine in machines:
-            assert machine.read() == ([b"paid"], new_id)
-            assert "--initial-cluster: ignored" not in machine.log(), machine.log()
+def three_members_are_deployed(site: Site, machines: list[Machine]) -> None:
+    first = machines[0]
+    first.run(production("Create the certificates"))
+    for machine in machines:
+        machine.run("systemctl start conclave")  # as the installation does
+        # Only the first member can win the first election. After its restart, a stalled machine causes no election.
+        machine.cluster_flags = [] if machine is first else [LONG_ELECTION_TIMEOUT]
+        own = f"name={machine.name} address={machine.address}"
+        machine.run(production("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
+    for machine in machines:
+        machine.wait_healthy()
+    first.cluster_flags = [LONG_ELECTION_TIMEOUT]
+    first.run("systemctl restart conclave")
+    site.exports = production("Connect as the administrator")
+    first.run(production("Enable authentication"), typed="forgotten\nforgotten\n")
+    accepted, rejected = blocks("production.md", "Verify the deployment")
+    assert re.search(r"Authentication: +enabled", first.run(accepted))
+    outside_the_role, without_certificate = rejected.splitlines()
+    assert "permission denied" in first.shell(outside_the_role).stderr
+    assert first.shell(without_certificate).returncode != 0
+    first.run(without_certificate.replace("curl", "curl --cert app.crt --key app.key"))
+    first.run(r"printf 'two lines\n\n' | conclavectl put 'orders/2 b'")
+    expect_cluster_of_three(machines)
+
+
+def members_are_upgraded_one_by_one(_: Site, machines: list[Machine]) -> None:
+    prepare, install, wait = blocks("upgrading.md", "Rolling upgrade")
+    machines[0].run(prepare)
+    for machine in machines:
+        machine.run(install + wait)
+    expect_cluster_of_three(machines)
+
+
+def the_scheduled_backup_replaces_old_ones(_: Site, machines: list[Machine]) -> None:
+    machine = machines[0]
+    machine.run("cp root.crt root.key /etc/conclave\nmkdir -p /var/backups/conclave\ntouch -d '8 days ago' /var/backups/conclave/old.db.gz")
+    machine.run(blocks("backup.md", "Schedule backups")[0])
+    (saved,) = machine.path("/var/backups/conclave").iterdir()
+    machine.run(f"gzip -dc /var/backups/conclave/{saved.name} > backup.db")
+
+
+def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
+    machine = machines[0]
+    loop = recovery("Keys were deleted by mistake")
+    before = header(machine)["revision"]
+    assert machine.run("conclavectl del orders/ --prefix") == "2\n"
+    machine.run(loop.replace("--rev 41", f"--rev {before}"))
+    assert machine.run(ALL_ORDERS) == ORDERS
+
+    assert machine.run("conclavectl del orders/ --prefix") == "2\n"
+    machine.run(f"conclavectl compaction {header(machine)['revision']}")
+    machine.run(recovery("If the history is compacted"))
+    temporary = "--endpoints https://10.0.0.1:12379"
+    wait_until(lambda: machine.shell(f"{ALL_ORDERS} {temporary}").returncode == 0, HANG_LIMIT_S, "the temporary member to serve")
+    machine.run(loop.replace("--rev 41", temporary))
+    machine.stop_foreground()
+    assert machine.run(ALL_ORDERS) == ORDERS
+
+
+def a_certificate_resets_the_root_password(_: Site, machines: list[Machine]) -> None:
+    machine = machines[0]
+    machine.run(recovery("The root password is lost"), typed="new\nnew\n")
+    machine.run("conclavectl --cert app.crt --key app.key --user root:new user list")
+
+
+def a_lost_member_is_replaced(_: Site, machines: list[Machine]) -> None:
+    remove, rejoin = blocks("disaster-recovery.md", "One member lost its data")
+    machines[2].terminate()
+    shutil.rmtree(machines[2].path(DATA_DIR))
+    machines[0].run(remove)
+    machines[2].run(rejoin)
+    expect_cluster_of_three(machines)
+
+
+def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
+    survivor, *lost = machines
+    cluster_id = header(survivor)["cluster_id"]
+    # A leader without peers would wait for the long election timeout before it stops.
+    survivor.run("conclavectl move-leader m2")
+    for machine in lost:
+        machine.kill()
+    survivor.run(recovery("The quorum is lost"))
+    rejoin = blocks("disaster-recovery.md", "One member lost its data")[1]
+    for machine in lost:
+        machine.run(rejoin.replace("m3", machine.name).replace("10.0.0.3", machine.address))
+    # This would remove the others again if the setting were still there.
+    survivor.run("systemctl restart conclave")
+    expect_cluster_of_three(machines)
+    assert header(survivor)["cluster_id"] == cluster_id
+
+
+def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Machine]) -> None:
+    first, second, old = machines
+    first.run("conclavectl put orders/3 'not in the backup'\nconclavectl move-leader m3")
+    before = header(first)
+    # The old member keeps leading with a longer log than the restored ones, so it would overwrite theirs.
+    for machine in (first, second):
+        machine.run(recovery("Restore from a backup"))
+        machine.cluster_flags = []
+    first.run(recovery("A cluster"))
+    wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
+    second.run(recovery("A cluster"))
+    first.wait_healthy()
+    old.kill()
+    old.run(recovery("Restore from a backup") + recovery("A cluster"))
+    expect_cluster_of_three(machines)
+    after = header(first)
+    assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)
+    for machine in machines:
+        assert "--initial-cluster: ignored" not in machine.log(), machine.log()
+
+
+# Each step continues with the cluster that the previous one has left.
+CLUSTER_STEPS = (
+    three_members_are_deployed, members_are_upgraded_one_by_one, the_scheduled_backup_replaces_old_ones, deleted_keys_are_copied_back,
+    a_certificate_resets_the_root_password, a_lost_member_is_replaced, a_survivor_forms_a_new_cluster,
+    a_cluster_is_restored_and_rejects_an_old_member)
 
 
 def main() -> None:
     pages_use_the_data_directory_of_the_unit()
-    ports = reserve_ports(6)
     with tempfile.TemporaryDirectory(prefix="conclave-test-documented-") as directory:
-        site = Site(Path(directory), SERVER, CTL, [port.number for port in ports])
-        for test in (a_single_member_is_restored, a_restore_one_level_too_high_is_noticed, a_cluster_is_restored_and_rejects_an_old_member):
+        site = Site(Path(directory))
+        for test in (a_single_member_is_restored, a_restore_one_level_too_high_is_noticed):
             test(site)
             print(f"ok: {test.__name__}", flush=True)
+        with site.machines(3) as machines:
+            for step in CLUSTER_STEPS:
+                step(site, machines)
+                print(f"ok: {step.__name__}", flush=True)
