@@ -8,14 +8,14 @@ conclave_library(conclave_ctl_print
   SOURCES go_text.cc terminal_text.cc print/fields_printer.cc print/json_printer.cc print/other_printers.cc print/printer.cc
     print/simple_printer.cc typed_lines.cc
   DEPS conclave_client_protos absl::strings fmt::fmt
-  OWN nlohmann_json::nlohmann_json)
+  OWN conclave_config_text nlohmann_json::nlohmann_json)
 conclave_test(ctl_print_test SOURCES go_text_test.cc terminal_text_test.cc typed_lines_test.cc print/printer_test.cc
   DEPS conclave_ctl_print ONE_THREAD)
 
 conclave_library(conclave_ctl_line
   SOURCES choose_command.cc context_file.cc help/typos.cc key_requests.cc options.cc use_context.cc
   DEPS conclave_client_headers conclave_ctl_print CLI11::CLI11 absl::strings fmt::fmt
-  OWN yaml-cpp)
+  OWN conclave_config_text yaml-cpp)
 conclave_test(ctl_line_test SOURCES command_line_test.cc context_file_test.cc use_context_test.cc DEPS conclave_ctl_line ONE_THREAD)
 
 conclave_library(conclave_ctl_completion

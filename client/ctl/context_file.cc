@@ -17,14 +17,15 @@
 #include <sstream>
 
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
+#include "client/documents/text/encoding.h"
 
 namespace conclave::ctl {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr std::size_t kSizeMax = 1 << 20;
 
 [[noreturn]] void Refuse(const std::string& path, int line, const std::string& cause) {
@@ -34,27 +35,22 @@ constexpr std::size_t kSizeMax = 1 << 20;
 // What yaml-cpp reads: without a mark, each line ended by LF alone. Tabs are refused here, for it
 // takes some of them and says of others what nobody understands.
 std::string ReadableText(const std::string& text, const std::string& path) {
-  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
-    Refuse(path, 1, "this is UTF-16: save the file as UTF-8");
-  }
   if (text.size() > kSizeMax) Refuse(path, 1, "the file is larger than 1 MiB");
-  std::string readable;
+  const absl::StatusOr<std::string> decoded = config::DecodeUnicode(text);
+  if (!decoded.ok()) {
+    throw Failure(kInvalidInput,
+                  fmt::format("{}, {}", path, std::string(decoded.status().message())));
+  }
+  std::string readable = config::WithLineFeeds(*decoded);
   int line = 0;
-  std::string_view rest(text);
-  if (rest.starts_with(kByteOrderMark)) rest.remove_prefix(kByteOrderMark.size());
-  for (const std::string& whole :
-       std::vector<std::string>(absl::StrSplit(std::string(rest), '\n'))) {
+  for (const std::string& each : std::vector<std::string>(absl::StrSplit(readable, '\n'))) {
     ++line;
-    std::string_view each(whole);
-    if (each.ends_with('\r')) each.remove_suffix(1);
     const std::size_t begin = each.find_first_not_of(" \t");
     const bool matters = begin != std::string_view::npos && each[begin] != '#';
     if (matters && each.substr(0, begin).find('\t') != std::string_view::npos) {
       Refuse(path, line, "it is indented with a tab: YAML wants spaces");
     }
-    readable.append(each).append("\n");
   }
-  readable.pop_back();
   return readable;
 }
 
@@ -247,9 +243,15 @@ ContextFile ParseContexts(const std::string& text, const std::string& path) {
 
 std::string WithCurrent(const std::string& text, const std::string& path, const std::string& name) {
   const std::string before = ParseContexts(text, path).current;
+  const config::Encoding encoding = config::EncodingOf(text);
+  // The edit below works on UTF-8 with LF or CR LF, so other files are converted.
+  if (encoding.unit > 1 ||
+      config::WithLineFeeds(text) != absl::StrReplaceAll(text, {{"\r\n", "\n"}})) {
+    return WithCurrent(ReadableText(text, path), path, name);
+  }
   std::vector<std::string> lines = absl::StrSplit(text, '\n');
   const std::string end = text.find("\r\n") == std::string::npos ? "" : "\r";
-  const std::string mark = text.starts_with(kByteOrderMark) ? std::string(kByteOrderMark) : "";
+  const std::string mark = text.substr(0, encoding.mark_size);
   lines[0].erase(0, mark.size());
   const auto line = std::find_if(lines.begin(), lines.end(), [](const std::string& each) {
     return each.starts_with("current:");

@@ -63,6 +63,15 @@ TEST(ContextFileTest, ReadsWhatEditorsMakeOfIt) {
       ParseContexts("contexts:\n  a:\n    endpoints: b:1\t# one\n\t\n", kPath).contexts.size(), 1U);
 }
 
+TEST(ContextFileTest, ReadsUtf16AndAnyLineEnding) {
+  std::string file = "\xFF\xFE";
+  for (const char c : std::string("contexts:\r  a:\r\n    endpoints: b:1\r")) file += {c, '\0'};
+  EXPECT_EQ(ParseContexts(file, kPath).contexts.size(), 1U);
+  EXPECT_EQ(WithCurrent(file, kPath, "a"), "contexts:\n  a:\n    endpoints: b:1\ncurrent: a\n");
+  EXPECT_EQ(WithCurrent("current: b\rcontexts: {a: {endpoints: b}}\r", kPath, "a"),
+            "current: a\ncontexts: {a: {endpoints: b}}\n");
+}
+
 TEST(ContextFileTest, NamesTheLineAndTheCause) {
   EXPECT_EQ(Complaint("contexts:\n\ta:\n"),
             "f, line 2: it is indented with a tab: YAML wants spaces");
@@ -81,7 +90,9 @@ TEST(ContextFileTest, NamesTheLineAndTheCause) {
   EXPECT_EQ(Complaint("context:\n"),
             "f, line 1: \"context\" is not known here: expected current or contexts");
   EXPECT_EQ(Complaint("contexts:\n  a: b: c\n").substr(0, 11), "f, line 2: ");
-  EXPECT_EQ(Complaint("\xFF\xFE"), "f, line 1: this is UTF-16: save the file as UTF-8");
+  EXPECT_EQ(Complaint("\xFF\xFEz"),
+            "f, line 1, column 1: the file looks like UTF-16, but ends within a character: save it "
+            "as UTF-8");
   EXPECT_NE(Complaint(std::string(100'000, '[')), "");
 }
 

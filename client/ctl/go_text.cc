@@ -4,10 +4,11 @@
 
 #include <array>
 #include <charconv>
-#include <cmath>
-#include <limits>
 #include <stdexcept>
 #include <utility>
+
+#include "client/documents/text/duration.h"
+#include "client/documents/text/encoding.h"
 
 namespace conclave::ctl {
 namespace {
@@ -18,20 +19,10 @@ struct Rune {
 };
 
 Rune RuneAt(std::string_view bytes, std::size_t at) {
-  const auto first = static_cast<unsigned char>(bytes[at]);
-  if (first < 0x80) return {first, 1};
-  const std::size_t size = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
-  if (first < 0xC2 || first > 0xF4 || at + size > bytes.size()) return {0, 0};
-  char32_t value = first & (0xFFU >> (size + 1));
-  for (std::size_t i = 1; i < size; ++i) {
-    const auto next = static_cast<unsigned char>(bytes[at + i]);
-    if ((next & 0xC0) != 0x80) return {0, 0};
-    value = value << 6 | (next & 0x3F);
-  }
-  static constexpr std::array<char32_t, 5> kLeast{0, 0, 0x80, 0x800, 0x10000};
-  const bool surrogate = value >= 0xD800 && value < 0xE000;
-  if (value < kLeast[size] || value > 0x10FFFF || surrogate) return {0, 0};
-  return {value, size};
+  std::string_view rest = bytes.substr(at);
+  const char32_t value = config::TakeCharacter(rest);
+  if (value == config::kNoCharacter) return {0, 0};
+  return {value, bytes.size() - at - rest.size()};
 }
 
 // Whether it can be seen: no control, format or private character, and no space but the ASCII one.
@@ -98,25 +89,6 @@ Number ParseNumber(std::string_view text, std::string_view digits, int base) {
   return value;
 }
 
-void AppendUtf8(std::string& text, char32_t rune) {
-  const auto add = [&text](char32_t byte) { text += static_cast<char>(byte); };
-  if (rune < 0x80) {
-    add(rune);
-  } else if (rune < 0x800) {
-    add(0xC0 | rune >> 6);
-    add(0x80 | (rune & 0x3F));
-  } else {
-    if (rune < 0x10000) {
-      add(0xE0 | rune >> 12);
-    } else {
-      add(0xF0 | rune >> 18);
-      add(0x80 | (rune >> 12 & 0x3F));
-    }
-    add(0x80 | (rune >> 6 & 0x3F));
-    add(0x80 | (rune & 0x3F));
-  }
-}
-
 [[noreturn]] void FailSyntax() { throw std::invalid_argument("invalid syntax"); }
 
 // Takes the escape that `rest` begins with, behind its backslash, and appends what it stands for.
@@ -143,7 +115,7 @@ void Unescape(std::string_view& rest, std::string& text) {
     text += static_cast<char>(value);
   } else {
     if (value > 0x10FFFF || (value >= 0xD800 && value < 0xE000)) FailSyntax();
-    AppendUtf8(text, value);
+    config::AppendUtf8(text, value);
   }
 }
 
@@ -159,40 +131,9 @@ std::uint64_t ParseUint(std::string_view text, int base) {
 }
 
 std::chrono::nanoseconds ParseDuration(std::string_view text) {
-  static constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"ns", 1}, {"us", 1e3}, {"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
-  constexpr char kInvalid[] = "expected a duration such as 30s, 5m or 1h30m";
-  std::string_view rest = text;
-  const bool negative = rest.starts_with('-');
-  if (negative || rest.starts_with('+')) rest.remove_prefix(1);
-  if (rest == "0") return std::chrono::nanoseconds(0);
-  if (rest.empty()) throw std::invalid_argument(kInvalid);
-  double total = 0;
-  while (!rest.empty()) {
-    double value = 0;
-    const auto [end, error] =
-        std::from_chars(rest.data(), rest.data() + rest.size(), value, std::chars_format::fixed);
-    if (error != std::errc() || rest.starts_with('-') || !std::isfinite(value)) {
-      throw std::invalid_argument(kInvalid);
-    }
-    rest.remove_prefix(static_cast<std::size_t>(end - rest.data()));
-    const std::string_view unit = rest.substr(0, rest.find_first_of("0123456789."));
-    if (unit.empty()) throw std::invalid_argument("the duration needs a unit, such as s or m");
-    double scale = 0;
-    for (const auto& [name, size] : kUnits) {
-      if (name == unit) scale = size;
-    }
-    if (scale == 0) {
-      throw std::invalid_argument(
-          fmt::format("unknown unit {}; use ns, us, ms, s, m or h", Quoted(unit)));
-    }
-    total += value * scale;
-    rest.remove_prefix(unit.size());
-  }
-  if (total >= static_cast<double>(std::numeric_limits<std::int64_t>::max())) {
-    throw std::invalid_argument("the duration is out of range");
-  }
-  return std::chrono::nanoseconds(std::llround(negative ? -total : total));
+  const absl::StatusOr<std::chrono::nanoseconds> duration = config::ParseGoDuration(text);
+  if (!duration.ok()) throw std::invalid_argument(std::string(duration.status().message()));
+  return *duration;
 }
 
 std::int64_t ParseWholeSeconds(std::string_view text) {

@@ -4,7 +4,7 @@ conclave_library(conclave_config
     same_urls.cc security_flags.cc url.cc validate.cc version.cc yaml_keys.cc
   APART check_tls.cc retired_flags.cc
   DEPS conclave_base absl::status absl::statusor fmt::fmt
-  OWN yaml-cpp)
+  OWN conclave_config_text yaml-cpp)
 set_source_files_properties(version.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 
 conclave_test(config_test

@@ -101,7 +101,7 @@ TEST(ConfigFileTest, ErrorsNameTheLineTheFlagAndWhatWasExpected) {
   const Case cases[] = {
       {"name: m1\nmax-txn-ops: x\n", "--max-txn-ops (from /c.yaml line 2): ", "an integer"},
       {"grpc-keepalive-timeout: 20 seconds\n",
-       "--grpc-keepalive-timeout (from /c.yaml line 1): ", "a number with a unit"},
+       "--grpc-keepalive-timeout (from /c.yaml line 1): ", "use ns, us, ms, s, m or h"},
       {"name: [a, b]\n", "--name (from /c.yaml line 1): ", "a single value"},
       {"log-outputs: [[a]]\n", "--log-outputs (from ", "a list of single values"},
       {"unsafe-no-fsync: 7\n", "--unsafe-no-fsync (from ", "true or false"},
@@ -131,7 +131,7 @@ TEST(ConfigFileTest, ErrorsNameTheLineTheFlagAndWhatWasExpected) {
       {"name: 'it''s'\ndata-dir: 'd\nlog-level: info\n",
        "--config-file: ", "line 2: a quote is opened and never closed"},
       {std::string("name: m1\n\0\n", 11), "--config-file: ", "line 2 has a NUL byte"},
-      {"\xff\xfen", "--config-file: ", "neither UTF-8 nor UTF-16"},
+      {"\xff\xfen", "--config-file: ", "looks like UTF-16, but ends within a character"},
       {"heartbeat-interval: 500\n", "--election-timeout: ", "2500 ms"},
   };
   for (const Case& c : cases) {
@@ -217,6 +217,9 @@ TEST(ConfigFileTest, FilesOfEverySystemAreRead) {
       "name: m1\r\r\nmax-txn-ops: 7\r\r\n",
       "name: m1\rmax-txn-ops: 7\r",
       "name: m1\rmax-txn-ops: 7",
+      "\xef\xbb\xbf\xef\xbb\xbf" + unix,
+      "# Latin-1: \xe9\n" + plain,
+      std::string("\xff\xfe\0\0", 4) + InUtf16(InUtf16(plain, false), false),  // UTF-32
       "\xff\xfe" + InUtf16(plain, false),
       "\xfe\xff" + InUtf16(plain, true),
       InUtf16(plain, false),

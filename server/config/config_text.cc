@@ -4,8 +4,8 @@
 #include <array>
 #include <cstdint>
 #include <limits>
-#include <optional>
 
+#include "client/documents/text/encoding.h"
 #include "fmt/format.h"
 
 namespace conclave::server {
@@ -31,64 +31,6 @@ constexpr std::array<Lookalike, 13> kLookalikes = {{
     {"\u2018", "a curly quote (U+2018)"},
     {"\u2019", "a curly quote (U+2019)"},
 }};
-
-void AppendUtf8(std::string& to, uint32_t c) {
-  const auto tail = [&](int shift) { to += static_cast<char>(0x80 | (c >> shift & 0x3f)); };
-  if (c < 0x80) {
-    to += static_cast<char>(c);
-  } else if (c < 0x800) {
-    to += static_cast<char>(0xc0 | c >> 6);
-    tail(0);
-  } else if (c < 0x10000) {
-    to += static_cast<char>(0xe0 | c >> 12);
-    tail(6);
-    tail(0);
-  } else {
-    to += static_cast<char>(0xf0 | c >> 18);
-    tail(12);
-    tail(6);
-    tail(0);
-  }
-}
-
-// nullopt if the bytes are no UTF-16.
-std::optional<std::string> FromUtf16(std::string_view bytes, bool big_endian) {
-  if (bytes.size() % 2 != 0) return std::nullopt;
-  const auto unit = [&](size_t at) -> uint32_t {
-    const uint32_t first = static_cast<uint8_t>(bytes[at]);
-    const uint32_t second = static_cast<uint8_t>(bytes[at + 1]);
-    return big_endian ? first << 8 | second : second << 8 | first;
-  };
-  std::string text;
-  for (size_t at = 0; at < bytes.size(); at += 2) {
-    uint32_t c = unit(at);
-    if (c >= 0xd800 && c < 0xe000) {  // a pair stands for one character
-      if (c >= 0xdc00 || at + 2 >= bytes.size()) return std::nullopt;
-      const uint32_t low = unit(at += 2);
-      if (low < 0xdc00 || low >= 0xe000) return std::nullopt;
-      c = 0x10000 + ((c - 0xd800) << 10 | (low - 0xdc00));
-    }
-    AppendUtf8(text, c);
-  }
-  return text;
-}
-
-// A CR that no LF follows ends a line, as on old Macs. Any number of them before an LF is one end:
-// programs that convert a converted file leave two.
-std::string WithLineFeeds(std::string_view text) {
-  std::string lines;
-  for (size_t at = 0; at < text.size(); ++at) {
-    if (text[at] != '\r') {
-      lines += text[at];
-      continue;
-    }
-    const size_t end = std::min(text.find_first_not_of('\r', at), text.size());
-    const bool before_feed = end < text.size() && text[end] == '\n';
-    if (!before_feed) lines.append(end - at, '\n');
-    at = end - 1;
-  }
-  return lines;
-}
 
 // The part of a line that counts: without its comment, and without what is in quotes.
 std::string Bare(std::string_view line) {
@@ -157,23 +99,9 @@ std::string FindLine(std::string_view text, int lines_max, std::string (*judge)(
 }  // namespace
 
 absl::StatusOr<std::string> DecodeConfigText(std::string_view bytes) {
-  std::string text(bytes);
-  const bool little = bytes.starts_with("\xff\xfe");
-  const bool big = bytes.starts_with("\xfe\xff");
-  // Without a mark, the first character tells: no setting begins with one beyond ASCII.
-  const bool unmarked_little = bytes.size() > 1 && bytes[0] != 0 && bytes[1] == 0;
-  const bool unmarked_big = bytes.size() > 1 && bytes[0] == 0 && bytes[1] != 0;
-  if (little || big || unmarked_little || unmarked_big) {
-    std::optional<std::string> decoded =
-        FromUtf16(bytes.substr(little || big ? 2 : 0), big || unmarked_big);
-    if (!decoded) {
-      return absl::InvalidArgumentError("it is neither UTF-8 nor UTF-16: save it as UTF-8");
-    }
-    text = *std::move(decoded);
-  } else if (text.starts_with("\ufeff")) {
-    text.erase(0, 3);
-  }
-  text = WithLineFeeds(text);
+  const absl::StatusOr<std::string> decoded = config::DecodeUnicode(bytes);
+  if (!decoded.ok()) return decoded.status();
+  std::string text = config::WithLineFeeds(*decoded);
   if (const size_t nul = text.find('\0'); nul != std::string::npos) {
     return absl::InvalidArgumentError(fmt::format(
         "line {} has a NUL byte: save it as a text in UTF-8",

@@ -10,7 +10,7 @@
 
 namespace conclave::server {
 
-// In UTF-8 without a byte-order mark, each line ended by LF alone: from UTF-8 or UTF-16, and from
+// In UTF-8 without a byte-order mark, each line ended by LF alone: from any Unicode form, and from
 // lines that end in CR LF or CR. InvalidArgument says what is wrong in which line.
 absl::StatusOr<std::string> DecodeConfigText(std::string_view bytes);
 

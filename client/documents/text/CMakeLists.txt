@@ -1,6 +1,6 @@
 conclave_library(conclave_config_text
   SOURCES
-    diff.cc document.cc encoding.cc fault.cc format.cc json_fault.cc json_reader.cc key_values.cc profiles.cc
+    diff.cc document.cc duration.cc encoding.cc fault.cc format.cc json_fault.cc json_reader.cc key_values.cc profiles.cc
     yaml_events.cc yaml_reader.cc yaml_stream.cc
     edit/editors.cc edit/json_editor.cc edit/key_values_editor.cc edit/set_value.cc edit/toml_editor.cc edit/yaml_editor.cc
   APART toml_reader.cc  # it configures toml++ with macros

@@ -175,20 +175,22 @@ std::string WithLineFeeds(std::string_view text) {
   return lines;
 }
 
-absl::StatusOr<std::string> TextOfFile(std::string_view bytes, std::string_view format) {
+absl::StatusOr<std::string> DecodeUnicode(std::string_view bytes) {
   const Encoding encoding = EncodingOf(bytes);
   bytes.remove_prefix(encoding.mark_size);
-  std::string text;
-  if (encoding.unit > 1) {
-    absl::StatusOr<std::string> decoded = Decoded(bytes, encoding);
-    if (!decoded.ok()) return decoded.status();
-    text = *std::move(decoded);
-  } else if (const absl::Status status = CheckUtf8(bytes); status.ok()) {
-    text = bytes;
-  } else if (format == kPropertiesFormat && encoding.mark_size == 0 && IsLatin1(bytes)) {
+  if (encoding.unit > 1) return Decoded(bytes, encoding);
+  return std::string(bytes);
+}
+
+absl::StatusOr<std::string> TextOfFile(std::string_view bytes, std::string_view format) {
+  absl::StatusOr<std::string> decoded = DecodeUnicode(bytes);
+  if (!decoded.ok()) return decoded;
+  std::string text = *std::move(decoded);
+  if (const absl::Status status = CheckUtf8(text); !status.ok()) {
+    const bool has_mark = text.size() != bytes.size();
+    if (format != kPropertiesFormat || has_mark || !IsLatin1(bytes)) return status;
+    text.clear();
     for (const char byte : bytes) AppendUtf8(text, static_cast<std::uint8_t>(byte));
-  } else {
-    return status;
   }
   return format == kTextFormat ? text : WithLineFeeds(text);
 }

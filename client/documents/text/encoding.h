@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 
 namespace conclave::config {
 
@@ -22,6 +23,10 @@ struct Encoding {
 // By its byte-order mark; without one by its first character, which is an ASCII one in every
 // document. UTF-8 if neither tells.
 Encoding EncodingOf(std::string_view bytes);
+
+// Removes the byte-order mark, and converts UTF-16 and UTF-32 to UTF-8. Returns other bytes as they
+// are, without validating them. InvalidArgument names the line of malformed UTF-16 or UTF-32.
+absl::StatusOr<std::string> DecodeUnicode(std::string_view bytes);
 
 // InvalidArgument names the first byte that is not UTF-8, or a NUL.
 absl::Status CheckUtf8(std::string_view text);
