@@ -32,6 +32,9 @@ install(FILES "${PROJECT_BINARY_DIR}/packaging/conclave.service" DESTINATION lib
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/operations/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/conclave" COMPONENT server)
 install(FILES "${packaging}/conclave.sysusers" DESTINATION lib/sysusers.d RENAME conclave.conf COMPONENT server)
 
+# No Debian package has this component. Each has the notices in its own copyright file.
+install(FILES "${packaging}/THIRD-PARTY-NOTICES" TYPE DOC COMPONENT notices)
+
 # ---- the client library ----
 
 add_dependencies(installable conclave_static conclave_shared conclave_testing_library)

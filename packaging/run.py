@@ -159,6 +159,9 @@ def way_debian(build: str, folder: str) -> None:
         run("dpkg", "-x", package, f"{folder}/unpacked")
     for path in ("etc/default/conclave", "usr/lib/systemd/system/conclave.service", "usr/share/doc/libconclave0/copyright"):
         assert os.path.isfile(f"{folder}/unpacked/{path}"), f"{path} is in none of the packages"
+    for name in packages:
+        with open(f"{folder}/unpacked/usr/share/doc/{name}/copyright", encoding="utf-8") as notices:
+            assert "Jason Miller" in notices.read(), f"{name} lacks the third-party notices"
     for name in ("conclave-server", "libconclave0"):
         depends = run("dpkg-deb", "-f", packages[name], "Depends")
         assert "libc6" in depends and "libabsl" in depends, f"{name} depends on {depends}"

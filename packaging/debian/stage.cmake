@@ -15,11 +15,14 @@ set(changelog "conclave (${CPACK_PACKAGE_VERSION}) unstable; urgency=medium
  -- ${CPACK_PACKAGE_CONTACT}  ${now}
 ")
 
+file(READ "${CMAKE_CURRENT_LIST_DIR}/copyright" copyright)
+file(READ "${CMAKE_CURRENT_LIST_DIR}/../THIRD-PARTY-NOTICES" notices)
+
 foreach(component IN LISTS CPACK_COMPONENTS_ALL)
   set(root "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/${component}")
   set(documents "${root}/usr/share/doc/${package_${component}}")
   file(MAKE_DIRECTORY "${documents}")
-  file(COPY_FILE "${CMAKE_CURRENT_LIST_DIR}/copyright" "${documents}/copyright")
+  file(WRITE "${documents}/copyright" "${copyright}\n${notices}")
   file(WRITE "${documents}/changelog" "${changelog}")
   execute_process(COMMAND gzip -9nf "${documents}/changelog" COMMAND_ERROR_IS_FATAL ANY)
 endforeach()

@@ -24,6 +24,9 @@ if (test >= 0) {
   process.exit();
 }
 
+// Browsers receive a copy of Preact, so its license travels in the same file.
+const preactLicense = await readFile(`${folder}node_modules/preact/LICENSE`, "utf8");
+
 const bundled = await build({
   absWorkingDir: folder,
   entryPoints: [
@@ -39,6 +42,7 @@ const bundled = await build({
   jsx: "automatic",
   jsxImportSource: "preact",
   legalComments: "none",
+  banner: { js: `/*! This file contains Preact.\n\n${preactLicense}*/` },
   charset: "utf8",
 });
 const files = bundled.outputFiles.map((file) => ({ path: file.path, bytes: Buffer.from(file.contents) }));
