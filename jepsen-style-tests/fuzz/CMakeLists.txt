@@ -1,4 +1,4 @@
-# The fuzz targets (docs/internals/testing.md): the files that define them, and the libraries that they need. To add one, add both here.
+# The fuzz targets (docs/internals/fuzzing.md): the files that define them, and the libraries that they need. To add one, add both here.
 set(targets
   api_calls auth_token backup_file client_request client_texts config_document config_file config_schema flag_document gateway http1 http2
   identity_file limits_file log_commands log_record peer_call peer_frames peer_handshake raft_message snapshot srv_answer store_record store_state whole_log)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs fuzz targets for a long time, starting from the inputs that earlier searches kept (docs/internals/testing.md).
+"""Runs fuzz targets for a long time, starting from the inputs that earlier searches kept (docs/internals/fuzzing.md).
 
 Build the fuzz preset first. The exit status is 1 if a target has failed.
 """

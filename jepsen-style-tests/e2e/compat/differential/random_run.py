@@ -4,7 +4,7 @@
     python3 -m e2e differential_random --seed 7 --requests 50000   again, or longer
     python3 -m e2e differential_random --server etcd               etcd beside etcd: must find nothing
 
-Exit status 1 when anything differs. docs/internals/testing.md says what is compared.
+Exit status 1 when anything differs. docs/internals/end-to-end-tests.md says what is compared.
 """
 
 import argparse

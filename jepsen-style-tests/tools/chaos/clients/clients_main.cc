@@ -1,5 +1,5 @@
 // conclave-chaos-clients: loads real servers with workloads whose histories can be judged, and
-// judges them. docs/internals/testing.md says how it is used.
+// judges them. docs/internals/chaos-clients.md says how it is used.
 #include <fmt/format.h>
 #include <stdio.h>
 
