@@ -35,7 +35,7 @@ def cases_of(topics: list[str], timing: bool) -> list[tuple[str, Case]]:
         sys.exit(f"differential: no topic {', '.join(sorted(unknown))} (expected some of: {', '.join(found)})")
     pairs = []
     for topic in topics or found:
-        module = importlib.import_module(f"differential.cases.{topic}")
+        module = importlib.import_module(f"{cases.__name__}.{topic}")
         if topics or not getattr(module, "BY_NAME", False):
             pairs += [(topic, case) for case in module.CASES if timing or not case.timing]
     return pairs
