@@ -1,5 +1,5 @@
-# Programs to begin with: `client/examples/show` and `show-config` run them. The snippets are the code of the documentation.
-foreach(example IN ITEMS worker registry limits snippets config_snippets)
+# Example programs, which `client/examples/show` and `show-config` run. The snippets hold the code that the guides show.
+foreach(example IN ITEMS worker registry limits snippets config_snippets election_snippets)
   add_executable(${example} ${example}.cc)
   target_link_libraries(${example} PRIVATE conclave_client_library)
   set_target_properties(${example} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")
@@ -8,7 +8,7 @@ foreach(example IN ITEMS worker registry limits snippets config_snippets)
   endif()
 endforeach()
 
-# With the test kit: what docs/guides/testing-your-service.md shows, and a service with its test.
+# Examples of the test kit: the code of docs/guides/testing-your-service.md, and a service with its test.
 add_executable(testing_snippets testing_snippets.cc)
 target_link_libraries(testing_snippets PRIVATE conclave_testing_kit)
 set_target_properties(testing_snippets PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")

@@ -1,5 +1,5 @@
-// A service, and its test without a server. Of all hosts that run it, one makes the backups; when
-// that one fails, another does.
+// A service and its unit test, which needs no server. The hosts that run the service elect one to
+// make the backups. If that host fails, another takes over.
 #include <conclave/election.h>
 #include <conclave/testing/fake.h>
 
@@ -39,7 +39,7 @@ class Backups {
   const conclave::Election election_;
 };
 
-// The host that makes the backups, once it is another one than `before`.
+// Blocks until a host other than `before` makes the backups, and returns its name.
 std::string NextHost(conclave::Watcher& watcher, const std::string& before = "") {
   while (true) {
     const auto changes = watcher.Next().Wait();

@@ -1,5 +1,5 @@
-// The code that docs/guides/configuration.md shows, each piece between `// [name]` and `// [end]`:
-// .ci/tidy sees to it that the page says the same, and this program runs it.
+// Runs the code of docs/guides/configuration.md. .ci/tidy checks that each C++ block of the page
+// equals a snippet between `// [name]` and `// [end]`.
 #include <conclave/config.h>
 #include <conclave/config_store.h>
 

@@ -1,5 +1,5 @@
-// The code that docs/guides/feature-flags.md shows, each piece between `// [name]` and `// [end]`:
-// .ci/tidy sees to it that the page says the same, and this program runs it.
+// Runs the code of docs/guides/feature-flags.md. .ci/tidy checks that each C++ block of the page
+// equals a snippet between `// [name]` and `// [end]`.
 #include <conclave/flags.h>
 
 #include <chrono>
@@ -29,7 +29,7 @@ absl::Status Evaluate(const conclave::Client& client, const std::string& user) {
   return color.reason == "TARGETING_MATCH" ? absl::OkStatus() : absl::InternalError("no color");
 }
 
-// A change arrives by itself.
+// Checks that a change of the document calls on_change.
 absl::Status Follow(const conclave::Client& client) {
   std::promise<std::string> changed;
   auto flags = conclave::Flags::Open(client, "flags",

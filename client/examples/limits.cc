@@ -1,5 +1,5 @@
-// A service whose limits are changed while it runs: it serves as many requests a second as its
-// configuration says, and tells each second what it does and why.
+// A service with a rate limit that you can change while it runs. Every second it prints the number
+// of served and refused requests, and the version of its configuration.
 //
 //   limits 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 NAME CACHE_DIR
 #include <conclave/config.h>
@@ -36,7 +36,7 @@ int main(int argc, char** argv) {
     return 1;
   }
   while (true) {
-    // The load: a request every millisecond, of which the limit lets some pass.
+    // Simulates one request every millisecond.
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(1);
     int served = 0;
     int refused = 0;

@@ -1,5 +1,5 @@
-// A registry of services: each process registers its address, and knows of all others from then on,
-// until they end.
+// Service discovery. Each process registers its address, and prints the addresses of all registered
+// processes whenever they change.
 //
 //   registry 127.0.0.1:2379 NAME ADDRESS
 #include <conclave/group.h>

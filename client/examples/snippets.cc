@@ -1,5 +1,5 @@
-// The code that client.md and elections.md show, each piece between `// [name]` and
-// `// [end]`: .ci/snippets sees to it that the pages say the same, and this program runs it.
+// Runs the code of docs/guides/client.md and docs/guides/elections.md. .ci/tidy checks that each
+// C++ block of the pages equals a snippet between `// [name]` and `// [end]`.
 #include <conclave/cache.h>
 #include <conclave/client.h>
 #include <conclave/election.h>
@@ -52,7 +52,7 @@ absl::Status Transaction(const conclave::Client& client) {
                                .Then(conclave::PutOp("to", (*from)->value))
                                .Then(conclave::DeleteOp("from")))
                    .Wait();
-  if (moved.ok() && !moved->succeeded) std::cout << "conflict: try again\n";
+  if (moved.ok() && !moved->succeeded) std::cout << "conflict: retry\n";
   // [end]
   return moved.status();
 }
@@ -73,7 +73,7 @@ absl::Status Watch(const conclave::Client& client) {
   std::map<std::string, std::string> known;
   // [watch]
   conclave::Watcher watcher = client.Watch(conclave::Keys::Prefix("config/"));
-  auto changes = watcher.Next().Wait();  // first the current state
+  auto changes = watcher.Next().Wait();  // the first result is the current state
   if (!changes.ok()) return changes.status();
   if (changes->reset) known.clear();
   for (const conclave::Event& event : changes->events) {
@@ -192,10 +192,10 @@ absl::Status Fence(const conclave::Client& client) {
   const auto hold = conclave::Mutex(client, "disk/lock").Lock().Wait();
   if (!hold.ok()) return hold.status();
   // [fence]
-  std::string shown = hold->fence().ToString();  // goes with each request to the other system
-  auto fence = conclave::Fence::Parse(shown);    // there: fence->token must not be below the
-  if (!fence.ok()) return fence.status();        // highest that it has seen
-  auto holds = client.Check(*fence).Wait();      // or it asks; true when the store was asked
+  std::string shown = hold->fence().ToString();  // send this to the external system
+  auto fence = conclave::Fence::Parse(shown);    // there, compare fence->token with the
+  if (!fence.ok()) return fence.status();        // highest token seen so far,
+  auto holds = client.Check(*fence).Wait();      // or ask the store if it is still valid
   // [end]
   return holds.status();
 }

@@ -1,5 +1,5 @@
-// The code that testing-your-service.md shows, as snippets.cc has that of the client's other
-// pages. With --cluster it runs what needs conclave-cluster, too.
+// Runs the code of docs/guides/testing-your-service.md, which is marked as in snippets.cc. With
+// --cluster it also runs the snippet that needs conclave-cluster.
 #include <conclave/election.h>
 #include <conclave/testing/cluster.h>
 #include <conclave/testing/fake.h>
@@ -15,13 +15,13 @@ using namespace std::chrono_literals;
 absl::Status TakeOver() {
   // [take-over]
   conclave::testing::Fake fake;
-  conclave::Client first = fake.Connect();  // each as of a process of its own
+  conclave::Client first = fake.Connect();  // each client acts as a separate process
   conclave::Client second = fake.Connect();
   auto leads = conclave::Election(first, "jobs/leader", {.ttl = 10s}).Campaign().Wait();
   auto next = conclave::Election(second, "jobs/leader", {.ttl = 10s}).Campaign();
 
   fake.Cut(first);               // as if the first process had been killed
-  auto leads_now = next.Wait();  // 10 s later for the store, and at once for you
+  auto leads_now = next.Wait();  // takes 10 s of simulated time, and returns at once
   // [end]
   if (!leads.ok()) return leads.status();
   return leads_now.status();
@@ -32,18 +32,18 @@ absl::Status Faults() {
   const conclave::Client client = fake.Connect();
   // [faults]
   fake.LoseNextAnswer();
-  auto put = client.Put("visits", "1").Wait();  // is sent again, and done once
+  auto put = client.Put("visits", "1").Wait();  // retried, and applied exactly once
 
   fake.FailNext("Put", absl::ResourceExhaustedError("etcdserver: mvcc: database space exceeded"));
   auto refused = client.Put("visits", "2").Wait();
 
   fake.Pause();
-  auto late = client.Get("visits").Wait();  // DeadlineExceeded after 5 s of the fake's time
+  auto late = client.Get("visits").Wait();  // DeadlineExceeded after 5 s of simulated time
   fake.Heal();
   // [end]
   const bool as_said =
       absl::IsResourceExhausted(refused.status()) && absl::IsDeadlineExceeded(late.status());
-  return as_said ? put.status() : absl::InternalError("not as the page says");
+  return as_said ? put.status() : absl::InternalError("the errors differ from those in the guide");
 }
 
 absl::Status RealServers() {
@@ -52,8 +52,8 @@ absl::Status RealServers() {
   conclave::Client client = cluster.Connect().WithTimeout(60s);
   auto put = client.Put("greeting", "hello").Wait();
   cluster.leader().Kill();
-  auto found = client.Get("greeting").Wait();  // from the next leader
-  cluster.Heal();                              // the dead one runs again
+  auto found = client.Get("greeting").Wait();  // succeeds after the failover
+  cluster.Heal();                              // restarts the killed member
   // [end]
   if (!put.ok()) return put.status();
   return found.status();

@@ -1,6 +1,6 @@
-// A worker of which exactly one works, however many run: it leads an election, and writes its
-// progress through the leadership, so the store refuses a worker whose time is over. The fencing
-// token beside it tells readers whose it is.
+// A singleton worker: however many copies run, only the elected leader works. It writes its
+// progress through its Hold, so the store rejects the writes of a replaced leader. Each value
+// includes the writer's fencing token.
 //
 //   worker 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 NAME
 #include <conclave/election.h>
@@ -13,7 +13,7 @@
 
 namespace {
 
-std::stop_source stop_all;  // NOLINT(cert-err58-cpp): for the signal handler alone
+std::stop_source stop_all;  // NOLINT(cert-err58-cpp): the signal handler needs a global
 
 int Fail(const absl::Status& status) {
   std::cerr << status << "\n";
@@ -34,7 +34,7 @@ int main(int argc, char** argv) {
         const auto done = client.Get("worker/done").Wait();
         if (!done.ok()) return;
         int next = done->has_value() ? std::stoi((*done)->value) + 1 : 1;
-        std::cout << name << " leads and goes on with " << next << "\n" << std::flush;
+        std::cout << name << " leads and resumes at " << next << "\n" << std::flush;
         const std::string by = " by " + std::to_string(lead.fence().token);
         while (!stop.stop_requested()) {
           std::this_thread::sleep_for(std::chrono::milliseconds(50));  // the work
