@@ -103,6 +103,8 @@ add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcd
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
 add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
+add("tutorial", "e2e ci", "e2e.client.tutorial_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so")
+add("election_guide", "e2e ci", "e2e.client.election_guide_test", "conclave examples/election_snippets")
 add("backup_files", "e2e ci", "e2e.api.backup.files", CTL, "protoc")
 add("auth", "e2e ci load", "e2e.api.auth.permissions", "conclave conclave-client-driver conclave-wal", "protoc curl openssl")
 add("metrics", "e2e ci", "e2e.api.metrics", SERVER, "protoc")

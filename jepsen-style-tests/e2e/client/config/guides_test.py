@@ -1,16 +1,12 @@
 """Runs the shell commands of the configuration guides that no other test runs, each page on an empty store."""
 
-import contextlib
-import os
 import pathlib
-import re
-import signal
-import subprocess
 import tempfile
 
-from cluster import HANG_LIMIT_S, Binary, Cluster
+from cluster import Binary, Cluster
 from e2e import REPOSITORY
 from e2e.support.settings import CTL, SERVER
+from e2e.support.shell import Shell, code_blocks
 from e2e.support.tool import Tool
 
 DOCS = REPOSITORY / "docs/guides"
@@ -20,21 +16,9 @@ PAGES = {"configuration.md": "which restores version 1", "configuration-rollouts
 
 
 def output_of(tool, page):
-    script = "".join(re.findall(r"```sh\n(.*?)```", (DOCS / page).read_text(), re.S))
-    path = os.path.dirname(os.path.abspath(tool.program)) + os.pathsep + os.environ["PATH"]
-    with tempfile.TemporaryFile("w+") as output:
-        shell = subprocess.Popen(["bash", "-e", "-c", script + "wait\n"], cwd=tool.folder, stdout=output, stderr=output,
-                                 env=tool.environment | {"PATH": path}, start_new_session=True)
-        try:
-            status = shell.wait(timeout=HANG_LIMIT_S)
-        finally:
-            if shell.returncode != 0:  # a command may still run in the background
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(shell.pid, signal.SIGKILL)
-        output.seek(0)
-        text = output.read()
-    assert status == 0, f"{page}: status {status}\n{text}"
-    return text
+    script = "".join(content for language, content in code_blocks((DOCS / page).read_text()) if language == "sh")
+    with Shell(tool.folder, tool.environment) as shell:
+        return shell.run(script + "wait")
 
 
 def main():

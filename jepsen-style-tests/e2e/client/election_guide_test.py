@@ -1,0 +1,23 @@
+"""Runs two copies of the program that the election guide starts with, and kills the leader."""
+
+import pathlib
+import re
+import tempfile
+
+from cluster import Binary, Cluster
+from e2e.support.settings import EXAMPLES, SERVER
+from e2e.support.shell import Shell
+
+
+def token_of(shell, name):
+    pattern = re.compile(rf"^{name} leads with token (\d+)\n", re.MULTILINE)
+    return int(pattern.search(shell.wait_for(pattern.search, f"{name} to lead"))[1])
+
+
+def main():
+    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster, Shell(pathlib.Path(folder), {}) as shell:
+        leader = f"{EXAMPLES}/election_snippets {cluster.endpoints[0]}"
+        shell.run(f"{leader} a & a=$!")
+        first = token_of(shell, "a")
+        shell.run(f"{leader} b & kill -9 $a")
+        assert token_of(shell, "b") > first
