@@ -38,10 +38,11 @@ absl::StatusOr<etcdserverpb::WatchResponse> WatchStream::Next() {
   if (!stream_->Read(&response)) return Finish();
   if (!response.canceled()) return response;
   Cancel();
-  return Finish(response.compact_revision() != 0
-                    ? absl::OutOfRangeError(fmt::format("compacted: revision {} is the oldest left",
-                                                        response.compact_revision()))
-                    : absl::CancelledError(response.cancel_reason()));
+  return Finish(
+      response.compact_revision() != 0
+          ? absl::OutOfRangeError(fmt::format("compacted: the oldest available revision is {}",
+                                              response.compact_revision()))
+          : absl::CancelledError(response.cancel_reason()));
 }
 
 void WatchStream::Cancel() { context_.TryCancel(); }
@@ -53,7 +54,7 @@ absl::Status WatchStream::Finish(absl::Status why) {
   } else if (!ended.ok()) {
     ended_ = std::move(ended);
   } else {
-    ended_ = absl::UnavailableError("the server ended the watch");
+    ended_ = absl::UnavailableError("the server closed the watch");
   }
   return ended_;
 }

@@ -154,7 +154,7 @@ absl::StatusOr<Trials> Trials::Parse(std::string_view text) {
     }
     const json& content = file.at("content");
     if (file.at("sha256") != Sha256Of(JsonText(content))) {
-      return absl::DataLossError("its checksum is wrong");
+      return absl::DataLossError("checksum mismatch");
     }
     Trials trials;
     trials.newest_ = SavedOf(content.at("newest"));
@@ -163,7 +163,7 @@ absl::StatusOr<Trials> Trials::Parse(std::string_view text) {
     trials.deaths_ = content.at("deaths");
     trials.running_ = content.at("running");
     if (trials.phase_ == Phase::kFellBack && !trials.passed_.has_value()) {
-      return absl::DataLossError("it lacks the version that it names");
+      return absl::DataLossError("it does not contain the version that it names");
     }
     return trials;
   } catch (const json::exception& error) {  // tidy: allow(exceptions) nlohmann/json reports so
@@ -203,7 +203,7 @@ absl::Status LastGoodFile::Open() {
   if (!text.ok()) return text.status();
   absl::StatusOr<Trials> trials = Trials::Parse(*text);
   if (!trials.ok()) {
-    return absl::DataLossError(fmt::format("{} is damaged and not used: {}", path,
+    return absl::DataLossError(fmt::format("{} is corrupt and not used: {}", path,
                                            std::string(trials.status().message())));
   }
   trials_ = *std::move(trials);

@@ -101,7 +101,9 @@ Co<absl::Status> Reporter::Leave(std::string text, Duration longest) {
   Report(std::move(text));
   Co<bool> report = Reported(longest);
   const bool reported = co_await report;
-  if (!reported || state->lease == nullptr) co_return absl::DeadlineExceededError("not told");
+  if (!reported || state->lease == nullptr) {
+    co_return absl::DeadlineExceededError("the report was not written in time");
+  }
   core_->Stop(std::exchange(run_, 0));
   Co<absl::Status> revoke = state->lease->Revoke(end - core_->lane().Now());
   absl::Status revoked = co_await revoke;

@@ -161,14 +161,14 @@ Co<absl::StatusOr<std::string>> Calls::Authenticate() {
   if (!reply.ok()) co_return reply.status();
   wire::AuthenticateResponse response;
   if (!response.ParseFromString(reply->message)) {
-    co_return absl::InternalError("the answer to Authenticate cannot be read");
+    co_return absl::InternalError("cannot parse the response to Authenticate");
   }
   co_return response.token();
 }
 
 absl::Status Calls::NotSentError() const {
   if (endpoints_.current() != nullptr) {
-    return absl::DeadlineExceededError("the time limit passed before the request was sent");
+    return absl::DeadlineExceededError("the timeout expired before the request was sent");
   }
   const absl::Status& last = endpoints_.last_failure();
   return last.ok() ? absl::DeadlineExceededError("no member could be reached in time") : last;

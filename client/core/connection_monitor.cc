@@ -29,7 +29,8 @@ Co<std::optional<ConnectionStatus>> ConnectionMonitor::Pause() {
   }
   failing_since_ = core_->lane().Now();
   ConnectionStatus lost{.state = ConnectionState::kInDoubt, .reason = endpoints.last_failure()};
-  if (lost.reason.ok()) lost.reason = absl::UnavailableError("the client is changing its member");
+  if (lost.reason.ok())
+    lost.reason = absl::UnavailableError("the client is switching to another member");
   co_return lost;
 }
 

@@ -124,8 +124,9 @@ void Core::LimitOperation(uint64_t id, Duration timeout) {
   if (found == operations_.end() || deadline >= found->second.deadline) return;
   found->second.deadline = deadline;
   found->second.limit.Start(timeout, [this, id, timeout] {
-    CancelOperation(id, calls_.TimeoutError(fmt::format("the operation did not end within {} ms",
-                                                        ToMilliseconds(timeout))));
+    CancelOperation(id,
+                    calls_.TimeoutError(fmt::format("the operation did not complete within {} ms",
+                                                    ToMilliseconds(timeout))));
   });
 }
 

@@ -46,7 +46,7 @@ Co<absl::StatusOr<LeaseTerm>> GrantLease(Core& core, int64_t id, Duration ttl, D
   if (!reply.ok()) co_return reply.status();
   wire::LeaseGrantResponse response;
   if (!response.ParseFromString(reply->message)) {
-    co_return AsOpen(absl::InternalError("the answer to LeaseGrant cannot be read"));
+    co_return AsOpen(absl::InternalError("cannot parse the response to LeaseGrant"));
   }
   co_return LeaseTerm{reply->sent, response.ttl()};
 }

@@ -48,7 +48,8 @@ class RestoreDetector {
 
 inline absl::Status RestoredError() {
   return absl::OutOfRangeError(
-      "the cluster was restored or replaced, so earlier revisions are void: read the keys again");
+      "the cluster was restored or replaced, so earlier revisions are invalid: read the keys "
+      "again");
 }
 
 }  // namespace conclave::core

@@ -101,7 +101,7 @@ Co<void> Runtime::Operate(Core& core, uint64_t id, std::weak_ptr<Runtime> runtim
     pending->make = [runtime = std::move(runtime), handle = std::move(handle),
                      result = std::move(result)]() mutable -> Result<T> {
       const std::shared_ptr<Runtime> owner = runtime.lock();
-      if (owner == nullptr) return absl::CancelledError("the client has ended");
+      if (owner == nullptr) return absl::CancelledError("the client was destroyed");
       return handle(owner, std::move(result));
     };
     pending->impl().End();

@@ -59,7 +59,7 @@ Co<void> SharedKeepAliveStream::ReadResponses() {
     if (!message.ok()) co_return Fail(message.status());
     wire::LeaseKeepAliveResponse response;
     if (!message->has_value() || !response.ParseFromString(**message)) {
-      co_return Fail(absl::UnavailableError("the member has ended the keepalives"));
+      co_return Fail(absl::UnavailableError("the member closed the keepalive stream"));
     }
     // The oldest request for the lease, so that its horizon is never too late.
     const auto found =

@@ -33,7 +33,7 @@ absl::Status StatusOfReason(const wire::WatchResponse& response) {
   if (reason.find("conclave: rate limit") != std::string::npos) {
     return absl::ResourceExhaustedError(reason);
   }
-  return absl::InvalidArgumentError(reason.empty() ? "the store has ended the watch" : reason);
+  return absl::InvalidArgumentError(reason.empty() ? "the server cancelled the watch" : reason);
 }
 
 }  // namespace
@@ -152,7 +152,7 @@ Co<absl::Status> SharedWatchStream::Serve(std::string token) {
     status = message.status();
     if (!status.ok()) break;
     status = message->has_value() ? Dispatch(**message)
-                                  : absl::UnavailableError("the member has ended the watch");
+                                  : absl::UnavailableError("the member closed the watch stream");
   }
   if (!stream_->abandoned() || calls_->lane().Now() >= long_lived) grace_ = Duration::zero();
   co_return status;
@@ -161,7 +161,7 @@ Co<absl::Status> SharedWatchStream::Serve(std::string token) {
 absl::Status SharedWatchStream::Dispatch(const std::string& message) {
   wire::WatchResponse response;
   if (!response.ParseFromString(message)) {
-    return absl::InternalError("a watch response cannot be read");
+    return absl::InternalError("cannot parse a watch response");
   }
   restores_->Observe(response.header());
   if (response.created()) {

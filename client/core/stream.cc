@@ -14,7 +14,7 @@ Stream::Stream(Executor* lane, std::shared_ptr<Link> link, CallStart start, std:
             [this, grace] {
               grace_.Start(grace, [this] {
                 abandoned_ = !end_.has_value();
-                End(absl::UnavailableError("the member has fallen silent"));
+                End(absl::UnavailableError("the member stopped responding"));
               });
             }),
       changed_(lane) {
@@ -43,7 +43,9 @@ Co<absl::StatusOr<std::optional<std::string>>> Stream::Next(Duration longest) {
   while (!message_.has_value()) {
     if (end_.has_value() && !end_->ok()) co_return *end_;
     if (end_.has_value()) co_return std::nullopt;
-    if (lane_->Now() >= until) co_return absl::DeadlineExceededError("nothing came in time");
+    if (lane_->Now() >= until) {
+      co_return absl::DeadlineExceededError("no message arrived on the stream in time");
+    }
     co_await changed_.WaitUntil(until);
   }
   wants_next_ = true;

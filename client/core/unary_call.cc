@@ -152,7 +152,9 @@ void UnaryCall::OnEnd(Attempt* attempt, const CallEnd& end) {
   attempts_.remove_if([attempt](const Attempt& candidate) { return &candidate == attempt; });
   if (end.status.ok()) {
     link->Heard(calls_->lane().Now());
-    if (!answer) return Finish(absl::InternalError("the server ended the call without an answer"));
+    if (!answer) {
+      return Finish(absl::InternalError("the server closed the call without a response"));
+    }
     result_ = *std::move(answer);
     return changed_.WakeNow();  // may destroy this object
   }

@@ -30,7 +30,7 @@ Keys Keys::Prefix(std::string_view prefix) {
   Keys keys;
   keys.first_ = prefix;
   keys.end_ = EndOf(prefix);
-  if (prefix.empty()) keys.fault_ = "an empty prefix is all keys: say Keys::All()";
+  if (prefix.empty()) keys.fault_ = "the prefix is empty; use Keys::All() to select all keys";
   return keys;
 }
 
@@ -38,7 +38,7 @@ Keys Keys::Range(std::string_view from, std::string_view to) {
   Keys keys;
   keys.first_ = from;
   keys.end_ = to;
-  if (from >= to) keys.fault_ = "the range of keys is empty: its end is not after its beginning";
+  if (from >= to) keys.fault_ = "the key range is empty: its end is not after its start";
   return keys;
 }
 
@@ -67,7 +67,8 @@ absl::StatusOr<Fence> Fence::Parse(std::string_view text) {
       return fence;
     }
   }
-  return absl::InvalidArgumentError("not a fence: it should look like key@1842");
+  return absl::InvalidArgumentError(
+      "invalid fencing token: expected KEY@REVISION, such as key@1842");
 }
 
 // ---- Transactions. ----

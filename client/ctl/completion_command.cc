@@ -111,8 +111,8 @@ class Completion : public Command {
   int Run(Tool&, const Words& words) override {
     const std::vector<std::string> shells = words.All();
     constexpr char kAdvice[] =
-        "There are scripts for bash, zsh, fish and powershell. Their first line says where they "
-        "go.";
+        "Use bash, zsh, fish or powershell. The first comment of each script explains how to "
+        "install it.";
     if (shells.size() != 1) {
       throw Failure(kError, fmt::format("accepts 1 arg(s), received {}", shells.size()), kAdvice);
     }

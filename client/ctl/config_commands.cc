@@ -30,7 +30,8 @@ std::optional<std::int64_t> NumberOf(std::string_view word) {
 std::int64_t VersionOf(std::string_view word) {
   const std::optional<std::int64_t> number = NumberOf(word);
   if (!number.has_value()) {
-    throw Failure(kBadArguments, fmt::format("{} is no version: they are numbers from 1", word));
+    throw Failure(kBadArguments,
+                  fmt::format("invalid version {}: expected a number of at least 1", word));
   }
   return *number;
 }
@@ -53,7 +54,7 @@ class Get : public Command {
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 2) {
-      throw Failure(kBadArguments, "config get takes a name and perhaps a /POINTER");
+      throw Failure(kBadArguments, "config get takes a name and an optional /POINTER");
     }
     const bool wants_json = WantsJson(tool);
     const std::string& document = words[0];
@@ -105,7 +106,7 @@ class Rollback : public ChangingCommand {
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 2) {
-      throw Failure(kBadArguments, "config rollback takes a name and perhaps a version");
+      throw Failure(kBadArguments, "config rollback takes a name and an optional version");
     }
     WantsJson(tool);
     const auto result =
@@ -122,7 +123,8 @@ class Diff : public Command {
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 3) {
-      throw Failure(kBadArguments, "config diff takes a name, and two versions, one, or a file");
+      throw Failure(kBadArguments,
+                    "config diff takes a name, followed by one version, two versions or a file");
     }
     const Client& client = tool.client();
     const std::string name = config::SplitLayer(words[0]).name;

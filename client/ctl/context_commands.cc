@@ -30,8 +30,8 @@ bool AsJson(const Tool& tool) {
   const std::string& format = tool.options().format;
   if (format == "json") return true;
   if (format == "simple" || format == "table") return false;
-  throw Failure(kBadFeature, Quoted(format) + " is no output format of contexts",
-                "--write-out knows simple, json and table for them.");
+  throw Failure(kBadFeature, Quoted(format) + " is not an output format of context",
+                "Use simple, json or table.");
 }
 
 std::string JsonLine(const nlohmann::ordered_json& document) {

@@ -69,16 +69,16 @@ CommandEnd RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold,
   }
   if (end->lost) return *end;
   if (const absl::Status released = hold.Release().Wait(); !released.ok()) {
-    Warn(fmt::format("{} could not be deleted ({}); it goes within {} s", hold.fence().key,
+    Warn(fmt::format("cannot delete {} ({}); it expires within {} s", hold.fence().key,
                      Tool::TextOf(released), ttl.count() / 1000));
   }
   return *end;
 }
 
 [[noreturn]] void FailLost(const Hold& hold) {
-  throw Failure(kInterrupted, "lost " + hold.fence().key + ", so the command was made to end",
-                "The store could not be reached in time, or the key was deleted. Run it again to "
-                "stand in the queue once more.");
+  throw Failure(kInterrupted, "lost " + hold.fence().key + ", so the command was terminated",
+                "The cluster could not be reached in time, or the key was deleted. Run the command "
+                "again to rejoin the queue.");
 }
 
 using Variables = std::vector<std::pair<std::string, std::string>>;
@@ -214,8 +214,8 @@ class RunCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
     flags.Seconds("--ttl", ttl_, "time until another machine takes over if this one is lost");
-    flags.Seconds("--wait", wait_, "give up after this time, such as 30 or 1m30s");
-    flags.Number("-E,--conflict-exit-code", conflict_status_, "exit status after giving up");
+    flags.Seconds("--wait", wait_, "stop waiting after this time, such as 30 or 1m30s");
+    flags.Number("-E,--conflict-exit-code", conflict_status_, "exit status if the wait times out");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -267,7 +267,7 @@ class LockRun : public RunCommand {
  public:
   void AddFlags(Flags& flags) override {
     RunCommand::AddFlags(flags);
-    flags.Switch("--try", try_, "give up at once if the lock is held, as --wait 0 does");
+    flags.Switch("--try", try_, "exit at once if the lock is held, as --wait 0 does");
     flags.Seconds("--hold-at-least", at_least_,
                   "keep the lock taken for this time after the command starts, even if it exits");
   }

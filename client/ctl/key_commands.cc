@@ -43,7 +43,7 @@ class Get : public Command {
       }
       // Protobuf's merge: lists are joined, and what the last part alone has is taken over.
       if (!all.MergeFromString(**part)) {
-        throw Failure(kError, "the answer to KV/RangeStream cannot be read");
+        throw Failure(kError, "cannot parse the response to KV/RangeStream");
       }
     }
   }

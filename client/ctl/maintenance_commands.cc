@@ -180,7 +180,7 @@ class SnapshotSave : public Command {
       if (!message->has_value()) return version;
       wire::SnapshotResponse part;
       if (!part.ParseFromString(**message)) {
-        throw Failure(kInterrupted, "the answer to Maintenance/Snapshot cannot be read");
+        throw Failure(kInterrupted, "cannot parse the response to Maintenance/Snapshot");
       }
       file.Write(part.blob());
       if (!part.version().empty()) version = part.version();

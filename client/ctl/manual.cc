@@ -53,22 +53,22 @@ std::string CommandsOf(const std::vector<CommandEntry>& commands) {
 
 constexpr std::pair<std::string_view, std::string_view> kVariables[] = {
     {"ETCDCTL_ENDPOINTS, ETCDCTL_USER, ...",
-     "Each flag of all commands, in capitals. The flag overrides it."},
-    {"CONCLAVE_CONTEXT", "As --context."},
-    {"NO_COLOR", "No colours."},
-    {"XDG_CONFIG_HOME", "Where configuration lies, if not in ~/.config."}};
+     "Each global flag has a variable with its name in capitals. The flag overrides the variable."},
+    {"CONCLAVE_CONTEXT", "Same as --context."},
+    {"NO_COLOR", "Disables coloured output."},
+    {"XDG_CONFIG_HOME", "The configuration directory. The default is ~/.config."}};
 
 constexpr std::pair<std::string_view, std::string_view> kStatuses[] = {
-    {"0", "Done. `lock run` and `elect run` end with the status of their command."},
+    {"0", "Success. `lock run` and `elect run` exit with the status of their command."},
     {"1", "The command failed."},
-    {"2", "There is no connection."},
+    {"2", "The connection failed."},
     {"3", "Input cannot be read."},
     {"4", "A value is not supported."},
-    {"5", "The watch was ended by the store, or the hold of `run` was lost."},
+    {"5", "The server canceled the watch, or `run` lost its lock or leadership."},
     {"7", "`status` found the cluster degraded."},
     {"8", "`status` found that the cluster rejects writes."},
     {"75", "`run --try` or `run --wait` did not get the lock. See --conflict-exit-code."},
-    {"128", "The arguments are wrong."}};
+    {"128", "The arguments are invalid."}};
 
 constexpr char kExamples[] = R"(.nf
 conclavectl \-\-endpoints db1:2379,db2:2379 put greeting hello
@@ -88,18 +88,17 @@ std::string ManualPage(const std::vector<CommandEntry>& commands, std::string_vi
       ".SH SYNOPSIS\n.B conclavectl\n.I command\n.RI [ flags ]\n.RI [ words ]\n"
       ".SH DESCRIPTION\n{}\n",
       version,
-      Roff(
-          "Commands, flags, output and exit statuses are those of etcdctl, so scripts can use "
-          "either. The beginning of a command's name will do if no other command has it. Flags may "
-          "stand anywhere before a --; words that begin with a dash go behind it."));
+      Roff("Commands, flags, output and exit statuses are those of etcdctl, so scripts can use "
+           "either. You can shorten a command to a unique prefix. Flags can appear anywhere before "
+           "a --. Put arguments that begin with a dash after it."));
   page += ".SH COMMANDS\n" + CommandsOf(commands);
   page += ".SH \"FLAGS OF ALL COMMANDS\"\n" + FlagsOf(GlobalFlagRows());
   page += ".SH ENVIRONMENT\n";
   for (const auto& [name, text] : kVariables) page += Item(name, text);
   page += ".SH FILES\n" + Item("~/.config/conclave/contexts.yaml",
-                               "Clusters by name, for --context and `context use`: current, and "
-                               "below contexts endpoints, cacert, cert, key, user and "
-                               "password_command for each.");
+                               "Named connection settings for --context and `context use`. The key "
+                               "`current` names the default context. Each entry of `contexts` can "
+                               "set endpoints, cacert, cert, key, user and password_command.");
   page += ".SH \"EXIT STATUS\"\n";
   for (const auto& [status, text] : kStatuses) page += Item(status, text);
   return page + ".SH EXAMPLES\n" + kExamples;

@@ -14,14 +14,14 @@ class Migrate : public Command {
   void AddFlags(Flags& flags) override {
     flags.Text("--from", source_.endpoints, "members of the cluster to copy, separated by commas");
     flags.Text("--from-cacert", source_.ca_file, "CA certificate that verifies the source");
-    flags.Text("--from-cert", source_.cert_file, "client certificate for that cluster");
+    flags.Text("--from-cert", source_.cert_file, "client certificate for the source");
     flags.Text("--from-key", source_.key_file, "the key of --from-cert");
     flags.Switch("--from-insecure-transport", source_.insecure_transport,
-                 "=false: TLS also if --from does not say https");
+                 "=false: use TLS even if --from has no https scheme");
     flags.Text("--from-user", source_.user, "NAME[:PASSWORD] there");
-    flags.Text("--from-password", source_.password, "that user's password");
+    flags.Text("--from-password", source_.password, "the password of that user");
     flags.Switch("--until-switched", until_switched_, "exit once clients use the destination");
-    flags.Switch("--no-users", no_users_, "copy no users and roles");
+    flags.Switch("--no-users", no_users_, "do not copy users and roles");
     flags.Switch("--replace", replace_,
                  "accept a destination that has other keys, and delete them");
     flags.Switch("--keep-lease-expiry", keep_lease_expiry_,

@@ -200,20 +200,21 @@ class Mirror {
 class MakeMirror : public Command {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Text("--prefix", prefix_, "mirror keys that begin with this");
-    flags.Number("--rev", revision_, "mirror changes from this revision on only");
-    flags.Number("--max-txn-ops", operations_max_, "changes in a transaction at the destination");
+    flags.Text("--prefix", prefix_, "mirror only keys with this prefix");
+    flags.Number("--rev", revision_, "mirror only changes from this revision on");
+    flags.Number("--max-txn-ops", operations_max_,
+                 "maximum changes per transaction at the destination");
     flags.Text("--dest-prefix", destination_prefix_,
                "replace --prefix with this at the destination");
     flags.Switch("--no-dest-prefix", no_destination_prefix_, "remove --prefix at the destination");
     flags.Text("--dest-cacert", destination_.ca_file,
                "CA certificate that verifies the destination");
-    flags.Text("--dest-cert", destination_.cert_file, "client certificate for that cluster");
+    flags.Text("--dest-cert", destination_.cert_file, "client certificate for the source");
     flags.Text("--dest-key", destination_.key_file, "the key of --dest-cert");
     flags.Switch("--dest-insecure-transport", destination_.insecure_transport,
-                 "=false: TLS also if the destination does not say https");
+                 "=false: use TLS even if the destination has no https scheme");
     flags.Text("--dest-user", destination_.user, "NAME[:PASSWORD] there");
-    flags.Text("--dest-password", destination_.password, "that user's password");
+    flags.Text("--dest-password", destination_.password, "the password of that user");
   }
 
   int Run(Tool& tool, const Words& words) override {

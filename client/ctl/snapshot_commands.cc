@@ -30,10 +30,10 @@ constexpr char kProgram[] = "conclave-snapshot";
   const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
   if (!error) execv((self.parent_path() / kProgram).c_str(), pointers.data());
   execvp(kProgram, pointers.data());
-  fmt::print(stderr,
-             "Error: cannot start {}: {}: expected it beside conclavectl, with which it is "
-             "installed\n",
-             kProgram, std::strerror(errno));
+  fmt::print(
+      stderr,
+      "Error: cannot start {}: {}; it must be installed in the same directory as conclavectl\n",
+      kProgram, std::strerror(errno));
   std::fflush(stderr);
   _exit(kError);
 }
@@ -103,13 +103,13 @@ class SnapshotRestore : public Command {
     for (Setting& setting : settings_) {
       setting.option = flags.Text(setting.name, setting.value, setting.help);
     }
-    bump_ = flags.Number("--bump-revision", bump_revision_,
-                         "raise the revision by so much, above what clients of the lost cluster "
-                         "may have seen");
+    bump_ = flags.Number(
+        "--bump-revision", bump_revision_,
+        "add this to the revision, so that it exceeds every revision that clients have seen");
     flags.Switch("--mark-compacted", mark_compacted_,
-                 "end watches that go back before the restore; with --bump-revision");
+                 "cancel watches that start before the restore; needs --bump-revision");
     flags.Switch("--skip-hash-check", skip_hash_check_,
-                 "for a db file that was copied out of a data directory");
+                 "skip the checksum, for a db file copied from a data directory");
     flags.Number("--initial-memory-map-size", memory_map_size_, "has no effect");
   }
 
@@ -135,13 +135,13 @@ class SnapshotRestore : public Command {
     CLI::Option* option = nullptr;
   };
   std::array<Setting, 6> settings_ = {{
-      {"--name", "of the new member; default: default"},
-      {"--data-dir", "of the new member, to be made; default: <name>.etcd"},
-      {"--wal-dir", "of its log, if that is to live on another disk"},
+      {"--name", "name of the new member; default: default"},
+      {"--data-dir", "data directory to create; default: <name>.etcd"},
+      {"--wal-dir", "WAL directory, to keep the WAL on another disk"},
       {"--initial-cluster", "all members of the new cluster: name=URL,name=URL"},
-      {"--initial-cluster-token", "tells clusters apart that have the same URLs"},
+      {"--initial-cluster-token", "distinguishes clusters that have the same URLs"},
       {"--initial-advertise-peer-urls",
-       "of this member, as --initial-cluster has them; default: http://localhost:2380"},
+       "this member's peer URLs, as in --initial-cluster; default: http://localhost:2380"},
   }};
   CLI::Option* bump_ = nullptr;
   std::int64_t bump_revision_ = 0;

@@ -132,7 +132,7 @@ void SnapshotFile::CheckDigest() {
   std::string computed(kDigestBytes, '\0');
   EVP_DigestFinal_ex(digest_.get(), reinterpret_cast<unsigned char*>(computed.data()), nullptr);
   if (computed != tail_) {
-    throw Failure(kInterrupted, "the snapshot is damaged: its sha256 checksum does not fit",
+    throw Failure(kInterrupted, "the snapshot is corrupt: sha256 checksum mismatch",
                   "Save it again, from another member if that does not help.");
   }
 }

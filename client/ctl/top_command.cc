@@ -59,8 +59,8 @@ class Top : public Command {
     const std::string& format = tool.options().format;
     const bool as_json = format == "json";
     if (!as_json && format != "simple" && format != "table") {
-      throw Failure(kBadFeature, Quoted(format) + " is no output format of top",
-                    "--write-out knows simple, json and table for it.");
+      throw Failure(kBadFeature, Quoted(format) + " is not an output format of top",
+                    "Use simple, json or table.");
     }
     if (interval_ <= std::chrono::nanoseconds(0)) {
       throw Failure(kBadArguments, "--interval must be more than 0");

@@ -41,7 +41,7 @@ void CheckVariable(const Context& context, const GlobalOptions& options) {
   throw Failure(kBadArguments,
                 fmt::format("ETCDCTL_ENDPOINTS names members that context {} does not have",
                             Quoted(context.name)),
-                "Unset it, or say which members are meant with --endpoints.");
+                "Unset it, or choose the members with --endpoints.");
 }
 
 }  // namespace
@@ -105,7 +105,7 @@ std::string PasswordFrom(const std::string& command) {
   if (status != 0) {
     const std::string how = WIFEXITED(status)
                                 ? fmt::format("failed with status {}", WEXITSTATUS(status))
-                                : fmt::format("was ended by signal {}", WTERMSIG(status));
+                                : fmt::format("was killed by signal {}", WTERMSIG(status));
     throw Failure(kError, "password_command " + how, advice);
   }
   if (password.empty()) throw Failure(kError, "password_command printed no password", advice);

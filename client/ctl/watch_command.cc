@@ -129,7 +129,7 @@ class Following {
   // False: that was the last one.
   bool Tell(const std::string& message) {
     wire::WatchResponse answer;
-    if (!answer.ParseFromString(message)) throw Failure(kError, "cannot read the store's answer");
+    if (!answer.ParseFromString(message)) throw Failure(kError, "cannot parse a watch response");
     if (answer.created() && WasRestored(answer.header())) {
       PrintError("watch was canceled ({})\n", MessageOf(core::RestoredError()));
       return false;

@@ -10,13 +10,15 @@ namespace conclave::config {
 absl::Status CheckName(std::string_view name) {
   if (name.empty()) return absl::InvalidArgumentError("a configuration needs a name");
   if (name.find('@') != std::string_view::npos) {
-    return absl::InvalidArgumentError("the name of a configuration has no '@': that is for layers");
+    return absl::InvalidArgumentError(
+        "the name of a configuration cannot contain '@', which marks a layer");
   }
   const bool controls = std::any_of(name.begin(), name.end(), [](char c) {
     return static_cast<unsigned char>(c) < ' ' || c == '\x7f';
   });
   if (controls) {
-    return absl::InvalidArgumentError("the name of a configuration has no control characters");
+    return absl::InvalidArgumentError(
+        "the name of a configuration cannot contain control characters");
   }
   return absl::OkStatus();
 }

@@ -12,7 +12,7 @@ namespace conclave::core {
 namespace {
 
 absl::Status NotHeld(const Fence& fence) {
-  return absl::FailedPreconditionError(fence.ToString() + " does not hold any more");
+  return absl::FailedPreconditionError(fence.ToString() + " is no longer held");
 }
 
 }  // namespace

@@ -39,8 +39,9 @@ absl::Status CheckValue(const QueueRules& rules, const wire::RangeResponse& othe
   if (!rules.is_semaphore || others.kvs_size() == 0 || others.kvs(0).value() == rules.value) {
     return absl::OkStatus();
   }
-  return absl::FailedPreconditionError(fmt::format("{} has {} places for others, not {}",
-                                                   rules.name, others.kvs(0).value(), rules.value));
+  return absl::FailedPreconditionError(
+      fmt::format("other sessions use {} with a limit of {}, not {}", rules.name,
+                  others.kvs(0).value(), rules.value));
 }
 
 // Returns the key that tells tools that the lease's place belongs to a semaphore, or "" for other
@@ -202,7 +203,9 @@ Co<absl::Status> Turn::Open() {
 
 Co<absl::StatusOr<Entered>> Turn::Stand() {
   if (rules_.name.empty()) co_return absl::InvalidArgumentError("the name is empty");
-  if (rules_.places < 1) co_return absl::InvalidArgumentError("a semaphore needs at least 1 place");
+  if (rules_.places < 1) {
+    co_return absl::InvalidArgumentError("the limit of a semaphore must be at least 1");
+  }
   while (true) {
     absl::Status opened = co_await Open();
     if (!opened.ok()) co_return opened;
@@ -213,7 +216,8 @@ Co<absl::StatusOr<Entered>> Turn::Stand() {
       continue;
     }
     if (!lease_->Occupy(rules_.name)) {
-      co_return absl::FailedPreconditionError("this session already stands under " + rules_.name);
+      co_return absl::FailedPreconditionError("this session already holds or waits for " +
+                                              rules_.name);
     }
     lease_->Occupy(key);
     auto place = std::make_unique<Place>(Place::Where{.core = &core_,

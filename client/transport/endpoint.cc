@@ -57,31 +57,31 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
   std::string_view rest = text;
   if (TakePrefix(rest, "unix:")) {
     if (rest.starts_with("//")) rest.remove_prefix(2);
-    if (!rest.starts_with('/')) return Malformed(text, "a socket's path starts with /");
-    if (rest.ends_with('/')) return Malformed(text, "names no socket");
+    if (!rest.starts_with('/')) return Malformed(text, "the socket path must start with /");
+    if (rest.ends_with('/')) return Malformed(text, "the socket path must not end with /");
     endpoint.path = rest;
     return endpoint;
   }
   if (TakePrefix(rest, "https://")) {
     endpoint.tls = true;
   } else if (!TakePrefix(rest, "http://") && rest.find("://") != std::string_view::npos) {
-    return Malformed(text, "neither http://, https:// nor unix:");
+    return Malformed(text, "the scheme must be http://, https:// or unix:");
   }
   if (rest.ends_with('/')) rest.remove_suffix(1);
   const std::size_t colon = rest.rfind(':');
   const bool in_brackets = rest.starts_with('[');
   if (colon == std::string_view::npos || (in_brackets && !rest.substr(0, colon).ends_with(']'))) {
-    return Malformed(text, "no port; host:port is needed");
+    return Malformed(text, "the port is missing; expected host:port");
   }
   const std::optional<int> port = ParsePort(rest.substr(colon + 1));
-  if (!port) return Malformed(text, "a port is a number from 1 to 65535");
+  if (!port) return Malformed(text, "the port must be a number from 1 to 65535");
   endpoint.port = *port;
   std::string_view host = rest.substr(0, colon);
   if (in_brackets) host = host.substr(1, host.size() - 2);
   if (!in_brackets && host.find(':') != std::string_view::npos) {
-    return Malformed(text, "an IPv6 address stands in brackets: [::1]:2379");
+    return Malformed(text, "an IPv6 address must be in brackets: [::1]:2379");
   }
-  if (!IsHost(host, in_brackets)) return Malformed(text, "not a host");
+  if (!IsHost(host, in_brackets)) return Malformed(text, "invalid host");
   endpoint.host = host;
   return endpoint;
 }

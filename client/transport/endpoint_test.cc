@@ -32,11 +32,11 @@ TEST(EndpointTest, ReadsWhatUsersWrite) {
 
 TEST(EndpointTest, NamesWhatIsWrong) {
   const std::pair<std::string, std::string> wrong[] = {
-      {"", "no port"},
-      {"db1", "no port"},
-      {"https://db1", "no port"},
-      {"[::1]", "no port"},
-      {"[::1]2379", "no port"},
+      {"", "the port is missing"},
+      {"db1", "the port is missing"},
+      {"https://db1", "the port is missing"},
+      {"[::1]", "the port is missing"},
+      {"[::1]2379", "the port is missing"},
       {"db1:", "from 1 to 65535"},
       {"db1:0", "from 1 to 65535"},
       {"db1:65536", "from 1 to 65535"},
@@ -45,16 +45,16 @@ TEST(EndpointTest, NamesWhatIsWrong) {
       {"db1:2379x", "from 1 to 65535"},
       {"db1:2379/v3", "from 1 to 65535"},
       {"::1:2379", "brackets"},
-      {":2379", "not a host"},
-      {"[]:2379", "not a host"},
-      {"db 1:2379", "not a host"},
-      {"user@db1:2379", "not a host"},
-      {"db1/x:2379", "not a host"},
+      {":2379", "invalid host"},
+      {"[]:2379", "invalid host"},
+      {"db 1:2379", "invalid host"},
+      {"user@db1:2379", "invalid host"},
+      {"db1/x:2379", "invalid host"},
       {"a:1,b:2", "brackets"},
-      {"ftp://db1:2379", "neither"},
-      {"unix:store.sock", "starts with /"},
-      {"unix:", "starts with /"},
-      {"unix:///", "names no socket"},
+      {"ftp://db1:2379", "the scheme must be"},
+      {"unix:store.sock", "must start with /"},
+      {"unix:", "must start with /"},
+      {"unix:///", "the socket path must not end with /"},
   };
   for (const auto& [text, why] : wrong) {
     const absl::Status status = ParseEndpoint(text).status();

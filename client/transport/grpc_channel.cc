@@ -36,7 +36,7 @@ absl::Status CheckProxy(const std::string& proxy) {
   if (proxy.empty()) return absl::OkStatus();
   const absl::StatusOr<Endpoint> parsed = ParseEndpoint("http://" + proxy);
   if (parsed.ok()) return absl::OkStatus();
-  return absl::InvalidArgumentError(fmt::format("proxy \"{}\": host:port is needed", proxy));
+  return absl::InvalidArgumentError(fmt::format("proxy \"{}\": expected host:port", proxy));
 }
 
 grpc::ChannelArguments MakeArguments(const ChannelLimits& limits) {

@@ -22,10 +22,10 @@ constexpr size_t kReportedFailures = 3;
 // What grpc++ would end the process for.
 absl::Status CheckStart(const CallStart& start) {
   for (const char c : start.method) {
-    if (c <= ' ' || c > '~') return absl::InvalidArgumentError("a method's name is in plain ASCII");
+    if (c <= ' ' || c > '~') return absl::InvalidArgumentError("a method name must be plain ASCII");
   }
   if (!start.method.starts_with('/')) {
-    return absl::InvalidArgumentError("a method's name starts with /");
+    return absl::InvalidArgumentError("a method name must start with /");
   }
   for (const auto& [key, value] : start.metadata) {
     const grpc_slice key_slice = grpc_slice_from_static_buffer(key.data(), key.size());

@@ -52,11 +52,11 @@ absl::StatusOr<Certificates> ReadCertificates(const std::string& file) {
       certificates.push_back(std::move(certificate));
     } else if (block.label.ends_with("CERTIFICATE")) {
       return absl::FailedPreconditionError(
-          fmt::format("certificate {} in {} is damaged", certificates.size() + 1, file));
+          fmt::format("certificate {} in {} is corrupt", certificates.size() + 1, file));
     }
   }
   if (!certificates.empty()) return certificates;
-  return absl::FailedPreconditionError(fmt::format("{} holds no certificate in PEM", file));
+  return absl::FailedPreconditionError(fmt::format("{} contains no PEM certificate", file));
 }
 
 absl::StatusOr<std::shared_ptr<EVP_PKEY>> ReadKey(const std::string& file) {
@@ -70,8 +70,7 @@ absl::StatusOr<std::shared_ptr<EVP_PKEY>> ReadKey(const std::string& file) {
     ERR_clear_error();
     if (key != nullptr) return std::shared_ptr<EVP_PKEY>(key, EVP_PKEY_free);
   }
-  return absl::FailedPreconditionError(
-      fmt::format("{} holds no key in PEM that is readable without a password", file));
+  return absl::FailedPreconditionError(fmt::format("{} contains no unencrypted PEM key", file));
 }
 
 // Returns the text that `write` writes to the BIO that it is given.
@@ -88,8 +87,7 @@ std::string WrittenText(Write write) {
 
 absl::StatusOr<ParsedTlsFiles> ParseTlsFiles(const TlsOptions& options) {
   if (options.cert_file.empty() != options.key_file.empty()) {
-    return absl::InvalidArgumentError(
-        "a certificate file needs a key file, and the other way round");
+    return absl::InvalidArgumentError("a certificate file and a key file must be given together");
   }
   absl::StatusOr<Certificates> authorities = ReadCertificates(options.ca_file);
   if (!authorities.ok()) return authorities.status();

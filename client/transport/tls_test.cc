@@ -174,9 +174,9 @@ TEST_F(TlsTest, NamesFilesThatDoNotFit) {
   const std::string cert = File("client.pem");
   const std::string key = File("server.key");
   EXPECT_EQ(why({"", cert, key, ""}), key + " is not the key of " + cert);
-  EXPECT_THAT(why({"", cert, cert, ""}), HasSubstr(cert + " holds no key"));
-  EXPECT_THAT(why({"", key, key, ""}), HasSubstr(key + " holds no certificate"));
-  EXPECT_THAT(why({key, "", "", ""}), HasSubstr(key + " holds no certificate"));
+  EXPECT_THAT(why({"", cert, cert, ""}), HasSubstr(cert + " contains no unencrypted PEM key"));
+  EXPECT_THAT(why({"", key, key, ""}), HasSubstr(key + " contains no PEM certificate"));
+  EXPECT_THAT(why({key, "", "", ""}), HasSubstr(key + " contains no PEM certificate"));
 }
 
 TEST_F(TlsTest, ReadsFilesAgainForEachConnection) {

@@ -48,7 +48,7 @@ class FolderPlan {
     for (const auto& [file, path] : files.paths) {
       const std::string stem = SchemaStem(file);
       if (stem.empty() || AddSchema(prefix_ + stem, path, refs)) continue;
-      files.skipped[file] = "a schema without a document of its name";
+      files.skipped[file] = "a schema without a document of the same name";
     }
   }
 

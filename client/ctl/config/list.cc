@@ -54,7 +54,7 @@ class ConfigList : public Command {
  public:
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
-    if (words.size() > 1) throw Failure(kBadArguments, "config list takes a prefix at most");
+    if (words.size() > 1) throw Failure(kBadArguments, "config list takes at most one prefix");
     const std::string prefix = words.empty() ? "" : words[0];
     if (prefix.find('@') != std::string::npos) {
       throw Failure(kBadArguments, "the prefix is the start of a name, and has no '@'");

@@ -147,10 +147,11 @@ class Publish : public ChangingCommand {
         tally.EvidenceFor(config::Stage{{.only = update.change.steps->only}},
                           config::ChangesBetween(result.before, result.after));
     if (evidence.missing.empty()) return;
-    throw Failure(kError,
-                  Visible(fmt::format("cannot roll out {}: {}; nothing is published", result.name,
-                                      evidence.missing)),
-                  "Start a reader that can try the change, or add --force to go on without one.");
+    throw Failure(
+        kError,
+        Visible(fmt::format("cannot roll out {}: {}; nothing is published", result.name,
+                            evidence.missing)),
+        "Start a reader that can try the change, or add --force to continue without one.");
   }
 
   static int ReportDryRun(const Tool& tool, const std::vector<ConfigResult>& results) {

@@ -34,7 +34,7 @@ class Render : public ReadingCommand {
     flags.Text("--check", check_, "shell command that must accept the new file, whose path is $1");
     flags.Text("--reload", reload_, "shell command to run after the file has changed");
     flags.Text("--mode", mode_, "permissions of the file, such as 0640; default: keep them");
-    flags.Switch("--once", once_, "render the version in force, then exit");
+    flags.Switch("--once", once_, "render the current version, then exit");
     ReadingCommand::AddFlags(flags);
   }
 

@@ -89,7 +89,7 @@ class ConductAll : public Command {
  public:
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
-    if (words.size() > 1) throw Failure(kBadArguments, "config conduct takes a prefix at most");
+    if (words.size() > 1) throw Failure(kBadArguments, "config conduct takes at most one prefix");
     const bool wants_json = WantsJson(tool);
     const std::string key = config::StageKey(words.empty() ? "" : words[0]);
     const Signals signals;

@@ -13,7 +13,8 @@ class Watch : public ReadingCommand {
  public:
   int Run(Tool& tool, const Words& words) override {
     if (words.before.size() != 1 || (words.separated && words.after.empty())) {
-      throw Failure(kBadArguments, "config watch takes a name, and perhaps -- and a command");
+      throw Failure(kBadArguments,
+                    "config watch takes a name, optionally followed by -- and a command");
     }
     command_ = words.after;
     if (command_.empty() && exec_timeout()) {

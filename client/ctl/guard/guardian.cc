@@ -283,8 +283,9 @@ int RunGuardian(char* const* arguments) {
   const bool started_by_tool = getsockopt(link, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
                                type == SOCK_SEQPACKET && getpgrp() == getpid();
   if (!started_by_tool || arguments[1] == nullptr) {
-    std::fputs("Error: `guard` is a part of `elect run` and `lock run`, not a command of its own\n",
-               stderr);
+    std::fputs(
+        "Error: `guard` is internal to `elect run` and `lock run`, and cannot be run directly\n",
+        stderr);
     return kCannotRun;
   }
   fcntl(link, F_SETFD, FD_CLOEXEC);

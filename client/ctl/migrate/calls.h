@@ -66,7 +66,7 @@ std::vector<absl::StatusOr<Response>> CallAll(const Client& client, std::string_
       if (!answer.ok()) {
         answers.emplace_back(answer.status());
       } else if (!response.ParseFromString(*answer)) {
-        answers.emplace_back(absl::InternalError("an answer cannot be read"));
+        answers.emplace_back(absl::InternalError("cannot parse a response"));
       } else {
         answers.emplace_back(std::move(response));
       }

@@ -49,9 +49,9 @@ std::optional<wire::WatchResponse> ChangeFeed::Next(std::chrono::milliseconds lo
     // What lasts, the call before the next stream will tell.
     GiveUp(absl::UnavailableError(message->status().message()));
   } else if (!(*message)->has_value()) {
-    GiveUp(absl::UnavailableError("the member has ended the watch"));
+    GiveUp(absl::UnavailableError("the member closed the watch stream"));
   } else if (!response.ParseFromString(***message)) {
-    throw Failure(kError, "a watch response of the source cannot be read");
+    throw Failure(kError, "cannot parse a watch response from the source");
   } else if (Take(response)) {
     return response;
   }

@@ -65,10 +65,9 @@ class AuthApi {
     // etcd 3.4 reports some permanent errors as Unknown.
     if (Patience::Passes(answer.status()) && !absl::IsUnknown(answer.status()))
       throw AuthUnavailable{answer.status()};
-    throw Failure(kError,
-                  fmt::format("cannot copy users and roles: {}", Tool::TextOf(answer.status())),
-                  "Only root may read and write them: sign in as root, or leave them out with "
-                  "--no-users.");
+    throw Failure(
+        kError, fmt::format("cannot copy users and roles: {}", Tool::TextOf(answer.status())),
+        "Only root may read and write them: authenticate as root, or skip them with --no-users.");
   }
 
   const Client client_;

@@ -86,7 +86,7 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& 
   if (!replace && marker_.empty() && !keys.empty()) {
     throw Failure(kError,
                   fmt::format("the destination is not empty: it has {}", Quoted(keys[0].key())),
-                  "--replace deletes what it has and the source has not.");
+                  "--replace deletes the keys that the source does not have.");
   }
   if (!replace && !marker_.empty() && !marker_.starts_with(source_ + ", ") &&
       !marker_.starts_with(cluster + ", ")) {
@@ -103,7 +103,7 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& 
   AddGet(*request.add_failure(), kMarkerKey);
   const wire::TxnResponse begun = Try(request);
   if (!begun.succeeded() && ValueIn(begun.responses(0)) != next) {
-    throw Failure(kError, "another migrate has begun at the same time");
+    throw Failure(kError, "another migration started at the same time");
   }
   marker_ = next;
   revision_ = begun.header().revision();
@@ -177,7 +177,7 @@ void GuardedDestination::Commit(const std::vector<Write>& writes) {
     }
     if (absl::IsNotFound(answer.status())) return Commit(WithoutEndedLeases(writes));
     if (answer.status().message() == "etcdserver: key not found") {
-      throw CompareAgain{"a key went from the destination with its lease before its time"};
+      throw CompareAgain{"a key was deleted at the destination because its lease expired early"};
     }
     if (!answer.ok()) {
       patience.Wait(answer.status());
@@ -192,7 +192,7 @@ void GuardedDestination::Commit(const std::vector<Write>& writes) {
       return Advance(revision);
     }
     if (now != marker_) {
-      throw Failure(kError, "another migrate copies to this destination",
+      throw Failure(kError, "another migration is copying to this destination",
                     fmt::format("Its key {} has changed: {}", kMarkerKey, now));
     }
     JudgeRevisionsTo(answer->header().revision());

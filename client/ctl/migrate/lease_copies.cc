@@ -192,7 +192,7 @@ void LeaseCopies::LookAt(std::int64_t id, const wire::LeaseTimeToLiveResponse& s
     return;
   }
   if (there.grantedttl() == 0) {
-    if (source.ttl() > 0) throw CompareAgain{"a lease ended at the destination before its time"};
+    if (source.ttl() > 0) throw CompareAgain{"a lease expired early at the destination"};
     copy.gone = true;
     return;
   }

@@ -259,7 +259,7 @@ void Migration::CheckEndedLeases() {
         quick_source_, "Lease/LeaseTimeToLive", request);
     if (!answer.ok()) return;  // the source is away: next time
     ended_leases_.pop_back();
-    if (answer->ttl() > 0) throw CompareAgain{"a lease ended at the destination before its time"};
+    if (answer->ttl() > 0) throw CompareAgain{"a lease expired early at the destination"};
   }
 }
 
@@ -340,13 +340,12 @@ void Migration::CountKeys() {
 void Migration::PrintResult(const MigrationState& state, std::optional<std::int64_t> newest) const {
   MigrationReport::PrintCopied(state, plan_.users ? &users_.copied() : nullptr);
   if (!newest) {
-    Print(fmt::format("The source does not answer. Its newest revision that was seen is {}.\n",
-                      newest_));
+    Print(fmt::format("The source does not respond. Its last known revision is {}.\n", newest_));
     if (plan_.users) Print("Changes to users and roles since the start may be missing.\n");
   } else if (*newest > copied_) {
     Print(
-        fmt::format("The source is at revision {} by now: its clients still write there, and "
-                    "that is not copied.\n",
+        fmt::format("The source is now at revision {}: its clients still write to it, and those "
+                    "writes are not copied.\n",
                     *newest));
   }
   if (state.leases > 0 && !plan_.keep_lease_expiry) {
@@ -358,16 +357,17 @@ void Migration::PrintResult(const MigrationState& state, std::optional<std::int6
 int Migration::EndSwitched(const Switched& switched) {
   if (!all_written_) {
     throw Failure(
-        kError, fmt::format("the destination is in use before all was copied: {}", switched.how),
-        "Stop its clients. With --replace, the same command discards their writes and goes on.");
+        kError,
+        fmt::format("the destination is in use before the copy is complete: {}", switched.how),
+        "Stop its clients. With --replace, the same command discards their writes and resumes.");
   }
   if (!plan_.until_switched) {
     throw Failure(kError,
                   fmt::format("the destination is in use: {}. It holds what the source held at "
                               "revision {}",
                               switched.how, copied_),
-                  "If that was not the switch, the same command with --replace discards those "
-                  "writes and goes on.");
+                  "If that was not the cutover, the same command with --replace discards those "
+                  "writes and resumes.");
   }
   const bool clean = destination_.empty();
   const std::optional<std::int64_t> newest = AskNewest(source_);
@@ -401,7 +401,7 @@ int Migration::EndInterrupted() {
   } else {
     Print(fmt::format("Interrupted: {} of {} keys are copied.\n", keys_, keys_of_));
   }
-  Print("The same command goes on.\n");
+  Print("Run the same command to resume.\n");
   return kInterrupted;
 }
 

@@ -61,8 +61,8 @@ void MigrationReport::PrintUsers(const CopiedUsers& users) {
   }
   if (users.sign_in) {
     Print(
-        "The source lets only users in who sign in. The destination does once you have called "
-        "`conclavectl auth enable`.\n");
+        "Authentication is enabled at the source. Enable it at the destination with `conclavectl "
+        "auth enable`.\n");
   }
 }
 

@@ -38,7 +38,7 @@ void Patience::Wait(const absl::Status& status) {
                  Tool::TextOf(status));
     }
   } else if (!std::exchange(warned_, true)) {
-    PrintError("Warning: {} does not answer ({}); trying again\n", store_, Tool::TextOf(status));
+    PrintError("Warning: {} does not respond ({}); retrying\n", store_, Tool::TextOf(status));
   }
   std::this_thread::sleep_for(std::chrono::milliseconds(200));
   if (check_) check_();

@@ -20,7 +20,7 @@ std::string YesNo(bool value) { return value ? "true" : "false"; }
 
 void Printer::Refuse() const {
   throw Failure(kBadFeature, format_ + " not supported as output format",
-                "Every answer can be had with --write-out=json.");
+                "Every command supports --write-out=json.");
 }
 
 std::unique_ptr<Printer> MakePrinter(const PrinterOptions& options) {
@@ -30,7 +30,7 @@ std::unique_ptr<Printer> MakePrinter(const PrinterOptions& options) {
   if (options.format == "protobuf") return MakeProtobufPrinter();
   if (options.format == "table") return MakeTablePrinter();
   throw Failure(kBadFeature, "unsupported output format",
-                "--write-out knows fields, json, protobuf, simple and table.");
+                "Use fields, json, protobuf, simple or table.");
 }
 
 void Print(std::string_view text) {

@@ -76,8 +76,9 @@ absl::StatusOr<std::unique_ptr<TargetFile>> TargetFile::Open(Options options) {
   std::string path = SiblingOf(*target, ".conclave-state.") + "~";
   while (true) {
     Descriptor state(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-    if (!state.ok())
-      return absl::ErrnoToStatus(errno, "cannot create a file beside " + target->string());
+    if (!state.ok()) {
+      return absl::ErrnoToStatus(errno, "cannot create a file next to " + target->string());
+    }
     if (flock(state.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
       return absl::FailedPreconditionError("another process renders " + options.path);
     }

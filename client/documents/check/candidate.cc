@@ -23,7 +23,7 @@ class FindingList {
   void Add(Fault fault) {
     if (full() || !seen_.insert(TextOf(fault)).second) return;
     if (list_.size() == kFindingsMax) {
-      fault = {.document = std::move(fault.document), .message = "further messages are left out"};
+      fault = {.document = std::move(fault.document), .message = "further messages are omitted"};
     }
     list_.push_back(std::move(fault));
   }

@@ -70,7 +70,7 @@ TEST(CandidateTest, LimitsTheNumberOfErrors) {
   for (int i = 0; i < 2000; ++i) candidate.documents["app@" + std::to_string(i)] = R"({"n": 2})";
   const std::vector<Fault> faults = CheckCandidate(candidate).faults;
   ASSERT_EQ(faults.size(), kFindingsMax + 1);
-  EXPECT_EQ(faults.back().message, "further messages are left out");
+  EXPECT_EQ(faults.back().message, "further messages are omitted");
 }
 
 TEST(CandidateTest, LimitsTheWorkForLayersOnlyIfTheyMustBeMerged) {

@@ -33,7 +33,7 @@ const Json* ObjectIn(const Json& json, std::string_view name) {
 
 std::string_view TypeOf(const FlagValue& value) {
   if (value.As<bool>() != nullptr) return "boolean";
-  if (value.As<std::string>() != nullptr) return "text";
+  if (value.As<std::string>() != nullptr) return "string";
   if (value.As<FlagValue::Structure>() != nullptr) return "object";
   const bool is_number = value.As<std::int64_t>() != nullptr || value.As<double>() != nullptr;
   return is_number ? "number" : "";
@@ -41,7 +41,9 @@ std::string_view TypeOf(const FlagValue& value) {
 
 absl::Status CheckVariant(const Json& json, const FlagValue& value, std::string_view type,
                           const Place& place) {
-  if (TypeOf(value).empty()) return place.Fault("must be a boolean, a text, a number or an object");
+  if (TypeOf(value).empty()) {
+    return place.Fault("must be a boolean, a string, a number or an object");
+  }
   if (TypeOf(value) != type) {
     return place.Fault(fmt::format("is a {}, but the first variant is a {}", TypeOf(value), type));
   }
@@ -58,7 +60,7 @@ absl::StatusOr<FlagValue::Structure> ParseMetadata(const Json& parent, const Pla
   FlagValue::Structure metadata;
   for (const auto& [name, member] : json->items()) {
     if (!member.is_boolean() && !member.is_string() && !member.is_number()) {
-      return Place(within, name).Fault("must be a boolean, a text or a number");
+      return Place(within, name).Fault("must be a boolean, a string or a number");
     }
     metadata.emplace(name, *ValueOf(member, within));
   }

@@ -124,7 +124,7 @@ absl::Status CheckTexts(const Rule& rule, const Place& place) {
       return at.Fault("must be one of = != < <= > >= ^ ~");
     }
     if (is_operator || argument.op != Operator::kValue) continue;
-    if (text == nullptr) return at.Fault("must be a text, or a rule");
+    if (text == nullptr) return at.Fault("must be a string, or a rule");
     if (rule.op == Operator::kSemVer && !ParseVersion(*text).has_value()) {
       return at.Fault("must be a version, such as 1.2.3");
     }
@@ -137,7 +137,7 @@ absl::StatusOr<std::uint64_t> WeightOf(const Json& bucket, const Place& place) {
   if (bucket.size() == 1) return 1;
   const double weight = bucket[1].is_number() ? bucket[1].get<double>() : -1;
   if (weight < 0 || weight != std::trunc(weight)) {
-    return Place(place, 1).Fault("must be a whole number from 0 on, or a rule");
+    return Place(place, 1).Fault("must be a non-negative integer, or a rule");
   }
   return static_cast<std::uint64_t>(std::min<double>(weight, kWeightsMax + 1.0));
 }
@@ -280,7 +280,7 @@ absl::Status RuleCompiler::CompileVar(const Json& arguments, const Place& place,
     rule->path = PathOf(text);
     const bool is_reserved = !rule->path.empty() && rule->path.front() == "$flagd";
     if (is_reserved && text != "$flagd.flagKey" && text != "$flagd.timestamp") {
-      return place.Fault("of $flagd there are only $flagd.flagKey and $flagd.timestamp");
+      return place.Fault("$flagd has only $flagd.flagKey and $flagd.timestamp");
     }
   }
   rule->arguments.push_back(*std::move(name));

@@ -58,7 +58,7 @@ TEST(SchemaBundleTest, ErrorNamesTheReferringFile) {
   const auto bundle = BundleOf({{"app/main.json", R"({"$ref": "b.json"})"},
                                 {"app/b.json", R"({"not": {"$ref": "main.json#/c"}})"}});
   EXPECT_EQ(bundle.status().message(),
-            R"(/a/app/b.json: /not/$ref: $ref names "main.json#/c", which is not there)");
+            R"(/a/app/b.json: /not/$ref: $ref names "main.json#/c", which does not exist)");
 }
 
 TEST(SchemaBundleTest, ResolvesRelativeUris) {

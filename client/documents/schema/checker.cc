@@ -49,7 +49,7 @@ std::string Joined(const std::vector<std::string>& names) {
 std::string NamesOf(unsigned types) {
   constexpr std::pair<unsigned, const char*> kNames[] = {
       {kNull, "null"},          {kBoolean, "true or false"}, {kNumber, "a number"},
-      {kInteger, "an integer"}, {kText, "a text"},           {kList, "a list"},
+      {kInteger, "an integer"}, {kText, "a string"},         {kList, "a list"},
       {kObject, "an object"},
   };
   if ((types & kNumber) != 0) types &= ~kInteger;
@@ -137,7 +137,7 @@ bool SchemaChecker::Fits(const Part& part) {
   }
   if (steps_.spent()) return false;
   if (part.schema.accepts_nothing) {
-    return part.faults != nullptr && Refuse(part, "must not be here");
+    return part.faults != nullptr && Refuse(part, "is not allowed");
   }
   // Of a value with the wrong type, or not among those allowed, the rest would say the same again.
   if (!FitsValue(part)) return false;
@@ -311,8 +311,10 @@ bool SchemaChecker::FitsUniqueItems(const Part& part) {
     for (auto other = begin; other != end; ++other) {
       if (!AreEqual(list[i], list[other->second], &steps_)) continue;
       return part.faults != nullptr &&
-             Refuse(part, fmt::format("must have no item twice, but {} and {} are equal (from 0)",
-                                      other->second, i));
+             Refuse(
+                 part,
+                 fmt::format("must have unique items, but the items at indexes {} and {} are equal",
+                             other->second, i));
     }
     seen.emplace(hash, i);
   }
@@ -487,8 +489,10 @@ bool SchemaChecker::FitsChoice(const Part& part, const std::vector<const SchemaN
   if (only_one ? fitting.size() == 1 : !fitting.empty()) return true;
   if (part.faults == nullptr || steps_.spent()) return false;
   if (!fitting.empty()) {
-    return Refuse(part, fmt::format("must fit only one of {} choices, but fits {} and {} (from 0)",
-                                    choices.size(), fitting[0], fitting[1]));
+    return Refuse(
+        part,
+        fmt::format("must match only one of {} choices, but matches those at indexes {} and {}",
+                    choices.size(), fitting[0], fitting[1]));
   }
   // The choice that was meant is the one that fits furthest: its fault lies deepest.
   const auto depth = [](const std::vector<SchemaFault>& faults) {

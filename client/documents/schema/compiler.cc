@@ -189,12 +189,12 @@ absl::StatusOr<int> SchemaCompiler::CountReferences(const SchemaNode* node, int 
   constexpr int kUnderWay = -1;
   const auto [known, is_new] = references_.emplace(node, kUnderWay);
   if (!is_new && known->second == kUnderWay) {
-    return SchemaErrorAt(places_[node], "$ref leads back to this schema without end");
+    return SchemaErrorAt(places_[node], "$ref forms a cycle that leads back to this schema");
   }
   const auto check = [&](int count) -> absl::StatusOr<int> {
     if (before + count <= kReferencesMax) return count;
-    return SchemaErrorAt(
-        places_[node], fmt::format("more than {} $ref lead from one to the next", kReferencesMax));
+    return SchemaErrorAt(places_[node],
+                         fmt::format("a chain of $ref is longer than {}", kReferencesMax));
   };
   if (!is_new || before > kReferencesMax) return check(is_new ? 0 : known->second);
   std::vector<const SchemaNode*> parts = {node->reference, node->excluded, node->condition,

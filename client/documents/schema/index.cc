@@ -142,7 +142,7 @@ absl::StatusOr<SchemaPlace> SchemaIndex::Resolve(const SchemaResource& from,
   }
   const auto missing = [reference] {
     return absl::InvalidArgumentError(
-        fmt::format("names {}, which is not there", Quoted(reference)));
+        fmt::format("names {}, which does not exist", Quoted(reference)));
   };
   std::string_view rest = FragmentOf(reference);
   if (!rest.empty() && !rest.starts_with('/')) {

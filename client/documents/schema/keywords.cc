@@ -118,7 +118,7 @@ const char* WantedShape(Shape shape, const json& value) {
   const auto unless = [](bool fits, const char* wanted) { return fits ? nullptr : wanted; };
   switch (shape) {
     case Shape::kString:
-      return unless(value.is_string(), "a text");
+      return unless(value.is_string(), "a string");
     case Shape::kBoolean:
       return unless(value.is_boolean(), "true or false");
     case Shape::kNumber:
@@ -129,7 +129,7 @@ const char* WantedShape(Shape shape, const json& value) {
       return value.is_number() ? unless(CompareNumbers(value, json(0)) > 0, "above 0") : "a number";
     case Shape::kSize:
       return unless(IsInteger(value) && CompareNumbers(value, json(0)) >= 0,
-                    "a whole number from 0 on");
+                    "a non-negative integer");
     case Shape::kArray:
       return unless(value.is_array(), "a list");
     case Shape::kKeys:

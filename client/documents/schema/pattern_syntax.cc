@@ -204,7 +204,7 @@ class Translator {
     if (Take("?<") || Take("?P<")) {
       groups_.numbers.emplace(TakeName(), groups_.count);
     } else if (rest_.starts_with('?')) {
-      Reject("a group begins with (? and something that is not known");
+      Reject("unknown group type after (?");
     }
     Emit(known_ == nullptr ? "(?:" : "(");
   }
@@ -229,7 +229,7 @@ class Translator {
     }
     groups_.referenced = to_.backtracks = true;
     if (known_ != nullptr && (number == 0 || number > known_->count)) {
-      Reject("it refers back to a group that is not there");
+      Reject("a backreference names a group that does not exist");
     }
     Emit(fmt::format("\\g{{{}}}", number));
     return true;
@@ -284,7 +284,7 @@ class Translator {
   void Property(bool excludes) {
     const std::size_t end = rest_.find('}');
     if (!rest_.starts_with('{') || end == std::string_view::npos) {
-      return Reject("\\p wants a name in braces after it");
+      return Reject("\\p needs a name in braces after it");
     }
     std::string_view name = rest_.substr(1, end - 1);
     rest_.remove_prefix(end + 1);
@@ -325,7 +325,7 @@ class Translator {
     }
     if (c == 'x' || c == 'u') return Coded(c);
     if (c == 'c' && !rest_.empty() && IsAsciiLetter(rest_[0])) return TakeCharacter(rest_) & 0x1fU;
-    Reject(fmt::format("\\{} means nothing", c));
+    Reject(fmt::format("\\{} is not a valid escape", c));
     return 0;
   }
 
@@ -355,7 +355,7 @@ class Translator {
     const std::optional<std::uint32_t> value =
         TakeHex(in_braces ? std::min(rest_.find('}'), rest_.size()) : digits);
     if (!value || (in_braces && !Take("}"))) {
-      Reject(fmt::format("\\{} wants hexadecimal digits after it", kind));
+      Reject(fmt::format("\\{} needs hexadecimal digits after it", kind));
       return 0;
     }
     if (*value > 0x10ffff) Reject("an escape with \\u names no character");

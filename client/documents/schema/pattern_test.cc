@@ -123,15 +123,15 @@ TEST(PatternTest, BacktrackingIsChargedExactly) {
 
 TEST(PatternTest, NamesSyntaxErrors) {
   const std::pair<const char*, const char*> cases[] = {
-      {R"((a)\2)", "it refers back to a group that is not there"},
-      {R"((?<n>a)\k<m>)", "it refers back to a group that is not there"},
-      {"(?R)a", "a group begins with (? and something that is not known"},
+      {R"((a)\2)", "a backreference names a group that does not exist"},
+      {R"((?<n>a)\k<m>)", "a backreference names a group that does not exist"},
+      {"(?R)a", "unknown group type after (?"},
       {"(*ACCEPT)", "a quantifier has nothing to repeat"},
-      {R"(\Qa)", R"(\Q means nothing)"},
+      {R"(\Qa)", R"(\Q is not a valid escape)"},
       {"a\\", "it ends with a backslash"},
       {"[a", "a [ is not closed"},
       {"a)", "a ) closes no group"},
-      {R"(\u12)", R"(\u wants hexadecimal digits after it)"},
+      {R"(\u12)", R"(\u needs hexadecimal digits after it)"},
       {R"(\u{110000})", R"(an escape with \u names no character)"},
       {"^.{1,70000}$", "it repeats something more than 65535 times: see minLength and maxLength"},
       {"a**", "a quantifier has nothing to repeat"},

@@ -37,7 +37,7 @@ TEST(SchemaTest, FaultsSayWhatIsWantedAndWhatIsThere) {
       {R"({"multipleOf": 0.01})", "0.075", ": must be a multiple of 0.01, but is 0.075"},
       {R"({"type": "integer"})", R"("5")", ": must be an integer, but is \"5\""},
       {R"({"type": ["string", "null", "array"]})", "{}",
-       ": must be null, a text or a list, but is an empty object"},
+       ": must be null, a string or a list, but is an empty object"},
       {R"({"enum": ["a", "b", 3]})", R"("c")", R"(: must be "a", "b" or 3, but is "c")"},
       {R"({"const": {"a": 1}})", "true", ": must be an object, but is true"},
       {R"({"minLength": 2})", R"("ä")", ": must have at least 2 characters, but has 1"},
@@ -45,7 +45,7 @@ TEST(SchemaTest, FaultsSayWhatIsWantedAndWhatIsThere) {
       {R"({"pattern": "^a+$"})", R"("b\n")", R"(: must match the pattern "^a+$", but is "b\n")"},
       {R"({"minItems": 1})", "[]", ": must have at least 1 item, but has 0"},
       {R"({"uniqueItems": true})", "[1, 2, 1.0]",
-       ": must have no item twice, but 0 and 2 are equal (from 0)"},
+       ": must have unique items, but the items at indexes 0 and 2 are equal"},
       {R"({"required": ["a", "b"]})", R"({"b": 1})", ": lacks the key \"a\""},
       {R"({"maxProperties": 1})", R"({"a": 1, "b": 1})", ": must have at most 1 key, but has 2"},
       {R"({"not": {"type": "null"}})", "null", ": must not be what \"not\" describes, but is null"},
@@ -53,13 +53,13 @@ TEST(SchemaTest, FaultsSayWhatIsWantedAndWhatIsThere) {
        "/wrokers: the key \"wrokers\" is not known here; do you mean \"workers\"?"},
       {R"({"properties": {"a/b": {"items": {"type": "null"}}}})", R"({"a/b": [null, 1, 2]})",
        "/a~1b/1: must be null, but is 1\n/a~1b/2: must be null, but is 2"},
-      {R"({"properties": {"a": false}})", R"({"a": 1})", "/a: must not be here"},
+      {R"({"properties": {"a": false}})", R"({"a": 1})", "/a: is not allowed"},
       {R"({"anyOf": [{"type": "string"}, {"minimum": 5}]})", "1",
-       ": must be a text, but is 1; or must be at least 5, but is 1"},
+       ": must be a string, but is 1; or must be at least 5, but is 1"},
       {R"({"anyOf": [{"type": "string"}, {"properties": {"a": {"type": "null"}}}]})", R"({"a": 1})",
        "/a: must be null, but is 1"},
       {R"({"oneOf": [{"minimum": 1}, {"minimum": 2}, {"minimum": 3}]})", "2",
-       ": must fit only one of 3 choices, but fits 0 and 1 (from 0)"},
+       ": must match only one of 3 choices, but matches those at indexes 0 and 1"},
       {R"({"if": {"minimum": 5}, "then": {"maximum": 6}, "else": {"maximum": 1}})", "3",
        ": must be at most 1, but is 3"},
       {R"({"contains": {"const": 1}, "maxContains": 1})", "[1, 1]",
@@ -110,17 +110,17 @@ TEST(SchemaTest, WhatCannotBeCheckedIsRefusedByName) {
       {R"({"$id": "http://a/c/d", "not": {"$ref": "../b#/e"}})",
        "/not/$ref: $ref names a schema that was not supplied, and schemas are never fetched: save "
        "it as a file and give conclavectl --ref http://a/b=FILE"},
-      {R"({"$ref": "#a"})", R"(/$ref: $ref names "#a", which is not there)"},
+      {R"({"$ref": "#a"})", R"(/$ref: $ref names "#a", which does not exist)"},
       {R"({"dependentRequired": {"a": "b"}})",
        R"(/dependentRequired: dependentRequired must have a list of keys for "a", but has "b")"},
-      {R"({"$ref": "#/$defs/a"})", R"(/$ref: $ref names "#/$defs/a", which is not there)"},
+      {R"({"$ref": "#/$defs/a"})", R"(/$ref: $ref names "#/$defs/a", which does not exist)"},
       {R"({"$schema": "https://json-schema.org/draft/2020-12/schema", "items": [{}]})",
        "/items: items must be one schema (prefixItems has one for each), but is a list"},
       {R"({"type": "text"})",
        R"(/type: type must be array, boolean, integer, null, number, object or string, but is "text")"},
       {R"({"minimum": "1"})", R"(/minimum: minimum must be a number, but is "1")"},
       {R"({"multipleOf": 0})", "/multipleOf: multipleOf must be above 0, but is 0"},
-      {R"({"minLength": -1})", "/minLength: minLength must be a whole number from 0 on, but is -1"},
+      {R"({"minLength": -1})", "/minLength: minLength must be a non-negative integer, but is -1"},
       {R"({"required": "a"})", R"(/required: required must be a list of keys, but is "a")"},
       {R"({"anyOf": []})",
        "/anyOf: anyOf must be a list of one schema or more, but is an empty list"},
@@ -128,7 +128,7 @@ TEST(SchemaTest, WhatCannotBeCheckedIsRefusedByName) {
       {"[]", "the schema must be an object, true or false, but is an empty list"},
       {R"~({"patternProperties": {"a(": {}}})~",
        R"~(/patternProperties/a(: the pattern "a(" cannot be used: a ( is not closed)~"},
-      {R"({"$ref": "#"})", "the schema $ref leads back to this schema without end"},
+      {R"({"$ref": "#"})", "the schema $ref forms a cycle that leads back to this schema"},
       {R"({"properties": {"\u001b[31m": 1}})",
        R"(/properties/\u001b[31m: must be an object, true or false, but is 1)"},
   };
@@ -212,7 +212,7 @@ TEST(SchemaTest, SchemasTakeBoundedTime) {
     patterns["a{" + std::to_string(i % 1000) + "}" + std::to_string(i)] = true;
   for (int i = 0; i < 100; ++i) nested = {{"not", nested}};
   const std::clock_t begun = std::clock();  // CPU time, which other processes do not affect
-  EXPECT_NE(Check(chain, 1).find("more than 64 $ref lead from one to the next"), std::string::npos);
+  EXPECT_NE(Check(chain, 1).find("a chain of $ref is longer than 64"), std::string::npos);
   EXPECT_NE(Check({{"patternProperties", patterns}}, 1).find("too large together"),
             std::string::npos);
   EXPECT_NE(Check(nested, 1).find("is nested in more than 64 schemas"), std::string::npos);

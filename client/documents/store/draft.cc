@@ -39,14 +39,15 @@ absl::Status CheckSteps(const ConfigUpdate& update) {
   const std::vector<int>& percent = steps.percent;
   const bool rising = std::is_sorted(percent.begin(), percent.end(), std::less_equal<>());
   if (percent.empty() || !rising || percent.front() < 1 || percent.back() > 100) {
-    return absl::InvalidArgumentError("the steps of a roll-out are rising percentages, up to 100");
+    return absl::InvalidArgumentError(
+        "the stages of a rollout must be increasing percentages, up to 100");
   }
   if (steps.bake.count() < 0 || steps.bake.count() > std::numeric_limits<int>::max()) {
     return absl::InvalidArgumentError("the bake time of a rollout is negative or too long");
   }
   if (steps.fail_percent < 0 || steps.fail_percent > 100) {
     return absl::InvalidArgumentError(
-        "the failure threshold of a rollout is from 0 to 100 percent");
+        "the failure threshold of a rollout must be from 0 to 100 percent");
   }
   return absl::OkStatus();
 }
@@ -229,7 +230,7 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
   if (outdated) return Conflict(reading);
   const auto seen_schema = update.based_on_schemas.find(name);
   if (seen_schema != update.based_on_schemas.end() && seen_schema->second != SchemaOf(reading)) {
-    return absl::AbortedError(name + ": the schema has changed: look at it and publish again");
+    return absl::AbortedError(name + ": the schema has changed: review it and publish again");
   }
   // A user who may not read the format key must still write the format that readers expect.
   if (reading.format_denied && reading.last_entry.has_value()) {
@@ -259,8 +260,8 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
   }
   if (update.change.steps.has_value() && (!reading.document.has_value() || result.after.empty())) {
     return absl::InvalidArgumentError(
-        fmt::format("{} is {}: there is nothing that the others could keep meanwhile", name,
-                    result.after.empty() ? "deleted" : "new"));
+        fmt::format("{} is {}, so it cannot be rolled out in stages; publish it without stages",
+                    name, result.after.empty() ? "deleted" : "new"));
   }
   draft.reading = std::move(reading);
   if (absl::Status status = Validate(draft); !status.ok()) return status;
@@ -292,24 +293,26 @@ void AddWrites(const Draft& draft, Txn& txn) {
 
 absl::Status Conflict(const Reading& reading) {
   if (const std::optional<Stage> stage = StageUnderWay(reading)) {
-    return absl::AbortedError(fmt::format(
-        "{}: {} is being rolled out: wait for its end, roll it back, or make an emergency change",
-        reading.name, Describe(stage->version)));
+    return absl::AbortedError(
+        fmt::format("{}: {} is being rolled out: wait until it finishes, roll it back, or make an "
+                    "emergency change",
+                    reading.name, Describe(stage->version)));
   }
   if (!reading.document.has_value()) {
-    return absl::AbortedError(reading.name + " has been deleted: look at it and publish again");
+    return absl::AbortedError(reading.name +
+                              " has been deleted: review the change and publish again");
   }
   if (const std::int64_t number = VersionInForce(reading); number != 0) {
     // The last entry may be that of a later version, or of an abandoned rollout.
     const bool known = reading.last_entry && VersionOfLogKey(reading.last_entry->key) == number;
     const ConfigVersion version =
         known ? EntryOf(*reading.last_entry) : ConfigLogEntry{{.number = number}};
-    return absl::AbortedError(fmt::format("{}: {} was faster: look at it and publish again",
+    return absl::AbortedError(fmt::format("{}: {} was published first: review it and publish again",
                                           reading.name, Describe(version)));
   }
-  return absl::AbortedError(fmt::format(
-      "{}: somebody has changed it by hand, at revision {}: look at it and publish again",
-      reading.name, LastChange(reading)));
+  return absl::AbortedError(
+      fmt::format("{}: it was changed by hand at revision {}: review it and publish again",
+                  reading.name, LastChange(reading)));
 }
 
 std::string Signed(std::string action, const ConfigChange& change) {

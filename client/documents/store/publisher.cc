@@ -180,7 +180,8 @@ Co<absl::StatusOr<ConfigResult>> AbandonRollout(Backend& backend, Reading readin
   const absl::StatusOr<TxnResult> result = co_await commit;
   if (!result.ok()) co_return result.status();
   if (!result->succeeded) {
-    co_return absl::AbortedError(reading.name + ": the roll-out has moved on meanwhile: try again");
+    co_return absl::AbortedError(reading.name +
+                                 ": the rollout has advanced in the meantime: try again");
   }
   co_return abandoned;
 }

@@ -78,10 +78,10 @@ TEST(DocumentTest, NumbersKeepTheirValue) {
   EXPECT_EQ(value[3], value[4]);
   EXPECT_EQ(
       FaultOf("{\"a\": 18446744073709551616}"),
-      "line 1, column 7: \"18446744073709551616\" does not fit into 64 bits: a text can hold it");
+      "line 1, column 7: \"18446744073709551616\" does not fit into 64 bits: write it as a string");
   EXPECT_EQ(
       FaultOf("[1,\n -9223372036854775809 ]"),
-      "line 2, column 2: \"-9223372036854775809\" does not fit into 64 bits: a text can hold it");
+      "line 2, column 2: \"-9223372036854775809\" does not fit into 64 bits: write it as a string");
   EXPECT_EQ(FaultOf("1e999"), "line 1, column 1: \"1e999\" is too large for a number");
   EXPECT_EQ(FaultOf("[1e-999]"), "line 1, column 2: \"1e-999\" is too small for a number");
 }
@@ -91,66 +91,66 @@ TEST(DocumentTest, FaultsSayWhatAndWhere) {
       {"", "the document is empty"},
       {" \n", "the document is empty"},
       {"{\n  \"a\": 1,\n  \"b\": 2,\n}",
-       "line 3, column 9: no comma may stand before }; to allow comments and trailing commas, "
-       "publish with --format jsonc"},
+       "line 3, column 9: a trailing comma is not allowed before }; to allow comments and trailing "
+       "commas, publish with --format jsonc"},
       {"[1, ]",
-       "line 1, column 3: no comma may stand before ]; to allow comments and trailing commas, "
-       "publish with --format jsonc"},
-      {"[,1]", "line 1, column 2: expected a value, but here is \",\""},
-      {"{\"a\": 1\n \"b\": 2}", "line 2, column 2: expected a comma or }, but here is \"\\\"\""},
-      {"{\"a\" 1}", "line 1, column 6: expected a colon after the key, but here is \"1\""},
-      {"{\"a\": }", "line 1, column 7: expected a value, but here is \"}\""},
-      {"{a: 1}", "line 1, column 2: expected a key in double quotes, but here is \"a\""},
-      {"{'a': 1}", "line 1, column 2: texts stand in straight double quotes, as in \"a\""},
-      {"{\"a\": “b”}", "line 1, column 7: texts stand in straight double quotes, as in \"a\""},
-      {"{\"a\": [1, 2}", "line 1, column 12: expected a comma or ], but here is \"}\""},
+       "line 1, column 3: a trailing comma is not allowed before ]; to allow comments and trailing "
+       "commas, publish with --format jsonc"},
+      {"[,1]", "line 1, column 2: expected a value, but found \",\""},
+      {"{\"a\": 1\n \"b\": 2}", "line 2, column 2: expected a comma or }, but found \"\\\"\""},
+      {"{\"a\" 1}", "line 1, column 6: expected a colon after the key, but found \"1\""},
+      {"{\"a\": }", "line 1, column 7: expected a value, but found \"}\""},
+      {"{a: 1}", "line 1, column 2: expected a key in double quotes, but found \"a\""},
+      {"{'a': 1}", "line 1, column 2: strings need straight double quotes, as in \"a\""},
+      {"{\"a\": “b”}", "line 1, column 7: strings need straight double quotes, as in \"a\""},
+      {"{\"a\": [1, 2}", "line 1, column 12: expected a comma or ], but found \"}\""},
       {"{\"a\": {\n\"b\": [1, 2]\n",
        "line 3, column 1: the document ends, but the { of line 1 is not closed"},
-      {"{\"a\": 1}\n{\"b\": 2}", "line 2, column 1: the document has ended, but here is \"{\""},
+      {"{\"a\": 1}\n{\"b\": 2}",
+       "line 2, column 1: expected the end of the document, but found \"{\""},
       {"{\"a\": 1, \"b\": 2,\n  \"a\": 3}",
-       "line 2, column 3: the key \"a\" stands twice in one object"},
-      {"{\"a\": NaN}", "line 1, column 7: \"NaN\" is not a number that JSON has"},
-      {"[-Infinity]", "line 1, column 2: \"-Infinity\" is not a number that JSON has"},
+       "line 2, column 3: the key \"a\" appears twice in one object"},
+      {"{\"a\": NaN}", "line 1, column 7: \"NaN\" is not a valid JSON number"},
+      {"[-Infinity]", "line 1, column 2: \"-Infinity\" is not a valid JSON number"},
       {"{\"a\": True}", "line 1, column 7: \"True\" is written true in JSON"},
       {"[None]", "line 1, column 2: \"None\" is written null in JSON"},
-      {"[no]", "line 1, column 2: expected a value, but here is \"no\""},
+      {"[no]", "line 1, column 2: expected a value, but found \"no\""},
       {"[01]",
-       "line 1, column 2: \"01\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
+       "line 1, column 2: \"01\" is not a valid JSON number: write numbers like -1, 0.5 or 1e6"},
       {"[+1]",
-       "line 1, column 2: \"+1\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
+       "line 1, column 2: \"+1\" is not a valid JSON number: write numbers like -1, 0.5 or 1e6"},
       {"[.5]",
-       "line 1, column 2: \".5\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
+       "line 1, column 2: \".5\" is not a valid JSON number: write numbers like -1, 0.5 or 1e6"},
       {"[1, 5.]",
-       "line 1, column 5: \"5.\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
+       "line 1, column 5: \"5.\" is not a valid JSON number: write numbers like -1, 0.5 or 1e6"},
       {"[0x1F]",
-       "line 1, column 2: \"0x1F\" is not written as JSON has numbers: -1, 0.5 and 1e6 are right"},
+       "line 1, column 2: \"0x1F\" is not a valid JSON number: write numbers like -1, 0.5 or 1e6"},
       {"[1] // why",
-       "line 1, column 5: the document has ended, but here is \"/\"; to allow comments and "
+       "line 1, column 5: expected the end of the document, but found \"/\"; to allow comments and "
        "trailing commas, publish with --format jsonc"},
       {"{ // why\n}",
        "line 1, column 3: JSON has no comments; to allow comments and trailing commas, publish "
        "with --format jsonc"},
       {"[1, # why\n2]", "line 1, column 5: JSON has no comments after #"},
-      {"[\"a]", "line 1, column 2: this text has no closing quote in its line"},
-      {"[\"a\n\"]", "line 1, column 2: this text has no closing quote in its line"},
-      {"[\"a\tb\"]", "line 1, column 4: a control character stands in a text: write it as \\u0009"},
+      {"[\"a]", "line 1, column 2: the string has no closing quote in its line"},
+      {"[\"a\n\"]", "line 1, column 2: the string has no closing quote in its line"},
+      {"[\"a\tb\"]",
+       "line 1, column 4: a string contains a control character: write it as \\u0009"},
       {"[\"C:\\dir\"]",
-       "line 1, column 5: a backslash before \"d\" means nothing: write \\\\ for a backslash"},
-      {"[\"\\u12\"]", "line 1, column 3: \\u wants four hexadecimal digits after it"},
-      {"[\"\\ud83d\"]",
-       "line 1, column 3: \\u escapes name half of a character here, without the other"},
-      {"[\"\\ud83dabc\"]",
-       "line 1, column 3: \\u escapes name half of a character here, without the other"},
-      {"[\"\\ude00\"]",
-       "line 1, column 3: \\u escapes name half of a character here, without the other"},
-      {"[\"\\ud83d\\u0041\"]",
-       "line 1, column 3: \\u escapes name half of a character here, without the other"},
+       "line 1, column 5: a backslash before \"d\" is not a valid escape: write \\\\ for a "
+       "backslash"},
+      {"[\"\\u12\"]", "line 1, column 3: \\u needs four hexadecimal digits after it"},
+      {"[\"\\ud83d\"]", "line 1, column 3: this \\u escape is half of a surrogate pair"},
+      {"[\"\\ud83dabc\"]", "line 1, column 3: this \\u escape is half of a surrogate pair"},
+      {"[\"\\ude00\"]", "line 1, column 3: this \\u escape is half of a surrogate pair"},
+      {"[\"\\ud83d\\u0041\"]", "line 1, column 3: this \\u escape is half of a surrogate pair"},
       {"{\"\\q\": 1}",
-       "line 1, column 3: a backslash before \"q\" means nothing: write \\\\ for a backslash"},
+       "line 1, column 3: a backslash before \"q\" is not a valid escape: write \\\\ for a "
+       "backslash"},
       {"{\u00a0\"a\": 1}",
-       "line 1, column 2: expected a key in double quotes, but here is \"\u00a0\""},
-      {"{\"ä\": \x1b[31m}", "line 1, column 7: expected a value, but here is \"\\u001b\""},
-      {"```json\n{}", "line 1, column 1: here is a fence of Markdown: keep only what is in it"},
+       "line 1, column 2: expected a key in double quotes, but found \"\u00a0\""},
+      {"{\"ä\": \x1b[31m}", "line 1, column 7: expected a value, but found \"\\u001b\""},
+      {"```json\n{}", "line 1, column 1: unexpected Markdown code fence: keep only its content"},
   };
   for (const auto& [text, fault] : faults) EXPECT_EQ(FaultOf(text), fault) << text;
 }

@@ -179,7 +179,7 @@ TEST(FormatsTest, RecordedYamlAgreesWithUnrecordedYaml) {
                         {"a: \x7f", "column 4"},
                         {"a: b\u2028c", "\\u2028"},
                         {"%TAG ! a\n---\n1", "%TAG"},
-                        {"a: &x 1\n---\nb: *x", "no anchor"},
+                        {"a: &x 1\n---\nb: *x", "undefined anchor"},
                         {"a: &x:y 1", "column 6: the name of an anchor"},
                         {Times(100'000, "["), "64 levels"},
                         {Times(100'000, "- "), "64 levels"}});
@@ -189,7 +189,7 @@ TEST(FormatsTest, AliasLimitsHoldForAllDocumentsTogether) {
   const std::string document =
       "---\na: &a " + Times(1000, "x") + "\nb: [" + Times(600, "*a,") + "]\n";
   EXPECT_TRUE(ParseDocument("a", document, "yaml").ok());
-  ExpectErrors("yaml", {{document + document, "with its aliases written out"},
+  ExpectErrors("yaml", {{document + document, "with its aliases expanded"},
                         {"a: &a [" + Times(1100, "{},") + "]\nb:\n" + Times(1000, "- <<: *a\n"),
                          "too many maps merge"}});
 }

@@ -38,16 +38,16 @@ std::size_t LineAt(std::string_view text, std::size_t at) {
 // Of a text that begins at `at` and cannot be read on at `stopped`.
 absl::Status FaultInText(std::string_view text, std::size_t at, std::size_t stopped) {
   if (stopped >= text.size() || text[stopped] == '\n') {
-    return FaultAt(text, at, "this text has no closing quote in its line");
+    return FaultAt(text, at, "the string has no closing quote in its line");
   }
   if (static_cast<unsigned char>(text[stopped]) < 0x20) {
     return FaultAt(text, stopped,
-                   fmt::format("a control character stands in a text: write it as \\u{:04x}",
+                   fmt::format("a string contains a control character: write it as \\u{:04x}",
                                static_cast<int>(text[stopped])));
   }
   const std::size_t escape = text.rfind('\\', stopped);
   if (escape == std::string_view::npos || escape <= at) {
-    return FaultAt(text, stopped, "this text cannot be read on");
+    return FaultAt(text, stopped, "invalid character in a string");
   }
   // The second half of a pair is the one that is missed where the first has been read.
   const auto is_half = [&](std::size_t from) {
@@ -55,21 +55,21 @@ absl::Status FaultInText(std::string_view text, std::size_t at, std::size_t stop
            (text[from + 2] == 'd' || text[from + 2] == 'D') && text[from + 3] >= '8';
   };
   if (is_half(escape)) {
-    return FaultAt(text, escape, "\\u escapes name half of a character here, without the other");
+    return FaultAt(text, escape, "this \\u escape is half of a surrogate pair");
   }
   if (escape >= at + 7 && is_half(escape - 6)) {
-    return FaultAt(text, escape - 6,
-                   "\\u escapes name half of a character here, without the other");
+    return FaultAt(text, escape - 6, "this \\u escape is half of a surrogate pair");
   }
   if (StartsAt(text, escape, "\\u")) {
-    return FaultAt(text, escape, "\\u wants four hexadecimal digits after it");
+    return FaultAt(text, escape, "\\u needs four hexadecimal digits after it");
   }
   if (stopped > escape + 1) {
-    return FaultAt(text, escape, "\\u escapes name half of a character here, without the other");
+    return FaultAt(text, escape, "this \\u escape is half of a surrogate pair");
   }
-  return FaultAt(text, escape,
-                 fmt::format("a backslash before {} means nothing: write \\\\ for a backslash",
-                             CharacterAt(text, escape + 1)));
+  return FaultAt(
+      text, escape,
+      fmt::format("a backslash before {} is not a valid escape: write \\\\ for a backslash",
+                  CharacterAt(text, escape + 1)));
 }
 
 // The word of JSON that one of another language stands for.
@@ -99,15 +99,15 @@ absl::Status FaultInToken(std::string_view text, std::size_t at, std::string_vie
                    text[at] == '#' ? "JSON has no comments after #" : "JSON has no comments");
   }
   if (text[at] == '\'' || StartsAt(text, at, "\u201c") || StartsAt(text, at, "\u201d")) {
-    return FaultAt(text, at, "texts stand in straight double quotes, as in \"a\"");
+    return FaultAt(text, at, "strings need straight double quotes, as in \"a\"");
   }
   if (StartsAt(text, at, "```")) {
-    return FaultAt(text, at, "here is a fence of Markdown: keep only what is in it");
+    return FaultAt(text, at, "unexpected Markdown code fence: keep only its content");
   }
   const std::string_view word =
       text.substr(at, std::min(text.find_first_not_of(kWordCharacters, at), text.size()) - at);
   return FaultAt(text, at,
-                 fmt::format("expected {}, but here is {}", wanted,
+                 fmt::format("expected {}, but found {}", wanted,
                              word.empty() ? CharacterAt(text, at) : Quoted(word)));
 }
 
@@ -117,14 +117,14 @@ absl::Status FaultInValue(std::string_view text, std::size_t at, std::size_t sto
       text.substr(at, std::min(text.find_first_not_of(kWordCharacters, at), text.size()) - at);
   const std::string_view bare = word.substr(std::min(word.find_first_not_of("+-"), word.size()));
   if (bare == "NaN" || bare == "nan" || bare == "Infinity" || bare == "inf") {
-    return FaultAt(text, at, fmt::format("{} is not a number that JSON has", Quoted(word)));
+    return FaultAt(text, at, fmt::format("{} is not a valid JSON number", Quoted(word)));
   }
   if (const std::string_view json = WordFor(word); !json.empty()) {
     return FaultAt(text, at, fmt::format("{} is written {} in JSON", Quoted(word), json));
   }
   if (!bare.empty() && (bare[0] == '.' || (bare[0] >= '0' && bare[0] <= '9'))) {
     return FaultAt(text, at,
-                   fmt::format("{} is not written as JSON has numbers: -1, 0.5 and 1e6 are right",
+                   fmt::format("{} is not a valid JSON number: write numbers like -1, 0.5 or 1e6",
                                Quoted(word)));
   }
   return FaultInToken(text, at, "a value");
@@ -146,8 +146,9 @@ absl::Status JsonFault(std::string_view text, const JsonProgress& progress, std:
   if (at == text.size()) return ended();
   if (progress.last == Last::kValue) {
     if (progress.within == '\0') {
-      return FaultAt(text, at,
-                     fmt::format("the document has ended, but here is {}", CharacterAt(text, at)));
+      return FaultAt(
+          text, at,
+          fmt::format("expected the end of the document, but found {}", CharacterAt(text, at)));
     }
     if (text[at] != ',') {
       // A number such as 01 is read as far as it goes.
@@ -163,7 +164,8 @@ absl::Status JsonFault(std::string_view text, const JsonProgress& progress, std:
     at = SkipSpace(text, at + 1);
     if (at == text.size()) return ended();
     if (text[at] == closing) {
-      return FaultAt(text, comma, fmt::format("no comma may stand before {}", closing));
+      return FaultAt(text, comma,
+                     fmt::format("a trailing comma is not allowed before {}", closing));
     }
   }
   if (progress.last == Last::kKey) {

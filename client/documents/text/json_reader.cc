@@ -71,7 +71,7 @@ class Builder {
   bool number_float(number_float_t value, const string_t& written) {
     const string_t digits = written.substr(0, written.find_first_of("eE"));
     if (written.find_first_of(".eE") == string_t::npos) {
-      return RefuseNumber("does not fit into 64 bits: a text can hold it");
+      return RefuseNumber("does not fit into 64 bits: write it as a string");
     }
     if (value == 0 && digits.find_first_of("123456789") != string_t::npos) {
       return RefuseNumber("is too small for a number");
@@ -92,7 +92,7 @@ class Builder {
     const auto [member, is_new] = level.value->emplace(key, nullptr);
     if (!is_new) {
       return Refuse(text_.find('"', before),
-                    fmt::format("the key {} stands twice in one object", Quoted(key)));
+                    fmt::format("the key {} appears twice in one object", Quoted(key)));
     }
     level.member = &*member;
     key_ = std::move(key);

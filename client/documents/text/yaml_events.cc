@@ -161,22 +161,21 @@ std::string PlainWords(std::string_view said) {
     std::string_view meant;
   };
   constexpr std::string_view kIndentation =
-      "the line does not fit those above it: see its indentation, its colon and its quotes";
+      "the line does not fit the lines above it: check its indentation, its colon and its quotes";
   constexpr std::array<Pair, 12> kWords = {{
       {"illegal map value",
-       "no \": \" may stand here: put the text in quotes, or see the indentation"},
-      {"illegal block entry", "no \"- \" may stand here: begin the list in a line of its own"},
+       "\": \" is not allowed here: put the string in quotes, or check the indentation"},
+      {"illegal block entry", "\"- \" is not allowed here: start the list on a new line"},
       {"end of map not found", kIndentation},
       {"end of sequence not found", kIndentation},
       {"end of map flow not found", "the { is not closed with a }, or a comma is missing"},
       {"end of sequence flow not found", "the [ is not closed with a ], or a comma is missing"},
-      {"illegal EOF in scalar", "the text has no closing quote"},
-      {"illegal flow end", "this bracket closes none"},
-      {"the referenced anchor is not defined",
-       "no anchor (&) before it has the name of this alias"},
-      {"unknown token", "no text without quotes may begin with this character"},
+      {"illegal EOF in scalar", "the string has no closing quote"},
+      {"illegal flow end", "unmatched closing bracket"},
+      {"the referenced anchor is not defined", "the alias refers to an undefined anchor (&)"},
+      {"unknown token", "a string that begins with this character needs quotes"},
       {"illegal tab when looking for indentation", "the line is indented with a tab: use spaces"},
-      {"illegal document indicator in scalar", "the text has no closing quote"},
+      {"illegal document indicator in scalar", "the string has no closing quote"},
   }};
   for (const Pair& pair : kWords) {
     if (said.starts_with(pair.said)) return std::string(pair.meant);
@@ -207,7 +206,7 @@ absl::Status CheckLastQuote(std::string_view text, const std::vector<YamlNode>& 
       ++end;
     }
   }
-  return FaultAt(text, at, "the text has no closing quote");
+  return FaultAt(text, at, "the string has no closing quote");
 }
 
 // yaml-cpp takes some of them for the end of the text.
@@ -215,10 +214,10 @@ absl::Status CheckCharacters(std::string_view text) {
   for (std::size_t at = 0; at < text.size(); ++at) {
     const auto byte = static_cast<unsigned char>(text[at]);
     if (byte < 0x20 && byte != '\t' && byte != '\n') {
-      return FaultAt(text, at,
-                     fmt::format("here is the control character {}: in double quotes it is "
-                                 "written as \\x{:02x}",
-                                 Quoted(text.substr(at, 1)), byte));
+      return FaultAt(
+          text, at,
+          fmt::format("unexpected control character {}: write it as \\x{:02x} in double quotes",
+                      Quoted(text.substr(at, 1)), byte));
     }
   }
   return absl::OkStatus();
@@ -231,7 +230,7 @@ absl::Status YamlSyntaxError(std::string_view text, std::size_t at, std::string_
   const std::size_t tab = text.find('\t', begin);
   if (tab < text.find_first_not_of(" \t", begin)) return TabFault(text, tab);
   if (text.substr(at).starts_with("```")) {
-    return FaultAt(text, at, "here is a fence of Markdown: keep only what is in it");
+    return FaultAt(text, at, "unexpected Markdown code fence: keep only its content");
   }
   // The line before may have been misread, so that this one does not fit it.
   const std::size_t before = BeginOfLine(text, begin == 0 ? 0 : begin - 1);
@@ -247,7 +246,7 @@ absl::Status YamlSyntaxError(std::string_view text, std::size_t at, std::string_
 absl::Status CheckYamlText(std::string_view text) {
   if (const absl::Status status = CheckCharacters(text); !status.ok()) return status;
   if (text.starts_with("%YAML") && !text.starts_with("%YAML 1.2")) {
-    return FaultAt(text, 0, "only YAML 1.2 is read, in which `no` is a text");
+    return FaultAt(text, 0, "only YAML 1.2 is supported, in which `no` is a string");
   }
   return absl::OkStatus();
 }

@@ -75,7 +75,7 @@ Typed IntegerOf(std::string_view text, std::string_view digits, int base) {
   constexpr std::uint64_t kLeast = std::uint64_t{1} << 63;
   const bool negative = text.starts_with('-');
   if (error != std::errc() || stop != end || (negative && size > kLeast)) {
-    return {.fault = "does not fit into 64 bits: put it in quotes as a text"};
+    return {.fault = "does not fit into 64 bits: put it in quotes as a string"};
   }
   if (negative) return {.value = static_cast<std::int64_t>(-size)};
   return {.value = size};
@@ -100,13 +100,13 @@ Typed ByLooks(std::string_view text) {
   if (IsOneOf(text, kFalse)) return {.value = false};
   const std::string_view bare = WithoutSign(text);
   if (IsOneOf(bare, kInfinite) || IsOneOf(text, kNotANumber)) {
-    return {.fault = "is a number that JSON does not have: put it in quotes if it is a text"};
+    return {.fault = "is not a valid JSON number: put it in quotes if it is a string"};
   }
   if (ConsistsOf(bare, kDigits)) {
     if (bare.size() > 1 && bare[0] == '0') {
       return {.fault =
-                  "begins with a 0, which readers of YAML take for different things: put it "
-                  "in quotes, write it without the 0, or with 0o if it is octal"};
+                  "begins with a 0, which YAML parsers interpret differently: put it in quotes, "
+                  "write it without the 0, or with 0o if it is octal"};
     }
     return IntegerOf(text, bare, 10);
   }
@@ -144,7 +144,7 @@ Typed TypedScalar(const YamlNode& node) {
                     (node.tag == "!!bool" && value.is_boolean()) ||
                     (node.tag == "!!null" && value.is_null());
   if (fits) return typed;
-  return {.fault = fmt::format("does not go with the tag {}", Quoted(node.tag))};
+  return {.fault = fmt::format("does not match the tag {}", Quoted(node.tag))};
 }
 
 class Writer {
@@ -170,9 +170,9 @@ class Writer {
   absl::Status Spend(std::size_t node, std::size_t size) {
     written_ += std::max<std::size_t>(size, 1);
     if (written_ <= kTextMax + 1) return absl::OkStatus();  // the root may lack a character
-    return Refuse(node, fmt::format("with its aliases written out the document has more than {} "
-                                    "bytes",
-                                    kTextMax));
+    return Refuse(
+        node,
+        fmt::format("with its aliases expanded, the document has more than {} bytes", kTextMax));
   }
 
   // Stops at a limit, because many pointers can repeat one long key.
@@ -187,8 +187,9 @@ class Writer {
   absl::StatusOr<std::size_t> Resolve(std::size_t node) const {
     if (nodes_[node].kind != Kind::kAlias) return node;
     const std::size_t target = nodes_[node].target;
-    if (node < nodes_[target].next)
-      return Refuse(node, "the alias stands for what it is a part of");
+    if (node < nodes_[target].next) {
+      return Refuse(node, "the alias refers to a value that contains it");
+    }
     return target;
   }
 
@@ -218,12 +219,13 @@ class Writer {
     const YamlNode& source = nodes_[node];
     const std::string_view usual = source.kind == Kind::kMap ? "!!map" : "!!seq";
     if (!source.tag.empty() && source.tag != usual) {
-      return Refuse(node, fmt::format("the tag {} has no meaning here", Quoted(source.tag)));
+      return Refuse(node, fmt::format("the tag {} is not supported here", Quoted(source.tag)));
     }
     if (levels_ == kLevelsMax) {
-      return Refuse(node, fmt::format("with its aliases written out the document is nested in more "
-                                      "than {} levels",
-                                      kLevelsMax));
+      return Refuse(
+          node,
+          fmt::format("with its aliases expanded, the document is nested in more than {} levels",
+                      kLevelsMax));
     }
     ++levels_;
     absl::Status status;
@@ -258,13 +260,14 @@ class Writer {
       const absl::StatusOr<std::size_t> resolved = Resolve(key);
       if (!resolved.ok()) return resolved.status();
       const YamlNode& name = nodes_[*resolved];
-      if (name.kind != Kind::kScalar) return Refuse(key, "a key must be a text");
+      if (name.kind != Kind::kScalar) return Refuse(key, "a key must be a string");
       if (name.plain && IsNull(name.value)) {
         return Refuse(key, "a key is missing; in quotes it may be empty or \"null\"");
       }
       if (name.plain && !OddSpaceAround(name.value).empty()) {
-        return Refuse(key, fmt::format("the key {} has an odd space around it: use plain ones",
-                                       Quoted(name.value)));
+        return Refuse(
+            key, fmt::format("the key {} has a special space character around it: use plain spaces",
+                             Quoted(name.value)));
       }
       if (!HasColon(key, value)) {
         return Refuse(
@@ -272,7 +275,7 @@ class Writer {
       }
       if (absl::Status status = Spend(key, name.value.size()); !status.ok()) return status;
       if (!keys.insert(name.value).second) {
-        return Refuse(key, fmt::format("the key {} stands twice in one map", Quoted(name.value)));
+        return Refuse(key, fmt::format("the key {} appears twice in one map", Quoted(name.value)));
       }
       if (name.plain && name.value == kMergeKey) {
         merged = value;

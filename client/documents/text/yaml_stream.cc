@@ -161,7 +161,7 @@ class StreamReader {
     YamlNode& node = Add(YamlNode::Kind::kAlias, event, nullptr, nullptr);
     const auto found = anchors_.find(StringOfYaml(event.data.alias.anchor));
     if (found == anchors_.end()) {
-      return FaultAt(text_, node.at, "no anchor (&) before it has the name of this alias");
+      return FaultAt(text_, node.at, "the alias refers to an undefined anchor (&)");
     }
     node.target = found->second;
     return absl::OkStatus();

@@ -122,68 +122,67 @@ TEST(YamlTest, FaultsSayWhatAndWhere) {
   const std::pair<const char*, const char*> faults[] = {
       {"", "the document is empty: write {} for one without settings"},
       {"# nothing\n", "the document is empty: write {} for one without settings"},
-      {"a: 1\nb: 2\na: 3\n", "line 3, column 1: the key \"a\" stands twice in one map"},
-      {"1: a\n'1': b\n", "line 2, column 1: the key \"1\" stands twice in one map"},
+      {"a: 1\nb: 2\na: 3\n", "line 3, column 1: the key \"a\" appears twice in one map"},
+      {"1: a\n'1': b\n", "line 2, column 1: the key \"1\" appears twice in one map"},
       {"a:\n\tb: 1\n", "line 2, column 1: the line is indented with a tab: use spaces"},
       {"a:\n  b: 1\n\tc: 2\n", "line 3, column 1: the line is indented with a tab: use spaces"},
       {"a:\n\t- 1\n", "line 2, column 1: the line is indented with a tab: use spaces"},
       {"a:\n  b: 1\n c: 2\n",
-       "line 3, column 2: the line does not fit those above it: see its indentation, its colon and "
-       "its quotes"},
+       "line 3, column 2: the line does not fit the lines above it: check its indentation, its "
+       "colon and its quotes"},
       {"a: b: c\n",
-       "line 1, column 5: no \": \" may stand here: put the text in quotes, or see the "
+       "line 1, column 5: \": \" is not allowed here: put the string in quotes, or check the "
        "indentation"},
       {"a: .inf",
-       "line 1, column 4: \".inf\" is a number that JSON does not have: put it in quotes if it is "
-       "a text"},
+       "line 1, column 4: \".inf\" is not a valid JSON number: put it in quotes if it is a string"},
       {"a: -.INF",
-       "line 1, column 4: \"-.INF\" is a number that JSON does not have: put it in quotes if it is "
-       "a text"},
+       "line 1, column 4: \"-.INF\" is not a valid JSON number: put it in quotes if it is a "
+       "string"},
       {"a: .nan",
-       "line 1, column 4: \".nan\" is a number that JSON does not have: put it in quotes if it is "
-       "a text"},
+       "line 1, column 4: \".nan\" is not a valid JSON number: put it in quotes if it is a string"},
       {"a: 0644",
-       "line 1, column 4: \"0644\" begins with a 0, which readers of YAML take for different "
-       "things: put it in "
-       "quotes, write it without the 0, or with 0o if it is octal"},
+       "line 1, column 4: \"0644\" begins with a 0, which YAML parsers interpret differently: put "
+       "it in quotes, write it without the 0, or with 0o if it is octal"},
       {"a: 18446744073709551616",
        "line 1, column 4: \"18446744073709551616\" does not fit into 64 bits: put it in quotes as "
-       "a text"},
+       "a string"},
       {"a: 1e999", "line 1, column 4: \"1e999\" is too large or too small for a number"},
       {"a: 1e-999", "line 1, column 4: \"1e-999\" is too large or too small for a number"},
-      {"a: !!int b", "line 1, column 4: \"b\" does not go with the tag \"!!int\""},
-      {"a: !new b", "line 1, column 4: \"b\" does not go with the tag \"!new\""},
-      {"a: !!set {b}", "line 1, column 4: the tag \"!!set\" has no meaning here"},
-      {"[a]: 1", "line 1, column 1: a key must be a text"},
+      {"a: !!int b", "line 1, column 4: \"b\" does not match the tag \"!!int\""},
+      {"a: !new b", "line 1, column 4: \"b\" does not match the tag \"!new\""},
+      {"a: !!set {b}", "line 1, column 4: the tag \"!!set\" is not supported here"},
+      {"[a]: 1", "line 1, column 1: a key must be a string"},
       {"~: 1", "line 1, column 1: a key is missing; in quotes it may be empty or \"null\""},
-      {"a: *b", "line 1, column 4: no anchor (&) before it has the name of this alias"},
-      {"a: &a [*a]", "line 1, column 8: the alias stands for what it is a part of"},
-      {"&a a: {<<: *b}", "line 1, column 12: no anchor (&) before it has the name of this alias"},
-      {"a: &a {<<: *a}", "line 1, column 12: the alias stands for what it is a part of"},
+      {"a: *b", "line 1, column 4: the alias refers to an undefined anchor (&)"},
+      {"a: &a [*a]", "line 1, column 8: the alias refers to a value that contains it"},
+      {"&a a: {<<: *b}", "line 1, column 12: the alias refers to an undefined anchor (&)"},
+      {"a: &a {<<: *a}", "line 1, column 12: the alias refers to a value that contains it"},
       {"a: {<<: 1}",
        "line 1, column 9: << merges a map or a list of maps; in quotes it is a key like others"},
       {"a:\n \u00a0b: 1",
-       "line 2, column 2: the key \"\u00a0b\" has an odd space around it: use plain ones"},
+       "line 2, column 2: the key \"\u00a0b\" has a special space character around it: use plain "
+       "spaces"},
       {"a: \u00a01", "line 1, column 4: \"\u00a01\" has \"\u00a0\" around it: use plain spaces"},
       {"a: \x04\nb: 2",
-       "line 1, column 4: here is the control character \"\\u0004\": in double quotes it is "
-       "written as \\x04"},
-      {"%YAML 1.1\n---\na: no", "line 1, column 1: only YAML 1.2 is read, in which `no` is a text"},
-      {"a: \"b\nc: 1", "line 2, column 5: the text has no closing quote"},
-      {"a: \"b\\\"\nc: 1\n", "line 1, column 4: the text has no closing quote"},
-      {"a: 1\n'b: 2\n", "line 2, column 1: the text has no closing quote"},
+       "line 1, column 4: unexpected control character \"\\u0004\": write it as \\x04 in double "
+       "quotes"},
+      {"%YAML 1.1\n---\na: no",
+       "line 1, column 1: only YAML 1.2 is supported, in which `no` is a string"},
+      {"a: \"b\nc: 1", "line 2, column 5: the string has no closing quote"},
+      {"a: \"b\\\"\nc: 1\n", "line 1, column 4: the string has no closing quote"},
+      {"a: 1\n'b: 2\n", "line 2, column 1: the string has no closing quote"},
       {"a: 1\nb\n", "line 2, column 1: the key \"b\" has no colon with a space after it"},
       {"a:\nb\n", "line 2, column 1: the key \"b\" has no colon with a space after it"},
       {"a: {b:1}\n", "line 1, column 5: the key \"b:1\" has no colon with a space after it"},
       {"a: {b, c: 1}\n", "line 1, column 5: the key \"b\" has no colon with a space after it"},
       {"a: [,1]\n", "line 1, column 5: a value is missing before this comma"},
       {"a: [1,,2]\n", "line 1, column 7: a value is missing before this comma"},
-      {"a: &x !!str 'b''\n", "line 1, column 13: the text has no closing quote"},
+      {"a: &x !!str 'b''\n", "line 1, column 13: the string has no closing quote"},
       {"a: [1, 2\nb: 3", "line 2, column 2: the [ is not closed with a ], or a comma is missing"},
       {"```yaml\na: 1\n```\n",
-       "line 1, column 1: here is a fence of Markdown: keep only what is in it"},
+       "line 1, column 1: unexpected Markdown code fence: keep only its content"},
       {"a:\u00a01\nb: 2\n", "line 1, column 3: \"\u00a0\" is not a plain space"},
-      {"a: `b`", "line 1, column 4: no text without quotes may begin with this character"},
+      {"a: `b`", "line 1, column 4: a string that begins with this character needs quotes"},
   };
   for (const auto& [text, fault] : faults) EXPECT_EQ(Read(text), fault) << text;
 }
@@ -210,7 +209,7 @@ TEST(YamlTest, TimeGrowsNoFasterThanTheText) {
   }
   EXPECT_EQ(
       Read(laughs),
-      "line 1, column 26: with its aliases written out the document has more than 1048576 bytes");
+      "line 1, column 26: with its aliases expanded, the document has more than 1048576 bytes");
   std::string chain = "a0: &a0 {k: 1}\n";
   for (int i = 1; i < 20'000; ++i) {
     const std::string name = "a" + std::to_string(i);

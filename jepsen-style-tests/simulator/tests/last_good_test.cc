@@ -236,11 +236,11 @@ TEST_F(LastGoodTest, ADamagedFileIsNamedAndNotUsed) {
   GoOffline();
   const absl::Status status = Start();
   EXPECT_TRUE(absl::IsUnavailable(status)) << status;
-  EXPECT_THAT(std::string(status.message()), HasSubstr("cache/checkout.json is damaged"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("cache/checkout.json is corrupt"));
   Kill();
   GoOnline();
   ASSERT_TRUE(Start().ok());
-  EXPECT_THAT(config().state().trouble, HasSubstr("cache/checkout.json is damaged"));
+  EXPECT_THAT(config().state().trouble, HasSubstr("cache/checkout.json is corrupt"));
 }
 
 TEST_F(LastGoodTest, ADocumentThatKillsItsReaderIsLeftAfterTwoDeaths) {

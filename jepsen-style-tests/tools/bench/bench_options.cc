@@ -30,8 +30,8 @@ void AddOperation(CLI::App& app, BenchOptions& options) {
   for (const auto& [name, operation] : kOperations) names.push_back(name);
   app.add_option_function<std::string>(
          "--op", [&options](const std::string& name) { options.operation = kOperations.at(name); },
-         "what is called (txn: compare and put; watch: puts of one key to --watchers; "
-         "sign-in: --user's password; verify: read every key once and check its value)")
+         "operation (txn: compare and put; watch: puts of one key to --watchers; sign-in: "
+         "authenticate as --user; verify: read every key once and check its value)")
       ->check(CLI::IsMember(names))
       ->default_str(NameOf(options.operation));
 }
@@ -41,46 +41,48 @@ void AddOptions(CLI::App& app, BenchOptions& options) {
   app.option_defaults()->always_capture_default();
   app.add_option("--endpoints", options.endpoints, "host:port, comma-separated")->delimiter(',');
   app.add_option("--cacert", options.tls.ca_file,
-                 "connect by TLS, to certificates of this authority");
-  auto* const cert = app.add_option("--cert", options.tls.cert_file, "this client's certificate");
-  cert->needs(app.add_option("--key", options.tls.key_file, "its key"));
-  app.add_option("--user", options.user, "NAME:PASSWORD, for a cluster that has users");
+                 "use TLS, and verify the servers with this CA certificate");
+  auto* const cert = app.add_option("--cert", options.tls.cert_file, "client certificate");
+  cert->needs(app.add_option("--key", options.tls.key_file, "private key of --cert"));
+  app.add_option("--user", options.user, "NAME:PASSWORD, if authentication is enabled");
   AddOperation(app, options);
   app.add_option("--outstanding,--clients", options.outstanding, "calls in flight")
       ->check(CLI::Range(std::size_t{1}, kOutstandingMax));
-  app.add_option("--connections", options.connections, "connections in all (0: one per endpoint)")
+  app.add_option("--connections", options.connections, "total connections (0: one per endpoint)")
       ->check(CLI::Range(std::size_t{0}, kOutstandingMax));
   app.add_option("--rate", options.rate,
-                 "calls a second, each charged from when it was due (0: as fast as answers come)")
+                 "calls per second; latency counts from each call's scheduled time (0: unlimited)")
       ->check(CLI::Range(0U, 10'000'000U));
   app.add_option("--watchers", options.watchers,
                  "watchers of a watch load, spread over the connections")
       ->check(CLI::Range(1U, 1'000'000U));
   app.add_option("--leases", options.leases, "leases of a keepalive load")
       ->check(CLI::Range(1U, 10'000'000U));
-  app.add_option("--ops", options.operations, "how many calls (0: for the duration)")
+  app.add_option("--ops", options.operations, "number of calls (0: run for --duration)")
       ->check(CLI::Range(std::uint64_t{0}, kOperationsMax));
-  app.add_option("--key-size", options.key_size, "bytes of a key")
+  app.add_option("--key-size", options.key_size, "key size in bytes")
       ->check(CLI::Range(kKeySizeMin, kKeySizeMax));
-  app.add_option("--value-size", options.value_size, "bytes of a value")
+  app.add_option("--value-size", options.value_size, "value size in bytes")
       ->check(CLI::Range(std::size_t{0}, kValueSizeMax));
-  app.add_option("--key-space", options.key_space, "how many different keys")
+  app.add_option("--key-space", options.key_space, "number of distinct keys")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000}));
-  app.add_option("--range-keys", options.range_keys, "how many keys a read asks for")
+  app.add_option("--range-keys", options.range_keys, "keys per read")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000}));
   app.add_option("--read-percent", options.read_percent, "reads of a mixed load, in percent")
       ->check(CLI::Range(0U, 100U));
-  app.add_option("--seed", options.seed, "decides the order of keys, and random values");
+  app.add_option("--seed", options.seed, "seed for the order of keys and for random values");
   app.add_option("--server-pids", options.server_pids,
-                 "processes whose time and device bytes per operation are reported")
+                 "report the CPU time and disk writes per operation of these processes")
       ->delimiter(',');
   app.add_flag("--sequential", options.sequential, "keys in order instead of at random");
   app.add_flag("--random-values", options.random_values,
                "incompressible values that differ between puts");
-  app.add_flag("--serializable", options.serializable, "reads need no quorum");
-  app.add_flag("--request-ids", options.request_ids, "every put has a request id of its own");
-  app.add_flag("--filled", options.filled, "all keys are there: do not put them before reads");
-  app.add_flag("--target-leader", options.target_leader, "all calls to the leader's endpoint");
+  app.add_flag("--serializable", options.serializable,
+               "use serializable reads, which need no quorum");
+  app.add_flag("--request-ids", options.request_ids, "give every put a unique request ID");
+  app.add_flag("--filled", options.filled,
+               "assume that all keys exist, and do not put them before reads");
+  app.add_flag("--target-leader", options.target_leader, "send all calls to the leader's endpoint");
   app.add_flag("--json", options.json, "print one JSON object instead of a table");
   app.add_option("--html", options.page, "also write a page with plots to this file");
 }
@@ -105,10 +107,10 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   double warm_up_s = 1;
   CLI::App app("Measures a cluster that serves etcd's v3 API.", "conclave-bench");
   AddOptions(app, options);
-  app.add_option("--timeout", call_timeout_s, "seconds after which a call has failed")
+  app.add_option("--timeout", call_timeout_s, "timeout of a call in seconds")
       ->check(CLI::Range(0.001, 1e6));
   app.add_option("--duration", duration_s, "seconds to measure")->check(CLI::Range(0.01, 1e6));
-  app.add_option("--warm-up", warm_up_s, "seconds of load before that")
+  app.add_option("--warm-up", warm_up_s, "seconds of load before the measurement")
       ->check(CLI::Range(0.0, 1e6));
   try {
     app.parse(argc, argv);
@@ -135,7 +137,8 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   }
   if (options.operation == BenchOperation::kSignIn && options.target_leader) {
     return absl::InvalidArgumentError(
-        "--target-leader: members do not say who leads before a user has signed in");
+        "--target-leader cannot be used with --op=sign-in: finding the leader needs "
+        "authentication");
   }
   if (options.range_keys > options.key_space) {
     return absl::InvalidArgumentError("--range-keys: expected at most --key-space");

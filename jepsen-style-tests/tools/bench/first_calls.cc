@@ -72,7 +72,7 @@ absl::StatusOr<std::string> FindLeader(const BenchOptions& options, const std::s
     if (!status.ok()) return status.status();
     if (status->leader() == status->header().member_id()) return endpoint;
   }
-  return absl::NotFoundError("none of the endpoints leads the cluster");
+  return absl::NotFoundError("none of the endpoints is the leader");
 }
 
 }  // namespace conclave::client

@@ -32,7 +32,7 @@ SETUP_S = 3.0  # what a run takes beside its schedule, roughly
 EXPECTED = (Refused, ScenarioError, ClientsFailed, MemberFailed, NoAnswer, ValueError, OSError)  # whose texts are for users
 
 EPILOG = """\
-Exit status: 0 every promise was kept, 1 one was broken, 2 it could not be told, 3 the run did not come about.
+Exit status: 0 all checks passed, 1 a check found a violation, 2 the result is undecided, 3 the run could not be carried out.
 docs/guides/chaos.md explains faults, workloads and scenarios.
 """
 
@@ -47,34 +47,35 @@ class Parser(argparse.ArgumentParser):
 
 def parser() -> argparse.ArgumentParser:
     """Defaults are None: a scenario may have others."""
-    top = Parser(prog="conclave-chaos", description="Breaks a cluster, and says whether it kept its promises.", epilog=EPILOG,
+    top = Parser(prog="conclave-chaos", description="Injects faults into a cluster under load, and checks its guarantees.", epilog=EPILOG,
                  formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = top.add_subparsers(dest="do", required=True, metavar="COMMAND")
-    run = commands.add_parser("run", help="load, faults and verdicts", epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter)
+    run = commands.add_parser("run", help="run workloads under faults and check the results", epilog=EPILOG,
+                              formatter_class=argparse.RawDescriptionHelpFormatter)
     schedule = commands.add_parser("schedule", help="print the faults of a seed, for `run --schedule FILE`")
     judge_command.add_options(commands.add_parser("judge", help="check a run again that `run --history DIR` saved", epilog=EPILOG,
                                                   formatter_class=argparse.RawDescriptionHelpFormatter))
     commands.add_parser("list", help="print the kinds of faults, the workloads, the scenarios and their properties")
     for command in (run, schedule):
         command.add_argument("--server", help="conclave (default), etcd, or the path of either")
-        command.add_argument("--upgrade-to", metavar="PATH", help="another version of the server, which members are exchanged for and back")
-        command.add_argument("--members", type=int, help="how many (default: 3)")
-        command.add_argument("--time", help="how long to load and break it: 90s, 2m, 1h (default: 1m, longer with programs of yours)")
-        command.add_argument("--faults", help="kinds, by comma (default: all that the server can have; none: no faults)")
-        command.add_argument("--seed", type=int, help="draws the schedule and what clients do (default: a new one)")
+        command.add_argument("--upgrade-to", metavar="PATH", help="another version of the server, to upgrade members to and roll back from")
+        command.add_argument("--members", type=int, help="number of members (default: 3)")
+        command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, longer with your programs)")
+        command.add_argument("--faults", help="kinds of faults, separated by commas (default: all that the server supports; none: no faults)")
+        command.add_argument("--seed", type=int, help="seed for the fault schedule and the workloads (default: random)")
         command.add_argument("--scenario", metavar="NAME|FILE", help="one of `conclave-chaos list`, or yours; those in Python have "
                              "options of their own: --scenario NAME --help")
-        command.add_argument("--recovery-max", metavar="TIME", help="how long service may take to return (default: 2s)")
+        command.add_argument("--recovery-max", metavar="TIME", help="time limit for recovery after a fault (default: 2s)")
     run.add_argument("--endpoints", help="a cluster that runs on this machine, instead of --server; it gets load, no faults")
     run.add_argument("--flag", dest="flags", action="append", metavar="FLAG",
                      help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated")
     run.add_argument("--env", action="append", metavar="NAME=VALUE", help="set a variable for your programs; may be repeated")
-    run.add_argument("--workload", help="what clients do, by comma (default: everything; beside programs of yours: nothing)")
-    run.add_argument("--rate", type=int, help="operations a second of all clients (default: 1000)")
-    run.add_argument("--schedule", metavar="FILE", help="faults of a file, or as text, instead of a seed's")
+    run.add_argument("--workload", help="workloads, separated by commas (default: all, or none with your programs)")
+    run.add_argument("--rate", type=int, help="operations per second of all clients together (default: 1000)")
+    run.add_argument("--schedule", metavar="FILE", help="read the fault schedule from this file or text, instead of generating it")
     security.add_options(run)
     output.add_options(run)
-    run.add_argument("--reduce-time", default="5m", metavar="TIME", help="after a failure, look so long for a shorter schedule (default: 5m; 0: not)")
+    run.add_argument("--reduce-time", default="5m", metavar="TIME", help="time to search for a shorter failing schedule (default: 5m; 0: no search)")
     run.add_argument("--keep", action="store_true", help="keep the members' directory")
     return top
 

@@ -99,7 +99,7 @@ class Evidence:
                 {copy: [Life(*life) for life in lives] for copy, lives in fields["lives"].items()},
                 {key: dict(copies) for key, copies in fields["leaders"].items()}, list(fields["truncated"]))
         except (AttributeError, KeyError, TypeError, ValueError) as error:
-            raise ValueError(f"the record of the service is damaged: {error!r}") from None
+            raise ValueError(f"the record of the service is corrupt: {error!r}") from None
 
 
 @dataclasses.dataclass(frozen=True)

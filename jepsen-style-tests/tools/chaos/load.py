@@ -68,7 +68,7 @@ class Clients:
         """Why they are gone."""
         status = self._process.wait(HANG_LIMIT_S)
         self._threads[1].join()
-        return ClientsFailed(f"the clients ended with status {status}: {''.join(self._errors).strip() or 'they said nothing'}")
+        return ClientsFailed(f"the clients exited with status {status}: {''.join(self._errors).strip() or 'they said nothing'}")
 
     def _read(self) -> None:
         assert self._process.stdout is not None
@@ -104,7 +104,7 @@ class Load:
             deadline = time.monotonic() + HANG_LIMIT_S
             while self.hear(deadline - time.monotonic()) != "started":
                 if time.monotonic() > deadline:
-                    raise TimeoutError(f"the clients have not said `started` within {HANG_LIMIT_S:g} s")
+                    raise TimeoutError(f"the clients did not report `started` within {HANG_LIMIT_S:g} s")
         except BaseException:
             self.__exit__()
             raise
@@ -162,7 +162,7 @@ def judged_again(program: str, directory: str, began: float = 0.0) -> list[dict[
     done = subprocess.run([program, "--judge", directory], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode not in (0, 1, 2) or not done.stdout:
         reason = done.stderr.strip().removeprefix("conclave-chaos-clients: ")
-        raise ClientsFailed(reason or f"{program} --judge ended with status {done.returncode}")
+        raise ClientsFailed(reason or f"{program} --judge exited with status {done.returncode}")
     return [_verdict(json.loads(line), began) for line in done.stdout.split("\n") if line]
 
 
@@ -172,7 +172,7 @@ def compared(program: str, members: Mapping[str, str]) -> dict[str, Any]:
                           text=True, check=False, timeout=COMPARED_WITHIN_S,
                           env=os.environ | credentials_for(next(iter(members.values()))).for_workloads())
     if not done.stdout:
-        raise ClientsFailed(f"{program} --compare ended with status {done.returncode}: {done.stderr.strip()}")
+        raise ClientsFailed(f"{program} --compare exited with status {done.returncode}: {done.stderr.strip()}")
     said = json.loads(done.stdout)
     explanation = said["explanation"]
     for name, address in members.items():

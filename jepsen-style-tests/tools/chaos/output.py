@@ -15,15 +15,15 @@ STATUS = {"PASS": PASSED, "FAIL": VIOLATED}
 
 
 def add_file_options(parser: Any) -> None:
-    parser.add_argument("--report", metavar="FILE", help="write a page that shows what happened")
-    parser.add_argument("--result", metavar="FILE", help="write the same as JSON")
+    parser.add_argument("--report", metavar="FILE", help="write an HTML report")
+    parser.add_argument("--result", metavar="FILE", help="write the result as JSON")
 
 
 def add_options(parser: Any) -> None:
     """Adds the options of a run that concern its files."""
     add_file_options(parser)
     parser.add_argument("--history", metavar="DIR", help="save the run in a new directory, for `conclave-chaos judge DIR`")
-    parser.add_argument("--runs", type=int, default=1, metavar="N", help="one after the other, with the next seeds; the report lists them")
+    parser.add_argument("--runs", type=int, default=1, metavar="N", help="number of runs, with consecutive seeds; the report lists them")
 
 
 def with_infix(path: str, infix: str) -> str:

@@ -35,15 +35,15 @@ def write_report(result: dict[str, Any], path: str) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Makes the report of a run.")
+    parser = argparse.ArgumentParser(description="Writes the HTML report of a run.")
     parser.add_argument("result", help="the result.json of conclave-chaos")
-    parser.add_argument("-o", "--output", default="report.html", help="the page (default: %(default)s)")
+    parser.add_argument("-o", "--output", default="report.html", help="the file to write (default: %(default)s)")
     arguments = parser.parse_args()
     try:
         with open(arguments.result, encoding="utf-8") as file:
             write_report(json.load(file), arguments.output)
     except (json.JSONDecodeError, RecursionError) as error:
-        print(f"report: {arguments.result} is no JSON: {error}", file=sys.stderr)
+        print(f"report: {arguments.result} is not valid JSON: {error}", file=sys.stderr)
         return 2
     except (UnreadableResult, UnicodeDecodeError, OSError) as error:
         print(f"report: {arguments.result}: {error}", file=sys.stderr)

@@ -32,7 +32,7 @@ def _text(limit: int = TEXT_MAX) -> Reader:
         if value is None:
             return ""
         if not isinstance(value, str):
-            raise UnreadableResult(f"{place} is no text")
+            raise UnreadableResult(f"{place} is not a string")
         return readable(value, limit)
     return read
 
@@ -44,7 +44,7 @@ def _number(value: Any, place: str) -> float | None:
     if value is None:
         return None
     if isinstance(value, bool) or not isinstance(value, (int, float)) or not abs(value) < NUMBER_MAX:
-        raise UnreadableResult(f"{place} is no number")
+        raise UnreadableResult(f"{place} is not a number")
     return value
 
 
@@ -73,7 +73,7 @@ def _list(item: Reader) -> Reader:
         if value is None:
             return []
         if not isinstance(value, list):
-            raise UnreadableResult(f"{place} is no list")
+            raise UnreadableResult(f"{place} is not a list")
         return [item(one, f"{place}[{number}]") for number, one in enumerate(value)]
     return read
 
@@ -81,7 +81,7 @@ def _list(item: Reader) -> Reader:
 def _record(**fields: Reader) -> Reader:
     def read(value: Any, place: str) -> dict[str, Any]:
         if not isinstance(value, dict):
-            raise UnreadableResult(f"{place} is no object")
+            raise UnreadableResult(f"{place} is not an object")
         return {name: field(value.get(name), f"{place}.{name}") for name, field in fields.items()}
     return read
 
@@ -93,14 +93,14 @@ def _optional(record: Reader) -> Reader:
 def _writes(value: Any, place: str) -> list[dict[str, Any]]:
     """Reads the writes a second by key. The page gets a list, so that users' keys never become names of properties."""
     if not isinstance(value, dict | None):
-        raise UnreadableResult(f"{place} is no object")
+        raise UnreadableResult(f"{place} is not an object")
     return [{"key": readable(key), "counts": _list(_count)(counts, f"{place}[{readable(key)!r}]")} for key, counts in (value or {}).items()]
 
 
 def _sample(value: Any, place: str) -> list[float]:
     pair: list[float] = _list(_moment)(value, place)
     if len(pair) != 2:
-        raise UnreadableResult(f"{place} is no pair of numbers")
+        raise UnreadableResult(f"{place} is not a pair of numbers")
     return pair
 
 
@@ -134,7 +134,7 @@ RESULT = _record(
 def read_result(result: Any) -> dict[str, Any]:
     """Raises UnreadableResult."""
     if not isinstance(result, dict) or "format" not in result:
-        raise UnreadableResult("this is no result of conclave-chaos: it does not name its format")
+        raise UnreadableResult("this is not a result of conclave-chaos: it does not name its format")
     if result["format"] != FORMAT:
         raise UnreadableResult(f"the result has format {readable(str(result['format']))}, and this program reads format {FORMAT}: "
                                "make the report with the conclave-chaos that made the result")

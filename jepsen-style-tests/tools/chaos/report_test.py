@@ -98,19 +98,19 @@ class DataTest(unittest.TestCase):
             ({"format": 2}, "has format 2, and this program reads format 1"),
             ({}, "does not name its format"),
             ([], "does not name its format"),
-            ({"format": 1, "clients": [{"at_s": 1}, {"at_s": "2"}]}, r"result\.clients\[1\]\.at_s is no number"),
+            ({"format": 1, "clients": [{"at_s": 1}, {"at_s": "2"}]}, r"result\.clients\[1\]\.at_s is not a number"),
             ({"format": 1, "faults": [{}]}, r"result\.faults\[0\]\.from_s is missing"),
-            ({"format": 1, "seconds": float("nan")}, r"result\.seconds is no number"),
-            ({"format": 1, "seconds": 10**400}, r"result\.seconds is no number"),
-            ({"format": 1, "title": 7}, r"result\.title is no text"),
-            ({"format": 1, "verdicts": {}}, r"result\.verdicts is no list"),
+            ({"format": 1, "seconds": float("nan")}, r"result\.seconds is not a number"),
+            ({"format": 1, "seconds": 10**400}, r"result\.seconds is not a number"),
+            ({"format": 1, "title": 7}, r"result\.title is not a string"),
+            ({"format": 1, "verdicts": {}}, r"result\.verdicts is not a list"),
         ):
             with self.subTest(message), self.assertRaisesRegex(UnreadableResult, message):
                 read_result(result)
 
     def test_the_command_names_the_file(self):
         with tempfile.TemporaryDirectory() as directory:
-            for text, message in (('{"format":9}', "format 9"), ("{", "no JSON"), ("[" * 100_000, "no JSON")):
+            for text, message in (('{"format":9}', "format 9"), ("{", "not valid JSON"), ("[" * 100_000, "not valid JSON")):
                 path = os.path.join(directory, "result.json")
                 with open(path, "w", encoding="utf-8") as file:
                     file.write(text)

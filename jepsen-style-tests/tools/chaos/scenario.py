@@ -116,15 +116,15 @@ def _program(name: str, fields: Any, directory: str) -> ProgramSpec:
 def _pattern(what: str, pattern: Any, groups: int) -> str:
     try:
         if re.compile(pattern).groups < groups:
-            raise ScenarioError(f"{what}: {pattern!r} has no group for the text to take, as in 'by (\\d+)'")
+            raise ScenarioError(f"{what}: {pattern!r} has no capture group, as in 'by (\\d+)'")
     except (re.error, TypeError) as error:
-        raise ScenarioError(f"{what}: {pattern!r} is no regular expression: {error}") from None
+        raise ScenarioError(f"{what}: {pattern!r} is not a valid regular expression: {error}") from None
     return str(pattern)
 
 
 def _property(fields: Any, programs: set[str], directory: str) -> Property:
     if not isinstance(fields, dict) or len(fields) != 1 or next(iter(fields)) not in PROPERTIES:
-        raise ScenarioError(f"no property: {fields!r} (expected one of {', '.join(PROPERTIES)}, with its settings)")
+        raise ScenarioError(f"invalid property {fields!r} (expected one of {', '.join(PROPERTIES)}, with its settings)")
     (kind, settings), = fields.items()
     known = dataclasses.fields(PROPERTIES[kind])
     needed = tuple(field.name for field in known if field.default is dataclasses.MISSING)

@@ -44,10 +44,10 @@ class Fault:
     def of(fields: Any, members: Sequence[str], programs: Sequence[str]) -> "Fault":
         """Of what a file says; raises ValueError."""
         if not isinstance(fields, dict) or not fields.keys() <= {field.name for field in dataclasses.fields(Fault)}:
-            raise ValueError(f"no fault: {fields} (expected kind, at_s, for_s, members, and perhaps amount, one_way, past_lease)")
+            raise ValueError(f"invalid fault {fields} (expected kind, at_s, for_s, members, and optionally amount, one_way, past_lease)")
         kind = KINDS.get(fields.get("kind", ""))
         if kind is None:
-            raise ValueError(f"no kind of fault: {fields.get('kind')!r} (expected one of {', '.join(KINDS)})")
+            raise ValueError(f"unknown kind of fault {fields.get('kind')!r} (expected one of {', '.join(KINDS)})")
         names = fields.get("members")
         known = {*programs, *([LEADING_COPY] if programs else [])} if kind.hits == "program" else {*members, LEADER, *FOLLOWERS[: len(members) - 1]}
         if not isinstance(names, list) or not names or not set(names) <= known:
@@ -61,7 +61,7 @@ class Fault:
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f"{kind.name}: needs at_s and for_s, in seconds ({error!r})") from None
         if not (0 <= fault.at_s < 1e6 and 0 < fault.for_s < 1e6):
-            raise ValueError(f"{kind.name}: at {fault.at_s:g} s for {fault.for_s:g} s cannot be")
+            raise ValueError(f"{kind.name}: invalid timing: at {fault.at_s:g} s for {fault.for_s:g} s")
         if fault.past_lease and kind.hits != "program":
             raise ValueError(f"{kind.name}: past_lease is only for faults of programs")
         return fault
@@ -87,9 +87,9 @@ class Schedule:
         try:
             fields = parse_yaml(text)
         except ValueError as error:
-            raise ValueError(f"the schedule is no YAML: {error}") from None
+            raise ValueError(f"the schedule is not valid YAML: {error}") from None
         if not isinstance(fields, dict) or not fields.keys() <= {"seconds", "faults"} or not isinstance(fields.get("faults"), list):
-            raise ValueError("a schedule has `seconds` and a list of `faults`")
+            raise ValueError("a schedule needs `seconds` and a list of `faults`")
         faults = sorted((Fault.of(fault, members, programs) for fault in fields["faults"]), key=lambda fault: fault.at_s)
         last_s = max((fault.end_s for fault in faults), default=0.0)
         seconds = fields.get("seconds", last_s + LEAD_IN_S)

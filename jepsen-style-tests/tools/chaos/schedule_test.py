@@ -103,7 +103,7 @@ class FileTest(unittest.TestCase):
         self.assertIn("1 of 3", self.refused("faults: [{kind: cut, at_s: 1, for_s: 1, members: [m0]}]"))
         self.assertIn("its last fault", self.refused("{seconds: 1, faults: [{kind: kill, at_s: 1, for_s: 1, members: [m0]}]}"))
         self.assertIn("`faults`", self.refused("[]"))
-        self.assertIn("no YAML", self.refused("{"))
+        self.assertIn("not valid YAML", self.refused("{"))
 
 
 class TightenedTest(unittest.TestCase):

@@ -65,13 +65,13 @@ class Settings:
         self._arguments = arguments
         path = path_of(arguments.scenario) if arguments.scenario else None
         if path is not None and path.endswith(PYTHON):
-            raise Refused(f"{path} breaks things by itself: it has no schedule")
+            raise Refused(f"{path} injects its own faults: it has no schedule")
         self.scenario: Scenario | None = load(path) if path is not None else None
         self.server = None if getattr(arguments, "endpoints", None) else find_server(arguments.server or "conclave")
         self.upgrade_to = find_server(arguments.upgrade_to) if arguments.upgrade_to else None
         self._env = getattr(arguments, "env", None) or []
         if self._env and not self.program_names:
-            raise Refused("--env is for programs of yours, and there are none: give a --scenario")
+            raise Refused("--env is for your programs, but the run has none: give a --scenario")
         self.scenario = self.scenario and self.scenario.with_env(self._env)
         self.members = int(self._get("members", 3))
         self.seed = int(self._get("seed", random.SystemRandom().randrange(1, 1_000_000)))
@@ -129,10 +129,10 @@ class Settings:
         """The reason why this run cannot have faults of the kind; None if it can."""
         if kind.hits == "program":
             if not self.program_names:
-                return "there are no programs of yours"
-            return "others run this cluster, so no relay stands before it" if kind.needs and self.server is None else None
+                return "the run has none of your programs"
+            return "the cluster is external, so its traffic does not pass through a proxy" if kind.needs and self.server is None else None
         if self.server is None:
-            return "others run this cluster, so its members are left alone"
+            return "the cluster is external, so its members cannot be controlled"
         if self.members < kind.members_min:
             return f"it takes {kind.members_min} members"
         if kind.needs_version and self.upgrade_to is None:
@@ -147,7 +147,7 @@ class Settings:
             return []
         names = _words(asked) if asked is not None else list(KINDS)
         if unknown := set(names) - KINDS.keys():
-            raise Refused(f"no kind of fault: {', '.join(sorted(unknown))} (expected some of {', '.join(KINDS)})")
+            raise Refused(f"unknown kind of fault {', '.join(sorted(unknown))} (expected some of {', '.join(KINDS)})")
         usable: list[str] = []
         left_out: dict[str, list[str]] = {}
         for name in names:
@@ -167,7 +167,7 @@ class Settings:
         known = workloads_of(clients) if asked is None or _words(asked) else []
         names = known if asked is None else _words(asked)
         if unknown := set(names) - set(known):
-            raise Refused(f"no workload {', '.join(sorted(unknown))} (expected some of {', '.join(known)})")
+            raise Refused(f"unknown workload {', '.join(sorted(unknown))} (expected some of {', '.join(known)})")
         return names
 
     def schedule(self, plan: Plan) -> Schedule:

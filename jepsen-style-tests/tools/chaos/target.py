@@ -126,7 +126,7 @@ def _check_access(address: str, user: str) -> None:
         for text, remedy in REMEDIES.items():
             if text in str(error):
                 raise Refused(f"cannot use the cluster at {address}: {remedy}") from None
-        raise Refused(f"no cluster there: {error}") from None
+        raise Refused(f"cannot reach the cluster: {error}") from None
     for member in members:
         for url in member.get("clientURLs", ()):
             loopback_address(urllib.parse.urlsplit(url).netloc, f"member {member.get('name', '')} at")

@@ -11,7 +11,7 @@ def seconds_of(text: object) -> float:
         return float(text)
     parts = re.findall(r"(\d+(?:\.\d+)?)(ms|s|m|h|$)", str(text))
     if not parts or "".join(number + unit for number, unit in parts) != str(text):
-        raise ValueError(f"{text!r} is no length of time (expected 90s, 2m or 1h30m)")
+        raise ValueError(f"{text!r} is not a duration (expected 90s, 2m or 1h30m)")
     return sum(float(number) * _UNITS[unit or "s"] for number, unit in parts)
 
 

@@ -56,7 +56,7 @@ def load(path: str) -> ModuleType:
 def add_options(parser: argparse.ArgumentParser, own: AddOptions | None, server: str | None) -> None:
     """The options of every scenario, and its own."""
     parser.add_argument("--server", default=server, required=server is None, help="conclave, etcd, or the path of either")
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1, 1_000_000), help="for what is drawn (default: a new one)")
+    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1, 1_000_000), help="seed for random choices (default: random)")
     parser.add_argument("--keep", action="store_true", help="keep the members' directory")
     output.add_options(parser)
     if own is not None:

@@ -132,14 +132,14 @@ class ClusterTest(unittest.TestCase):
                 ('{"do":"pause","member":"m0","ms":5}', "pause has no field ms"),
                 ('{"do":"slow_disk","member":"m0","ms":"5"}', 'ms cannot be "5"'),
                 ('{"do":"slow_disk","member":"m0","ms":5}', "started without links"),
-                ('{"do":"start","member":"m0"}', "m0 runs already"),
+                ('{"do":"start","member":"m0"}', "m0 is already running"),
             ):
                 answer = control.answer(line)
                 self.assertFalse(answer["ok"], line)
                 self.assertIn(why, answer["error"])
             self.assertEqual(control.answer('{"do":"kill","member":"m0"}'), {"ok": True})
             self.assertEqual(control.answer('{"do":"status"}')["members"][0]["state"], "dead")
-            self.assertIn("m0 does not run", control.answer('{"do":"pause","member":"m0"}')["error"])
+            self.assertIn("m0 is not running", control.answer('{"do":"pause","member":"m0"}')["error"])
 
 
 class QuantitiesTest(unittest.TestCase):

@@ -1,4 +1,4 @@
-"""conclave-cluster: real servers on this machine for the user's own tests, and faults for them."""
+"""conclave-cluster: Runs a local cluster of real servers for your tests, and injects faults."""
 
 import argparse
 import contextlib
@@ -28,11 +28,11 @@ CHILD_ENDS_WITHIN_S = 10
 FAILED_ITSELF, NOT_EXECUTABLE, NOT_FOUND = 125, 126, 127
 
 EPILOG = """examples:
-  conclave-cluster run -- ctest                      three members for the tests, gone afterwards
-  conclave-cluster run --server etcd -- sh           the same with etcd, to look around
-  eval "$(conclave-cluster start)"                   a cluster that stays until `conclave-cluster stop`
+  conclave-cluster run -- ctest                      run the tests on a temporary cluster of three members
+  conclave-cluster run --server etcd -- sh           open a shell with a temporary etcd cluster
+  eval "$(conclave-cluster start)"                   start a cluster that runs until `conclave-cluster stop`
   conclave-cluster cut leader; conclave-cluster heal
-Commands about members find the cluster by themselves if only one runs; inside `run` they find their own.
+Member commands find the cluster automatically inside `run`, or if only one cluster is running.
 A member is m0, m1, ..., leader or follower."""
 
 
@@ -51,7 +51,7 @@ def _cluster_of(options: argparse.Namespace) -> Cluster:
     if not 1 <= options.members <= MEMBERS_MAX:
         raise Trouble(f"a cluster has 1 to {MEMBERS_MAX} members, not {options.members}")
     if options.port != 0 and not 1024 <= options.port <= 65536 - options.members:
-        raise Trouble(f"clients cannot be served from port {options.port} on: choose one above 1023")
+        raise Trouble(f"cannot use client ports from {options.port}: choose one above 1023")
     return Cluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port)
 
 
@@ -59,7 +59,7 @@ def _run(options: argparse.Namespace) -> int:
     """Starts a command beside the cluster; its exit status."""
     command = options.command[1:] if options.command[:1] == ["--"] else options.command
     if not command:
-        raise Trouble("run what? As in: conclave-cluster run -- ctest")
+        raise Trouble("run needs a command, as in: conclave-cluster run -- ctest")
     with _cluster_of(options) as cluster:
         server = Server(cluster)
         try:
@@ -159,7 +159,7 @@ def _directory(options: argparse.Namespace) -> str:
     if not found:
         raise Trouble("no cluster runs here: `conclave-cluster start` starts one")
     if len(found) > 1:
-        raise Trouble("several clusters run here; --cluster says which:\n  " + "\n  ".join(found))
+        raise Trouble("several clusters run here; choose one with --cluster:\n  " + "\n  ".join(found))
     return found[0]
 
 
@@ -203,11 +203,11 @@ def _fault(options: argparse.Namespace) -> int:
 
 
 def _add_cluster_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--members", type=int, default=3, metavar="N", help="how many (default 3)")
+    parser.add_argument("--members", type=int, default=3, metavar="N", help="number of members (default 3)")
     parser.add_argument("--server", metavar="PROGRAM", help="conclave or etcd, by path or name (default: this conclave)")
-    parser.add_argument("--port", type=int, default=0, help="clients find the members from this port on (default: free ones)")
-    parser.add_argument("--flag", action="append", default=[], help="for each server, as in --flag=--quota-backend-bytes=1000000")
-    parser.add_argument("--keep", action="store_true", help="keep data and logs, and say where")
+    parser.add_argument("--port", type=int, default=0, help="first client port (default: free ports)")
+    parser.add_argument("--flag", action="append", default=[], help="pass a flag to each server, as in --flag=--quota-backend-bytes=1000000")
+    parser.add_argument("--keep", action="store_true", help="keep the data and logs, and print their directory")
 
 
 def _add_fault(commands: "argparse._SubParsersAction[argparse.ArgumentParser]", do: str, command: Command) -> None:
@@ -217,7 +217,7 @@ def _add_fault(commands: "argparse._SubParsersAction[argparse.ArgumentParser]", 
     parser._negative_number_matcher = re.compile(r"-\d")  # so that -30s is no option
     for field in command.fields:
         if field is ONE_WAY:
-            parser.add_argument("--one-way", action="store_true", help="only what the first one sends to the second one")
+            parser.add_argument("--one-way", action="store_true", help="affect only traffic from the first member to the second")
         elif field is ALL_OTHERS or field.default is not None:
             kind = "all other members" if field is ALL_OTHERS else field.default
             parser.add_argument(field.name, nargs="?", type=_checked(field.parse), metavar=field.shown, help=f"default: {kind}")
@@ -240,15 +240,15 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog=NAME, description=__doc__.partition(": ")[2], epilog=EPILOG,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    run = commands.add_parser("run", help="a cluster for as long as a command runs, whose exit status it has")
+    run = commands.add_parser("run", help="runs a command with a temporary cluster, and exits with its status")
     run.set_defaults(act=_run)
-    serve = commands.add_parser("serve", help="a cluster that is told what to do by JSON lines, until its input ends")
+    serve = commands.add_parser("serve", help="runs a cluster controlled by JSON lines, until the input ends")
     serve.set_defaults(act=_serve)
     hold = commands.add_parser("hold")
     hold.set_defaults(act=_hold)
-    start = commands.add_parser("start", help="a cluster that stays until `stop`; with MEMBER, that one runs again")
+    start = commands.add_parser("start", help="starts a cluster that runs until `stop`, or restarts MEMBER")
     start.set_defaults(act=_start)
-    stop = commands.add_parser("stop", help="ends the cluster; with MEMBER, that one by SIGTERM")
+    stop = commands.add_parser("stop", help="stops the cluster, or stops MEMBER with SIGTERM")
     stop.set_defaults(act=_stop)
     for one in (run, serve, hold, start):
         _add_cluster_options(one)
@@ -262,7 +262,7 @@ def _parser() -> argparse.ArgumentParser:
         one = commands.add_parser(do, help=does, description=does)
         one.set_defaults(act=_status if do == "status" else _other, do=do)
     for one in set(commands.choices.values()) - {run, serve, hold}:  # some have two names
-        one.add_argument("--cluster", metavar="DIRECTORY", help="which one, if several run")
+        one.add_argument("--cluster", metavar="DIRECTORY", help="the cluster to use, if several are running")
     return parser
 
 

@@ -51,7 +51,7 @@ def _power_loss(faults: Faults, members: list[Member]) -> None:
 
 def _stop(_: Faults, member: Member) -> None:
     if not member.is_running():
-        raise FaultRefused(f"{member.name} does not run")
+        raise FaultRefused(f"{member.name} is not running")
     member.terminate()
 
 
@@ -71,33 +71,33 @@ def _about_link(does: str, run: Callable[..., None], *fields: Field) -> Command:
 
 
 COMMANDS = {
-    "pause": _about_member("the member stands still (SIGSTOP); its connections stay open", Faults.pause),
-    "resume": _about_member("it goes on", Faults.resume),
-    "kill": _about_member("kill -9", Faults.kill),
-    "power_loss": Command("kill -9, and everything that the member has not synced is lost", _power_loss, (MEMBER_OR_ALL,)),
-    "stop": _about_member("asks it to end (SIGTERM), and waits for that", _stop),
-    "start": _about_member("starts it again on its data", Faults.start),
-    "cut": _about_link("connections between two members go silent, new ones get no answer", Faults.cut),
-    "delay": _about_link("all between them takes that much longer, each way", Faults.delay, MS),
-    "slow": _about_link("limits the bandwidth between them, each way", Faults.slow,
+    "pause": _about_member("pauses a member (SIGSTOP); its connections stay open", Faults.pause),
+    "resume": _about_member("resumes a paused member (SIGCONT)", Faults.resume),
+    "kill": _about_member("kills a member (kill -9)", Faults.kill),
+    "power_loss": Command("kills a member and discards its unsynced data", _power_loss, (MEMBER_OR_ALL,)),
+    "stop": _about_member("stops a member (SIGTERM) and waits until it exits", _stop),
+    "start": _about_member("restarts a member with its data", Faults.start),
+    "cut": _about_link("drops all traffic between two members", Faults.cut),
+    "delay": _about_link("adds latency between two members, in each direction", Faults.delay, MS),
+    "slow": _about_link("limits the bandwidth between two members, in each direction", Faults.slow,
                         Field("bytes_per_s", int, "BYTES", parse_bytes)),
-    "lose": _about_link("that share of what passes is late, as TCP must send it again", Faults.lose,
+    "lose": _about_link("simulates packet loss: delays this share of the traffic, as a TCP retransmission does", Faults.lose,
                         Field("permille", int, "SHARE", parse_permille)),
-    "cut_clients": _about_member("clients do not reach the member, nor it them", Faults.cut_clients),
-    "delay_clients": _about_member("requests and answers take that much longer, each", Faults.delay_clients, MS),
-    "reset": _about_member("resets its connections with peers and clients, once", Faults.reset),
-    "lose_answers": _about_member("it executes requests, but answers are lost and connections then reset", Faults.lose_answers),
-    "slow_disk": _about_member("each sync of its disk takes that much longer", Faults.slow_disk, MS),
-    "full_disk": _about_member("its disk has no byte left", Faults.full_disk),
-    "fail_disk": _about_member("each write and sync fails", Faults.fail_disk),
-    "set_clock": _about_member("its wall clock is off by that much; all its clocks run at the rate", Faults.set_clock,
+    "cut_clients": _about_member("drops all traffic between a member and its clients", Faults.cut_clients),
+    "delay_clients": _about_member("adds latency to a member's client requests and responses", Faults.delay_clients, MS),
+    "reset": _about_member("resets a member's peer and client connections, once", Faults.reset),
+    "lose_answers": _about_member("lets a member execute requests, but drops the responses and then resets the connections", Faults.lose_answers),
+    "slow_disk": _about_member("adds latency to each disk sync of a member", Faults.slow_disk, MS),
+    "full_disk": _about_member("makes a member's disk full", Faults.full_disk),
+    "fail_disk": _about_member("makes each disk write and sync of a member fail", Faults.fail_disk),
+    "set_clock": _about_member("offsets a member's wall clock, and sets the rate of all its clocks", Faults.set_clock,
                                Field("offset_s", float, "OFFSET", parse_seconds), Field("rate", float, "RATE", float, 1.0)),
 }
 # Those without fields.
 OTHERS = {
-    "heal": "ends all faults: links, disks and clocks are right, paused members go on, dead ones are started",
+    "heal": "removes all faults, resumes paused members and restarts stopped ones",
     "wait": "waits until all members are healthy",
-    "status": "says how the members are, who leads, and which faults are in force",
+    "status": "prints the state of the members, the leader and the active faults",
 }
 
 
@@ -174,7 +174,7 @@ class Control:
             return leader
         followers = [member for member in by_name.values() if member is not leader and member.is_running()]
         if not followers:
-            raise BadRequest("no follower runs")
+            raise BadRequest("no follower is running")
         return followers[0]
 
     def status(self) -> dict[str, object]:

@@ -37,7 +37,7 @@ def ask(directory: str, request: Mapping[str, object]) -> dict[str, object]:
         with connection.makefile("rb") as answers:
             line = answers.readline()
     if not line:
-        raise ConnectionResetError("the cluster ended before it answered")
+        raise ConnectionResetError("the cluster exited before it responded")
     answer = json.loads(line)
     assert isinstance(answer, dict)
     return answer
@@ -113,7 +113,7 @@ class Server:
 
     def _end_if_told(self) -> dict[str, object]:
         if not self._may_be_ended:
-            return {"ok": False, "error": "this cluster ends with the command that it was started for"}
+            return {"ok": False, "error": "this cluster stops when the command of `run` exits"}
         self.end()
         return {"ok": True}
 

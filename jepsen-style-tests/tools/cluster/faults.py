@@ -72,7 +72,7 @@ class Faults:
         if self._binary.kind != "etcd" or fault not in DISK_FAULTS + CLOCK_FAULTS:
             return None
         # Neither C library nor kernel is asked for the time.
-        return interceptor.why_not() if fault in DISK_FAULTS else "etcd is written in Go, which reads the clocks by itself"
+        return interceptor.why_not() if fault in DISK_FAULTS else "etcd is written in Go, which reads the clocks without the C library"
 
     def in_force(self) -> list[str]:
         """The faults of links, disks and clocks at present, in words."""
@@ -99,15 +99,15 @@ class Faults:
     def start(self, member: Member) -> None:
         """Starts one that does not run; Member.wait_healthy says when it serves."""
         if member.is_running():
-            raise FaultRefused(f"{member.name} runs already")
+            raise FaultRefused(f"{member.name} is already running")
         member.start()
 
     def pause(self, member: Member) -> None:
         """The process stands still, while its connections stay open."""
         if not member.is_running():
-            raise FaultRefused(f"{member.name} does not run")
+            raise FaultRefused(f"{member.name} is not running")
         os.kill(member.pid, signal.SIGSTOP)
-        wait_until(member.is_paused, HANG_LIMIT_S, f"{member.name} stands still", every_s=0.001)
+        wait_until(member.is_paused, HANG_LIMIT_S, f"{member.name} to pause", every_s=0.001)
 
     def resume(self, member: Member) -> None:
         """Nothing if it is not paused."""
@@ -170,7 +170,7 @@ class Faults:
 
     def _relay(self, fault: str) -> Links:
         self._must_have(fault)
-        assert self._links is not None, "the cluster does not run"
+        assert self._links is not None, "the cluster is not running"
         return self._links
 
     def _change(self, fault: str, a: str, b: str, one_way: bool, how: str, **faults: int | bool) -> None:

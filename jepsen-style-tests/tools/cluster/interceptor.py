@@ -48,10 +48,10 @@ WRAPPER = (sys.executable, "-S", __file__)
 def why_not() -> str | None:
     """The reason why no program can be run this way here; None if it can."""
     if platform.machine() not in NUMBERS:
-        return f"nobody has told it the system calls of {platform.machine()}"
+        return f"the system call numbers are unknown for {platform.machine()}"
     trial = subprocess.run([*WRAPPER, "true"], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                            check=False, timeout=TRIAL_WITHIN_S)
-    return None if trial.returncode == 0 else f"this system lets nobody intercept system calls: {trial.stderr.strip()}"
+    return None if trial.returncode == 0 else f"this system does not allow intercepting system calls: {trial.stderr.strip()}"
 
 
 def _ask_about(seccomp: int, calls: Sequence[int]) -> int:

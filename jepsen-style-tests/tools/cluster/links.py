@@ -47,7 +47,7 @@ class Links:
             except BrokenPipeError:
                 answer = ""
         if not answer:
-            raise OSError(f"conclave-links has ended with status {self._process.wait()}")
+            raise OSError(f"conclave-links exited with status {self._process.wait()}")
         said = json.loads(answer)
         if not said["ok"]:
             raise OSError(f"conclave-links: {said['error']}")

@@ -72,9 +72,9 @@ class Member:
 
     def start(self) -> None:
         """Starts the process; returns before it serves."""
-        assert not self.is_running(), f"{self.name} runs already"
+        assert not self.is_running(), f"{self.name} is already running"
         # The kernel kills the member when the thread that started it ends: so the thread must be the test's own.
-        assert threading.current_thread() is threading.main_thread(), "members are started by the main thread"
+        assert threading.current_thread() is threading.main_thread(), "members must be started from the main thread"
         command = [
             "setpriv", "--pdeathsig", "KILL", "--", *self.wrapper, *self.binary.wrapper, self.binary.path,
             f"--name={self.name}",

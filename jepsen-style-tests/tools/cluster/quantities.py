@@ -11,7 +11,7 @@ def parse_seconds(text: str) -> float:
     """A duration, with + or - before it one of a direction."""
     match = re.fullmatch(rf"([+-]?){_NUMBER}(us|ms|s|m|h)", text)
     if match is None:
-        raise ValueError(f"{text!r} is no time: expected one as 200ms, 2s or 5m")
+        raise ValueError(f"{text!r} is not a duration: expected a value such as 200ms, 2s or 5m")
     return float(match[1] + match[2]) * _SECONDS[match[3]]
 
 
@@ -27,7 +27,7 @@ def parse_bytes(text: str) -> int:
     """An amount, with k, M or G for the powers of 1024."""
     match = re.fullmatch(rf"{_NUMBER}([kmg]?)", text.lower())
     if match is None:
-        raise ValueError(f"{text!r} is no number of bytes: expected one as 5000, 64k or 1M")
+        raise ValueError(f"{text!r} is not a number of bytes: expected a value such as 5000, 64k or 1M")
     return round(float(match[1]) * _BYTES[match[2]])
 
 
@@ -35,5 +35,5 @@ def parse_permille(text: str) -> int:
     """A share of a hundred, in thousandths."""
     match = re.fullmatch(rf"{_NUMBER}%", text)
     if match is None or float(match[1]) > 100:
-        raise ValueError(f"{text!r} is no share: expected one as 5% or 0.5%")
+        raise ValueError(f"{text!r} is not a share: expected a value such as 5% or 0.5%")
     return round(float(match[1]) * 10)

@@ -59,7 +59,7 @@ ClusterMember Cluster::leader() const {
     const nlohmann::json& leader = status.at("leader");
     if (leader.is_string()) return {process_.get(), leader.get<std::string>()};
     if (std::chrono::steady_clock::now() >= until) {
-      throw std::runtime_error("nobody leads the cluster");
+      throw std::runtime_error("the cluster has no leader");
     }
     std::this_thread::sleep_for(kLookAgain);
   }

@@ -83,7 +83,8 @@ nlohmann::json ClusterProcess::Read() {
     const ssize_t got = recv(socket_, piece.data(), piece.size(), 0);
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) {
-      throw std::runtime_error(std::string(kProgram) + " has ended; it says why on standard error");
+      throw std::runtime_error(std::string(kProgram) +
+                               " has exited; see its standard error for the cause");
     }
     read_.append(piece.data(), static_cast<size_t>(got));
   }
@@ -91,7 +92,7 @@ nlohmann::json ClusterProcess::Read() {
   read_.erase(0, end + 1);
   nlohmann::json said = nlohmann::json::parse(line, nullptr, /*allow_exceptions=*/false);
   if (said.is_object()) return said;
-  throw std::runtime_error(std::string(kProgram) + " has said what is no answer: " + line);
+  throw std::runtime_error(std::string(kProgram) + " sent an invalid response: " + line);
 }
 
 nlohmann::json ClusterProcess::Ask(const nlohmann::json& request) {

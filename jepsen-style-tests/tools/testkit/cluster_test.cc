@@ -21,7 +21,7 @@ echo '{"endpoints":["127.0.0.1:1","127.0.0.1:2"],"members":["m0","m1"]}'
 while read -r line; do
   case $line in
     *status*) echo '{"ok":true,"leader":"m1"}' ;;
-    *pause*m1*) echo '{"ok":false,"error":"m1 does not run"}' ;;
+    *pause*m1*) echo '{"ok":false,"error":"m1 is not running"}' ;;
     *) echo '{"ok":true}' ;;
   esac
 done
@@ -52,7 +52,7 @@ TEST(ClusterTest, TellsTheProgramWhatToDo) {
   cluster.member(0).Pause();
   cluster.Cut(0, 1);
   cluster.Heal();
-  EXPECT_EQ(WhatIsThrown([&] { cluster.leader().Pause(); }), "conclave-cluster: m1 does not run");
+  EXPECT_EQ(WhatIsThrown([&] { cluster.leader().Pause(); }), "conclave-cluster: m1 is not running");
   EXPECT_EQ(WhatIsThrown([&] { cluster.Cut(0, 2); }), "the cluster has no member 2 of 2");
   remove(program.c_str());
 }
@@ -65,7 +65,7 @@ TEST(ClusterTest, SaysWhatIsMissing) {
   EXPECT_NE(missing.find("CONCLAVE_CLUSTER_PROGRAM"), missing.npos) << missing;
   const std::string program = Script("ends", "exit 1\n");
   EXPECT_EQ(WhatIsThrown([&] { const Cluster cluster({.program = program}); }),
-            "conclave-cluster has ended; it says why on standard error");
+            "conclave-cluster has exited; see its standard error for the cause");
   remove(program.c_str());
 }
 

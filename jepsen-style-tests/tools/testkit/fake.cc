@@ -56,7 +56,7 @@ void Fake::Pause() const {
 void Fake::Cut(const Client& client) const {
   const auto* environment = dynamic_cast<const FakeEnvironment*>(&client.runtime()->environment());
   if (environment == nullptr || environment->store() != store_) {
-    throw std::invalid_argument("this client is not one of this fake");
+    throw std::invalid_argument("the client was not created by this Fake");
   }
   store_->lane().Run([&] { store_->network().Cut(environment->number()); });
 }

@@ -371,7 +371,7 @@ class MigrateTest(unittest.TestCase):
         process = self.start(old, new)
         self.wait_for("copying 20 users", process)
         new.kill()
-        self.wait_for("does not answer", process)
+        self.wait_for("does not respond", process)
         new.start()
         self.wait_for("following: 0 revisions behind", process)
         self.assertIn(", ".join(names), self.end(process))
@@ -420,7 +420,7 @@ class MigrateTest(unittest.TestCase):
         source.call("KV.Put", key=b"a", value=b"late")
         process.send_signal(signal.SIGCONT)
         self.assertEqual(process.wait(HANG_LIMIT_S), 1, self.said())
-        self.assertIn("its clients still write there", self.said())
+        self.assertIn("its clients still write to it", self.said())
         self.assertEqual(self.pairs(destination), {b"a": (b"new", 0)})
 
     def test_what_is_there_stays(self) -> None:

@@ -140,18 +140,18 @@ int Main(int argc, char** argv) {
   std::string directory;
 
   CLI::App app{
-      "Loads an etcd v3 cluster and judges what it answers. \"finish\" on standard input ends the "
-      "load and begins the judgement; \"abort\", or its end before that, ends at once."};
+      "Runs workloads on an etcd v3 cluster and checks their history. \"finish\" on standard input "
+      "stops the load and starts the checks; \"abort\" or the end of the input exits at once."};
   app.add_option("--endpoints", options.endpoints, "the members, host:port,...")->delimiter(',');
-  app.add_option("--workloads", chosen, "all of them unless given")
+  app.add_option("--workloads", chosen, "workloads to run; default: all")
       ->delimiter(',')
       ->check(CLI::IsMember(names));
-  app.add_option("--seed", options.seed, "what clients do is drawn from it");
-  app.add_option("--rate", options.rate, "calls a second, of all workloads together")
+  app.add_option("--seed", options.seed, "seed for the clients' random choices");
+  app.add_option("--rate", options.rate, "calls per second of all workloads together")
       ->check(CLI::PositiveNumber);
-  CLI::Option* const compares = app.add_flag(
-      "--compare", compare, "make no load: tell whether all members hold the same, and end");
-  app.add_flag("--list", list, "print the workloads, one a line");
+  CLI::Option* const compares =
+      app.add_flag("--compare", compare, "only compare the data of all members, then exit");
+  app.add_flag("--list", list, "print the workloads, one per line");
   const CLI::Option* const saves =
       app.add_option("--history", directory, "save the history in this directory")
           ->excludes(compares);

@@ -8,9 +8,9 @@ from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
 
 
 def options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--rounds", type=int, default=3, help="how often each happens (default: 3)")
-    parser.add_argument("--within", type=float, default=2, help="for another leader, in seconds (default: 2)")
-    parser.add_argument("--returns-within", type=float, default=5, help="for service after a fault, in seconds (default: 5)")
+    parser.add_argument("--rounds", type=int, default=3, help="repetitions of each fault (default: 3)")
+    parser.add_argument("--within", type=float, default=2, help="time limit for a new leader, in seconds (default: 2)")
+    parser.add_argument("--returns-within", type=float, default=5, help="time limit for recovery after a fault, in seconds (default: 5)")
 
 
 def seconds_without(cluster: Cluster, old: Member) -> float:

@@ -7,9 +7,9 @@ from cluster import HANG_LIMIT_S, wait_until
 
 
 def options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--kills", type=int, default=250, help="how many (default: 250)")
-    parser.add_argument("--every", type=float, default=1.5, help="seconds from one to the next (default: 1.5)")
-    parser.add_argument("--rate", type=int, default=4000, help="operations a second of all clients, if they can (default: 4000)")
+    parser.add_argument("--kills", type=int, default=250, help="number of kills (default: 250)")
+    parser.add_argument("--every", type=float, default=1.5, help="seconds between kills (default: 1.5)")
+    parser.add_argument("--rate", type=int, default=4000, help="target operations per second of all clients (default: 4000)")
 
 
 def run(trial: Trial) -> None:
