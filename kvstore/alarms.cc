@@ -46,7 +46,7 @@ absl::Status Alarms::Load(const Engine& engine) {
     const std::string_view rest = it->key().substr(kAlarmPrefix.size());
     const int type = rest.size() == 9 ? static_cast<unsigned char>(rest.back()) : -1;
     if (!etcdserverpb::AlarmType_IsValid(type)) {
-      return CorruptEntry("alarm", it->key(), "the id of a member and a kind");
+      return CorruptEntry("alarm", it->key(), "a member ID and an alarm type");
     }
     const std::pair alarm(LoadOrdered64(rest.data()), static_cast<AlarmType>(type));
     on_.emplace(alarm, CauseOf(it->value()));

@@ -37,12 +37,11 @@ R* Wanted(bool want_response, ApplyResult& result) {
 }  // namespace
 
 void MvccStore::EndForEntry(std::string_view expected) const {
-  Fatal(
-      fmt::format("a log entry after {}, the last that was applied, is damaged or of a newer "
-                  "version: expected a {}: if other members go on, remove this one and add it anew "
-                  "with an empty data directory; if none does, start the newest version that any "
-                  "of them had",
-                  position_.index, expected));
+  Fatal(fmt::format(
+      "cannot apply the log entry after index {}: it is corrupt or from a newer version: expected "
+      "a {}; if the other members are running, remove this member and add it again with an empty "
+      "data directory; otherwise start the newest version that any member has run",
+      position_.index, expected));
 }
 
 ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) {
@@ -83,7 +82,7 @@ ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) 
       auth_.Upgrade(keys_->drain.batch());
       return {};
   }
-  EndForEntry("command that this version knows");
+  EndForEntry("command that this version supports");
 }
 
 bool MvccStore::IsCold(const CachedOnly& cached_only) {

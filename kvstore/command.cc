@@ -120,14 +120,14 @@ absl::StatusOr<Command> DecodeCommand(std::string_view payload) {
     command.identity.id = rest.Take(rest.Byte());
     command.identity.fingerprint = rest.Fixed64();
     if (!rest.ok() || !IsRequestId(command.identity.id)) {
-      return absl::DataLossError("a command's identity is damaged");
+      return absl::DataLossError("a command's request ID is corrupt");
     }
   }
   if ((first & kPrincipalFlag) != 0) {
     command.principal.revision = rest.Fixed64();
     command.principal.user = rest.Take(rest.Varint());
     if (!rest.ok() || !command.principal.present()) {
-      return absl::DataLossError("a command's principal is damaged");
+      return absl::DataLossError("a command's principal is corrupt");
     }
   }
   command.request = rest.Take(rest.remaining());

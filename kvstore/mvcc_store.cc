@@ -59,17 +59,17 @@ absl::StatusOr<Installed> ReadInstalled(const Engine& engine) {
   return installed;
 }
 
-absl::Status NoStore() { return CorruptEntry("state", kFormatKey, "it to be there"); }
+absl::Status NoStore() { return CorruptEntry("state", kFormatKey, "the record to exist"); }
 
 absl::Status CheckFormat(std::string_view format) {
   if (format == kFormat || format == kFormatWithUsers || format == kFormatWithUserScopes) {
     return absl::OkStatus();
   }
-  return absl::DataLossError(fmt::format(
-      "the store has format {}, this version reads only formats {}, {} and {}: start the version "
-      "of conclave that wrote it, or remove this member and add it anew with an empty data "
-      "directory",
-      format, kFormat, kFormatWithUsers, kFormatWithUserScopes));
+  return absl::DataLossError(
+      fmt::format("the store has format {}, but this version reads only formats {}, {} and {}; "
+                  "start the version of conclave that wrote it, or remove this member and add it "
+                  "again with an empty data directory",
+                  format, kFormat, kFormatWithUsers, kFormatWithUserScopes));
 }
 
 // Returns a number that changes whenever a user may have lost a permission. Enabling authentication
@@ -227,8 +227,8 @@ ApplyResult MvccStore::ApplyEncoded(uint64_t index, std::string_view command, bo
   const absl::StatusOr<Command> decoded = DecodeCommand(command);
   if (!decoded.ok()) {
     Fatal(
-        fmt::format("log entry {}: {}: start the newest version of conclave that any member had, "
-                    "or remove this member and add it anew with an empty data directory",
+        fmt::format("log entry {}: {}; start the newest version of conclave that any member has "
+                    "run, or remove this member and add it again with an empty data directory",
                     index, MessageOf(decoded.status())));
   }
   if (auth_.enabled()) {

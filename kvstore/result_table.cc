@@ -66,7 +66,7 @@ Row ReadRow(std::string_view bytes, std::string_view id) {
   row.code = static_cast<absl::StatusCode>(in.Byte());
   if ((kind & kOwnerFlag) != 0) row.owner = in.Take(in.Varint());
   row.body = in.Take(in.remaining());
-  if (!in.finished()) EndForCorruptResult(id, "an index, a kind of command and its answer");
+  if (!in.finished()) EndForCorruptResult(id, "an index, a command kind and its response");
   return row;
 }
 

@@ -19,7 +19,7 @@ std::string EncodeState(const StoreState& state) {
 
 absl::StatusOr<StoreState> ReadState(const Engine& engine) {
   const std::optional<std::string> value = engine.Get(kStateKey);
-  if (!value) return CorruptEntry("state", kStateKey, "it to be there");
+  if (!value) return CorruptEntry("state", kStateKey, "the record to exist");
   ByteReader in(*value);
   StoreState state;
   state.position.index = in.Fixed64();
@@ -27,7 +27,7 @@ absl::StatusOr<StoreState> ReadState(const Engine& engine) {
   state.revision = static_cast<int64_t>(in.Fixed64());
   state.chain = in.Fixed64();
   if (!in.finished()) {
-    return CorruptEntry("state", kStateKey, "an index, a term, a revision and a sum");
+    return CorruptEntry("state", kStateKey, "an index, a term, a revision and a state hash");
   }
   state.position.configuration = engine.Get(kConfigurationKey).value_or("");
   return state;

@@ -78,7 +78,7 @@ class Inquiry {
   static Answer Parse(const absl::StatusOr<std::string>& bytes) {
     if (!bytes.ok()) return bytes.status();
     peerpb::MembersResponse answer;
-    if (!answer.ParseFromString(*bytes)) return absl::DataLossError("a malformed answer");
+    if (!answer.ParseFromString(*bytes)) return absl::DataLossError("malformed response");
     return answer;
   }
 
@@ -93,7 +93,7 @@ class Inquiry {
 };
 
 absl::Status Stopped() {
-  return absl::CancelledError("told to stop while it asked the members of the cluster");
+  return absl::CancelledError("received a stop signal while contacting the cluster");
 }
 
 // What the members that a new one names say of their cluster, which may not be the new one's.
@@ -109,23 +109,23 @@ class StartInquiry {
                  [this](const Inquiry::Answer& answer) { return Take(answer); }) {}
 
   absl::Status Run(const JoinOptions& options) {
-    Log(LogLevel::kInfo, "asking whether the cluster runs already",
+    Log(LogLevel::kInfo, "checking whether the cluster is already running",
         {{"members", fmt::format("{}", fmt::join(inquiry_.urls(), " "))}});
     inquiry_.Run(options.patience_of_new, /*once=*/true);
     const bool undecided = runs_ && !certain_ && verdict_.ok() && another_runs_.ok();
     if (undecided) {
-      Log(LogLevel::kInfo,
-          "the cluster has run, but none of its members knows a leader: asking on");
+      Log(LogLevel::kInfo, "the cluster has run before, but no member has a leader; retrying");
       inquiry_.Run(options.patience_of_joining, /*once=*/false);
     }
     if (inquiry_.stopped()) return Stopped();
     if (!verdict_.ok()) return verdict_;
     if (!another_runs_.ok()) return another_runs_;
     if (!runs_ || certain_) return absl::OkStatus();
-    return absl::UnavailableError(fmt::format(
-        "--data-dir: {} is empty, but the cluster has run: expected a member that knows a leader, "
-        "and so whether this one has run before, but none does: start it again when they do",
-        config_.data_dir));
+    return absl::UnavailableError(
+        fmt::format("--data-dir: {} is empty, but the cluster has run before: expected a member "
+                    "with a leader, to check whether this member has also run before; restart this "
+                    "member when the cluster has a leader",
+                    config_.data_dir));
   }
 
  private:
@@ -158,8 +158,8 @@ class StartInquiry {
   void TakeOfAnother(const peerpb::MembersResponse& answer) {
     if (!answer.has_log()) {
       Log(LogLevel::kWarn,
-          "a member that --initial-cluster names was started for another cluster: expected the "
-          "same --initial-cluster and --initial-cluster-token on all members",
+          "a member in --initial-cluster belongs to another cluster: expected the same "
+          "--initial-cluster and --initial-cluster-token on all members",
           {{"cluster", HexId(identity_.cluster_id)}, {"its cluster", HexId(answer.cluster_id())}});
       return;
     }
@@ -199,10 +199,10 @@ class Reason {
   absl::Status ToStatus() const {
     if (!why_.ok() && !absl::IsUnavailable(why_)) return why_;
     return absl::UnavailableError(
-        fmt::format("--initial-cluster: expected a member that answers and knows a leader, but "
-                    "there was none: {}: start it again when there is one, or with "
-                    "--initial-cluster-state=new if the cluster is to start now",
-                    why_.ok() ? "no answer" : MessageOf(why_)));
+        fmt::format("--initial-cluster: cannot join: expected a reachable member that has a "
+                    "leader: {}; restart this member when the cluster has a leader, or use "
+                    "--initial-cluster-state=new to create the cluster",
+                    why_.ok() ? "no response" : MessageOf(why_)));
   }
 
  private:
@@ -229,7 +229,7 @@ absl::StatusOr<Identity> JoinCluster(const ServerConfig& config, const Identity*
       found = *made_as;
     } else if (!answer->up_to_date()) {
       // Neither who is there nor who was before: it may be another's turn at these URLs by now.
-      why_not.Take(1, absl::UnavailableError("one answered that knows no leader"));
+      why_not.Take(1, absl::UnavailableError("a member responded, but it has no leader"));
     } else if (absl::StatusOr<Identity> identity = JoiningIdentity(config, *answer, names);
                identity.ok()) {
       found = *std::move(identity);
@@ -239,7 +239,7 @@ absl::StatusOr<Identity> JoinCluster(const ServerConfig& config, const Identity*
     }
     return found.has_value();
   });
-  Log(LogLevel::kInfo, "asking the cluster who is in it",
+  Log(LogLevel::kInfo, "asking the cluster for its member list",
       {{"members", fmt::format("{}", fmt::join(inquiry.urls(), " "))}});
   if (made_as == nullptr) {
     inquiry.Run(options.patience_of_joining, /*once=*/false);

@@ -132,17 +132,18 @@ TEST_F(JoinTest, NobodyJoinsByWhatMayBeOutOfDate) {
   teller_->Knows(9, "", kOwnUrl);
   EXPECT_THAT(
       ErrorOf(Config("existing")),
-      AllOf(HasSubstr("--initial-cluster: expected a member that answers and knows a leader"),
-            HasSubstr("one answered that knows no leader")));
+      AllOf(HasSubstr(
+                "--initial-cluster: cannot join: expected a reachable member that has a leader"),
+            HasSubstr("a member responded, but it has no leader")));
   teller_->says().mutable_members(1)->set_name("m9");
-  EXPECT_THAT(ErrorOf(Config("existing")), HasSubstr("knows no leader"));
+  EXPECT_THAT(ErrorOf(Config("existing")), HasSubstr("has no leader"));
   teller_->BecomesUpToDate(0);
   EXPECT_THAT(ErrorOf(Config("existing")), HasSubstr("m9 (9) at http://127.0.0.1:1 has run"));
 }
 
 TEST_F(JoinTest, WhoJoinsSaysThatNobodyAnswers) {
   EXPECT_THAT(ErrorOf(Config("existing")),
-              AllOf(HasSubstr("--initial-cluster: expected a member that answers"),
+              AllOf(HasSubstr("--initial-cluster: cannot join: expected a reachable member"),
                     HasSubstr("cannot connect to " + url_)));
 }
 
@@ -163,13 +164,13 @@ TEST_F(JoinTest, AClusterThatHasRunStartsNobodyWithoutALeader) {
   teller_->Knows(identity.member_id.value(), "", kOwnUrl);
   teller_->says().set_has_log(true);
   EXPECT_THAT(ErrorOf(config), AllOf(HasSubstr("--data-dir: /d is empty, but the cluster has run"),
-                                     HasSubstr("expected a member that knows a leader")));
+                                     HasSubstr("expected a member with a leader")));
   teller_->BecomesUpToDate(teller_->asked() + 3);
   EXPECT_TRUE(Join(config).ok());
 
   // It was removed while it was away.
   teller_->says().mutable_members()->RemoveLast();
-  EXPECT_THAT(ErrorOf(config), HasSubstr("was removed from the cluster for good"));
+  EXPECT_THAT(ErrorOf(config), HasSubstr("was permanently removed from the cluster"));
 }
 
 // That stays true however old the answer is.
@@ -191,8 +192,7 @@ TEST_F(JoinTest, WhoStartsAClusterThatRunsIsToldSoAtOnce) {
   EXPECT_THAT(ErrorOf(Config("new")), AllOf(HasSubstr("--initial-cluster-state: cluster c1 of m1="),
                                             HasSubstr("has no member at http://127.0.0.1:1")));
   teller_->Knows(9, "", kOwnUrl);
-  EXPECT_THAT(ErrorOf(Config("new")),
-              HasSubstr("start it again with --initial-cluster-state=existing"));
+  EXPECT_THAT(ErrorOf(Config("new")), HasSubstr("restart with --initial-cluster-state=existing"));
   EXPECT_EQ(teller_->asked(), 2);
   EXPECT_TRUE(Join(Config("existing")).ok());
 
@@ -216,7 +216,7 @@ TEST_F(JoinTest, AMisledMemberJoinsOnceItsFlagIsRight) {
   EXPECT_EQ(*join(), made_as) << "nobody is there to tell";
 
   StartTeller(kCluster);
-  EXPECT_EQ(*join(), made_as) << "the one that is there knows no leader";
+  EXPECT_EQ(*join(), made_as) << "the one that is there has no leader";
   teller_->BecomesUpToDate(1);
   EXPECT_THAT(std::string(join().status().message()), HasSubstr("member count is unequal"));
   teller_->Knows(9, "", kOwnUrl);

@@ -155,14 +155,13 @@ absl::Status TakeDiscoveredMembers(FileSystem& file_system, ServerConfig& config
   if (config.discovery_srv.empty() || DataDir::HasMember(file_system, config)) {
     return absl::OkStatus();
   }
-  Log(LogLevel::kInfo, "asking the name service for the members",
-      {{"domain", config.discovery_srv}});
+  Log(LogLevel::kInfo, "looking up the members in DNS", {{"domain", config.discovery_srv}});
   HostNames names;
   absl::StatusOr<std::vector<ClusterMember>> members = DiscoverCluster(
       config, [](const std::string& name) { return AskForSrvRecords(name); }, names);
   if (!members.ok()) return members.status();
   config.initial_cluster = *std::move(members);
-  Log(LogLevel::kInfo, "the name service knows the members",
+  Log(LogLevel::kInfo, "found the members in DNS",
       {{"members", FormatInitialCluster(config.initial_cluster)}});
   return absl::OkStatus();
 }
@@ -230,7 +229,7 @@ int Serve(const ServerConfig& config, const Environment& environment) {
                   &loop, join.seed);
   loop.RunTurn(Duration::zero());  // opening may have taken long: time starts now
   if (stopping) {
-    Log(LogLevel::kInfo, "stopped before it served");
+    Log(LogLevel::kInfo, "stopped before it served clients");
     return 0;
   }
   if (!storage.ok()) return Fail(storage.status());

@@ -74,7 +74,7 @@ absl::Status LoadNamed(const Engine& engine, std::string_view prefix, std::strin
     Message message;
     const bool parses = ParseNested(it->value(), kNestedMax, message);
     if (!parses || NameOf(message) != it->key().substr(prefix.size())) {
-      return CorruptEntry(kind, it->key(), "its name and what belongs to it");
+      return CorruptEntry(kind, it->key(), "its name and its attributes");
     }
     named.emplace(NameOf(message), message);
   }
@@ -98,7 +98,7 @@ absl::Status AuthStore::Load(const Engine& engine) {
   ByteReader in(*state);
   enabled_ = in.Byte() != 0;
   revision_ = in.Fixed64();
-  if (!in.finished()) return CorruptEntry("state", kAuthKey, "a switch and a revision");
+  if (!in.finished()) return CorruptEntry("state", kAuthKey, "an enabled flag and a revision");
   absl::Status status = LoadNamed<StoredUser>(engine, kUserPrefix, "user", users_);
   if (status.ok()) status = LoadNamed<Role>(engine, kRolePrefix, "role", roles_);
   return status;

@@ -142,7 +142,9 @@ absl::StatusOr<std::string> BackupImage::Read(const StoreView& view, size_t byte
     writer_.Complete(bytes);
   }
   if (writer_.too_small()) {
-    return absl::InternalError("the store holds more than it has counted: save another member's");
+    return absl::InternalError(
+        "cannot save snapshot: the data exceeds the store's recorded size; save it from another "
+        "member");
   }
   return writer_.Take();
 }
@@ -165,8 +167,8 @@ absl::StatusOr<size_t> BackupImage::ReadEntries(const EngineReader& engine, size
     part.make(it->key(), it->value(), {.key = key_, .value = value_});
     if (key_.size() > kBoltKeyBytesMax) {
       return absl::FailedPreconditionError(
-          fmt::format("a user or role has a name of {} bytes, and a snapshot file holds {} at "
-                      "most: delete it and save the snapshot again",
+          fmt::format("cannot save snapshot: a user or role has a name of {} bytes, and the limit "
+                      "in a snapshot file is {}; delete it and save the snapshot again",
                       key_.size(), kBoltKeyBytesMax));
     }
     writer_.Add(key_, value_);

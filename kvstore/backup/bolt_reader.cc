@@ -24,7 +24,7 @@ constexpr size_t kBucketsMax = 1000;
 
 template <typename... Parts>
 absl::Status Damaged(uint64_t page, fmt::format_string<Parts...> expected, Parts&&... parts) {
-  return absl::DataLossError(fmt::format("page {} of the database is damaged: expected {}", page,
+  return absl::DataLossError(fmt::format("page {} of the database is corrupt: expected {}", page,
                                          fmt::format(expected, std::forward<Parts>(parts)...)));
 }
 
@@ -32,7 +32,7 @@ absl::Status ReadWhole(File& file, uint64_t page, uint64_t offset, size_t size, 
   out.resize(size);
   const absl::StatusOr<size_t> read = file.ReadInto(offset, size, out.data());
   if (!read.ok()) return read.status();
-  return *read == size ? absl::OkStatus() : Damaged(page, "it to be there");
+  return *read == size ? absl::OkStatus() : Damaged(page, "the page to exist");
 }
 
 bool IsPageSize(uint32_t bytes) {
@@ -88,7 +88,7 @@ class BoltReader::Walk {
     Step step;
     step.bytes = std::move(bytes);
     step.header = LoadBoltPageHeader(step.bytes.data());
-    if (step.header.kind != BoltPageKind::kLeaf) return Damaged(0, "a small bucket to be a leaf");
+    if (step.header.kind != BoltPageKind::kLeaf) return Damaged(0, "an inline bucket to be a leaf");
     return VisitLeaf(step);
   }
 
@@ -113,12 +113,12 @@ class BoltReader::Walk {
   }
 
   absl::Status CheckHeader(uint64_t page, const BoltPageHeader& header) {
-    if (header.page != page) return Damaged(page, "its own number, found {}", header.page);
+    if (header.page != page) return Damaged(page, "its own page number, found {}", header.page);
     const bool is_leaf = header.kind == BoltPageKind::kLeaf;
     if (!is_leaf && header.kind != BoltPageKind::kBranch)
       return Damaged(page, "a branch or a leaf");
     const uint64_t pages = uint64_t{header.overflow} + 1;
-    if (pages > meta_.pages - page) return Damaged(page, "it to end with the database");
+    if (pages > meta_.pages - page) return Damaged(page, "the page to end within the database");
     if (pages * meta_.page_bytes > (is_leaf ? kLeafBytesMax : kBranchBytesMax)) {
       return Damaged(page, "no more than {} MiB",
                      (is_leaf ? kLeafBytesMax : kBranchBytesMax) >> 20);
@@ -126,13 +126,15 @@ class BoltReader::Walk {
     // Whatever the pages point to, there are only so many.
     pages_read_ += pages;
     if (pages_read_ > meta_.pages) return Damaged(page, "no page to be in the tree twice");
-    if (header.elements == 0 && (!is_leaf || !path_.empty())) return Damaged(page, "some content");
+    if (header.elements == 0 && (!is_leaf || !path_.empty()))
+      return Damaged(page, "at least one element");
     return absl::OkStatus();
   }
 
   absl::Status EnterChild(Step& step) {
     const uint64_t at = kBoltPageHeaderBytes + step.next * kBoltElementBytes;
-    if (!Within(step.bytes, at, kBoltElementBytes)) return Damaged(step.number, "all its elements");
+    if (!Within(step.bytes, at, kBoltElementBytes))
+      return Damaged(step.number, "all its elements to fit in the page");
     const BoltBranchElement element = LoadBoltBranchElement(step.bytes.data() + at);
     const auto key = Within(step.bytes, at + element.position, element.key_bytes);
     if (!key || !IsKey(*key))
@@ -150,7 +152,7 @@ class BoltReader::Walk {
     for (size_t i = 0; i < step.header.elements; ++i) {
       const uint64_t at = kBoltPageHeaderBytes + i * kBoltElementBytes;
       if (!Within(step.bytes, at, kBoltElementBytes)) {
-        return Damaged(step.number, "all its elements");
+        return Damaged(step.number, "all its elements to fit in the page");
       }
       const BoltLeafElement element = LoadBoltLeafElement(step.bytes.data() + at);
       const uint64_t key_at = at + element.position;
@@ -159,7 +161,8 @@ class BoltReader::Walk {
         return Damaged(step.number, "keys of 1 to {} bytes", kBoltKeyBytesMax);
       }
       const auto value = Within(step.bytes, key_at + element.key_bytes, element.value_bytes);
-      if (!value || element.is_bucket > 1) return Damaged(step.number, "values within it");
+      if (!value || element.is_bucket > 1)
+        return Damaged(step.number, "values that fit in the page");
       absl::Status status = Pass(step.number, *key, /*is_branch=*/false);
       if (status.ok()) status = visit_(element.is_bucket == 1, *key, *value);
       if (!status.ok()) return status;
@@ -190,7 +193,7 @@ absl::StatusOr<BoltReader> BoltReader::Open(File* file, uint64_t image_bytes) {
   BoltReader reader(file);
   if (absl::Status status = reader.FindMeta(image_bytes); !status.ok()) return status;
   const auto add = [&reader](bool is_bucket, std::string_view key, std::string_view value) {
-    if (!is_bucket) return Damaged(reader.meta_.root, "nothing but buckets at the top");
+    if (!is_bucket) return Damaged(reader.meta_.root, "only buckets at the top level");
     return reader.AddBucket(key, value);
   };
   absl::Status status = Walk(*file, reader.meta_, add).RunFrom(reader.meta_.root);
@@ -220,12 +223,12 @@ absl::Status BoltReader::FindMeta(uint64_t image_bytes) {
   }
   if (!found) {
     return absl::DataLossError(
-        "this is no snapshot of etcd or conclave, or its beginning is damaged: expected a bbolt "
-        "database");
+        "the file contains no snapshot of etcd or conclave, or its header is corrupt: expected a "
+        "bbolt database");
   }
   if (meta_.pages < 3 || meta_.pages > image_bytes / meta_.page_bytes) {
     return absl::DataLossError(
-        fmt::format("the file was cut off: expected {} pages of {} bytes, but it has {} bytes",
+        fmt::format("the file is truncated: expected {} pages of {} bytes, but it has {} bytes",
                     meta_.pages, meta_.page_bytes, image_bytes));
   }
   return absl::OkStatus();
@@ -241,7 +244,7 @@ absl::Status BoltReader::AddBucket(std::string_view name, std::string_view value
     bucket.inline_page = value.substr(kBoltBucketBytes);
     const size_t bytes = bucket.inline_page.size();
     if (bytes < kBoltPageHeaderBytes || bytes > meta_.page_bytes) {
-      return Damaged(meta_.root, "a small bucket to fill a page at most");
+      return Damaged(meta_.root, "an inline bucket of at most one page");
     }
   }
   buckets_.push_back(std::move(bucket));

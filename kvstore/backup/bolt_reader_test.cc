@@ -193,18 +193,19 @@ TEST_F(BoltReaderTest, NamesWhatIsDamaged) {
   };
   EXPECT_THAT(ErrorOf(""), HasSubstr("no snapshot of etcd or conclave"));
   EXPECT_THAT(ErrorOf(std::string(100'000, 'x')), HasSubstr("no snapshot of etcd or conclave"));
-  EXPECT_THAT(ErrorOf(whole.substr(0, whole.size() - 1)), HasSubstr("the file was cut off"));
-  EXPECT_THAT(ErrorOf(with(leaf, 0, number(99'999))), HasSubstr("its own number, found 99999"));
+  EXPECT_THAT(ErrorOf(whole.substr(0, whole.size() - 1)), HasSubstr("the file is truncated"));
+  EXPECT_THAT(ErrorOf(with(leaf, 0, number(99'999))),
+              HasSubstr("its own page number, found 99999"));
   EXPECT_THAT(ErrorOf(with(leaf, 8, "\x10")), HasSubstr("a branch or a leaf"));
-  EXPECT_THAT(ErrorOf(with(leaf, 10, std::string(2, '\0'))), HasSubstr("some content"));
-  EXPECT_THAT(ErrorOf(with(leaf, 10, "\xff\xff")), HasSubstr("damaged: expected"));
-  EXPECT_THAT(ErrorOf(with(leaf, 12, "\xff\xff\xff\xff")), HasSubstr("to end with the database"));
+  EXPECT_THAT(ErrorOf(with(leaf, 10, std::string(2, '\0'))), HasSubstr("at least one element"));
+  EXPECT_THAT(ErrorOf(with(leaf, 10, "\xff\xff")), HasSubstr("corrupt: expected"));
+  EXPECT_THAT(ErrorOf(with(leaf, 12, "\xff\xff\xff\xff")), HasSubstr("to end within the database"));
   // Keys and values beyond the page, by numbers whose sum would overflow.
   for (const size_t field : {20, 24, 28}) {
-    EXPECT_THAT(ErrorOf(with(leaf, field, "\xff\xff\xff\xff")), HasSubstr("damaged: expected"));
+    EXPECT_THAT(ErrorOf(with(leaf, field, "\xff\xff\xff\xff")), HasSubstr("corrupt: expected"));
   }
   // Branches that lead back, to nowhere, and twice to the same place.
-  EXPECT_THAT(ErrorOf(with(branch, 24, number(branch))), HasSubstr("damaged: expected"));
+  EXPECT_THAT(ErrorOf(with(branch, 24, number(branch))), HasSubstr("corrupt: expected"));
   EXPECT_THAT(ErrorOf(with(branch, 24, number(~uint64_t{0}))), HasSubstr("a page from 2 to"));
   EXPECT_THAT(ErrorOf(with(branch, 24, number(1))), HasSubstr("a page from 2 to"));
   const uint64_t first_child = LoadFixed64(whole.data() + branch * kPage + 24);

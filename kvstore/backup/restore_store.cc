@@ -19,7 +19,7 @@ namespace {
 
 absl::Status Damaged(std::string_view bucket, std::string_view expected) {
   return absl::DataLossError(
-      fmt::format("the snapshot is damaged, in bucket \"{}\": expected {}", bucket, expected));
+      fmt::format("the snapshot is corrupt in bucket \"{}\": expected {}", bucket, expected));
 }
 
 template <typename Message>
@@ -45,7 +45,7 @@ class Restoration {
     if (!status.ok()) return status;
     if (builder_.revision() > kRestoredRevisionMax - options_.bump_revision) {
       return absl::InvalidArgumentError(
-          fmt::format("--bump-revision: expected {} at most, for the snapshot has revision {}",
+          fmt::format("--bump-revision: expected {} at most, because the snapshot has revision {}",
                       kRestoredRevisionMax - builder_.revision(), builder_.revision()));
     }
     builder_.Finish(options_.members, options_.bump_revision);
@@ -112,7 +112,7 @@ class Restoration {
     return reader_.ReadBucket(bucket, [&](std::string_view key, std::string_view value) {
       Message& message = named.emplace_back();
       const bool fits = Parse(value, message) && message.name() == key;
-      return fits ? absl::OkStatus() : Damaged(bucket, "each by its name");
+      return fits ? absl::OkStatus() : Damaged(bucket, "records keyed by their names");
     });
   }
 
@@ -124,7 +124,8 @@ class Restoration {
     });
     if (alarms > 0) {
       result_.notes.push_back(fmt::format(
-          "{} alarm(s) of the former cluster were left out: members raise their own", alarms));
+          "{} alarm(s) of the old cluster were not restored: the new members raise their own",
+          alarms));
     }
     return status;
   }

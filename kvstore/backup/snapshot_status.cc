@@ -19,7 +19,7 @@ class LivingKeys {
   absl::Status Take(std::string_view revision_key, std::string_view value) {
     const std::optional<RevisionKey> revision = ParseRevisionKey(revision_key);
     if (!revision || !change_.ParseFromArray(value.data(), static_cast<int>(value.size()))) {
-      return absl::DataLossError("the snapshot is damaged: expected a revision and its change");
+      return absl::DataLossError("the snapshot is corrupt: expected a revision and its change");
     }
     last_ = revision->revision.main;
     const uint64_t key = Hash64(change_.key());
@@ -45,7 +45,7 @@ absl::Status CheckIsStore(const BoltReader& reader) {
   const std::vector<std::string_view> buckets = reader.BucketNames();
   if (std::ranges::find(buckets, kMetaBucket) != buckets.end()) return absl::OkStatus();
   return absl::DataLossError(
-      "the database is no store of etcd or conclave: expected a bucket \"meta\"");
+      "the database is not an etcd or conclave store: expected a bucket \"meta\"");
 }
 
 absl::StatusOr<SnapshotStatus> ReadSnapshotStatus(BoltReader& reader) {

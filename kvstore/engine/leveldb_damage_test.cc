@@ -115,7 +115,7 @@ TEST_F(LevelDbDamageTest, ReadingItEndsTheProcessAndIsRemembered) {
   EXPECT_FALSE(home_->damaged());
   const std::string end = EndOf([&] { live_->Get("key0"); });
   EXPECT_TRUE(end.starts_with("storage engine: read: Corruption")) << end;
-  EXPECT_THAT(end, HasSubstr("start this member again"));
+  EXPECT_THAT(end, HasSubstr("restart this member"));
   ExpectKnownToTheNextRun();
 }
 

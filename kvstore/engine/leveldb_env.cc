@@ -37,8 +37,8 @@ namespace {
 void OrDie(const absl::Status& status) {
   if (status.ok()) return;
   Fatal(
-      fmt::format("storage engine: {}: it is not known what the disk holds now: see to the disk, "
-                  "then start this member again",
+      fmt::format("storage engine: {}: the state of the data on disk is unknown; check the disk, "
+                  "then restart this member",
                   MessageOf(status)));
 }
 

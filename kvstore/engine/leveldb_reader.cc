@@ -73,9 +73,8 @@ void Database::OrDie(const leveldb::Status& status, std::string_view what) const
   if (status.ok()) return;
   if (status.IsCorruption() && *damaged) (*damaged)();
   Fatal(fmt::format("storage engine: {}: {}: {}", what, status.ToString(),
-                    status.IsCorruption()
-                        ? "start this member again, and it makes its state anew"
-                        : "see to what the system says, then start this member again"));
+                    status.IsCorruption() ? "restart this member to rebuild its store"
+                                          : "fix the system error, then restart this member"));
 }
 
 void Database::OrDie(const absl::Status& status, std::string_view what) const {

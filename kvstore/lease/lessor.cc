@@ -72,7 +72,7 @@ std::string LeaseKey(int64_t id) { return IdKey(kLeasePrefix, id); }
 
 StoredLease ReadLease(std::string_view key, std::string_view value) {
   if (key.size() != 1 + kNumberBytes || value.size() != 3 * kNumberBytes) {
-    EndForCorruptEntry("lease", key, "an id, a TTL and when it was granted");
+    EndForCorruptEntry("lease", key, "an ID, a TTL and the log index of the grant");
   }
   return {.id = static_cast<int64_t>(ReadNumber(key.substr(1)) ^ kSignBit),
           .ttl_seconds = static_cast<int64_t>(ReadNumber(value)),

@@ -48,7 +48,7 @@ TEST(Events, ReadBackAsWritten) {
 
 TEST(RecordsDeathTest, WhatIsNoRecordEndsTheProcess) {
   EXPECT_EXIT(ReadRecord("\x01", "a/b"), ::testing::ExitedWithCode(1),
-              "corrupt record in the store, key \"a/b\": .*start it again");
+              "corrupt record in the store, key \"a/b\": .*restart it");
   EXPECT_EXIT(ReadEvent("\x02", {7, 1}), ::testing::ExitedWithCode(1),
               "at revision \"7\\.1\": expected");
 }

@@ -36,7 +36,7 @@ void CheckFailed(const char* file, int line, const char* condition, std::string_
   std::string what = std::string(file) + ":" + std::to_string(line) + ": CHECK(" + condition + ")";
   if (!detail.empty()) what += ": " + std::string(detail);
   EndInSimulation(/*bug=*/true, what);
-  Report(what + ": a bug of this program: start it again, and report this line");
+  Report(what + ": this is a bug in conclave; restart the process and report this line");
   std::abort();
 }
 

@@ -29,7 +29,7 @@ TEST(CheckTest, WhatHoldsIsEvaluatedOnceAndDoesNothing) {
 
 TEST(CheckTest, WhatDoesNotHoldAbortsAndSaysWhere) {
   EXPECT_EXIT(CHECK(1 + 1 == 3), KilledBySignal(SIGABRT),
-              "base/check_test\\.cc:[0-9]+: CHECK\\(1 \\+ 1 == 3\\): a bug.*start it again");
+              "base/check_test\\.cc:[0-9]+: CHECK\\(1 \\+ 1 == 3\\): this is a bug.*restart");
   EXPECT_EXIT(CHECK_MSG(false, std::string("more ") + "words"), KilledBySignal(SIGABRT),
               "CHECK\\(false\\): more words");
 }

@@ -323,8 +323,8 @@ absl::StatusOr<std::unique_ptr<DirectoryLock>> PosixFileSystem::Lock(const std::
   if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return ErrnoStatus(errno, "flock", path);
     return absl::FailedPreconditionError(
-        fmt::format("{}: in use by another process, or twice by this one: stop the other one, or "
-                    "choose another directory",
+        fmt::format("{}: in use by another process, or opened twice by this process; stop the "
+                    "other process, or choose another directory",
                     directory));
   }
   return lock;

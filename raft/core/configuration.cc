@@ -78,14 +78,16 @@ std::string EncodeConfiguration(const Configuration& configuration) {
 namespace {
 
 absl::StatusOr<Configuration> ReadConfiguration(ByteReader& reader) {
-  if (reader.Byte() != kFormat) return absl::DataLossError("not a configuration: unknown format");
+  if (reader.Byte() != kFormat)
+    return absl::DataLossError("invalid Raft configuration: unknown format");
   Configuration configuration;
   configuration.voters = ReadNodes(reader);
   configuration.outgoing = ReadNodes(reader);
   configuration.learners = ReadNodes(reader);
-  if (!reader.ok()) return absl::DataLossError("not a configuration: cut off");
+  if (!reader.ok()) return absl::DataLossError("invalid Raft configuration: truncated");
   if (!IsWellFormed(configuration)) {
-    return absl::DataLossError("not a configuration: members repeat or are out of order");
+    return absl::DataLossError(
+        "invalid Raft configuration: members are duplicated or out of order");
   }
   return configuration;
 }
@@ -96,7 +98,7 @@ absl::StatusOr<Configuration> DecodeConfiguration(std::string_view bytes) {
   ByteReader reader(bytes);
   absl::StatusOr<Configuration> configuration = ReadConfiguration(reader);
   if (configuration.ok() && !reader.finished()) {
-    return absl::DataLossError("not a configuration: wrong length");
+    return absl::DataLossError("invalid Raft configuration: wrong length");
   }
   return configuration;
 }

@@ -31,7 +31,7 @@ void Configurations::OnAppend(const Entry& entry) {
   CHECK(entry.index > current_index());
   absl::StatusOr<ConfigurationEntry> decoded = DecodeConfigurationEntry(entry.payload.view());
   if (!decoded.ok() || decoded->configuration.voters.empty()) {
-    Fatal("a configuration entry of the log cannot be read");
+    Fatal("cannot parse a configuration entry in the log");
   }
   by_index_.emplace_back(entry.index, std::move(decoded->configuration));
 }

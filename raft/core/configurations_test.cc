@@ -98,7 +98,7 @@ TEST(ConfigurationsDeathTest, AnUnreadableEntryEndsTheProcess) {
                          .index = LogIndex(6),
                          .kind = EntryKind::kConfiguration,
                          .payload = Bytes::Copy("what")};
-  EXPECT_DEATH(configurations.OnAppend(unreadable), "cannot be read");
+  EXPECT_DEATH(configurations.OnAppend(unreadable), "cannot parse");
 }
 
 }  // namespace

@@ -165,8 +165,7 @@ TEST_F(ContractDeathTest, AcknowledgedEntriesThatAreGoneEndTheProcess) {
   const Output output = core_.TakeOutput();
   ASSERT_EQ(output.refused.size(), 1u);
   EXPECT_EQ(output.refused[0].from, kOther);
-  EXPECT_EXIT(Hear(claim), ExitedWithCode(1),
-              "acknowledged entries that are not in this member's log");
+  EXPECT_EXIT(Hear(claim), ExitedWithCode(1), "has lost log entries that it acknowledged");
   EXPECT_EQ(core_.last_index(), LogIndex(0));
 }
 
@@ -192,7 +191,7 @@ TEST_F(ContractDeathTest, AConfigurationOfItsOwnLogThatCannotBeReadEndsTheProces
   recovered.entries = {Command(1, 1)};
   recovered.entries[0].kind = EntryKind::kConfiguration;
   EXPECT_EXIT(Start({.id = kSelf}, recovered), ExitedWithCode(1),
-              "a configuration entry of the log cannot be read");
+              "cannot parse a configuration entry in the log");
 }
 
 // ---- What no sound member can have said. It changes nothing. ----
@@ -212,16 +211,16 @@ TEST_F(RefusalTest, EntriesThatWouldEndThisMember) {
   Entry configuration = Command(1, 1);
   configuration.kind = EntryKind::kConfiguration;
   EXPECT_EQ(Refusal(Appending(0, {configuration})),
-            "entry 1 of term 1: not a configuration: unknown format");
+            "entry 1 of term 1: invalid Raft configuration: unknown format");
   configuration.payload = Bytes::Copy(EncodeConfiguration({}));
-  EXPECT_EQ(Refusal(Appending(0, {configuration})), "entry 1 of term 1 leaves nobody to vote");
+  EXPECT_EQ(Refusal(Appending(0, {configuration})), "entry 1 of term 1 leaves no voters");
   EXPECT_EQ(Refusal(Appending(0, {Command(1, 2)})), "entry 1 of term 2 in a message of term 1");
   EXPECT_EQ(Refusal(Appending(0, {Command(1, 0)})), "entry 1 of term 0 after one of term 1");
   EXPECT_EQ(Refusal(Appending(0, {Command(1, 1), Command(3, 1)})),
             "entry 3 of term 1 is out of order");
   AppendRequest far;
   far.prev_index = LogIndex(~uint64_t{0});
-  EXPECT_EQ(Refusal(far), "a log of impossible length");
+  EXPECT_EQ(Refusal(far), "invalid log length");
   EXPECT_EQ(core_.Status().leader, kNoNode) << "nothing was believed";
   EXPECT_EQ(core_.last_index(), LogIndex(0));
 }
@@ -229,13 +228,13 @@ TEST_F(RefusalTest, EntriesThatWouldEndThisMember) {
 TEST_F(RefusalTest, TermsThatCannotBe) {
   EXPECT_EQ(Refusal(VoteRequest{}, ~uint64_t{0}),
             "term 18446744073709551615 cannot have come after term 0");
-  EXPECT_EQ(Refusal(Heartbeat{}, 0), "it leads before the first election");
+  EXPECT_EQ(Refusal(Heartbeat{}, 0), "it claims leadership before the first election");
   EXPECT_EQ(core_.term(), Term(0));
 }
 
 TEST_F(RefusalTest, ASecondLeaderOfOneTerm) {
   EXPECT_EQ(Refusal(Heartbeat{}), "");
-  EXPECT_EQ(Refusal(Heartbeat{}, 1, kThird), "it leads term 1, which is led by 2");
+  EXPECT_EQ(Refusal(Heartbeat{}, 1, kThird), "it claims to lead term 1, which is led by 2");
   EXPECT_EQ(core_.Status().leader, kOther);
 }
 
@@ -243,7 +242,7 @@ TEST_F(RefusalTest, OtherEntriesThanWhatIsCommitted) {
   EXPECT_EQ(Refusal(Appending(1, {Command(1, 1)})), "");
   EXPECT_EQ(core_.commit(), LogIndex(1));
   EXPECT_EQ(Refusal(Appending(1, {Command(1, 2)}), 2),
-            "its entries would replace what is committed");
+            "its entries would overwrite committed entries");
   EXPECT_EQ(core_.last_index(), LogIndex(1));
 }
 

@@ -162,7 +162,7 @@ void OnAppendRequest(CoreState& state, NodeId from, const AppendRequest& request
                        state.log.TermAt(request.prev_index) == request.prev_term;
   if (!matches) return state.Send(from, Rejection(state, request));
   if (!MergeEntries(state, request.entries)) {
-    return Refuse(state, from, "its entries would replace what is committed");
+    return Refuse(state, from, "its entries would overwrite committed entries");
   }
   // Beyond the request nothing is known to match: what follows in our log may be another leader's.
   const LogIndex known = std::max(request.prev_index + request.entries.size(), state.log.start());

@@ -32,14 +32,14 @@ void DoubtLog(CoreState& state, NodeId leader, const Heartbeat& heartbeat) {
   CHECK(heartbeat.commit > state.log.last_index());
   if (DoubtsLog(state)) {
     Fatal(
-        "the leader knows of acknowledged entries that are not in this member's log: it was "
-        "lost. Remove this member from the cluster and add it again");
+        "this member has lost log entries that it acknowledged to the leader; remove this member "
+        "from the cluster and add it again");
   }
   // Time for the leader to connect again and say the same.
   constexpr int kElectionTimeouts = 3;
   state.doubted_until = state.now + kElectionTimeouts * state.config.election_timeout;
   Refuse(state, leader,
-         "it knows of acknowledged entries up to " + std::to_string(heartbeat.commit.value()) +
+         "it reports acknowledged entries up to " + std::to_string(heartbeat.commit.value()) +
              ", and this member's log ends at " + std::to_string(state.log.last_index().value()));
 }
 

@@ -28,13 +28,13 @@ Fault FaultOfConfiguration(const Entry& entry) {
   CHECK(entry.kind == EntryKind::kConfiguration);
   const absl::StatusOr<ConfigurationEntry> decoded = DecodeConfigurationEntry(entry.payload.view());
   if (!decoded.ok()) return EntryText(entry) + ": " + std::string(MessageOf(decoded.status()));
-  if (decoded->configuration.voters.empty()) return EntryText(entry) + " leaves nobody to vote";
+  if (decoded->configuration.voters.empty()) return EntryText(entry) + " leaves no voters";
   return std::nullopt;
 }
 
 // Entries follow each other, and their terms never fall or pass that of who sends them.
 Fault FaultOf(const AppendRequest& request, Term term) {
-  if (request.prev_index > kIndexMax) return "a log of impossible length";
+  if (request.prev_index > kIndexMax) return "invalid log length";
   if (request.prev_index == LogIndex(0) && request.prev_term > Term(0)) {
     return "a term before the first entry";
   }
@@ -64,10 +64,10 @@ bool OnlyALeaderSays(const MessageBody& body) {
 // follow the first.
 Fault FaultOfLeader(const CoreState& state, NodeId from, Term term) {
   CHECK(from != kNoNode);
-  if (term == Term(0)) return "it leads before the first election";
+  if (term == Term(0)) return "it claims leadership before the first election";
   const NodeId leader = state.LeaderId();
   if (term != state.term || leader == kNoNode || leader == from) return std::nullopt;
-  return "it leads " + TermText(term) + ", which is led by " + HexId(leader);
+  return "it claims to lead " + TermText(term) + ", which is led by " + HexId(leader);
 }
 
 // An answer to this leader, of its own term: to what it has sent.

@@ -329,9 +329,9 @@ absl::StatusOr<Message> DecodeMessage(const Bytes& bytes) {
   message.to = NodeId(reader.Fixed64());
   message.term = reader.Read<Term>();
   std::optional<MessageBody> body = DecodeBody(kind, reader);
-  if (!body.has_value()) return absl::InvalidArgumentError("a message of an unknown kind");
-  if (!reader.ok()) return absl::InvalidArgumentError("a message with a field cut off or wrong");
-  if (!reader.finished()) return absl::InvalidArgumentError("bytes after the end of a message");
+  if (!body.has_value()) return absl::InvalidArgumentError("unknown message kind");
+  if (!reader.ok()) return absl::InvalidArgumentError("a message field is truncated or invalid");
+  if (!reader.finished()) return absl::InvalidArgumentError("trailing bytes after the message");
   message.body = *std::move(body);
   return message;
 }

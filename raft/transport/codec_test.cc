@@ -191,7 +191,7 @@ TEST(CodecTest, UnknownKindsAndFlagsAreRefused) {
   EXPECT_TRUE(absl::IsInvalidArgument(DecodeMessage(Bytes::Copy(unknown_flag)).status()));
   for (char kind : {char{0}, char{13}}) {
     bytes[0] = kind;
-    EXPECT_EQ(DecodeMessage(Bytes::Copy(bytes)).status().message(), "a message of an unknown kind");
+    EXPECT_EQ(DecodeMessage(Bytes::Copy(bytes)).status().message(), "unknown message kind");
   }
 }
 

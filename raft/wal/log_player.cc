@@ -35,7 +35,7 @@ absl::Status LogPlayer::PlayRecord(const Bytes& segment, const SegmentScan::Reco
   if (!content.ok()) return content.status();
   if (const auto* header = std::get_if<SegmentHeader>(&*content)) {
     return record.offset == 0 ? PlayHeader(*header)
-                              : absl::DataLossError("a second segment header");
+                              : absl::DataLossError("duplicate segment header");
   }
   if (const auto* reset = std::get_if<Reset>(&*content)) {
     last_index = std::max(last_index, reset->batch.last_index);

@@ -41,12 +41,13 @@ absl::Status LogScanner::CheckOwner(uint64_t sequence, const SegmentHeader& head
   const std::string path = SegmentPath(directory_, sequence);
   if (header.id.cluster_id != cluster_id_ || header.id.member != member_) {
     return absl::FailedPreconditionError(fmt::format(
-        "{}: the log of member {:x} of cluster {:x}, not of member {:x} of cluster {:x}", path,
-        header.id.member.value(), header.id.cluster_id, member_.value(), cluster_id_));
+        "{}: the WAL belongs to member {:x} of cluster {:x}, not to member {:x} of cluster {:x}",
+        path, header.id.member.value(), header.id.cluster_id, member_.value(), cluster_id_));
   }
   if (header.version != kWalFormatVersion) {
-    return absl::FailedPreconditionError(fmt::format(
-        "{}: written in format version {}, known is {}", path, header.version, kWalFormatVersion));
+    return absl::FailedPreconditionError(
+        fmt::format("{}: unsupported WAL format version {}; this release reads version {}", path,
+                    header.version, kWalFormatVersion));
   }
   return absl::OkStatus();
 }

@@ -35,7 +35,7 @@ void EncodeConfigurationField(const Configuration& configuration, std::string& o
 
 absl::StatusOr<Configuration> DecodeConfigurationField(ByteReader& reader) {
   const std::string_view bytes = reader.Take(reader.Fixed32());
-  if (!reader.ok()) return absl::DataLossError("a configuration of the wrong length");
+  if (!reader.ok()) return absl::DataLossError("corrupt WAL record: wrong configuration length");
   return DecodeConfiguration(bytes);
 }
 
@@ -64,7 +64,7 @@ absl::StatusOr<LogStart> DecodeLogStart(ByteReader& reader) {
   absl::StatusOr<Configuration> configuration = DecodeConfigurationField(reader);
   if (!configuration.ok()) return configuration.status();
   start.configuration = *std::move(configuration);
-  if (!CanBe({start.index})) return absl::DataLossError("a start at an impossible index");
+  if (!CanBe({start.index})) return absl::DataLossError("corrupt WAL record: invalid start index");
   return start;
 }
 
@@ -177,7 +177,7 @@ absl::StatusOr<SegmentHeader> DecodeSegmentHeader(std::string_view payload) {
   if (!start.ok()) return start.status();
   if (!reader.finished() || after_damage > 1) return absl::DataLossError("not a segment header");
   if (!CanBe({header.start.last_index, header.start.lost_through})) {
-    return absl::DataLossError("a segment header with an impossible index");
+    return absl::DataLossError("corrupt WAL record: invalid index in the segment header");
   }
   header.start.snapshot_index = start->index;
   header.start.snapshot_term = start->term;
@@ -217,7 +217,7 @@ absl::StatusOr<Batch> DecodeBatch(const Bytes& segment, uint64_t offset, uint64_
     const uint32_t payload_bytes = reader.Fixed32();
     const uint32_t kind = reader.Fixed32();
     if (kind > static_cast<uint32_t>(EntryKind::kConfiguration)) {
-      return absl::DataLossError("an entry of an unknown kind");
+      return absl::DataLossError("corrupt WAL record: unknown entry kind");
     }
     const size_t payload_at = reader.offset();
     reader.Take(payload_bytes);
@@ -225,9 +225,9 @@ absl::StatusOr<Batch> DecodeBatch(const Bytes& segment, uint64_t offset, uint64_
     batch.entries.push_back({term, index, static_cast<EntryKind>(kind),
                              segment.Slice(offset + payload_at, payload_bytes)});
   }
-  if (!reader.finished()) return absl::DataLossError("a batch of the wrong length");
+  if (!reader.finished()) return absl::DataLossError("corrupt WAL record: wrong batch length");
   if (first == LogIndex(0) || !CanBe({first, index})) {
-    return absl::DataLossError("a batch of entries whose indexes cannot be");
+    return absl::DataLossError("corrupt WAL record: invalid index range in a batch");
   }
   batch.last_index = index.Prev();
   return batch;
@@ -238,13 +238,14 @@ void EncodeLostThrough(LogIndex lost_through, std::string& out) {
 }
 
 absl::StatusOr<Batch> DecodeLossyBatch(const Bytes& segment, uint64_t offset, uint64_t size) {
-  if (size < kLostThroughBytes) return absl::DataLossError("a batch of the wrong length");
+  if (size < kLostThroughBytes)
+    return absl::DataLossError("corrupt WAL record: wrong batch length");
   absl::StatusOr<Batch> batch =
       DecodeBatch(segment, offset + kLostThroughBytes, size - kLostThroughBytes);
   if (!batch.ok()) return batch;
   batch->lost_through = LogIndex(LoadFixed64(segment.view().data() + offset));
   if (!CanBe({batch->lost_through})) {
-    return absl::DataLossError("a batch with an impossible index");
+    return absl::DataLossError("corrupt WAL record: invalid index in a batch");
   }
   return batch;
 }
@@ -264,9 +265,10 @@ absl::StatusOr<Release> DecodeRelease(std::string_view payload) {
   release.lost_through = LogIndex(reader.Fixed64());
   absl::StatusOr<LogStart> start = DecodeLogStart(reader);
   if (!start.ok()) return start.status();
-  if (!reader.finished()) return absl::DataLossError("a release of the wrong length");
+  if (!reader.finished())
+    return absl::DataLossError("corrupt WAL record: wrong length of a release record");
   if (!CanBe({release.last_index, release.lost_through})) {
-    return absl::DataLossError("a release with an impossible index");
+    return absl::DataLossError("corrupt WAL record: invalid index in a release record");
   }
   release.start = *std::move(start);
   return release;
@@ -299,9 +301,10 @@ absl::StatusOr<Completion> DecodeCompletion(std::string_view payload) {
   Completion completion;
   completion.hard_state = DecodeHardState(reader);
   completion.last_index = LogIndex(reader.Fixed64());
-  if (!reader.finished()) return absl::DataLossError("a completion of the wrong length");
+  if (!reader.finished())
+    return absl::DataLossError("corrupt WAL record: wrong length of a completion record");
   if (!CanBe({completion.last_index})) {
-    return absl::DataLossError("a completion with an impossible index");
+    return absl::DataLossError("corrupt WAL record: invalid index in a completion record");
   }
   return completion;
 }
@@ -325,7 +328,7 @@ absl::StatusOr<RecordContent> DecodeRecord(const Bytes& segment, uint64_t offset
     case RecordType::kComplete:
       return DecodeCompletion(payload);
   }
-  return absl::DataLossError("a record of an unknown type");
+  return absl::DataLossError("corrupt WAL record: unknown record type");
 }
 
 }  // namespace conclave::raft

@@ -51,8 +51,8 @@ absl::Status KeepReserve(FileSystem& fs, const std::string& directory, uint64_t 
   const absl::StatusOr<uint64_t> free = fs.FreeBytes(directory);
   if (!free.ok()) return free.status();
   if (*free / 2 < bytes) {
-    return absl::ResourceExhaustedError(
-        fmt::format("{}: {} bytes are free, too few to reserve {}", directory, *free, bytes));
+    return absl::ResourceExhaustedError(fmt::format(
+        "{}: only {} bytes are free, not enough to reserve {}", directory, *free, bytes));
   }
   absl::Status status = Fill(fs, path, bytes);
   if (status.ok()) return fs.SyncDirectory(directory);

@@ -22,7 +22,8 @@ bool Wal::Exists(FileSystem& fs, const WalOptions& options) {
 absl::Status Wal::Create(FileSystem& fs, const WalOptions& options, const Configuration& initial) {
   CHECK(options.segment_bytes >= kSegmentBytesMin);
   if (absl::Status status = fs.CreateDirectory(options.directory); !status.ok()) return status;
-  if (Exists(fs, options)) return absl::AlreadyExistsError(options.directory + ": holds a log");
+  if (Exists(fs, options))
+    return absl::AlreadyExistsError(options.directory + ": already contains a WAL");
 
   if (options.reserve_bytes > 0) {
     const absl::Status status = KeepReserve(fs, options.directory, options.reserve_bytes);

@@ -95,7 +95,8 @@ absl::StatusOr<SegmentId> FindOwner(FileSystem& fs, const std::string& directory
     const std::optional<SegmentHeader> header = ReadSegmentHeader(*content);
     if (header.has_value()) return header->id;
   }
-  return absl::DataLossError(directory + ": no segment tells whose log it is");
+  return absl::DataLossError(directory +
+                             ": no segment has a valid header that identifies the member");
 }
 
 absl::StatusOr<WalDump> DumpOnce(FileSystem& fs, const std::string& directory) {

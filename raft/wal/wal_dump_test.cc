@@ -150,7 +150,7 @@ TEST(WalDumpTest, AnUnfinishedWriteIsNoDamage) {
   const std::string content = world.fs.Contents(world.path(1));
   const WalDump dump = DumpOf(world);
   EXPECT_FALSE(dump.damaged());
-  EXPECT_THAT(DumpAsText(dump, /*entries=*/false), HasSubstr("pieces of an unfinished write"));
+  EXPECT_THAT(DumpAsText(dump, /*entries=*/false), HasSubstr("fragments of an unfinished write"));
   EXPECT_EQ(world.fs.Contents(world.path(1)), content) << "nothing was done about it";
 }
 
@@ -203,8 +203,23 @@ TEST_F(WalProgramTest, SaysWhatItCannotRead) {
   ASSERT_TRUE(fs_.CreateDirectory(options_.directory).ok());
   EXPECT_EQ(Run(options_.directory), 2);
   EXPECT_EQ(output_, "conclave-wal: " + options_.directory + ": holds no log\n");
-  for (const char* bad : {"", "--unknown x", "a b"}) EXPECT_EQ(Run(bad), 2) << bad;
+}
+
+TEST_F(WalProgramTest, AUsageErrorNamesItsCause) {
+  EXPECT_EQ(Run(""), 2);
+  EXPECT_THAT(output_, StartsWith("conclave-wal: no directory"));
+  EXPECT_EQ(Run("--unknown x"), 2);
+  EXPECT_THAT(output_, StartsWith("conclave-wal: unknown option --unknown"));
+  EXPECT_EQ(Run("a b"), 2);
+  EXPECT_THAT(output_, StartsWith("conclave-wal: more than one directory"));
+}
+
+TEST_F(WalProgramTest, HelpExplainsTheOptionsAndTheExitStatus) {
   EXPECT_EQ(Run("--help"), 0);
+  EXPECT_THAT(output_, StartsWith("usage: conclave-wal"));
+  EXPECT_THAT(output_, HasSubstr("\n  --json "));
+  EXPECT_THAT(output_, HasSubstr("\n  --entries "));
+  EXPECT_THAT(output_, HasSubstr("\nExit status: 0"));
 }
 
 TEST_F(WalProgramTest, TheLogOfARunningMember) {

@@ -118,7 +118,7 @@ void AddSegment(const DumpedSegment& segment, bool entries, std::string& out) {
   }
   if (damage != segment.damages.end()) AddDamage(*damage, out);
   if (segment.unfinished) {
-    out += fmt::format("{:>10}  pieces of an unfinished write, which do not count\n", segment.end);
+    out += fmt::format("{:>10}  fragments of an unfinished write, ignored\n", segment.end);
   }
 }
 

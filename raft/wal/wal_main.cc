@@ -14,15 +14,13 @@
 namespace {
 
 constexpr std::string_view kUsage =
-    "usage: conclave-wal [--json] [--entries] DIR\n"
-    "\n"
-    "Prints the raft log in DIR (DATA_DIR/wal of a member): its segments and records, and what is\n"
-    "damaged. Reads only; the member may be running.\n"
-    "\n"
-    "  --json     one JSON object instead of a table\n"
-    "  --entries  the entries of each record as well\n"
-    "\n"
-    "Exit status: 0 the log is whole, 1 some of it is damaged, 2 it cannot be read.\n";
+    "usage: conclave-wal [--json] [--entries] DIR\n\n"
+    "Prints the segments and records of the write-ahead log (WAL) in DIR, and any corruption.\n"
+    "DIR is DATA_DIR/member/wal, or --wal-dir. The tool only reads, so the member may be "
+    "running.\n\n"
+    "  --json     print one JSON object instead of a table\n"
+    "  --entries  also print the entries of each record\n\n"
+    "Exit status: 0 if the WAL is intact, 1 if part of it is corrupt, 2 if it cannot be read.\n";
 
 struct Arguments {
   bool json = false;

@@ -276,7 +276,8 @@ TEST(WalRecoveryTest, AnUnknownFormatIsNamed) {
   ASSERT_TRUE((*world.fs.Open(world.path(1), OpenMode::kMustExist))->WriteAt(0, bytes).ok());
   const absl::Status status = world.Open();
   EXPECT_TRUE(absl::IsFailedPrecondition(status));
-  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("written in format version 3, known is 2"));
+  EXPECT_THAT(std::string(MessageOf(status)),
+              HasSubstr("format version 3; this release reads version 2"));
 }
 
 TEST(WalRecoveryTest, NoLogIsNotFound) {
@@ -304,7 +305,7 @@ TEST(WalRecoveryTest, ALogThatCannotGoOnIsRefusedAndLeftAsItIs) {
   ASSERT_TRUE(ReplaceFile(world.fs, path, segment).ok());
   const absl::Status status = world.Open();
   EXPECT_TRUE(absl::IsDataLoss(status)) << status;
-  EXPECT_THAT(std::string(status.message()), HasSubstr("impossible index"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("corrupt WAL record: invalid index"));
   EXPECT_EQ(world.fs.Contents(path), segment);
 }
 

@@ -237,7 +237,7 @@ TEST_F(WalReserveTest, ALogIsNotCreatedOnADiskThatIsNearlyFull) {
   world.fs.SetFreeBytes(2 * kReserveBytes - 1);
   const absl::Status status = Wal::Create(world.fs, world.options, ThreeVoters());
   EXPECT_TRUE(absl::IsResourceExhausted(status));
-  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("too few to reserve 2048"));
+  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("not enough to reserve 2048"));
   EXPECT_FALSE(Wal::Exists(world.fs, world.options));
 }
 

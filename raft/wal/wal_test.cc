@@ -31,7 +31,9 @@ TEST(WalTest, ANewLogIsDurableOnceItIsCreated) {
 TEST(WalTest, CreateRefusesADirectoryWithALog) {
   WalWorld world;
   world.Start();
-  EXPECT_TRUE(absl::IsAlreadyExists(Wal::Create(world.fs, world.options, ThreeVoters())));
+  const absl::Status again = Wal::Create(world.fs, world.options, ThreeVoters());
+  EXPECT_TRUE(absl::IsAlreadyExists(again));
+  EXPECT_EQ(MessageOf(again), world.options.directory + ": already contains a WAL");
 }
 
 TEST(WalTest, WhatWasAppendedIsReadBack) {
@@ -251,12 +253,12 @@ TEST(WalTest, TheLogOfAnotherMemberOrClusterIsRefusedByName) {
   absl::Status status = world.Open();
   EXPECT_TRUE(absl::IsFailedPrecondition(status));
   EXPECT_THAT(std::string(MessageOf(status)),
-              HasSubstr("member a1 of cluster c1, not of member b2 of cluster c1"));
+              HasSubstr("member a1 of cluster c1, not to member b2 of cluster c1"));
   world.options = own;
   world.options.cluster_id = 0xd1;
   status = world.Open();
   EXPECT_TRUE(absl::IsFailedPrecondition(status));
-  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("of member a1 of cluster d1"));
+  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("to member a1 of cluster d1"));
 }
 
 TEST(WalTest, ACrashInCreateLeavesNoLogOrAWholeOne) {

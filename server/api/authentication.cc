@@ -110,7 +110,9 @@ void Authentication::StopSharing(const LoginKey& key, const Logins& logins) {
 
 void Authentication::OnPasswordRight(std::string user, uint64_t revision, TokenReach reach,
                                      TokenDone done) {
-  if (parts_.tokens == nullptr) return done(absl::UnknownError("auth: no tokens are given here"));
+  if (parts_.tokens == nullptr)
+    return done(
+        absl::UnknownError("auth: this member issues no tokens, because --auth-token is empty"));
   if (!parts_.tokens->born_in_log() || reach == TokenReach::kThisMember) {
     // No log entry repeats these checks.
     const kv::AuthStore& auth = node_->store().auth();

@@ -68,7 +68,7 @@ absl::Status CheckUpdatedNames(const ConfigUpdate& update) {
   for (const auto& [name, revision] : update.based_on) {
     if (names.contains(name)) continue;
     return absl::InvalidArgumentError(
-        fmt::format("based_on names {}, which is no configuration that the request changes", name));
+        fmt::format("based_on names {}, but the request does not change that configuration", name));
   }
   return absl::OkStatus();
 }

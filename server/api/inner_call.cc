@@ -55,7 +55,7 @@ class InnerCall final : public Call, public std::enable_shared_from_this<InnerCa
       done(std::move(self->response_));
     });
   }
-  void Abandon() override { Finish(absl::ResourceExhaustedError("the answer was given up")); }
+  void Abandon() override { Finish(absl::ResourceExhaustedError("the response was abandoned")); }
   size_t queued_bytes() const override { return 0; }
   bool Writable() const override { return true; }
   void PauseReading() override {}

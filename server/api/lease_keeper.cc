@@ -103,7 +103,7 @@ void LeaseKeeper::Ask(PeerMethod method, const Request& request, Instant deadlin
                      if (!bytes.ok()) return retry(bytes.status());
                      Response response;
                      if (!response.ParseFromString(*bytes)) {
-                       return retry(absl::InternalError("malformed answer from the leader"));
+                       return retry(absl::InternalError("malformed response from the leader"));
                      }
                      retry(std::move(response));
                    });
@@ -113,7 +113,7 @@ template <typename Request, typename Response>
 void LeaseKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) {
   Request request;
   if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return answer(absl::InvalidArgumentError("malformed question from a peer"));
+    return answer(absl::InvalidArgumentError("malformed request from a peer"));
   }
   AnswerAsLeader(request, Deadline(),
                  [answer = std::move(answer)](absl::StatusOr<Response> response) mutable {

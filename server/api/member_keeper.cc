@@ -44,7 +44,7 @@ template <typename R>
 absl::StatusOr<kv::Response> ParseAs(const std::string& bytes) {
   R response;
   if (!response.ParseFromString(bytes)) {
-    return absl::InternalError("malformed answer from the leader");
+    return absl::InternalError("malformed response from the leader");
   }
   return kv::Response(std::move(response));
 }
@@ -63,7 +63,7 @@ absl::StatusOr<kv::Response> ParseAnswer(const MemberChangeRequest& change,
     case MemberChangeRequest::CHANGE_NOT_SET:
       break;
   }
-  return absl::InternalError("an answer to no change");
+  return absl::InternalError("response to an empty membership change");
 }
 
 // What may be said of a member's URLs, sorted; ErrMemberBadUrls otherwise.
@@ -194,7 +194,7 @@ void MemberKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) 
   MemberChangeRequest change;
   if (!change.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       change.change_case() == MemberChangeRequest::CHANGE_NOT_SET) {
-    return answer(absl::InvalidArgumentError("malformed question from a peer"));
+    return answer(absl::InvalidArgumentError("malformed request from a peer"));
   }
   const Instant deadline = node_->lane()->Now() + Seconds(5) + 2 * node_->election_timeout();
   AnswerAsLeader(
@@ -329,7 +329,7 @@ absl::StatusOr<MemberKeeper::Plan> MemberKeeper::Judge(const MemberChangeRequest
     case MemberChangeRequest::CHANGE_NOT_SET:
       break;
   }
-  return absl::InternalError("a change of nothing");
+  return absl::InternalError("empty membership change");
 }
 
 absl::StatusOr<MemberKeeper::Plan> MemberKeeper::JudgeAdd(

@@ -34,7 +34,7 @@ struct Survey {
       of.set_error(std::string(MessageOf(answer.status())));
     } else if (!of.mutable_status()->ParseFromString(*answer)) {
       of.clear_status();
-      of.set_error("malformed answer");
+      of.set_error("malformed response");
     }
     Close();
   }

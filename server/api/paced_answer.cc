@@ -10,9 +10,9 @@
 namespace conclave::server {
 
 absl::Status AnswerTooLarge(uint64_t bytes, uint64_t bytes_max) {
-  return absl::ResourceExhaustedError(
-      fmt::format("the answer has {} bytes, expected at most {}: ask for it in pages, with a limit",
-                  bytes, bytes_max));
+  return absl::ResourceExhaustedError(fmt::format(
+      "the response has {} bytes, expected at most {}: ask for it in pages, with a limit", bytes,
+      bytes_max));
 }
 
 void EncodedAnswer::Encode(const google::protobuf::MessageLite& response, size_t bytes_max) {

@@ -23,11 +23,10 @@ absl::Status Judge(const etcdserverpb::Member& member, PeerFeature feature,
                    const absl::StatusOr<std::string>& answer) {
   if (absl::IsUnimplemented(answer.status())) return kv::ErrNotCapable();
   if (!answer.ok()) {
-    return absl::UnavailableError(
-        fmt::format("conclave: member {:x} ({}) cannot be asked whether it knows users, as its "
-                    "release may be an "
-                    "earlier one: start it, or remove it from the cluster",
-                    member.id(), member.name().empty() ? "not started yet" : member.name()));
+    return absl::UnavailableError(fmt::format(
+        "conclave: cannot verify that member {:x} ({}) runs a release that supports "
+        "authentication, because it is unreachable; start it, or remove it from the cluster",
+        member.id(), member.name().empty() ? "not started yet" : member.name()));
   }
   peerpb::FeaturesResponse features;
   const bool knows = features.ParseFromString(*answer) && (features.*feature)();

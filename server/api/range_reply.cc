@@ -307,10 +307,10 @@ class SortedRange : public RangeInTurn {
     const uint64_t budget = context().range_budget->bytes();
     if (needed > budget) {
       SIM_REACHED("api.range.sorted_too_large");
-      return call().Finish(absl::ResourceExhaustedError(fmt::format(
-          "sorting the answer takes {} bytes, expected at most {}: ask for it in the order of "
-          "keys, or for less",
-          needed, budget)));
+      return call().Finish(
+          absl::ResourceExhaustedError(fmt::format("sorting the response needs {} bytes, expected "
+                                                   "at most {}; sort by key, or request fewer keys",
+                                                   needed, budget)));
     }
     ReserveAnew(needed, [this] { ReadWhole(); });
   }
@@ -378,7 +378,7 @@ class StreamedRange : public RangeInTurn {
     absl::Status status = ReauthorizeRead(context(), call(), keys);
     if (status.ok() || !request_.serializable()) return status;
     // This member may lag behind a later grant. A retry gets the current answer.
-    return absl::UnavailableError("conclave: permissions changed during the read: read again");
+    return absl::UnavailableError("conclave: permissions changed during the read; retry the read");
   }
 
   // RangeStreamResponse, whose one field is the RangeResponse.

@@ -21,10 +21,9 @@ absl::Status ParseWithinLimits(std::string_view bytes, google::protobuf::Message
   if (request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return absl::OkStatus();
   // The faster way in has a bound of its own.
   if (kv::ParseNested(bytes, kv::kNestedInRequestMax, request)) return absl::OkStatus();
-  return absl::InternalError(
-      fmt::format("grpc: error unmarshalling request: malformed {}, or one with more than {} "
-                  "messages inside each other",
-                  request.GetTypeName(), kv::kNestedInRequestMax));
+  return absl::InternalError(fmt::format(
+      "grpc: error unmarshalling request: malformed {}, or more than {} levels of nested messages",
+      request.GetTypeName(), kv::kNestedInRequestMax));
 }
 
 bool ParseRequest(const CallRef& call, std::string_view bytes, google::protobuf::Message& request,
@@ -73,8 +72,7 @@ void AppendHeader(const ApiContext& context, int64_t revision, std::string& resp
 
 absl::Status AnswerNotMade(int64_t revision) {
   return absl::ResourceExhaustedError(fmt::format(
-      "the request was carried out as of revision {}, but its answer is too large to be given",
-      revision));
+      "the request was applied at revision {}, but its response is too large to send", revision));
 }
 
 absl::StatusOr<kv::RequestIdentity> IdentityOf(const Call& call, std::string_view as_sent) {

@@ -67,9 +67,9 @@ class SnapshotReply : public PacedAnswer {
     if (view_ == nullptr && !Begin()) return;
     if (context().node->lane()->Now() - begun_at_ >= snapshots().age_max) {
       SIM_REACHED("api.snapshot.too_old");
-      return End(absl::ResourceExhaustedError(
-          fmt::format("the client takes the snapshot too slowly: expected all of it within {} s",
-                      snapshots().age_max / Seconds(1))));
+      return End(absl::ResourceExhaustedError(fmt::format(
+          "the client reads the snapshot too slowly: expected the transfer to finish within {} s",
+          snapshots().age_max / Seconds(1))));
     }
     Read();
   }
@@ -88,7 +88,7 @@ class SnapshotReply : public PacedAnswer {
       if (still == nullptr || !*still || view_ == nullptr) return;
       SIM_REACHED("api.snapshot.state_replaced");
       End(absl::UnavailableError(
-          "this member takes over the state of another one: save the snapshot again"));
+          "this member is installing a snapshot from another member; save the snapshot again"));
     });
     return true;
   }

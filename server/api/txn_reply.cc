@@ -96,12 +96,13 @@ class LongTxn : public PacedAnswer {
     if (reading.allowance.out_of_keys()) {
       SIM_REACHED("api.txn.too_many_keys");
       return call().Finish(absl::ResourceExhaustedError(fmt::format(
-          "the transaction looks at more than {} keys: ask for less in one", bounds_.keys)));
+          "the transaction examines more than {} keys; split it into smaller transactions",
+          bounds_.keys)));
     }
     if (memory_ >= bounds_.memory) {
       SIM_REACHED("api.txn.too_large");
       return call().Finish(absl::ResourceExhaustedError(fmt::format(
-          "the answer takes up more than {} bytes: ask for less in one request", bounds_.memory)));
+          "the response exceeds {} bytes; request less data at a time", bounds_.memory)));
     }
     memory_ = std::min(kMemoryGrowth * memory_, bounds_.memory);
     ReserveAnew(memory_, [this] { Read(); });

@@ -79,7 +79,7 @@ TEST_F(TxnReplyTest, OneThatTakesMoreThanTheBudgetIsRefused) {
   for (int i = 0; i < 20; ++i) AddGetOfAll(txn);
   const absl::Status refused = api_.StatusOf(kTxn, txn);
   EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
-  EXPECT_THAT(TextOf(refused), HasSubstr("more than 12582912 bytes"));
+  EXPECT_THAT(TextOf(refused), HasSubstr("exceeds 12582912 bytes"));
 }
 
 TEST_F(TxnReplyTest, ManyComparedKeysHoldUpNobody) {

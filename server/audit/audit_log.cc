@@ -174,12 +174,13 @@ class AuditLog::Writer {
       const absl::StatusOr<size_t> written = output_->Write(lines);
       if (written.ok()) {
         lines.remove_prefix(*written);
-        if (std::exchange(failing_, false)) Say("the audit log is written again");
+        if (std::exchange(failing_, false)) Say("writing the audit log has resumed");
         continue;
       }
       if (!std::exchange(failing_, true)) {
-        Say(fmt::format("the audit log cannot be written, and its oldest lines will be dropped: {}",
-                        MessageOf(written.status())));
+        Say(fmt::format(
+            "cannot write the audit log, so its oldest buffered lines will be dropped: {}",
+            MessageOf(written.status())));
       }
       std::unique_lock lock(mutex_);
       if (wake_.wait_for(lock, retry_after_, [this] { return ending_; })) return;

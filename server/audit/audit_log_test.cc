@@ -135,9 +135,10 @@ TEST_F(AuditFileTest, WhatCannotBeOpenedIsAnErrorOfTheFlag) {
   const absl::Status status =
       AuditLog::Start({.output = directory_ + "/no/file"}, &clock_).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(std::string(status.message()),
-              AllOf(StartsWith("--audit-log: expected journal, stderr or the path of a file"),
-                    HasSubstr("/no/file: no such file")));
+  EXPECT_THAT(
+      std::string(status.message()),
+      AllOf(StartsWith("--audit-log: expected journal, stderr or the path of a writable file"),
+            HasSubstr("/no/file: no such file")));
   EXPECT_FALSE(AuditLog::Start({.output = directory_}, &clock_).ok());
   EXPECT_FALSE(OpenAuditOutput("journal", directory_ + "/none").ok());
 }
@@ -234,10 +235,12 @@ TEST(AuditLogTest, AFullDiskIsToldOfOnceAndLinesStayWhole) {
     ASSERT_TRUE(log.Flush(kPatience));
   }
   EXPECT_EQ(Parse(state.text).size(), 3u);
-  EXPECT_THAT(told,
-              ElementsAre(HasSubstr("cannot be written, and its oldest lines will be dropped: "
-                                    "audit.log: no space left"),
-                          "the audit log is written again"));
+  EXPECT_THAT(
+      told,
+      ElementsAre(
+          HasSubstr(
+              "audit log, so its oldest buffered lines will be dropped: audit.log: no space left"),
+          "writing the audit log has resumed"));
 }
 
 TEST(AuditLogTest, AnEndWritesWhatIsQueued) {

@@ -67,9 +67,9 @@ absl::StatusOr<std::unique_ptr<AuditOutput>> OpenAuditOutput(const std::string& 
   absl::StatusOr<std::unique_ptr<AuditOutput>> output =
       name == "journal" ? OpenJournal(journal_socket) : OpenFile(name);
   if (output.ok()) return output;
-  return absl::InvalidArgumentError(fmt::format(
-      "--audit-log: expected journal, stderr or the path of a file that can be written, but {}",
-      MessageOf(output.status())));
+  return absl::InvalidArgumentError(
+      fmt::format("--audit-log: expected journal, stderr or the path of a writable file, but {}",
+                  MessageOf(output.status())));
 }
 
 }  // namespace conclave::server

@@ -129,7 +129,7 @@ absl::StatusOr<SharedKey> ReadPrivateKey(const JwtKeyFile& file) {
   }
   if (SharedKey key = DecodeKey(blocks, block, DecodePrivateKey)) return key;
   if (block != nullptr) {
-    return InvalidOptions("priv-key {}: the private key is damaged or of an unsupported type",
+    return InvalidOptions("priv-key {}: the private key is corrupt or of an unsupported type",
                           file.path);
   }
   return InvalidOptions("priv-key {}: expected a private key in PEM (BEGIN PRIVATE KEY){}",
@@ -143,7 +143,7 @@ absl::StatusOr<SharedKey> ReadPublicKey(const JwtKeyFile& file) {
   if (block == nullptr) block = FindPemBlock(blocks, kCertificateBlock);
   if (SharedKey key = DecodeKey(blocks, block, DecodePublicKey)) return key;
   if (block != nullptr) {
-    return InvalidOptions("pub-key {}: the public key is damaged or of an unsupported type",
+    return InvalidOptions("pub-key {}: the public key is corrupt or of an unsupported type",
                           file.path);
   }
   return InvalidOptions(
@@ -223,10 +223,9 @@ absl::StatusOr<JwtKey> JwtKey::Make(std::string_view method, const JwtKeyFile& p
     return JwtKey(found, *std::move(secret), true);
   }
   if (private_key.path.empty() && public_key.path.empty()) {
-    return absl::InvalidArgumentError(ToAbsl(
-        fmt::format("auth: missing key data: {} needs priv-key=FILE, or pub-key=FILE to verify "
-                    "tokens that come from elsewhere",
-                    method)));
+    return absl::InvalidArgumentError(ToAbsl(fmt::format(
+        "auth: missing key data: {} needs priv-key=FILE, or pub-key=FILE to only verify tokens",
+        method)));
   }
   SharedKey key;
   for (const bool is_private : {false, true}) {
@@ -236,8 +235,7 @@ absl::StatusOr<JwtKey> JwtKey::Make(std::string_view method, const JwtKeyFile& p
     if (!read.ok()) return read.status();
     if (EVP_PKEY_is_a(read->get(), found->key_type) != 1 ||
         (found->curve != nullptr && CurveOf(read->get()) != found->curve)) {
-      return InvalidOptions("{}: {} needs a key of the kind {}{}", file.path, method,
-                            found->key_type,
+      return InvalidOptions("{}: {} needs a key of type {}{}", file.path, method, found->key_type,
                             found->curve != nullptr ? fmt::format(" {}", found->curve) : "");
     }
     if (key != nullptr && EVP_PKEY_eq(key.get(), read->get()) != 1) {

@@ -178,18 +178,17 @@ TEST(JwtKeyTest, ErrorsSayWhatIsWrongWithWhichFile) {
       {"hs256", kSecret, "", options, "unsupported signing method"},
       {"HS256", "", kP256PublicKey, "auth: missing key data", "priv-key=FILE"},
       {"RS256", "", "", "auth: missing key data", "pub-key=FILE"},
-      {"ES256", kP256Key, kP384PublicKey, options,
-       "/k.pem: ES256 needs a key of the kind EC prime"},
+      {"ES256", kP256Key, kP384PublicKey, options, "/k.pem: ES256 needs a key of type EC prime"},
       {"ES384", kP256Key, "", options, "EC secp384r1"},
-      {"RS256", kP256Key, "", options, "/k.pem: RS256 needs a key of the kind RSA"},
+      {"RS256", kP256Key, "", options, "/k.pem: RS256 needs a key of type RSA"},
       {"PS512", kShortRsaKey, "", options, "/k.pem: the key cannot be used for PS512: "},
       {"ES256", kP256PublicKey, "", options, "priv-key /k.pem: expected a private key in PEM (BE"},
       {"ES256", "", kP256Key, options, "pub-key /k.pem: expected a public key in PEM (BEGIN PUB"},
-      {"ES256", cut, "", options, "priv-key /k.pem: the private key is damaged"},
-      {"ES256", damaged, "", options, "priv-key /k.pem: the private key is damaged"},
+      {"ES256", cut, "", options, "priv-key /k.pem: the private key is corrupt"},
+      {"ES256", damaged, "", options, "priv-key /k.pem: the private key is corrupt"},
       {"ES256", kEcKeyWithPassphrase, "", options, "/k.pem: expected a key without a passphrase"},
       {"ES256", kP256Key, "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n", options,
-       "pub-key /k.pem: the public key is damaged"},
+       "pub-key /k.pem: the public key is corrupt"},
   };
   for (const auto& c : cases) {
     const absl::Status status = KeyOf(c.method, c.private_key, c.public_key).status();

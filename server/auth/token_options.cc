@@ -96,7 +96,8 @@ absl::StatusOr<TokenOptions> ParseTokenOptions(std::string_view text,
   } else if (text.empty()) {
     options.kind = TokenKind::kNone;
   } else if (type != "simple") {
-    return BadOptions("unknown type \"{}\": expected simple, jwt,sign-method=... or nothing", type);
+    return BadOptions("unknown type \"{}\": expected simple, jwt,sign-method=... or an empty value",
+                      type);
   }
   std::set<std::string_view> names;
   std::string_view rest = text.substr(type.size());

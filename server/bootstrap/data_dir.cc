@@ -104,9 +104,9 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(FileSystem& fs, const Ser
   std::unique_ptr<DataDir> opened(new DataDir(fs, config, kCreating));
   if (IsOfEtcd(fs, opened->member_)) {
     return Refuse(
-        "--data-dir: {} holds data of etcd, which conclave cannot read: expected an empty "
-        "directory or one of conclave's; etcdctl make-mirror copies the keys from a running etcd, "
-        "conclavectl snapshot restore all that is in a snapshot",
+        "--data-dir: {} holds etcd data, which conclave cannot read: expected an empty directory "
+        "or a conclave data directory; copy the keys from a running etcd with etcdctl make-mirror, "
+        "or restore an etcd snapshot with conclavectl snapshot restore",
         opened->root_);
   }
   // Before anything is made, so that a mistyped setting leaves nothing behind.
@@ -149,8 +149,8 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
   std::unique_ptr<DataDir> opened(new DataDir(fs, config, kRestoring));
   if (fs.Exists(opened->identity_path_) || IsOfEtcd(fs, opened->member_)) {
     return Refuse(
-        "--data-dir: {} is not empty, it has the data of a member: expected an empty "
-        "directory, or one that is not there yet",
+        "--data-dir: {} is not empty, it holds a member's data: expected an empty or nonexistent "
+        "directory",
         opened->root_);
   }
   if (const std::optional<std::string> below = FindMemberBelow(fs, opened->root_)) {
@@ -172,13 +172,13 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
 
 absl::Status DataDir::MakeAndLock() {
   if (absl::Status s = fs_.CreateDirectory(root_); !s.ok()) {
-    return Refuse("--data-dir: {}: expected a directory that can be made and written",
+    return Refuse("--data-dir: {}: expected a directory that this process can create and write",
                   MessageOf(s));
   }
   absl::StatusOr<std::unique_ptr<DirectoryLock>> lock = fs_.Lock(root_);
   if (absl::IsFailedPrecondition(lock.status())) {
     return Refuse(
-        "--data-dir: {} is in use by another process: expected one directory per member: end the "
+        "--data-dir: {} is in use by another process: expected one directory per member; stop the "
         "other process, or choose another directory",
         root_);
   }
@@ -197,14 +197,14 @@ absl::Status DataDir::Load(const ServerConfig& config) {
   absl::StatusOr<Identity> stored = DecodeIdentity(*text);
   if (!stored.ok()) {
     return absl::DataLossError(fmt::format(
-        "--data-dir: {} {}: expected it as it was written: put it back from a copy, or replace the "
-        "member: etcdctl member remove, an empty directory, etcdctl member add",
+        "--data-dir: {} {}: expected the file as conclave wrote it; restore it from a copy, or "
+        "replace the member: etcdctl member remove, empty the directory, etcdctl member add",
         identity_path_, MessageOf(stored.status())));
   }
   if (absl::Status status = CheckOwner(config, *stored); !status.ok()) return status;
   if (stored->name != config.name) {
     // As in etcd, a member may be renamed; its id is what it is known by.
-    warnings_.push_back(fmt::format("--name: {} was called {} when its data directory was made",
+    warnings_.push_back(fmt::format("--name: {} was called {} when its data directory was created",
                                     config.name, stored->name));
     stored->name = config.name;
   }
@@ -236,13 +236,14 @@ absl::Status DataDir::CheckOwner(const ServerConfig& config, const Identity& sto
   const bool restored_alone = IsRestored(stored) && stored.members.size() == 1;
   if (!configured.ok() || configured->member_id == stored.member_id || config.name == stored.name ||
       restored_alone) {
-    warnings_.push_back(fmt::format("--initial-cluster: ignored, for --data-dir has the data of {}",
-                                    Describe(stored)));
+    warnings_.push_back(fmt::format(
+        "--initial-cluster: ignored, because --data-dir has the data of {}", Describe(stored)));
     return absl::OkStatus();
   }
   return Refuse(
-      "--data-dir: {} belongs to {}, but --initial-cluster makes this {}: expected a directory of "
-      "its own, or no --initial-cluster to go on as the former",
+      "--data-dir: {} belongs to {}, but --initial-cluster describes {}: expected a separate "
+      "directory for each member; use another directory, or omit --initial-cluster to restart the "
+      "stored member",
       root_, Describe(stored), Describe(*configured));
 }
 
@@ -279,12 +280,12 @@ absl::Status DataDir::RemoveRemains() {
   const bool mark_begun =
       names->size() == 1 && member_ + "/" + names->front() == mark_path_ + ".tmp";
   if (!interrupted && fs_.Exists(fmt::format("{}/{}", member_, kRestoring))) {
-    return Refuse("--data-dir: a restore into {} was interrupted: do it again", root_);
+    return Refuse("--data-dir: a restore into {} was interrupted; run the restore again", root_);
   }
   if (!interrupted && !mark_begun && !names->empty()) {
     return Refuse(
-        "--data-dir: {} has files but no identity.json: expected an empty directory or one of "
-        "conclave's: put identity.json back from a copy, or move the files away",
+        "--data-dir: {} has files but no identity.json: expected an empty directory or a conclave "
+        "data directory; restore identity.json from a copy, or move the files away",
         member_);
   }
   if (wal_is_apart_) {
@@ -295,8 +296,8 @@ absl::Status DataDir::RemoveRemains() {
     if (!ours && !segments->empty()) {
       return Refuse(
           "--wal-dir: {} is not empty: expected an empty directory for a new member, but it has "
-          "{}: "
-          "move it away if nobody needs it, or give the --data-dir that belongs to it",
+          "{}; move the files away if they are no longer needed, or set the --data-dir that "
+          "belongs to them",
           wal_, segments->front());
     }
     for (const std::string& segment : *segments) {

@@ -248,7 +248,7 @@ TEST_F(DataDirTest, FilesThatNobodyKnowsAreNotTouched) {
 TEST_F(DataDirTest, DataOfEtcdIsRefusedAndNotTouched) {
   ASSERT_TRUE(fs_.CreateDirectory("/d/member/snap").ok());
   ASSERT_TRUE(ReplaceFile(fs_, "/d/member/snap/db", "bbolt").ok());
-  EXPECT_THAT(Error(Member("m1")), HasSubstr("--data-dir: /d holds data of etcd"));
+  EXPECT_THAT(Error(Member("m1")), HasSubstr("--data-dir: /d holds etcd data"));
   EXPECT_EQ(fs_.Contents("/d/member/snap/db"), "bbolt");
 }
 

@@ -107,7 +107,7 @@ bool HasFormat(const Json& json) {
 }
 
 absl::Status Unreadable() {
-  return absl::DataLossError("is damaged, or of a newer version of conclave");
+  return absl::DataLossError("is corrupt, or from a newer version of conclave");
 }
 
 std::optional<Identity> DecodeFields(const Json& json) {
@@ -167,7 +167,7 @@ absl::StatusOr<Identity> InitialIdentity(const ServerConfig& config) {
   }
   if (identity.member_id == raft::kNoNode) {
     return absl::InvalidArgumentError(
-        fmt::format("--initial-cluster: expected it to have this member ({}), but it is \"{}\"",
+        fmt::format("--initial-cluster: expected it to include this member ({}), but it is \"{}\"",
                     config.name, FormatInitialCluster(config.initial_cluster)));
   }
   std::sort(identity.members.begin(), identity.members.end(),

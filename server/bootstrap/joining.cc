@@ -72,7 +72,7 @@ absl::Status CheckNamesCluster(const ServerConfig& config, const MembersResponse
   if (config.initial_cluster.size() != size) {
     return absl::InvalidArgumentError(fmt::format(
         "--initial-cluster: member count is unequal: expected the {} members of the running "
-        "cluster, \"{}\", after this one was added by etcdctl member add, but it is \"{}\"",
+        "cluster, \"{}\", including this member (add it with etcdctl member add), but it is \"{}\"",
         size, ClusterText(config, cluster, names), FormatInitialCluster(config.initial_cluster)));
   }
   const bool matched = std::all_of(config.initial_cluster.begin(), config.initial_cluster.end(),
@@ -136,20 +136,19 @@ absl::StatusOr<Identity> JoiningIdentity(const ServerConfig& config, const Membe
 absl::Status ErrorOfRunningCluster(const ServerConfig& config, const MembersResponse& cluster,
                                    HostNames& names) {
   const std::string runs =
-      fmt::format("--initial-cluster-state: cluster {} of {} runs already",
+      fmt::format("--initial-cluster-state: cluster {} of {} is already running",
                   HexId(cluster.cluster_id()), ClusterText(config, cluster, names));
   const Member* self = FindSelf(config, cluster, names);
   if (self == nullptr) {
     return absl::FailedPreconditionError(fmt::format(
-        "{}, and has no member at {}: expected it to be added first: {}; a cluster of its own "
-        "needs "
-        "other members in --initial-cluster",
+        "{}, and has no member at {}: expected this member to be added first: {}; to start a "
+        "separate cluster, list other members in --initial-cluster",
         runs, fmt::join(ToStrings(config.initial_advertise_peer_urls), ","), HowToAdd(config)));
   }
   absl::Status never_ran = CheckNeverRan(config, raft::NodeId(self->id()), cluster);
   if (!never_ran.ok()) return never_ran;
   return absl::FailedPreconditionError(
-      fmt::format("{}, and {} was added to it: expected existing, not new: start it again with "
+      fmt::format("{}, and {} was added to it: expected existing, not new; restart with "
                   "--initial-cluster-state=existing",
                   runs, config.name));
 }
@@ -162,8 +161,8 @@ absl::Status CheckNeverRan(const ServerConfig& config, raft::NodeId member,
                    [member](const Member& known) { return known.id() == member.value(); });
   if (found == cluster.members().end() || found->name().empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(fmt::format(
-      "--data-dir: {} is empty, but {} has run before, and what it acknowledged is lost with its "
-      "data: expected it to be replaced: etcdctl member remove {}, then {}",
+      "--data-dir: {} is empty, but {} has run before, so the writes that it acknowledged are lost "
+      "with its data: expected the member to be replaced: etcdctl member remove {}, then {}",
       config.data_dir, Describe(*found), HexId(member), HowToAdd(config)));
 }
 
@@ -178,8 +177,8 @@ absl::Status CheckMayStart(const ServerConfig& config, raft::NodeId member,
 
 absl::Status ErrorOfRemoved(const ServerConfig& config, raft::NodeId member) {
   return absl::FailedPreconditionError(
-      fmt::format("--initial-cluster: member {} was removed from the cluster for good: expected it "
-                  "to be added anew: {}",
+      fmt::format("--initial-cluster: member {} was permanently removed from the cluster: expected "
+                  "it to be added again: {}",
                   HexId(member), HowToAdd(config)));
 }
 

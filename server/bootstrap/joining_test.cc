@@ -130,7 +130,7 @@ TEST(JoiningTest, WhoStartsAClusterThatRunsIsToldHowToJoinIt) {
     return std::string(status.message());
   };
   EXPECT_THAT(error(Cluster()), AllOf(HasSubstr("--initial-cluster-state: cluster c1 of m1=http"),
-                                      HasSubstr("runs already, and m3 was added to it"),
+                                      HasSubstr("is already running, and m3 was added to it"),
                                       HasSubstr("--initial-cluster-state=existing")));
   peerpb::MembersResponse cluster = Cluster();
   cluster.mutable_members(1)->set_name("m3");
@@ -163,7 +163,8 @@ TEST(JoiningTest, WhoWasThereAtTheStartAndIsNotAnyMoreWasRemoved) {
       << "an old list says nothing of it";
   cluster.set_up_to_date(true);
   const absl::Status gone = CheckMayStart(RightConfig(), raft::NodeId(10), cluster);
-  EXPECT_THAT(std::string(gone.message()), HasSubstr("member a was removed from the cluster"));
+  EXPECT_THAT(std::string(gone.message()),
+              HasSubstr("member a was permanently removed from the cluster"));
   EXPECT_TRUE(CheckMayStart(RightConfig(), raft::NodeId(9), cluster).ok());
   EXPECT_TRUE(absl::IsFailedPrecondition(CheckMayStart(RightConfig(), raft::NodeId(11), cluster)))
       << "it has run before";

@@ -58,7 +58,7 @@ absl::StatusOr<std::vector<ClusterMember>> DiscoverCluster(const ServerConfig& c
   });
   if (has_own) return members;
   return absl::InvalidArgumentError(fmt::format(
-      "--discovery-srv: expected an SRV record of {} that leads to --initial-advertise-peer-urls "
+      "--discovery-srv: expected an SRV record of {} that matches --initial-advertise-peer-urls "
       "({}), but there {}{}",
       config.discovery_srv, fmt::join(ToStrings(config.initial_advertise_peer_urls), ","),
       members.empty() ? "is none" : "are " + FormatInitialCluster(members), names.Unresolved()));

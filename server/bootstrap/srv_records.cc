@@ -46,7 +46,7 @@ class Resolver {
     const int why = good_ ? state_.res_h_errno : NETDB_INTERNAL;
     if (why == HOST_NOT_FOUND || why == NO_DATA) return absl::NotFoundError(name);
     return absl::UnavailableError(
-        fmt::format("the name service could not tell of {}: {}", name, ::hstrerror(why)));
+        fmt::format("DNS lookup of {} failed: {}", name, ::hstrerror(why)));
   }
 
  private:
@@ -76,7 +76,7 @@ bool ParseRecord(const ns_msg& message, const ns_rr& record, std::vector<SrvReco
 }  // namespace
 
 absl::StatusOr<std::vector<SrvRecord>> ParseSrvAnswer(const std::string& answer) {
-  const absl::Status malformed = absl::DataLossError("a malformed answer of the name service");
+  const absl::Status malformed = absl::DataLossError("malformed DNS response");
   ns_msg message = {};
   if (::ns_initparse(reinterpret_cast<const unsigned char*>(answer.data()),
                      static_cast<int>(answer.size()), &message) != 0) {

@@ -9,20 +9,21 @@ namespace conclave::server {
 void CheckAuth(ServerConfig& config, std::vector<std::string>& warnings) {
   const ServerConfig defaults;
   if (config.bcrypt_cost < 4 || config.bcrypt_cost > 31) {
-    warnings.push_back(fmt::format("--bcrypt-cost: expected 4 to 31, not {}: {} is used",
+    warnings.push_back(fmt::format("--bcrypt-cost: expected 4 to 31, not {}; using {}",
                                    config.bcrypt_cost, defaults.bcrypt_cost));
     config.bcrypt_cost = defaults.bcrypt_cost;
   }
   if (config.auth_token_ttl == 0) config.auth_token_ttl = defaults.auth_token_ttl;
   if (std::find(config.cors.begin(), config.cors.end(), "*") != config.cors.end()) {
-    warnings.push_back("--cors=*: a page of any web site may write here for whoever looks at it");
+    warnings.push_back(
+        "--cors=*: any web site can write to this cluster through its visitors' browsers");
   }
   if (!config.console_hosts.empty() && (config.console == "off" || !config.enable_grpc_gateway)) {
     warnings.push_back("--console-hosts: ignored, because the console is off");
     config.console_hosts.clear();
   }
   if (config.audit_log_values && config.audit_log.empty()) {
-    warnings.push_back("--audit-log-values: ignored, for --audit-log is not given");
+    warnings.push_back("--audit-log-values: ignored, because --audit-log is not set");
   }
 }
 

@@ -61,12 +61,12 @@ TEST(CheckAuthTest, NoWebSiteIsLetInUnlessNamed) {
   EXPECT_THAT(named.config.cors, ElementsAre("http://a", "https://b"));
   EXPECT_THAT(named.config.host_whitelist, ElementsAre("db.example"));
   EXPECT_FALSE(named.config.enable_grpc_gateway);
-  EXPECT_THAT(OutcomeOf({"--cors=*"}).warnings, ElementsAre(HasSubstr("a page of any web site")));
+  EXPECT_THAT(OutcomeOf({"--cors=*"}).warnings, ElementsAre(HasSubstr("any web site can write")));
 }
 
 TEST(CheckAuthTest, ValuesWithoutAnAuditLogAreWarnedOf) {
   EXPECT_THAT(OutcomeOf({"--audit-log-values"}).warnings,
-              ElementsAre(HasSubstr("--audit-log is not given")));
+              ElementsAre(HasSubstr("--audit-log is not set")));
 }
 
 }  // namespace

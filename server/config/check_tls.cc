@@ -70,7 +70,7 @@ void CheckPair(const std::string& cert_flag, const std::string& cert, const std:
   if (cert.empty() == key.empty()) return;
   const std::string& missing = cert.empty() ? cert_flag : key_flag;
   const std::string& given = cert.empty() ? key_flag : cert_flag;
-  problems.Add("--" + missing, Error("expected a file, since --{} is given: certificate and key "
+  problems.Add("--" + missing, Error("expected a file, because --{} is set: certificate and key "
                                      "must both be present or both absent",
                                      given));
 }
@@ -89,22 +89,24 @@ void CheckSide(const ServerConfig& config, const Side& side, const std::string& 
                        prefix, side.what, listens->ToString()));
   }
   if (side.auto_tls && !side.cert_file.empty()) {
-    warnings.push_back(fmt::format("--{0}auto-tls: ignored, for --{0}cert-file is given", prefix));
+    warnings.push_back(
+        fmt::format("--{0}auto-tls: ignored, because --{0}cert-file is set", prefix));
   } else if (side.auto_tls && config.self_signed_cert_validity <= 0) {
     problems.Add("--self-signed-cert-validity", Error("expected a number of years above 0"));
   }
   const std::string allowed = prefix.empty() ? "client-cert-allowed-" : "peer-cert-allowed-";
   if (!side.allowed_cn.empty() && !side.allowed_hostname.empty()) {
-    problems.Add(fmt::format("--{}cn", allowed),
-                 Error("expected without --{}hostname: they are mutually exclusive", allowed));
+    problems.Add(
+        fmt::format("--{}cn", allowed),
+        Error("expected either this flag or --{}hostname: they are mutually exclusive", allowed));
   }
   const bool has_rules =
       !side.allowed_cn.empty() || !side.allowed_hostname.empty() || !side.crl_file.empty();
   if (has_rules && !side.AsksForCertificates()) {
-    warnings.push_back(fmt::format(
-        "--{0}client-cert-auth is not given: nobody who connects is asked for a certificate, so "
-        "revocation lists and allowed names do nothing",
-        prefix));
+    warnings.push_back(
+        fmt::format("--{0}client-cert-auth is not set: certificates are not requested, so "
+                    "revocation lists and allowed names have no effect",
+                    prefix));
   }
 }
 
@@ -134,9 +136,10 @@ void CheckVersions(const ServerConfig& config, Problems& problems) {
            name == "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
   };
   if (std::none_of(config.cipher_suites.begin(), config.cipher_suites.end(), required)) {
-    problems.Add("--cipher-suites",
-                 Error("expected TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 or "
-                       "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 among them, for HTTP/2 wants one"));
+    problems.Add(
+        "--cipher-suites",
+        Error("expected the list to include TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 or "
+              "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, because HTTP/2 requires one of them"));
   }
 }
 
@@ -176,9 +179,9 @@ void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Pr
   if (clients == nullptr && http == nullptr && metrics == nullptr && peers == nullptr && !dials) {
     const std::vector<std::string_view> given = GivenFlags(config);
     if (given.empty()) return;
-    warnings.push_back(
-        fmt::format("--{}: ignored, for no URL uses TLS: clients and members connect in plain text",
-                    fmt::join(given, ", --")));
+    warnings.push_back(fmt::format(
+        "--{}: ignored, because no URL uses TLS: clients and members connect in plain text",
+        fmt::join(given, ", --")));
     return;
   }
   CheckVersions(config, problems);
@@ -195,7 +198,7 @@ void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Pr
   if (config.peer_auto_tls && config.peer_cert_file.empty() &&
       PeersOf(config).AsksForCertificates()) {
     warnings.push_back(
-        "--peer-auto-tls: members sign their own certificates, so they do not verify each other: "
+        "--peer-auto-tls: members use self-signed certificates and do not verify each other: "
         "--peer-client-cert-auth and --peer-trusted-ca-file are ignored");
   }
 }
@@ -227,8 +230,8 @@ std::string WarningOfPlainText(const ServerConfig& config) {
   }
   if (open.empty()) return "";
   return fmt::format(
-      "{}: other machines connect without TLS: whoever is on the way can read and change "
-      "everything",
+      "{}: other machines connect without TLS: an attacker on the network can read and change all "
+      "traffic",
       fmt::join(open, ", "));
 }
 

@@ -27,13 +27,13 @@ TEST(CheckTlsTest, WhatEtcdRefusesNamesItsFlag) {
     std::string expected;
   } cases[] = {
       {{}, "--listen-client-urls: TLS key/cert (--cert-file, --key-file) must be provided"},
-      {{"--cert-file=c"}, "--key-file: expected a file, since --cert-file is given"},
+      {{"--cert-file=c"}, "--key-file: expected a file, because --cert-file is set"},
       {{"--key-file=k"}, "--cert-file: expected a file"},
       {{"--auto-tls", "--client-key-file=k"}, "--client-cert-file: expected a file"},
       {{"--auto-tls", "--self-signed-cert-validity=0"}, "--self-signed-cert-validity: expected"},
       {{"--auto-tls", "--tls-min-version=TLS1.1"}, "--tls-min-version: unexpected TLS version"},
       {{"--auto-tls", "--tls-max-version=TLS1.2", "--tls-min-version=TLS1.3"}, "is greater than"},
-      {{"--auto-tls", "--cipher-suites=TLS_RSA_WITH_AES_128_GCM_SHA256"}, "HTTP/2 wants one"},
+      {{"--auto-tls", "--cipher-suites=TLS_RSA_WITH_AES_128_GCM_SHA256"}, "HTTP/2 requires one"},
       {{"--auto-tls", "--tls-min-version=TLS1.3", "--cipher-suites=X"}, "only TLS1.3 is enabled"},
       {{"--auto-tls", "--client-cert-allowed-cn=a", "--client-cert-allowed-hostname=b"},
        "mutually exclusive"},
@@ -63,7 +63,7 @@ TEST(CheckTlsTest, FlagsThatComeToNothingAreWarnedOf) {
               "--advertise-client-urls=https://127.0.0.1:1", "--auto-tls", "--client-crl-file=r"});
   ASSERT_TRUE(outcome.ok()) << outcome.status();
   EXPECT_THAT(outcome->warnings, ElementsAre(HasSubstr("--auto-tls: ignored"),
-                                             HasSubstr("--client-cert-auth is not given")));
+                                             HasSubstr("--client-cert-auth is not set")));
 }
 
 TEST(CheckTlsTest, WarnsIfTheGatewayBypassesMutualTls) {

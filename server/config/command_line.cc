@@ -39,9 +39,9 @@ absl::Status Error(fmt::format_string<Parts...> format, Parts&&... parts) {
 absl::Status UnknownFlag(std::string_view name) {
   const std::string_view nearest = NearestFlag(name);
   if (nearest.empty()) {
-    return Error("unknown flag: expected one of those that conclave --help lists");
+    return Error("unknown flag: expected a flag that conclave --help lists");
   }
-  return Error("unknown flag: expected one of conclave --help, perhaps --{}", nearest);
+  return Error("unknown flag: expected a flag that conclave --help lists, perhaps --{}", nearest);
 }
 
 bool MayStandAlone(FlagSyntax syntax) {
@@ -89,7 +89,8 @@ absl::Status TakeArguments(const std::vector<std::string>& arguments, Settings& 
     const std::string key(flag->name);
     const auto it = settings.find(key);
     if (it != settings.end() && it->second.spelling != name) {
-      return Error("--{}: expected only one of its names, not --{} too", name, it->second.spelling);
+      return Error("--{}: expected only one name of this flag, but --{} is also set", name,
+                   it->second.spelling);
     }
     settings[key] = {flag, name, "--" + name, std::move(value)};
   }
@@ -134,7 +135,7 @@ absl::Status TakeEnvironment(const Environment& environment, Settings& settings,
     }
     const auto [it, fresh] = settings.try_emplace(std::string(flag->name));
     if (!fresh) {
-      return Error("{}: expected to be set once, not by {} too", it->second.origin, variable);
+      return Error("{}: expected to be set once, but {} also sets it", it->second.origin, variable);
     }
     it->second = {flag, *name, fmt::format("--{} (from {})", *name, variable), value};
   }

@@ -81,7 +81,7 @@ TEST(CommandLineTest, EachErrorNamesTheFlagAndWhatWasExpected) {
   };
   const Case cases[] = {
       {{"--data-dri=x"}, "--data-dri: unknown flag", "--data-dir"},
-      {{"--xyzzy"}, "--xyzzy: unknown flag", "expected one of those that conclave --help lists"},
+      {{"--xyzzy"}, "--xyzzy: unknown flag", "expected a flag that conclave --help lists"},
       {{"--name"}, "--name: ", "expected a value"},
       {{"serve"}, "\"serve\": ", "expected a flag"},
       {{"-"}, "\"-\": ", "expected a flag"},
@@ -115,9 +115,9 @@ TEST(CommandLineTest, EachErrorNamesTheFlagAndWhatWasExpected) {
 TEST(CommandLineTest, AnErrorNamesAllThatIsWrong) {
   EXPECT_EQ(Error({"--proxy=on", "--name=x", "--enable-v2", "--max-txn-ops=0"},
                   {{"ETCD_DISCOVERY_TOKEN", "x"}}),
-            "--discovery-token (from ETCD_DISCOVERY_TOKEN), --enable-v2, --proxy: not "
-            "supported by this version of conclave: expected their defaults, or none of these "
-            "settings; --max-txn-ops: bad value \"0\": expected an integer of at least 1");
+            "--discovery-token (from ETCD_DISCOVERY_TOKEN), --enable-v2, --proxy: not supported by "
+            "this version of conclave: expected their defaults; omit these settings; "
+            "--max-txn-ops: bad value \"0\": expected an integer of at least 1");
   EXPECT_THAT(Error({"--data-dri", "x", "--name=m", "--foobar=1", "--enable-v2"}),
               AllOf(StartsWith("--data-dri: unknown flag"), HasSubstr("; --foobar: unknown flag"),
                     HasSubstr("; --enable-v2: not supported")));
@@ -127,7 +127,7 @@ TEST(CommandLineTest, WhatIsDoneInAnyCaseMayBeAskedFor) {
   EXPECT_THAT(Parse({"--experimental-initial-corrupt-check=true", "--corrupt-check-time=5m",
                      "--experimental-compact-hash-check-enabled", "--pre-vote=false"})
                   .warnings,
-              ElementsAre(HasSubstr("--corrupt-check-time changes nothing: members compare"),
+              ElementsAre(HasSubstr("--corrupt-check-time changes nothing: members always compare"),
                           HasSubstr("--experimental-compact-hash-check-enabled changes nothing"),
                           HasSubstr("--experimental-initial-corrupt-check changes nothing"),
                           HasSubstr("--pre-vote changes nothing")));
@@ -149,7 +149,7 @@ TEST(CommandLineTest, FlagsOfAbsentFeaturesAreTakenAtTheirDefault) {
 TEST(CommandLineTest, FlagsWithoutEffectAreWarnedOf) {
   EXPECT_THAT(
       Parse({"--max-snapshots=7", "--v", "--snapshot=whatever", "--socket-reuse-address"}).warnings,
-      ElementsAre(HasSubstr("--max-snapshots has no effect in conclave: a member keeps"),
+      ElementsAre(HasSubstr("--max-snapshots has no effect in conclave: members keep"),
                   HasSubstr("--snapshot"), HasSubstr("--socket-reuse-address"), HasSubstr("--v ")));
 }
 
@@ -170,7 +170,7 @@ TEST(CommandLineTest, OldNamesAreTakenWithAWarning) {
   EXPECT_EQ(outcome.config.watch_progress_notify_interval, Seconds(5));
   EXPECT_THAT(outcome.warnings, ElementsAre(HasSubstr("use --watch-progress-notify-interval")));
   EXPECT_THAT(Error({"--experimental-compaction-batch-limit=5", "--compaction-batch-limit=5"}),
-              StartsWith("--compaction-batch-limit: expected only one of its names"));
+              StartsWith("--compaction-batch-limit: expected only one name of this flag"));
 }
 
 TEST(CommandLineTest, HelpAndVersionArePrinted) {

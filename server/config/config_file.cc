@@ -55,7 +55,7 @@ absl::StatusOr<std::string> TextOf(const YAML::Node& node, const Flag& flag) {
   if (!node.IsScalar()) return absl::InvalidArgumentError("expected a single value");
   if (const std::string lookalike = FindLookalikeAround(node.Scalar()); !lookalike.empty()) {
     return absl::InvalidArgumentError(
-        fmt::format("bad value \"{}\": it has {} around it: expected a plain one, typed anew",
+        fmt::format("bad value \"{}\": it has {} around it: expected plain ASCII; retype the value",
                     node.Scalar(), lookalike));
   }
   if (flag.syntax() == FlagSyntax::kDuration) return DurationText(node.Scalar());
@@ -115,7 +115,7 @@ class Reader {
     const bool bare = flag.syntax() == FlagSyntax::kDuration && IsInteger(value.Scalar());
     if (!bare || value.Scalar() == "0" || value.Scalar().size() > kDigitsOfMicroseconds) return;
     warnings_.push_back(
-        fmt::format("{}: {} is {}, for a number without a unit counts nanoseconds: expected a "
+        fmt::format("{}: {} is {}, because a number without a unit means nanoseconds: expected a "
                     "unit, as in {}s",
                     Place(value), flag.name, text, value.Scalar()));
   }

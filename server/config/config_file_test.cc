@@ -123,10 +123,11 @@ TEST(ConfigFileTest, ErrorsNameTheLineTheFlagAndWhatWasExpected) {
       {"name: \u201cm1\u201d\n", "--name (from ", "a curly quote (U+201C) around it"},
       {"# m\nname=m1\ndata-dir=x\n", "--config-file: ", "line 2 has no colon with a space after"},
       {"name:m1\ndata-dir:x\n", "--config-file: ", "line 1 has no colon with a space after"},
-      {"```yaml\nname: m1\n```\n", "--config-file: ", "line 1 is a fence of Markdown"},
+      {"```yaml\nname: m1\n```\n", "--config-file: ", "line 1 is a Markdown code fence"},
       {"{\"name\": \"m1\",\n// the first\n\"log-level\": \"info\"}",
        "--config-file: ", "line 2 begins with //"},
-      {"name: @m1\n", "--config-file: ", "line 1: unknown token: expected a value that begins"},
+      {"name: @m1\n",
+       "--config-file: ", "line 1: unknown token: expected quotes around a value that begins"},
       {"name: \"m1\n", "--config-file: ", "line 1: a quote is opened and never closed"},
       {"name: 'it''s'\ndata-dir: 'd\nlog-level: info\n",
        "--config-file: ", "line 2: a quote is opened and never closed"},
@@ -146,7 +147,7 @@ TEST(ConfigFileTest, UnknownKeysAreWarnedOf) {
   EXPECT_THAT(
       outcome->warnings,
       ElementsAre(
-          "/c.yaml line 1: unknown key \"names\" is ignored: perhaps name is meant",
+          "/c.yaml line 1: unknown key \"names\" is ignored: perhaps you meant name",
           HasSubstr("\"v\" is ignored: it can only be given as a flag"),
           EndsWith("\"client-transport-security.skip-client-san-verification\" is ignored")));
 }
@@ -164,7 +165,7 @@ TEST(ConfigFileTest, AnUnknownKeyIsSaidToBeTheLikelyOne) {
     const absl::StatusOr<ParseOutcome> outcome = Read(std::string(key) + ": x\n");
     ASSERT_TRUE(outcome.ok()) << outcome.status();
     EXPECT_THAT(outcome->warnings,
-                ElementsAre(EndsWith(": perhaps " + std::string(meant) + " is meant")));
+                ElementsAre(EndsWith(": perhaps you meant " + std::string(meant))));
   }
   EXPECT_THAT(Read("xyzzy: 1\n")->warnings, ElementsAre(EndsWith("is ignored")));
   EXPECT_THAT(Read("socket-options:\n\u00a0\u00a0reuse-port: false\n")->warnings,

@@ -68,11 +68,12 @@ std::string HarmIn(std::string_view line) {
     return "is indented with a tab: expected spaces";
   }
   if (bare.compare(text, 3, "```") == 0)
-    return "is a fence of Markdown: expected only what is in it";
+    return "is a Markdown code fence: expected only the text between the fences";
   if (bare.compare(text, 2, "//") == 0) return "begins with //: expected # before a comment";
   const std::string lookalike = FindLookalike(bare);
-  return lookalike.empty() ? ""
-                           : fmt::format("has {}: expected a plain one, typed anew", lookalike);
+  return lookalike.empty()
+             ? ""
+             : fmt::format("has {}: expected plain ASCII; retype the character", lookalike);
 }
 
 std::string MissingIn(std::string_view line) {
@@ -104,7 +105,7 @@ absl::StatusOr<std::string> DecodeConfigText(std::string_view bytes) {
   std::string text = config::WithLineFeeds(*decoded);
   if (const size_t nul = text.find('\0'); nul != std::string::npos) {
     return absl::InvalidArgumentError(fmt::format(
-        "line {} has a NUL byte: save it as a text in UTF-8",
+        "line {} has a NUL byte: save the file as UTF-8 text",
         1 + std::count(text.begin(), text.begin() + static_cast<ptrdiff_t>(nul), '\n')));
   }
   return text;

@@ -11,7 +11,7 @@
 namespace conclave::server {
 namespace {
 
-constexpr std::string_view kNotNeeded = "conclave has no use for it";
+constexpr std::string_view kNotNeeded = "conclave does not need it";
 
 constexpr std::array<FeatureGate, 11> kGates = {{
     {"AllAlpha", ""},
@@ -23,7 +23,7 @@ constexpr std::array<FeatureGate, 11> kGates = {{
     {"LeaseCheckpointPersist", kLeasesKept},
     {"PriorityRequest", kNotNeeded},
     {"SetMemberLocalAddr", ""},
-    {"StopGRPCServiceOnDefrag", "a defragmentation stops nothing"},
+    {"StopGRPCServiceOnDefrag", "defragmentation does not block requests"},
     {"TxnModeWriteWithSharedBuffer", kNotNeeded},
 }};
 
@@ -46,7 +46,8 @@ absl::Status TakeFeatureGates(std::string_view text, ServerConfig& config,
                                    [name](const FeatureGate& known) { return known.name == name; });
     if (gate == kGates.end()) {
       return absl::InvalidArgumentError(fmt::format(
-          "unknown gate \"{}\": expected one of etcd 3.7, as in CompactHashCheck", name));
+          "unknown gate \"{}\": expected a feature gate of etcd 3.7, such as CompactHashCheck",
+          name));
     }
     gates[name] = *on;
     if (!*on || gate->why_moot.empty()) continue;

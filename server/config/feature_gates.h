@@ -13,8 +13,8 @@
 namespace conclave::server {
 
 // Why some of etcd's flags and gates change nothing here.
-inline constexpr std::string_view kStatesCompared = "members compare their states all the time";
-inline constexpr std::string_view kLeasesKept = "leases keep their remaining time in any case";
+inline constexpr std::string_view kStatesCompared = "members always compare their state hashes";
+inline constexpr std::string_view kLeasesKept = "lease checkpoints are always enabled";
 
 struct FeatureGate {
   std::string_view name;

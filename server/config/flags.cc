@@ -94,7 +94,7 @@ struct Setter {
     if (absl::Status status = CheckSyntax(target.syntax); !status.ok()) return status;
     if (SameValue(target.syntax, value, target.value)) return absl::OkStatus();
     return absl::UnimplementedError(fmt::format(
-        "not supported by this version of conclave: expected its default \"{}\" or no --{} at all",
+        "not supported by this version of conclave: expected its default \"{}\"; omit --{}",
         target.value, flag.name));
   }
   absl::Status operator()(const NoEffect& target) const {

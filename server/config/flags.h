@@ -50,7 +50,7 @@ struct OnlyDefault {
 // warning that says why.
 struct NoEffect {
   FlagSyntax syntax;
-  std::string_view why = "conclave has no need of it";  // or "the store is not bbolt"
+  std::string_view why = "conclave does not need it";  // or "the store is not bbolt"
 };
 
 // A flag of etcd that asks for what Conclave does in any case, or asks not to: any value is
@@ -79,7 +79,7 @@ using FlagTarget =
                  std::vector<ClusterMember> ServerConfig::*>;
 
 // Flag::differs of a flag that etcd does not have.
-inline constexpr std::string_view kNotInEtcd = "Does not have it.";
+inline constexpr std::string_view kNotInEtcd = "Not available.";
 
 struct Flag {
   std::string_view name;  // without dashes

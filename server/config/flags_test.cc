@@ -129,9 +129,10 @@ TEST(FeatureGatesTest, WhatIsDoneInAnyCaseMayBeAskedFor) {
   EXPECT_TRUE(TakeFeatureGates("LeaseCheckpoint=false,AllBeta=false,", config, warnings).ok());
   EXPECT_THAT(warnings, ::testing::IsEmpty());
   EXPECT_TRUE(TakeFeatureGates("InitialCorruptCheck=true, AllBeta=1", config, warnings).ok());
-  EXPECT_THAT(warnings, ::testing::ElementsAre(
-                            HasSubstr("InitialCorruptCheck changes nothing: members compare"),
-                            HasSubstr("AllBeta changes nothing")));
+  EXPECT_THAT(warnings,
+              ::testing::ElementsAre(
+                  HasSubstr("InitialCorruptCheck changes nothing: members always compare"),
+                  HasSubstr("AllBeta changes nothing")));
 }
 
 TEST(FeatureGatesTest, MembersMaySeeTheAddressThatTheyAreTold) {

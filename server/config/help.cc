@@ -58,25 +58,22 @@ std::string NamesText() {
 std::string HelpText() {
   std::string text =
       "Usage: conclave [flags]\n\n"
-      "Runs a member of a cluster that serves the etcd v3 API. Without flags: one member, clients "
-      "on\n"
-      "http://localhost:2379, data in default.etcd.\n\n"
-      "Flags are written --name value or --name=value; a boolean --name or --name=false. Each can "
-      "be\n"
-      "set as ETCD_NAME or CONCLAVE_NAME in the environment instead (upper case, '_' for '-'), or "
-      "all\n"
-      "of them in a file (--config-file) as \"name: value\", one a line.\n";
+      "Runs one member of a cluster that serves the etcd v3 API. Without flags, it starts a\n"
+      "single-member cluster on http://localhost:2379 and stores its data in default.etcd.\n\n"
+      "Write a flag as --name value or --name=value, and a boolean as --name or --name=false.\n"
+      "You can also set a flag with the environment variable ETCD_NAME or CONCLAVE_NAME (upper "
+      "case,\n"
+      "'_' for '-'), or put all settings in a file (--config-file), one \"name: value\" per "
+      "line.\n";
   for (const auto& [group, title] : kTitles) {
     if (const std::string flags = GroupText(group); !flags.empty()) {
       text += fmt::format("\n{}:\n{}", title, flags);
     }
   }
+  text += "\netcd flags for unsupported features. Only the default value is accepted:\n" +
+          NamesText<OnlyDefault>();
   text +=
-      "\nFlags of etcd for a feature that conclave does not have. Any value but their default is "
-      "refused:\n" +
-      NamesText<OnlyDefault>();
-  text += "\nFlags of etcd that are accepted and change nothing here:\n" +
-          NamesText<NoEffect, AlwaysDone>();
+      "\netcd flags that are accepted but have no effect:\n" + NamesText<NoEffect, AlwaysDone>();
   return text;
 }
 

@@ -12,11 +12,11 @@ namespace {
 
 std::string Explain(const std::string& message) {
   if (message == "illegal map value") {
-    return "illegal map value: expected one \"key: value\" a line, indented with spaces like its "
-           "neighbours; a value with a colon and a space in it goes in quotes";
+    return "illegal map value: expected one \"key: value\" per line, indented with spaces like its "
+           "neighbours; quote a value that contains a colon followed by a space";
   }
   if (message == "unknown token") {
-    return "unknown token: expected a value that begins with @, % or ` in quotes";
+    return "unknown token: expected quotes around a value that begins with @, % or `";
   }
   if (message == "illegal EOF in scalar") return "a quote is opened and never closed";
   return message;

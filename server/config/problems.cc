@@ -10,9 +10,9 @@ namespace conclave::server {
 
 void Problems::Add(const std::string& origin, const absl::Status& status) {
   if (absl::IsUnimplemented(status)) {
-    return AddAlike(origin, status,
-                    "not supported by this version of conclave: expected their defaults, or none "
-                    "of these settings");
+    return AddAlike(
+        origin, status,
+        "not supported by this version of conclave: expected their defaults; omit these settings");
   }
   if (!status.ok()) problems_.push_back({{origin}, std::string(MessageOf(status)), ""});
 }

@@ -108,7 +108,7 @@ std::string HostNames::Unresolved() const {
     if (addresses.empty()) without.push_back(name);
   }
   if (without.empty()) return "";
-  return fmt::format(" (the name service has no address for {})", fmt::join(without, ", "));
+  return fmt::format(" (cannot resolve {})", fmt::join(without, ", "));
 }
 
 bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b,

@@ -46,7 +46,7 @@ TEST_F(SameUrlsTest, ANameIsAnyOfItsAddresses) {
   EXPECT_FALSE(Same({"http://m1:1"}, {"http://10.0.0.1:2"}));
   EXPECT_EQ(names_.Unresolved(), "");
   EXPECT_FALSE(Same({"http://m3:1"}, {"http://m4:1"}));
-  EXPECT_EQ(names_.Unresolved(), " (the name service has no address for m3, m4)");
+  EXPECT_EQ(names_.Unresolved(), " (cannot resolve m3, m4)");
 }
 
 TEST_F(SameUrlsTest, TheSystemKnowsItsOwnName) {

@@ -101,7 +101,7 @@ std::string Url::ToString() const {
 
 absl::StatusOr<Url> ParseUrl(std::string_view text) {
   text = TrimSpace(text);
-  if (!IsUtf8(text)) return absl::InvalidArgumentError("bad URL: expected a text in UTF-8");
+  if (!IsUtf8(text)) return absl::InvalidArgumentError("bad URL: expected text in UTF-8");
   Url url;
   const size_t separator = text.find("://");
   if (separator != std::string_view::npos) url.scheme = std::string(text.substr(0, separator));

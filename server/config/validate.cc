@@ -130,7 +130,8 @@ absl::Status CheckLogRotation(const ServerConfig& config) {
 
 absl::Status CheckLogOutputs(ServerConfig& config) {
   if (config.log_outputs.empty()) {
-    return Error("--log-outputs: expected default, stderr, stdout or paths, not an empty name");
+    return Error(
+        "--log-outputs: expected default, stderr, stdout or file paths, not an empty name");
   }
   // systemd takes what a service writes to stderr there as well, and no line should come twice.
   if (std::count(config.log_outputs.begin(), config.log_outputs.end(), "systemd/journal") > 0) {
@@ -138,7 +139,8 @@ absl::Status CheckLogOutputs(ServerConfig& config) {
   }
   for (const std::string& output : config.log_outputs) {
     if (output == "default" && config.log_outputs.size() > 1) {
-      return Error("--log-outputs: expected default alone, or others without it");
+      return Error(
+          "--log-outputs: expected default alone; it cannot be combined with other outputs");
     }
   }
   return config.enable_log_rotation ? CheckLogRotation(config) : absl::OkStatus();
@@ -173,7 +175,8 @@ absl::Status CompleteConfig(ServerConfig& config) {
   }
   if (config.IsGiven("initial-cluster") && !config.discovery_srv.empty()) {
     return Error(
-        "--discovery-srv: expected no --initial-cluster beside it: each names the members");
+        "--discovery-srv: expected either this flag or --initial-cluster, because both list the "
+        "members");
   }
   if (config.log_format == "console") config.log_format = "human";
   if (absl::Status status = CheckAllUrls(config); !status.ok()) return status;
@@ -186,9 +189,8 @@ absl::Status CompleteConfig(ServerConfig& config) {
   }
   if (config.IsGiven("listen-client-urls") && !config.IsGiven("advertise-client-urls")) {
     return Error(
-        "--advertise-client-urls: expected to be set when --listen-client-urls is, to where "
-        "clients "
-        "reach this member");
+        "--advertise-client-urls: expected to be set when --listen-client-urls is set; give the "
+        "URLs at which clients reach this member");
   }
   if (absl::Status status = CheckTimes(config); !status.ok()) return status;
   if (absl::Status status = CheckLogOutputs(config); !status.ok()) return status;
@@ -205,7 +207,7 @@ absl::Status CheckInitialCluster(const ServerConfig& config, HostNames& names) {
       fmt::format("{}", fmt::join(ToStrings(config.initial_advertise_peer_urls), ","));
   if (own == config.initial_cluster.end()) {
     return Error(
-        "--initial-cluster: expected it to have this member, as in {}={}, but it is \"{}\"",
+        "--initial-cluster: expected it to include this member, as in {}={}, but it is \"{}\"",
         config.name, advertised, FormatInitialCluster(config.initial_cluster));
   }
   if (!SameUrls(ToStrings(own->peer_urls), ToStrings(config.initial_advertise_peer_urls), names)) {

@@ -64,7 +64,7 @@ TEST(CompleteConfigTest, EachRuleNamesItsFlagAndWhatWasExpected) {
       {{"--log-outputs=,"}, "--log-outputs: ", "empty"},
       {{"--discovery-srv=a.b", "--initial-cluster=default=http://localhost:2380"},
        "--discovery-srv: ",
-       "no --initial-cluster"},
+       "either this flag or --initial-cluster"},
       {{"--enable-log-rotation"}, "--enable-log-rotation: ", "one file in --log-outputs, not none"},
       {{"--enable-log-rotation", "--log-outputs=/a,/b"}, "--enable-log-rotation: ", "not several"},
       {{"--reported-version=3.6"}, "--reported-version: ", "x.y.z"},
@@ -98,7 +98,7 @@ TEST(CheckInitialClusterTest, WantsThisMemberAtItsOwnUrls) {
   EXPECT_EQ(check("m1=http://[0:0::1]:1", "http://[::1]:1"), "");
   EXPECT_EQ(check("m1=http://m1.example:1", "http://10.0.0.1:1"), "");
   EXPECT_THAT(check("m1=http://m9.example:1", "http://10.0.0.1:1"),
-              HasSubstr("(the name service has no address for m9.example)"));
+              HasSubstr("(cannot resolve m9.example)"));
   EXPECT_EQ(check("m1=http://10.0.0.1:1,m2=http://10.0.0.2:1", "http://10.0.0.1:1"), "");
   EXPECT_EQ(check("m1=http://a:1,m1=http://b:1", "http://b:1,http://a:1"), "");
   EXPECT_EQ(check("m1=http://127.0.0.1:1", "http://localhost:1"), "");

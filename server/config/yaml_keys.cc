@@ -77,7 +77,7 @@ bool IsYamlSection(std::string_view key) {
 
 std::string HintForYamlKey(std::string_view key) {
   if (const std::string lookalike = FindLookalike(key); !lookalike.empty()) {
-    return fmt::format(": it has {}: expected a plain one, typed anew", lookalike);
+    return fmt::format(": it has {}: expected plain ASCII; retype the character", lookalike);
   }
   const std::string usual = UsualSpelling(key);
   if (const Flag* flag = FindFlag(usual); flag != nullptr && flag->YamlKey().empty()) {
@@ -85,7 +85,7 @@ std::string HintForYamlKey(std::string_view key) {
   }
   std::string_view meant = KeyOfMisplaced(usual);
   if (meant.empty()) meant = NearestYamlKey(usual);
-  return meant.empty() ? "" : fmt::format(": perhaps {} is meant", meant);
+  return meant.empty() ? "" : fmt::format(": perhaps you meant {}", meant);
 }
 
 }  // namespace conclave::server

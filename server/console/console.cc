@@ -165,7 +165,7 @@ std::vector<HttpRoute> WithReadOnlyPages(std::vector<HttpRoute> gateway) {
                       const std::shared_ptr<HttpResponseWriter>& response) {
       if (IsConsolePage(request) && !OnlyReads(request.path)) {
         return response->Respond(GatewayError(absl::PermissionDeniedError(
-            "the console of this member only reads: it runs with --console=read-only")));
+            "the web console of this member is read-only: it runs with --console=read-only")));
       }
       serve(lane, std::move(request), response);
     };

@@ -198,7 +198,7 @@ bool GatewayCall::FeedMessage(const absl::StatusOr<std::string>& message) {
 void GatewayCall::OnInput(std::string_view text) {
   if (!open() || method_->kind != MethodKind::kBidirectional) return;
   if (unread_.size() + text.size() > lane_->http.body_bytes_max) {
-    return Finish(absl::ResourceExhaustedError("too many request bytes wait for this call"));
+    return Finish(absl::ResourceExhaustedError("too many request bytes are queued for this call"));
   }
   std::string& body = request_.body;
   size_t read = body.size() - unread_.size();

@@ -224,7 +224,7 @@ TEST_F(ConnectionLimitsTest, WhoIsOneTooManyWaitsUntilAnotherLeaves) {
   }
   loop_.Skip(Seconds(1));
   EXPECT_EQ(server.connection_count(), 2u);
-  EXPECT_THAT(lines, ElementsAre(HasSubstr("2 are connected")));
+  EXPECT_THAT(lines, ElementsAre(HasSubstr("the limit of 2 connections")));
   clients.erase(clients.begin(), clients.begin() + 2);
   loop_.Skip(Seconds(1));
   EXPECT_EQ(server.connection_count(), 2u) << "the next two";

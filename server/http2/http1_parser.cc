@@ -201,7 +201,7 @@ bool Http1Parser::ParseRequestLine(std::string_view line) {
     return false;
   }
   if (version != "HTTP/1.1" && version != "HTTP/1.0") {
-    Fail(505, "only HTTP/1.1 and HTTP/1.0 are spoken here");
+    Fail(505, "only HTTP/1.1 and HTTP/1.0 are supported");
     return false;
   }
   http10_ = version == "HTTP/1.0";

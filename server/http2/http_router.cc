@@ -47,12 +47,13 @@ std::string_view HttpRequest::Header(std::string_view name) const {
 
 HttpRouter::Found HttpRouter::Find(const HttpRequest& request) const {
   if (!HostAllowed(request.Header("host"))) {
-    return {.refusal = {.code = 421, .body = "the host of this request is not served here\n"}};
+    return {.refusal = {.code = 421,
+                        .body = "the host of this request is not allowed by --host-whitelist\n"}};
   }
   if (request.method == "OPTIONS") return {.refusal = {.code = 200, .content_type = ""}};
   if (!PageMayAsk(request)) {
     return {.refusal = {.code = 403,
-                        .body = fmt::format("pages of {} may not do this: --cors says which may\n",
+                        .body = fmt::format("origin {} is not allowed by --cors\n",
                                             request.Header("origin"))}};
   }
   size_t longest = 0;

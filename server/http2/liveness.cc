@@ -69,7 +69,7 @@ void Liveness::CheckKeepalive() {
 void Liveness::CheckPartialFrame() {
   if (!mid_frame_ || suspended_) return;
   const Instant due = last_input_ + options_.partial_frame_timeout;
-  if (due <= lane_->Now()) return GiveUp("silence in the middle of a frame");
+  if (due <= lane_->Now()) return GiveUp("timed out in the middle of a frame");
   partial_frame_timer_ = lane_->RunAt(due, [this] {
     partial_frame_timer_ = 0;
     CheckPartialFrame();

@@ -49,7 +49,7 @@ TEST_F(LivenessTest, SilenceInsideAFrameIsNot) {
   lane_.Advance(options_.partial_frame_timeout - Seconds(1));
   EXPECT_EQ(gone_, "");
   lane_.Advance(Seconds(1));
-  EXPECT_EQ(gone_, "silence in the middle of a frame");
+  EXPECT_EQ(gone_, "timed out in the middle of a frame");
 }
 
 TEST_F(LivenessTest, AFrameThatKeepsComingIsFine) {

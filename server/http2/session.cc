@@ -153,7 +153,7 @@ void Session::Enqueue(StreamCall* call) {
 }
 
 void Session::Pump() {
-  if (stuck_) Terminate(Http2Error::kEnhanceYourCalm, "the client does not read");
+  if (stuck_) Terminate(Http2Error::kEnhanceYourCalm, "the client is not reading responses");
   if (ended_) return;
   looking_at_.swap(abandoned_);
   for (const int32_t stream_id : looking_at_) {

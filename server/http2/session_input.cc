@@ -78,7 +78,7 @@ void Session::OnFrame(const Frame& frame) {
     case FrameType::kSettings:
       return OnSettings(frame);
     case FrameType::kPushPromise:
-      return Terminate(Http2Error::kProtocol, "clients do not push");
+      return Terminate(Http2Error::kProtocol, "clients must not send PUSH_PROMISE");
     case FrameType::kPing:
       return OnPing(frame);
     case FrameType::kGoaway:
@@ -124,7 +124,7 @@ void Session::OnHeaders(const Frame& frame) {
   std::optional<std::string_view> content = ContentOf(frame);
   const size_t priority = frame.Has(kFlagPriority) ? kPriorityBytes : 0;
   if (!content || content->size() < priority || frame.stream_id % 2 == 0) {
-    return Terminate(Http2Error::kProtocol, "HEADERS with bad padding or a stream of the server's");
+    return Terminate(Http2Error::kProtocol, "HEADERS with bad padding or a server stream ID");
   }
   if (priority > 0) CheckPriority(frame.stream_id, *content);
   if (ended_) return;
@@ -154,7 +154,8 @@ void Session::CheckPriority(int32_t stream_id, std::string_view priority) {
 
 void Session::OnContinuation(const Frame& frame) {
   if (frame.stream_id != open_block_->stream_id) {
-    return Terminate(Http2Error::kProtocol, "CONTINUATION of another stream's header block");
+    return Terminate(Http2Error::kProtocol,
+                     "CONTINUATION on a different stream than its header block");
   }
   OnBlockPiece(frame.payload, frame.Has(kFlagEndHeaders));
 }
@@ -194,7 +195,7 @@ void Session::OnFields(StreamCall* opened, int32_t stream_id, bool ends_stream,
   if (call == nullptr) {
     if (!is_new) {
       if (unfinished_.LetsPass(stream_id, ends_stream)) return;
-      return Terminate(Http2Error::kStreamClosed, "HEADERS of a stream that is over");
+      return Terminate(Http2Error::kStreamClosed, "HEADERS on a closed stream");
     }
     if (!ends_stream) unfinished_.Add(stream_id);
     if (goaway_sent_) return;
@@ -225,10 +226,11 @@ void Session::OnReset(const Frame& frame) {
 // --- The connection ------------------------------------------------------------------------------
 
 void Session::OnSettings(const Frame& frame) {
-  if (frame.stream_id != 0) return Terminate(Http2Error::kProtocol, "SETTINGS of a stream");
+  if (frame.stream_id != 0)
+    return Terminate(Http2Error::kProtocol, "SETTINGS with a nonzero stream ID");
   if (frame.payload.size() % kSettingBytes != 0 ||
       (frame.Has(kFlagAck) && !frame.payload.empty())) {
-    return Terminate(Http2Error::kFrameSize, "SETTINGS of a wrong size");
+    return Terminate(Http2Error::kFrameSize, "SETTINGS with an invalid size");
   }
   settings_seen_ = true;
   if (frame.Has(kFlagAck)) return;
@@ -278,7 +280,8 @@ void Session::SetClientStreamWindow(uint32_t bytes) {
 
 void Session::OnPing(const Frame& frame) {
   if (frame.payload.size() != 8) return Terminate(Http2Error::kFrameSize, "PING must have 8 bytes");
-  if (frame.stream_id != 0) return Terminate(Http2Error::kProtocol, "PING of a stream");
+  if (frame.stream_id != 0)
+    return Terminate(Http2Error::kProtocol, "PING with a nonzero stream ID");
   if (frame.Has(kFlagAck)) {
     if (draining_ && frame.payload == kDrainPing) EndDraining();
     return;
@@ -293,7 +296,8 @@ void Session::OnGoaway(const Frame& frame) {
   if (frame.payload.size() < kGoawayBytesMin) {
     return Terminate(Http2Error::kFrameSize, "GOAWAY must have 8 bytes or more");
   }
-  if (frame.stream_id != 0) return Terminate(Http2Error::kProtocol, "GOAWAY of a stream");
+  if (frame.stream_id != 0)
+    return Terminate(Http2Error::kProtocol, "GOAWAY with a nonzero stream ID");
   goaway_seen_ = true;
 }
 
@@ -304,7 +308,8 @@ void Session::OnWindowUpdate(const Frame& frame) {
   const int64_t bytes = ReadUint32(frame.payload) & kWindowBytesMax;
   const bool of_connection = frame.stream_id == 0;
   if (bytes == 0 || (!of_connection && IsIdle(frame.stream_id))) {
-    return Terminate(Http2Error::kProtocol, "WINDOW_UPDATE of nothing or without a stream");
+    return Terminate(Http2Error::kProtocol,
+                     "WINDOW_UPDATE with a zero increment or without a stream");
   }
   if (of_connection) {
     send_window_ += bytes;

@@ -151,7 +151,7 @@ void RelayedCall::Hold(std::string message) {
   held_.push_back(std::move(message));
   if (fits) return;
   DropHeld();
-  Finish(absl::ResourceExhaustedError("too many request bytes wait for paused calls"));
+  Finish(absl::ResourceExhaustedError("too many request bytes are queued for paused calls"));
 }
 
 void RelayedCall::DropHeld() {

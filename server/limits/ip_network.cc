@@ -65,7 +65,7 @@ absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text) {
   const std::optional<IpAddress> address = ParseIp(text.substr(0, slash));
   if (!address.has_value()) {
     return absl::InvalidArgumentError(
-        "expected an address without a port or a network, as in 10.0.0.1 or 10.0.0.0/8");
+        "expected an IP address without a port, or a network, as in 10.0.0.1 or 10.0.0.0/8");
   }
   const int bits_max = address->IsIpv4() ? 32 : kAddressBits;
   int bits = bits_max;
@@ -81,7 +81,7 @@ absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text) {
   const IpAddress first = FirstOf(*address, all_bits);
   if (first != *address) {
     return absl::InvalidArgumentError(
-        fmt::format("it is an address within a network: expected {}/{}", TextOf(first), bits));
+        fmt::format("the address has host bits set: expected {}/{}", TextOf(first), bits));
   }
   return IpNetwork{.text = std::string(text), .first = first, .bits = all_bits};
 }

@@ -26,16 +26,16 @@ absl::Status Problem(std::string_view what) { return absl::InvalidArgumentError(
 
 // A text of the file as messages show it.
 std::string Shown(std::string_view text) {
-  if (!IsPrintable(text)) return "a text with characters that cannot be shown";
+  if (!IsPrintable(text)) return "a string with unprintable characters";
   const std::string_view cut = text.substr(0, kShownMax);
   return fmt::format("\"{}{}\"", cut.substr(0, Utf8PrefixSize(cut)),
                      cut.size() < text.size() ? "..." : "");
 }
 
 absl::StatusOr<std::string> TextOf(const YAML::Node& node) {
-  if (!node.IsScalar() || node.Scalar().empty()) return Problem("expected a text");
+  if (!node.IsScalar() || node.Scalar().empty()) return Problem("expected a string");
   if (const std::string lookalike = FindLookalikeAround(node.Scalar()); !lookalike.empty()) {
-    return Problem(fmt::format("{} has {} around it: expected a plain one, typed anew",
+    return Problem(fmt::format("{} has {} around it: expected plain ASCII; retype the value",
                                Shown(node.Scalar()), lookalike));
   }
   return node.Scalar();
@@ -51,7 +51,7 @@ absl::StatusOr<std::vector<std::string>> ItemsOf(const YAML::Node& node) {
       const size_t comma = std::min(text->find(',', at), text->size());
       const size_t begin = std::min(text->find_first_not_of(' ', at), comma);
       const size_t end = text->find_last_not_of(' ', comma - 1) + 1;
-      if (begin == comma) return Problem("expected something before and after each comma");
+      if (begin == comma) return Problem("expected a value before and after each comma");
       items.push_back(text->substr(begin, end - begin));
       at = comma + 1;
     }
@@ -64,7 +64,7 @@ absl::StatusOr<std::vector<std::string>> ItemsOf(const YAML::Node& node) {
   for (const YAML::Node& item : node) {
     if (absl::Status status = add(item); !status.ok()) return status;
   }
-  if (items.empty()) return Problem("the list is empty: expected one thing or more");
+  if (items.empty()) return Problem("the list is empty: expected at least one item");
   return items;
 }
 
@@ -143,8 +143,7 @@ absl::Status ReadSetting(const std::string& key, const YAML::Node& value, LimitR
   if (key == "requests") return ReadQuotas(value, QuotaOf::kRequests, rule.requests);
   if (key == "bytes") return ReadQuotas(value, QuotaOf::kBytes, rule.bytes);
   return Problem(
-      "there is no such setting: expected per, user, certificate, address, methods, requests or "
-      "bytes");
+      "unknown setting: expected per, user, certificate, address, methods, requests or bytes");
 }
 
 // Reads a whole file and notes what is wrong with it.
@@ -158,7 +157,7 @@ class LimitsReader {
     for (const auto& entry : root) {
       const std::string key = entry.first.IsScalar() ? entry.first.Scalar() : "";
       if (key != "limits" && key != "exempt") {
-        Note(entry.first, "there is no such section: expected limits or exempt");
+        Note(entry.first, "unknown section: expected limits or exempt");
       } else if (!seen.insert(key).second) {
         Note(entry.first, key + ": expected to be set once");
       } else if (key == "limits") {
@@ -225,11 +224,10 @@ class LimitsReader {
         !rule.user.empty() || !rule.certificate.empty() || rule.address.has_value();
     if (!seen.contains("per") && !for_some) {
       return Note(node,
-                  "the rule does not say whose calls count: expected per: user, certificate, "
-                  "address or all, or user:, certificate: or address: with one of them");
+                  "the rule selects no clients: expected per: user, certificate, address or all, "
+                  "or one of the settings user:, certificate: and address:");
     }
-    if (rule.quotas() == 0)
-      return Note(node, "the rule limits nothing: expected requests or bytes");
+    if (rule.quotas() == 0) return Note(node, "the rule has no limit: expected requests or bytes");
     if (rule.methods.empty()) rule.methods = all_methods_;
     rules_.rules.push_back(std::move(rule));
   }

@@ -27,13 +27,14 @@ struct KnownMethod {
 };
 
 std::string_view WhyNever(std::string_view service, std::string_view method) {
-  if (service == "Lease") return "a lease that is not kept alive takes its keys and locks with it";
-  if (service == "Cluster") return "members are added and removed above all when there is trouble";
-  if (service == "Members") return "it tells what is wrong while there is too much traffic";
-  if (service == "Health") return "a probe that is refused takes the member out of service";
+  if (service == "Lease")
+    return "rejecting keepalives would expire leases and delete their keys and locks";
+  if (service == "Cluster") return "membership changes must work during an overload";
+  if (service == "Members") return "it is needed to diagnose an overload";
+  if (service == "Health") return "a rejected health probe would take the member out of service";
   if ((service == "Auth" && method == "AuthStatus") ||
       (service == "Maintenance" && (method == "Status" || method == "Alarm"))) {
-    return "it tells what is wrong while there is too much traffic";
+    return "it is needed to diagnose an overload";
   }
   return "";
 }
@@ -66,10 +67,10 @@ std::vector<KnownMethod> KnownMethods() {
 absl::Status NoSuchMethod(std::string_view service, const std::vector<std::string>& of_service) {
   if (!of_service.empty()) {
     return absl::InvalidArgumentError(
-        fmt::format("there is no such method: {} has {}", service, fmt::join(of_service, ", ")));
+        fmt::format("unknown method: {} has {}", service, fmt::join(of_service, ", ")));
   }
   return absl::InvalidArgumentError(
-      "there is no such service: expected one as in KV, or a method of one as in KV/Put");
+      "unknown service: expected a service such as KV, or a method such as KV/Put");
 }
 
 }  // namespace

@@ -106,12 +106,11 @@ void LimitsFile::OnLooked(News news) {
   LookLater();
   if (!news.has_value()) return;
   if (!news->ok()) {
-    return log_(
-        fmt::format("{}: the limits that were read before stay in use", MessageOf(news->status())));
+    return log_(fmt::format("{}: keeping the previous rate limits", MessageOf(news->status())));
   }
   const size_t rules = (*news)->rules.size();
   limits_->SetRules(*std::move(*news));
-  log_(fmt::format("new rate limits are in use: {} {}", rules, rules == 1 ? "rule" : "rules"));
+  log_(fmt::format("reloaded the rate limits: {} {}", rules, rules == 1 ? "rule" : "rules"));
 }
 
 }  // namespace conclave::server

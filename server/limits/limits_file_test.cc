@@ -78,7 +78,7 @@ TEST_F(LimitsFileTest, AChangedFileTakesTheOldOnesPlace) {
   PassSeconds(1);
   EXPECT_EQ(Passing(), 7);
   PassSeconds(10);
-  EXPECT_THAT(log_, ElementsAre("new rate limits are in use: 2 rules"));
+  EXPECT_THAT(log_, ElementsAre("reloaded the rate limits: 2 rules"));
 }
 
 TEST_F(LimitsFileTest, ABadFileIsToldOfOnceAndChangesNothing) {
@@ -87,9 +87,8 @@ TEST_F(LimitsFileTest, ABadFileIsToldOfOnceAndChangesNothing) {
   Save("limits: [{per: user, requests: 7}]");
   PassSeconds(10);
   EXPECT_EQ(Passing(), 5);
-  EXPECT_THAT(log_,
-              ElementsAre(AllOf(StartsWith("--rate-limits-file: /etc/limits: line 1: "),
-                                HasSubstr(": the limits that were read before stay in use"))));
+  EXPECT_THAT(log_, ElementsAre(AllOf(StartsWith("--rate-limits-file: /etc/limits: line 1: "),
+                                      HasSubstr(": keeping the previous rate limits"))));
   ASSERT_TRUE(files_.Remove("/etc/limits").ok());
   PassSeconds(10);
   EXPECT_EQ(Passing(), 5);
@@ -97,7 +96,7 @@ TEST_F(LimitsFileTest, ABadFileIsToldOfOnceAndChangesNothing) {
   Save("limits: [{per: user, requests: 8/s}]");
   PassSeconds(10);
   EXPECT_EQ(Passing(), 8);
-  EXPECT_THAT(log_.back(), "new rate limits are in use: 1 rule");
+  EXPECT_THAT(log_.back(), "reloaded the rate limits: 1 rule");
 }
 
 TEST_F(LimitsFileTest, AFileThatIsHalfWrittenIsNotTaken) {

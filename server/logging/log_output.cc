@@ -118,9 +118,8 @@ absl::StatusOr<std::unique_ptr<LogOutput>> OpenLogOutput(const std::string& name
   if (!IsLogFile(name)) return std::make_unique<StreamOutput>(stderr);
   absl::StatusOr<std::unique_ptr<LogOutput>> output = OpenFile(name, options);
   if (output.ok()) return output;
-  return absl::InvalidArgumentError(
-      fmt::format("--log-outputs: expected the path of a file that can be written, but {}",
-                  MessageOf(output.status())));
+  return absl::InvalidArgumentError(fmt::format(
+      "--log-outputs: expected the path of a writable file, but {}", MessageOf(output.status())));
 }
 
 }  // namespace conclave::server

@@ -56,7 +56,7 @@ GrpcMetrics::GrpcMetrics(MetricRegistry& registry, const std::vector<const Metho
   for (const Method* method : methods) {
     const MetricLabels labels = LabelsOf(*method);
     OfMethod& of = methods_[method];
-    of.started = registry.AddCounter("grpc_server_started_total", "RPCs that began.", labels);
+    of.started = registry.AddCounter("grpc_server_started_total", "RPCs started.", labels);
     of.received =
         registry.AddCounter("grpc_server_msg_received_total", "Messages received in RPCs.", labels);
     of.sent = registry.AddCounter("grpc_server_msg_sent_total", "Messages sent in RPCs.", labels);
@@ -64,13 +64,12 @@ GrpcMetrics::GrpcMetrics(MetricRegistry& registry, const std::vector<const Metho
       MetricLabels with_code = labels;
       with_code.emplace_back("grpc_code", kCodeNames[code]);
       of.handled[code] = registry.AddCounter(
-          "grpc_server_handled_total", "RPCs that ended, by their status.", std::move(with_code));
+          "grpc_server_handled_total", "RPCs completed, by status code.", std::move(with_code));
     }
     if (!histograms) continue;
-    of.seconds =
-        registry.AddHistogram("grpc_server_handling_seconds",
-                              "Time from an RPC's begin to its end. With --metrics=extensive only.",
-                              {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10}, labels);
+    of.seconds = registry.AddHistogram(
+        "grpc_server_handling_seconds", "RPC latency. Exported only with --metrics=extensive.",
+        {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10}, labels);
   }
 }
 

@@ -13,11 +13,11 @@ void ProbeMetrics::OnCheck(std::string_view type, std::string_view name, bool pa
       return registry_.AddCounter("etcd_server_healthchecks_total",
                                   "Checks of /livez and /readyz, by result.", with_status);
     };
-    series = {
-        .last = registry_.AddGauge("etcd_server_healthcheck",
-                                   "Whether a check of /livez or /readyz passed last.", labels),
-        .passed = total("success"),
-        .failed = total("error")};
+    series = {.last = registry_.AddGauge("etcd_server_healthcheck",
+                                         "1 if the last run of a /livez or /readyz check passed.",
+                                         labels),
+              .passed = total("success"),
+              .failed = total("error")};
   }
   series.last->Set(passed ? 1 : 0);
   (passed ? series.passed : series.failed)->Add();

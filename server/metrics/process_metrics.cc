@@ -45,18 +45,21 @@ constexpr double kKibibyte = 1024;  // the unit of /proc/self/status
 }  // namespace
 
 void AddProcessMetrics(MetricRegistry& registry) {
-  registry.AddGauge("process_start_time_seconds", "Start of the process, in Unix time.")
+  registry
+      .AddGauge("process_start_time_seconds",
+                "Start time of the process, in seconds since the Unix epoch.")
       ->Set(WallSeconds());
   Gauge* resident =
-      registry.AddGauge("process_resident_memory_bytes", "Memory of the process that is in RAM.");
+      registry.AddGauge("process_resident_memory_bytes", "Resident memory size in bytes.");
   Gauge* virtual_bytes =
-      registry.AddGauge("process_virtual_memory_bytes", "Address space of the process.");
+      registry.AddGauge("process_virtual_memory_bytes", "Virtual memory size in bytes.");
   Gauge* open_files = registry.AddGauge("process_open_fds", "Open file descriptors.");
-  Gauge* files_max = registry.AddGauge("process_max_fds", "Limit of open file descriptors.");
+  Gauge* files_max =
+      registry.AddGauge("process_max_fds", "Maximum number of open file descriptors.");
   Gauge* used = registry.AddGauge("os_fd_used", "Open file descriptors.");
-  Gauge* limit = registry.AddGauge("os_fd_limit", "Limit of open file descriptors.");
-  Counter* processor = registry.AddCounter("process_cpu_seconds_total",
-                                           "Processor time of the process, user and system.");
+  Gauge* limit = registry.AddGauge("os_fd_limit", "Maximum number of open file descriptors.");
+  Counter* processor =
+      registry.AddCounter("process_cpu_seconds_total", "User and system CPU time of the process.");
   registry.BeforeRender([=] {
     resident->Set(NumberAfter("/proc/self/status", "VmRSS:") * kKibibyte);
     virtual_bytes->Set(NumberAfter("/proc/self/status", "VmSize:") * kKibibyte);

@@ -17,29 +17,31 @@ std::string MajorMinor(const std::string& version) {
 
 ServerMetrics::ServerMetrics(MetricRegistry& registry, const Constants& constants, Read read)
     : registry_(registry), member_(fmt::format("{:x}", constants.member.value())) {
-  registry_.AddGauge("etcd_server_id", "1, under the id of this member.", {{"server_id", member_}})
+  registry_
+      .AddGauge("etcd_server_id", "Always 1. The label is the ID of this member.",
+                {{"server_id", member_}})
       ->Set(1);
   registry_
-      .AddGauge("etcd_server_version", "1, under the version of etcd that clients are told.",
+      .AddGauge("etcd_server_version",
+                "Always 1. The label is the etcd version that is reported to clients.",
                 {{"server_version", constants.reported_version}})
       ->Set(1);
   registry_
-      .AddGauge("etcd_cluster_version", "1, under the version of etcd that the cluster acts as.",
+      .AddGauge("etcd_cluster_version",
+                "Always 1. The label is the etcd version that the cluster emulates.",
                 {{"cluster_version", MajorMinor(constants.reported_version)}})
       ->Set(1);
   registry_
-      .AddGauge("conclave_version", "1, under the version of this program.",
+      .AddGauge("conclave_version", "Always 1. The label is the Conclave version.",
                 {{"version", constants.conclave_version}})
       ->Set(1);
   registry_
       .AddGauge("etcd_server_go_version",
-                "1, under the compiler that this program was built with, which is not Go's.",
+                "Always 1. The label is the C++ compiler of this build, in place of a Go version.",
                 {{"server_go_version", "GCC " __VERSION__}})
       ->Set(1);
-  health_success_ =
-      registry_.AddCounter("etcd_server_health_success", "Checks of a healthy member.");
-  health_failures_ = registry_.AddCounter("etcd_server_health_failures",
-                                          "Checks of a member that was not healthy.");
+  health_success_ = registry_.AddCounter("etcd_server_health_success", "Successful health checks.");
+  health_failures_ = registry_.AddCounter("etcd_server_health_failures", "Failed health checks.");
   AddRaftSeries();
   AddSnapshotSeries();
   AddStoreSeries();
@@ -67,73 +69,70 @@ void ServerMetrics::AddGaugeOf(const char* name, const char* help, T ServerReadi
 // Some of etcd's totals are gauges by type; a name keeps its type here.
 void ServerMetrics::AddRaftSeries() {
   using R = ServerReading;
-  AddGaugeOf("etcd_server_has_leader", "1 if a leader is known.", &R::has_leader);
-  AddGaugeOf("etcd_server_is_leader", "1 if this member leads.", &R::is_leader);
-  AddGaugeOf("etcd_server_is_learner", "1 if this member has no vote.", &R::is_learner);
-  AddCounterOf("etcd_server_leader_changes_seen_total", "Changes of leader this member saw.",
+  AddGaugeOf("etcd_server_has_leader", "1 if this member has a leader.", &R::has_leader);
+  AddGaugeOf("etcd_server_is_leader", "1 if this member is the leader.", &R::is_leader);
+  AddGaugeOf("etcd_server_is_learner", "1 if this member is a learner.", &R::is_learner);
+  AddCounterOf("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
                &R::leader_changes);
   AddGaugeOf("etcd_server_proposals_committed_total", "Index of the last committed log entry.",
              &R::commit_index);
   AddGaugeOf("etcd_server_proposals_applied_total", "Index of the last applied log entry.",
              &R::applied_index);
-  AddGaugeOf("etcd_server_proposals_pending", "Requests that wait for their log entry.",
-             &R::proposals_pending);
-  AddCounterOf("etcd_server_proposals_failed_total", "Requests that failed to become log entries.",
-               &R::proposals_failed);
+  AddGaugeOf("etcd_server_proposals_pending",
+             "Proposals that are waiting to be committed and applied.", &R::proposals_pending);
+  AddCounterOf("etcd_server_proposals_failed_total", "Failed proposals.", &R::proposals_failed);
   AddCounterOf("etcd_server_heartbeat_send_failures_total",
-               "Heartbeats that this member, leading, has sent late by more than their interval.",
+               "Heartbeats that this member, as leader, sent more than one interval late.",
                &R::heartbeats_late);
   AddCounterOf("etcd_server_slow_apply_total",
                "Batches of log entries that took longer to apply than --warning-apply-duration.",
                &R::applies_slow);
   AddCounterOf(
       "etcd_server_slow_read_indexes_total",
-      "Read indexes that the leader did not confirm in 500 ms, so that they were asked for "
-      "again.",
+      "Read index requests that were retried because the leader did not confirm them in 500 ms.",
       &R::read_indexes_slow);
-  AddGaugeOf("conclave_raft_term", "Current term.", &R::term);
-  AddGaugeOf("conclave_fenced", "1 while this member's state is known to be wrong.", &R::fenced);
+  AddGaugeOf("conclave_raft_term", "Current Raft term.", &R::term);
+  AddGaugeOf("conclave_fenced",
+             "1 while this member is quarantined because its state has diverged or is missing.",
+             &R::fenced);
   AddCounterOf("conclave_divergences_found_total",
-               "Members that this one, leading, has found to differ from the majority.",
-               &R::divergences_found);
+               "Diverged members that this member has detected as leader.", &R::divergences_found);
   AddCounterOf("conclave_disk_lookups_total",
-               "Lookups of a key that was not in memory and had to be read from the disk.",
-               &R::disk_lookups);
+               "Key lookups that missed the cache and read from disk.", &R::disk_lookups);
 
   wal_sync_seconds_ = registry_.AddHistogram("etcd_disk_wal_fsync_duration_seconds",
-                                             "Time of one write and sync of the raft log.",
+                                             "Latency of one WAL write and fsync.",
                                              ExponentialBounds(0.001, 2, 14));
-  entries_per_sync_ = registry_.AddHistogram("conclave_wal_entries_per_sync",
-                                             "Log entries made durable by one sync (group commit).",
-                                             ExponentialBounds(1, 2, 13));
-  AddGaugeOf("etcd_disk_wal_write_bytes_total", "Bytes written to the raft log.", &R::wal_bytes);
-  AddGaugeOf("conclave_wal_segments", "Files of the raft log.", &R::wal_segments);
+  entries_per_sync_ = registry_.AddHistogram(
+      "conclave_wal_entries_per_sync", "Log entries made durable by one fsync (group commit).",
+      ExponentialBounds(1, 2, 13));
+  AddGaugeOf("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", &R::wal_bytes);
+  AddGaugeOf("conclave_wal_segments", "Number of WAL segment files.", &R::wal_segments);
 }
 
 void ServerMetrics::AddSnapshotSeries() {
   using R = ServerReading;
   AddGaugeOf("etcd_server_snapshot_apply_in_progress_total",
-             "1 while this member fetches or installs another one's state.",
-             &R::snapshot_receiving);
+             "1 while this member is fetching or installing a snapshot.", &R::snapshot_receiving);
   AddCounterOf("conclave_snapshots_installed_total",
-               "States of other members that took the place of this one's.",
+               "Snapshots from other members that this member has installed.",
                &R::snapshots_installed);
   AddCounterOf("conclave_snapshots_receive_failed_total",
-               "Snapshots that this member began to fetch and gave up.",
+               "Snapshot transfers to this member that were aborted.",
                &R::snapshots_receive_failed);
   AddCounterOf("conclave_snapshot_received_bytes_total", "Bytes of snapshots received.",
                &R::snapshot_bytes_received);
-  AddGaugeOf("conclave_snapshot_progress_bytes", "Received of the snapshot fetched last.",
-             &R::snapshot_progress_bytes);
-  AddGaugeOf("conclave_snapshot_expected_bytes", "Rough size of the snapshot fetched last.",
-             &R::snapshot_expected_bytes);
-  AddGaugeOf("conclave_snapshots_sending", "Members that fetch a snapshot here or go on from one.",
+  AddGaugeOf("conclave_snapshot_progress_bytes",
+             "Bytes received of the current or most recent snapshot.", &R::snapshot_progress_bytes);
+  AddGaugeOf("conclave_snapshot_expected_bytes",
+             "Estimated size of the current or most recent snapshot.", &R::snapshot_expected_bytes);
+  AddGaugeOf("conclave_snapshots_sending",
+             "Members that are fetching a snapshot from this member, or catching up after one.",
              &R::snapshots_sending);
-  AddCounterOf("conclave_snapshots_sent_total", "Snapshots that members fetched here and hold.",
+  AddCounterOf("conclave_snapshots_sent_total", "Snapshots sent successfully to other members.",
                &R::snapshots_sent);
   AddCounterOf("conclave_snapshots_send_failed_total",
-               "Snapshots that were given up before their members held them.",
-               &R::snapshots_send_failed);
+               "Snapshot transfers to other members that were aborted.", &R::snapshots_send_failed);
   AddCounterOf("conclave_snapshot_sent_bytes_total", "Bytes of snapshots sent.",
                &R::snapshot_bytes_sent);
 }
@@ -142,9 +141,8 @@ void ServerMetrics::AddStoreSeries() {
   using R = ServerReading;
   // A negative number, as in etcd, would be less than any forecast of growth: etcd's alert on that
   // would never end.
-  Gauge* quota = registry_.AddGauge(
-      "etcd_server_quota_backend_bytes",
-      "What the store may keep before it refuses to grow; +Inf without a quota.");
+  Gauge* quota = registry_.AddGauge("etcd_server_quota_backend_bytes",
+                                    "Storage quota in bytes, or +Inf if there is no quota.");
   setters_.push_back([quota](const ServerReading& reading) {
     quota->Set(reading.quota_bytes < 0 ? std::numeric_limits<double>::infinity()
                                        : static_cast<double>(reading.quota_bytes));
@@ -152,38 +150,39 @@ void ServerMetrics::AddStoreSeries() {
   // etcd's alerts hold this against the quota, and the next one against this to tell who should
   // defragment. Files are of no use for either: they are larger, and give space back by themselves.
   AddGaugeOf("etcd_mvcc_db_total_size_in_bytes",
-             "As etcd_mvcc_db_total_size_in_use_in_bytes, for there is nothing to defragment.",
+             "Equal to etcd_mvcc_db_total_size_in_use_in_bytes, because the store needs no "
+             "defragmentation.",
              &R::kept_bytes);
   AddGaugeOf("conclave_store_disk_bytes", "Size of the store's files.", &R::store_bytes);
   AddGaugeOf("etcd_mvcc_db_total_size_in_use_in_bytes",
-             "Size of all versions that are kept: what the quota is about.", &R::kept_bytes);
-  AddGaugeOf("etcd_debugging_mvcc_current_revision", "Newest revision.", &R::revision);
+             "Size of all retained revisions. The quota applies to this value.", &R::kept_bytes);
+  AddGaugeOf("etcd_debugging_mvcc_current_revision", "Current revision.", &R::revision);
   AddGaugeOf("etcd_debugging_mvcc_compact_revision", "Last compacted revision.",
              &R::compact_revision);
-  AddGaugeOf("etcd_debugging_mvcc_keys_total", "Keys that exist.", &R::keys);
-  store_commit_seconds_ = registry_.AddHistogram(
-      "etcd_disk_backend_commit_duration_seconds",
-      "Time the store took to take a batch of applied changes, waits for the disk included. They "
-      "are durable before that: the log has them.",
-      ExponentialBounds(0.001, 2, 14));
-  defragment_seconds_ = registry_.AddHistogram(
-      "etcd_disk_backend_defrag_duration_seconds",
-      "Time of each Defragment. The store gives space back by itself, so there is little to do.",
-      ExponentialBounds(0.1, 2, 13));
+  AddGaugeOf("etcd_debugging_mvcc_keys_total", "Number of keys.", &R::keys);
+  store_commit_seconds_ =
+      registry_.AddHistogram("etcd_disk_backend_commit_duration_seconds",
+                             "Latency of writing a batch of applied changes to the store, "
+                             "including disk waits. The changes are already durable in the WAL.",
+                             ExponentialBounds(0.001, 2, 14));
+  defragment_seconds_ = registry_.AddHistogram("etcd_disk_backend_defrag_duration_seconds",
+                                               "Duration of Defragment calls. They do little, "
+                                               "because the store reclaims space automatically.",
+                                               ExponentialBounds(0.1, 2, 13));
   snapshot_seconds_ = registry_.AddHistogram(
       "etcd_disk_backend_snapshot_duration_seconds",
-      "Time from a member's first question for a snapshot of this one's store until it holds it.",
+      "Duration of a snapshot transfer to another member, from its first request to completion.",
       ExponentialBounds(0.01, 2, 17));
   AddGaugeOf("conclave_range_memory_bytes",
-             "Memory in use by answers of ranges that are not small, of --range-memory-bytes.",
+             "Memory in use by large range responses, limited by --range-memory-bytes.",
              &R::range_bytes);
-  AddGaugeOf("conclave_ranges_waiting", "Ranges that wait for memory for their answers.",
+  AddGaugeOf("conclave_ranges_waiting", "Range requests that are waiting for response memory.",
              &R::ranges_waiting);
   AddCounterOf("conclave_ranges_refused_total",
-               "Ranges refused because no memory for their answers became free in time.",
+               "Range requests rejected after a timeout while waiting for response memory.",
                &R::ranges_refused);
   AddCounterOf("conclave_log_lines_dropped_total",
-               "Log lines lost because the log's outputs were too slow.", &R::log_lines_dropped);
+               "Log lines dropped because a log output was too slow.", &R::log_lines_dropped);
 }
 
 void ServerMetrics::AddOperationSeries() {
@@ -194,39 +193,37 @@ void ServerMetrics::AddOperationSeries() {
                "Connections closed to free the memory of their unfinished requests.",
                &R::request_evictions);
   AddGaugeOf("conclave_request_memory_waiting_connections",
-             "Connections that are not read because their large request waits for memory.",
+             "Connections that are paused because a large request is waiting for memory.",
              &R::request_connections_waiting);
-  AddCounterOf("etcd_mvcc_range_total", "Ranges read by this member, in transactions too.",
-               &R::ranges);
-  AddCounterOf("etcd_mvcc_put_total", "Puts applied by this member, in transactions too.",
-               &R::puts);
+  AddCounterOf("etcd_mvcc_range_total",
+               "Range reads served by this member, including those in transactions.", &R::ranges);
+  AddCounterOf("etcd_mvcc_put_total",
+               "Puts applied by this member, including those in transactions.", &R::puts);
   AddCounterOf("etcd_mvcc_delete_total",
-               "Deletions of a key or a range applied by this member, in transactions too.",
-               &R::deletes);
-  AddCounterOf("etcd_mvcc_txn_total", "Transactions of several operations, by this member.",
-               &R::txns);
+               "Deletes applied by this member, including those in transactions.", &R::deletes);
+  AddCounterOf("etcd_mvcc_txn_total",
+               "Transactions with several operations that this member has executed.", &R::txns);
 }
 
 void ServerMetrics::AddWatchSeries() {
   using R = ServerReading;
   AddGaugeOf("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", &R::watch_streams);
   AddGaugeOf("etcd_debugging_mvcc_watcher_total", "Watchers.", &R::watchers);
-  AddGaugeOf("etcd_debugging_mvcc_slow_watcher_total", "Watchers that have to catch up.",
-             &R::watchers_unsynced);
+  AddGaugeOf("etcd_debugging_mvcc_slow_watcher_total",
+             "Watchers that are behind the current revision.", &R::watchers_unsynced);
   AddGaugeOf("etcd_debugging_mvcc_pending_events_total",
-             "Revisions that watchers have yet to catch up with, of all of them together.",
-             &R::watch_revisions_behind);
+             "Total number of revisions by which watchers are behind.", &R::watch_revisions_behind);
   AddGaugeOf("etcd_debugging_store_watchers",
-             "Watchers, as etcd_debugging_mvcc_watcher_total. In etcd, those of its v2 store.",
+             "Equal to etcd_debugging_mvcc_watcher_total. In etcd, it counts the watchers of the "
+             "v2 store.",
              &R::watchers);
   Counter* events =
       registry_.AddCounter("etcd_debugging_mvcc_events_total", "Events sent to watchers.");
   setters_.push_back([events](const ServerReading& reading) {
     events->SetTotal(static_cast<double>(reading.watch_events_sent));
   });
-  AddCounterOf("etcd_debugging_server_lease_expired_total", "Leases that ran out.",
-               &R::leases_expired);
-  AddGaugeOf("conclave_leases", "Leases that exist.", &R::leases);
+  AddCounterOf("etcd_debugging_server_lease_expired_total", "Expired leases.", &R::leases_expired);
+  AddGaugeOf("conclave_leases", "Number of leases.", &R::leases);
 }
 
 ServerMetrics::OfPeer& ServerMetrics::Of(raft::NodeId peer) {
@@ -246,7 +243,7 @@ ServerMetrics::OfPeer& ServerMetrics::Of(raft::NodeId peer) {
                                          "Connections to a peer that were lost.", pair);
   of.active = registry_.AddGauge("etcd_network_active_peers", "1 if a peer is connected.", pair);
   of.round_trip_seconds = registry_.AddHistogram("etcd_network_peer_round_trip_time_seconds",
-                                                 "Time from a ping of a peer to its answer.",
+                                                 "Round-trip time of pings to a peer.",
                                                  ExponentialBounds(0.0001, 2, 16), to);
   return of;
 }

@@ -75,8 +75,8 @@ absl::StatusOr<SocketAddress> SocketAddress::FromUnixPath(std::string_view path)
   un.sun_family = AF_UNIX;
   if (path.empty() || path.size() >= sizeof(un.sun_path) ||
       path.find('\0') != std::string_view::npos) {
-    return absl::InvalidArgumentError(fmt::format("\"{}\" cannot be a socket's path: 1 to {} bytes",
-                                                  path, sizeof(un.sun_path) - 1));
+    return absl::InvalidArgumentError(fmt::format(
+        "invalid socket path \"{}\": expected 1 to {} bytes", path, sizeof(un.sun_path) - 1));
   }
   std::memcpy(un.sun_path, path.data(), path.size());
   SocketAddress address;

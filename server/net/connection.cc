@@ -153,7 +153,7 @@ void Connection::OnTurnEnd() {
   if (stream_ == nullptr) return;
   if (overflowed_) {
     Fail(absl::UnavailableError(
-        fmt::format("the peer does not read: {} bytes of output queued", queued_bytes())));
+        fmt::format("the peer is not reading: {} bytes of output queued", queued_bytes())));
     return;
   }
   if (!blocked_) Flush();

@@ -24,7 +24,7 @@ ConnectionLimit::~ConnectionLimit() { CHECK(open_ == 0); }
 
 bool ConnectionLimit::HasRoom(Instant now) {
   if (open_ < max_) return true;
-  TellWaiting(now, fmt::format("{} are connected, which is the most", max_));
+  TellWaiting(now, fmt::format("the limit of {} connections is reached", max_));
   return false;
 }
 
@@ -40,7 +40,7 @@ void ConnectionLimit::OnExhausted(Instant now, const absl::Status& why) {
 void ConnectionLimit::TellWaiting(Instant now, std::string_view why) {
   const std::optional<Instant> before = std::exchange(last_waited_, now);
   if (before && now - *before < kQuiet) return;
-  log_(fmt::format("clients wait to be connected: {}; {}", why, advice_));
+  log_(fmt::format("new client connections are waiting: {}; {}", why, advice_));
 }
 
 }  // namespace conclave::server

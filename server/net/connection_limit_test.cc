@@ -40,7 +40,8 @@ TEST_F(ConnectionLimitTest, SaysOnceThatClientsWait) {
     slots_.resize(static_cast<size_t>(i) % 16);
     now_ += Seconds(59);
   }
-  EXPECT_THAT(lines_, ElementsAre(AllOf(HasSubstr("clients wait"), HasSubstr("16 are connected"),
+  EXPECT_THAT(lines_, ElementsAre(AllOf(HasSubstr("connections are waiting"),
+                                        HasSubstr("limit of 16 connections"),
                                         HasSubstr("raise the limit"))));
   now_ += Seconds(60);
   Fill();

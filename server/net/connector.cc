@@ -49,7 +49,7 @@ Connector::Connector(EventLoop* loop, const SocketAddress& address, Duration tim
   timer_ = loop_->RunAt(loop_->Now() + timeout, [this, timeout] {
     timer_ = 0;
     Complete(absl::DeadlineExceededError(fmt::format(
-        "connect to {}: no answer within {} ms", address_.ToString(), ToMilliseconds(timeout))));
+        "connect to {}: timed out after {} ms", address_.ToString(), ToMilliseconds(timeout))));
   });
 }
 

@@ -15,10 +15,10 @@ absl::Status LockMemory() {
   const bool may = ::setrlimit(RLIMIT_MEMLOCK, &all) == 0;
   // Stacks and arenas are mapped far larger than they become, so pages are locked as they are used.
   if (may && ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0) return absl::OkStatus();
-  return absl::FailedPreconditionError(fmt::format(
-      "--memory-mlock: expected no limit of locked memory (LimitMEMLOCK=infinity of systemd, "
-      "ulimit -l): {}",
-      SystemWords(errno)));
+  return absl::FailedPreconditionError(
+      fmt::format("--memory-mlock: expected an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity in "
+                  "systemd, or ulimit -l): {}",
+                  SystemWords(errno)));
 }
 
 }  // namespace conclave::server

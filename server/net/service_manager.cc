@@ -60,10 +60,10 @@ ServiceManager::ServiceManager(const std::map<std::string, std::string>& environ
   address_ = SocketAddressOf(path);
   socket_ = ScopedFd(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (address_.empty() || socket_.get() < 0) {
-    log_(fmt::format(
-        "NOTIFY_SOCKET: expected the path of a socket or @name, not \"{}\": systemd is told "
-        "nothing, and may end this service when TimeoutStartSec= is over",
-        path));
+    log_(
+        fmt::format("NOTIFY_SOCKET: expected the path of a socket or @name, not \"{}\": systemd "
+                    "will not be notified, and may stop this service after TimeoutStartSec=",
+                    path));
     address_.clear();
     return;
   }
@@ -133,8 +133,7 @@ bool ServiceManager::TrySend(const std::string& message) {
                                 address, static_cast<socklen_t>(address_.size()));
   if (sent >= 0) return true;
   if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS || errno == EINTR) return false;
-  log_(fmt::format("NOTIFY_SOCKET: systemd could not be told {}: {}", message,
-                   std::strerror(errno)));
+  log_(fmt::format("NOTIFY_SOCKET: cannot send {} to systemd: {}", message, std::strerror(errno)));
   return true;  // it will never be
 }
 

@@ -14,23 +14,25 @@ namespace conclave::server {
 namespace {
 
 constexpr std::string_view kBegin =
-    "# Flags\n\n"
-    "Every flag of `conclave`, and what etcd 3.7 does otherwise; an empty cell says that it is the "
-    "same. [starting.md](../operations/starting.md#where-settings-come-from)\n"
-    "tells how they are given: on the command line, as `ETCD_*` variables or in a file.\n\n"
-    "This page is made from the program's own table. After a change of that:\n\n"
+    "# Server flags\n\n"
+    "This page lists every flag of `conclave`. The last column says how etcd 3.7 differs, and is "
+    "empty if etcd behaves the same.\n"
+    "You can set a flag on the command line, in an `ETCD_*` environment variable or in a "
+    "configuration file:\n"
+    "see [starting a cluster](../operations/starting.md).\n\n"
+    "This page is generated from the server's flag table. To regenerate it, run:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
 
 constexpr std::array<std::pair<FlagGroup, std::string_view>, 9> kSections = {{
     {FlagGroup::kMember, "Member"},
     {FlagGroup::kClustering, "Clustering"},
     {FlagGroup::kSecurity, "Security"},
-    {FlagGroup::kAuth, "Auth, limits and audit"},
+    {FlagGroup::kAuth, "Authentication, rate limits and audit log"},
     {FlagGroup::kMonitoring, "Monitoring and logging"},
     {FlagGroup::kFeatures, "Features"},
     {FlagGroup::kUnsafe, "Unsafe"},
     {FlagGroup::kOther, "Other"},
-    {FlagGroup::kRetired, "Of older versions of etcd"},
+    {FlagGroup::kRetired, "Flags of older etcd versions"},
 }};
 
 // A browser would take <name> for a tag.
@@ -59,11 +61,11 @@ Row RowOf(const Flag& flag) {
       [&](const auto& to) -> Row {
         using To = std::decay_t<decltype(to)>;
         if constexpr (std::is_same_v<To, NoEffect>) {
-          return {"", fmt::format("Accepted, without effect: {}.", to.why)};
+          return {"", fmt::format("Accepted, but has no effect: {}.", to.why)};
         } else if constexpr (std::is_same_v<To, AlwaysDone>) {
-          return {value, fmt::format("Accepted, and makes no difference: {}.", to.what)};
+          return {value, fmt::format("Accepted, but changes nothing: {}.", to.what)};
         } else if constexpr (std::is_same_v<To, OnlyDefault>) {
-          return {value, "Any value but the default is refused."};
+          return {value, "Only the default value is accepted."};
         } else if constexpr (std::is_same_v<To, FeatureGates>) {
           return {value, fmt::format("{} [All gates](#feature-gates).", flag.help)};
         } else {
@@ -75,7 +77,10 @@ Row RowOf(const Flag& flag) {
 
 std::string Section(FlagGroup group, std::string_view title) {
   std::string text = fmt::format(
-      "\n## {}\n\n| flag | default | what it does | etcd |\n|---|---|---|---|\n", title);
+      "\n## {}\n\n"
+      "| Flag | Default | Description | Difference in etcd |\n"
+      "|---|---|---|---|\n",
+      title);
   for (const Flag& flag : AllFlags()) {
     if (flag.group != group) continue;
     const Row row = RowOf(flag);
@@ -88,8 +93,9 @@ std::string Section(FlagGroup group, std::string_view title) {
 std::string GatesSection() {
   std::string text =
       "\n## Feature gates\n\n"
-      "Those of etcd 3.7.\n\n"
-      "| gate | if it is on |\n|---|---|\n";
+      "Conclave accepts the feature gates of etcd 3.7.\n\n"
+      "| Gate | Effect when enabled |\n"
+      "|---|---|\n";
   for (const FeatureGate& gate : AllFeatureGates()) {
     text += fmt::format(
         "| `{}` | {} |\n", gate.name,
@@ -100,11 +106,11 @@ std::string GatesSection() {
 
 std::string KeysSection() {
   std::string text =
-      "\n## Keys in files\n\n"
-      "In a file of settings (`--config-file`) a flag goes by its name, but for these; a dot "
-      "stands "
-      "between a section and its key.\n\n"
-      "| flag | key |\n|---|---|\n";
+      "\n## Configuration file keys\n\n"
+      "In a configuration file (`--config-file`), a flag's key is its name, with the following "
+      "exceptions. A dot separates a section from its key.\n\n"
+      "| Flag | Key |\n"
+      "|---|---|\n";
   for (const Flag& flag : AllFlags()) {
     const std::string_view key = flag.YamlKey();
     if (flag.group == FlagGroup::kRetired || key == flag.name) continue;

@@ -17,17 +17,21 @@ namespace {
 
 constexpr std::string_view kBegin =
     "# Metrics\n\n"
-    "What `/metrics` has, on the client URLs and on `--listen-metrics-urls`. "
-    "[monitoring.md](../operations/monitoring.md#metrics) tells what some of etcd's series\n"
-    "stand for here, and how to load the dashboard and the alerts.\n\n"
-    "This page is made from the program's own tables. After a change of those:\n\n"
+    "This page lists the Prometheus metrics at `/metrics`, on the client URLs and on "
+    "`--listen-metrics-urls`.\n"
+    "See [monitoring](../operations/monitoring.md) for the dashboard, the alerts and the meaning "
+    "of etcd's metrics in Conclave.\n\n"
+    "This page is generated from the server's metric definitions. To regenerate it, run:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
 
 bool IsOwn(const MetricFamily& family) { return family.name.starts_with("conclave_"); }
 
 std::string Section(std::string_view title, const std::vector<MetricFamily>& families, bool own) {
   std::string text = fmt::format(
-      "\n## {}\n\n| series | type | labels | what it tells |\n|---|---|---|---|\n", title);
+      "\n## {}\n\n"
+      "| Metric | Type | Labels | Description |\n"
+      "|---|---|---|---|\n",
+      title);
   for (const MetricFamily& family : families) {
     if (IsOwn(family) != own) continue;
     text += fmt::format("| `{}` | {} | {} | {} |\n", family.name, family.kind,
@@ -55,8 +59,8 @@ std::vector<MetricFamily> AllMetricFamilies() {
 
 std::string MetricsPage() {
   const std::vector<MetricFamily> families = AllMetricFamilies();
-  return std::string(kBegin) + Section("Conclave's own", families, true) +
-         Section("Those that etcd has too", families, false);
+  return std::string(kBegin) + Section("Conclave metrics", families, true) +
+         Section("etcd-compatible metrics", families, false);
 }
 
 }  // namespace conclave::server

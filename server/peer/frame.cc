@@ -61,7 +61,7 @@ absl::StatusOr<std::optional<PeerFrame>> ParseFrame(std::string_view input,
   if (input.size() - kPeerFrameHeaderBytes < payload_size) return std::nullopt;
   const std::string_view payload = input.substr(kPeerFrameHeaderBytes, payload_size);
   if (Checksum(input.substr(kKindAt, 1), payload) != LoadFixed32(input.data() + kChecksumAt)) {
-    return absl::DataLossError("frame with a wrong checksum");
+    return absl::DataLossError("frame checksum mismatch");
   }
   return PeerFrame{.kind = static_cast<FrameKind>(kind), .payload = payload};
 }
@@ -103,7 +103,7 @@ absl::StatusOr<CallFrame> DecodeCall(std::string_view payload) {
   call.call = reader.Fixed64();
   call.method = static_cast<PeerMethod>(reader.Byte());
   call.request = reader.Take(reader.remaining());
-  if (!reader.ok()) return absl::DataLossError("call cut short");
+  if (!reader.ok()) return absl::DataLossError("truncated call");
   return call;
 }
 
@@ -118,9 +118,9 @@ absl::StatusOr<AnswerFrame> DecodeAnswer(std::string_view payload) {
   const uint64_t call = reader.Fixed64();
   const uint8_t code = reader.Byte();
   const std::string_view text = reader.Take(reader.remaining());
-  if (!reader.ok()) return absl::DataLossError("answer cut short");
+  if (!reader.ok()) return absl::DataLossError("truncated response");
   if (code > kLastStatusCode) {
-    return absl::DataLossError(fmt::format("answer with unknown status code {}", code));
+    return absl::DataLossError(fmt::format("response with unknown status code {}", code));
   }
   if (code == 0) return AnswerFrame{call, std::string(text)};
   return AnswerFrame{call, absl::Status(static_cast<absl::StatusCode>(code), ToAbsl(text))};
@@ -131,7 +131,7 @@ void AppendPing(uint64_t sent_ns, std::string& out) { PutFixed64(out, sent_ns); 
 absl::StatusOr<uint64_t> DecodePing(std::string_view payload) {
   ByteReader reader(payload);
   const uint64_t sent_ns = reader.Fixed64();
-  if (!reader.finished()) return absl::DataLossError("ping of a wrong size");
+  if (!reader.finished()) return absl::DataLossError("ping with an invalid size");
   return sent_ns;
 }
 

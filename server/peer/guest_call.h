@@ -51,7 +51,7 @@ class GuestCall : private PeerLinkOwner {
   PeerNetworkOptions network_;
   const PeerContext context_;
   Answered answered_;
-  std::string failure_ = "no answer";  // the link's last line about why there is none
+  std::string failure_ = "no response";  // the link's last line about why there is none
   uint64_t calls_ = 0;
   TimerId timer_ = 0;  // of the next question; 0 while an answer is awaited
   PeerLink link_;

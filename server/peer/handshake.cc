@@ -77,15 +77,17 @@ void AppendVerdict(const Verdict& verdict, std::string& out) {
 
 absl::StatusOr<std::optional<Parsed<Hello>>> ParseHello(std::string_view input) {
   if (!MayBegin(input, kHelloMagic)) {
-    return absl::InvalidArgumentError("what connected does not speak the peer protocol");
+    return absl::InvalidArgumentError("the remote end does not use the Conclave peer protocol");
   }
   if (input.size() < kHelloHeadBytes) return std::nullopt;
   const size_t urls_size = LoadFixed32(input.data() + kHelloHeadBytes - 4);
-  if (urls_size > kHelloUrlsBytesMax) return absl::InvalidArgumentError("hello of too many URLs");
+  if (urls_size > kHelloUrlsBytesMax)
+    return absl::InvalidArgumentError("too many URLs in the handshake");
   const size_t size = kHelloHeadBytes + urls_size + kChecksumBytes;
   if (input.size() < size) return std::nullopt;
   const std::string_view whole = input.substr(0, size);
-  if (!ChecksumHolds(whole)) return absl::InvalidArgumentError("hello with a wrong checksum");
+  if (!ChecksumHolds(whole))
+    return absl::InvalidArgumentError("checksum mismatch in the handshake");
   ByteReader reader(whole.substr(kMagicBytes));
   Hello hello;
   hello.version = reader.Fixed32();
@@ -98,14 +100,16 @@ absl::StatusOr<std::optional<Parsed<Hello>>> ParseHello(std::string_view input) 
 
 absl::StatusOr<std::optional<Parsed<Verdict>>> ParseVerdict(std::string_view input) {
   if (!MayBegin(input, kVerdictMagic)) {
-    return absl::InvalidArgumentError("what listens there does not speak the peer protocol");
+    return absl::InvalidArgumentError(
+        "the server at this address does not use the Conclave peer protocol");
   }
   if (input.size() < kVerdictHeadBytes) return std::nullopt;
   const size_t refusal_size = static_cast<uint8_t>(input[kVerdictHeadBytes - 1]);
   const size_t size = kVerdictHeadBytes + refusal_size + kChecksumBytes;
   if (input.size() < size) return std::nullopt;
   const std::string_view whole = input.substr(0, size);
-  if (!ChecksumHolds(whole)) return absl::InvalidArgumentError("verdict with a wrong checksum");
+  if (!ChecksumHolds(whole))
+    return absl::InvalidArgumentError("checksum mismatch in the handshake response");
   ByteReader reader(whole.substr(kMagicBytes));
   Verdict verdict;
   verdict.version = reader.Fixed32();
@@ -113,7 +117,7 @@ absl::StatusOr<std::optional<Parsed<Verdict>>> ParseVerdict(std::string_view inp
   verdict.from = raft::NodeId(reader.Fixed64());
   const uint8_t kind = reader.Byte();
   if (kind > static_cast<uint8_t>(VerdictKind::kRemoved)) {
-    return absl::InvalidArgumentError(fmt::format("verdict of unknown kind {}", kind));
+    return absl::InvalidArgumentError(fmt::format("unknown handshake response kind {}", kind));
   }
   verdict.kind = static_cast<VerdictKind>(kind);
   verdict.refusal = std::string(reader.Take(reader.Byte()));
@@ -122,19 +126,20 @@ absl::StatusOr<std::optional<Parsed<Verdict>>> ParseVerdict(std::string_view inp
 
 std::string ReasonToRefuse(const Hello& hello, uint64_t cluster_id, raft::NodeId self) {
   if (hello.version != kPeerProtocolVersion) {
-    return fmt::format("protocol version {} is not spoken here, only {}", hello.version,
-                       kPeerProtocolVersion);
+    return fmt::format("unsupported protocol version {}; this member supports only {}",
+                       hello.version, kPeerProtocolVersion);
   }
   const bool any_cluster = hello.guest() && hello.cluster_id == 0;
   if (hello.cluster_id != cluster_id && !any_cluster) {
-    return fmt::format("wrong cluster: {} dialled, this is {}", HexId(hello.cluster_id),
-                       HexId(cluster_id));
+    return fmt::format(
+        "wrong cluster: the connecting member has cluster ID {}, but the listening member has {}",
+        HexId(hello.cluster_id), HexId(cluster_id));
   }
   if (hello.to != self && !hello.guest()) {
-    return fmt::format("wrong member: {} wanted, this is {}", HexId(hello.to), HexId(self));
+    return fmt::format("wrong member: expected {}, but reached {}", HexId(hello.to), HexId(self));
   }
   if (hello.from == self || (hello.from == raft::kNoNode && !hello.guest())) {
-    return fmt::format("{} cannot be the id of another member", HexId(hello.from));
+    return fmt::format("{} is not a valid peer ID", HexId(hello.from));
   }
   return {};
 }
@@ -150,16 +155,17 @@ bool IsFromWanted(const Verdict& verdict, const Hello& hello) {
 
 std::string ReasonToRefuse(const Verdict& verdict, const Hello& hello) {
   if (verdict.kind != VerdictKind::kAccepted) {
-    return fmt::format("refused by member {} of cluster {}: {}", HexId(verdict.from),
+    return fmt::format("rejected by member {} of cluster {}: {}", HexId(verdict.from),
                        HexId(verdict.cluster_id), verdict.refusal);
   }
   if (verdict.version != hello.version) {
-    return fmt::format("member {} accepted but speaks version {}", HexId(verdict.from),
-                       verdict.version);
+    return fmt::format("member {} accepted the connection but uses protocol version {}",
+                       HexId(verdict.from), verdict.version);
   }
   if (!IsFromWanted(verdict, hello)) {
-    return fmt::format("accepted by member {} of cluster {}, wanted {} of {}", HexId(verdict.from),
-                       HexId(verdict.cluster_id), HexId(hello.to), HexId(hello.cluster_id));
+    return fmt::format("connected to member {} of cluster {}, but expected member {} of cluster {}",
+                       HexId(verdict.from), HexId(verdict.cluster_id), HexId(hello.to),
+                       HexId(hello.cluster_id));
   }
   return {};
 }

@@ -140,10 +140,10 @@ TEST(Handshake, GuestIsAcceptedByAnyMemberOfItsCluster) {
 
   knowing.cluster_id = 0xc2;
   EXPECT_THAT(ReasonToRefuse(knowing, kCluster, kAccepter), HasSubstr("wrong cluster"));
-  EXPECT_THAT(ReasonToRefuse(GoodVerdict(), knowing), HasSubstr("of cluster c1, wanted"));
+  EXPECT_THAT(ReasonToRefuse(GoodVerdict(), knowing), HasSubstr("of cluster c1, but expected"));
   knowing.cluster_id = kCluster;
   knowing.from = kAccepter;
-  EXPECT_THAT(ReasonToRefuse(knowing, kCluster, kAccepter), HasSubstr("cannot be the id"));
+  EXPECT_THAT(ReasonToRefuse(knowing, kCluster, kAccepter), HasSubstr("is not a valid peer ID"));
 }
 
 TEST(Handshake, OnlyTheMemberThatWasWantedIsBelievedAboutARemoval) {
@@ -183,11 +183,11 @@ TEST(Handshake, AcceptingMemberSaysWhatIsWrong) {
               AllOf(HasSubstr("wrong cluster"), HasSubstr("c2"), HasSubstr("c1")));
   hello = GoodHello();
   hello.to = raft::NodeId(0xd);
-  EXPECT_THAT(ReasonToRefuse(hello, kCluster, kAccepter), HasSubstr("wrong member: d wanted"));
+  EXPECT_THAT(ReasonToRefuse(hello, kCluster, kAccepter), HasSubstr("wrong member: expected d"));
   for (raft::NodeId impossible : {kAccepter, raft::kNoNode}) {
     hello = GoodHello();
     hello.from = impossible;
-    EXPECT_THAT(ReasonToRefuse(hello, kCluster, kAccepter), HasSubstr("cannot be the id"));
+    EXPECT_THAT(ReasonToRefuse(hello, kCluster, kAccepter), HasSubstr("is not a valid peer ID"));
   }
 }
 
@@ -198,16 +198,17 @@ TEST(Handshake, DiallingMemberChecksWhoAccepted) {
   Verdict verdict = GoodVerdict();
   verdict.kind = VerdictKind::kRefused;
   verdict.refusal = "some reason";
-  EXPECT_THAT(ReasonToRefuse(verdict, hello), HasSubstr("refused by member b of cluster c1: some"));
+  EXPECT_THAT(ReasonToRefuse(verdict, hello),
+              HasSubstr("rejected by member b of cluster c1: some"));
   verdict = GoodVerdict();
   verdict.version = 9;
   EXPECT_THAT(ReasonToRefuse(verdict, hello), HasSubstr("version 9"));
   verdict = GoodVerdict();
   verdict.from = raft::NodeId(0xd);
-  EXPECT_THAT(ReasonToRefuse(verdict, hello), HasSubstr("accepted by member d"));
+  EXPECT_THAT(ReasonToRefuse(verdict, hello), HasSubstr("connected to member d"));
   verdict = GoodVerdict();
   verdict.cluster_id = 0xc2;
-  EXPECT_THAT(ReasonToRefuse(verdict, hello), HasSubstr("of cluster c2, wanted"));
+  EXPECT_THAT(ReasonToRefuse(verdict, hello), HasSubstr("of cluster c2, but expected"));
 }
 
 }  // namespace

@@ -103,9 +103,9 @@ size_t PeerLink::Send(const std::vector<raft::Message>& messages) {
     const size_t before = frame->size();
     AppendMessage(message, *frame);
     if (frame->size() - before > context_->options->message_bytes_max) {
-      context_->options->log(fmt::format("message of {} bytes to member {} dropped: at most {} go",
-                                         frame->size() - before, HexId(peer_.id),
-                                         context_->options->message_bytes_max));
+      context_->options->log(fmt::format(
+          "dropped a message of {} bytes to member {}: the limit is {}", frame->size() - before,
+          HexId(peer_.id), context_->options->message_bytes_max));
       frame->resize(before);
       ++dropped;
     }
@@ -210,7 +210,7 @@ void PeerLink::ResolveNextUrl() {
   url_next_ = (url_next_ + 1) % urls_.size();
   absl::StatusOr<SocketUrl> url = ParseSocketUrl(text);
   if (url.ok() && url->tls && context_->options->security == nullptr) {
-    url = absl::UnimplementedError(fmt::format("{}: no TLS here", text));
+    url = absl::UnimplementedError(fmt::format("{}: peer TLS is not configured", text));
   }
   tls_host_.reset();
   if (url.ok() && url->tls) tls_host_ = url->host;
@@ -269,7 +269,7 @@ void PeerLink::Introduce(std::unique_ptr<ByteStream> socket) {
       context_->loop->RunAt(context_->loop->Now() + context_->options->handshake_timeout, [this] {
         timer_ = 0;
         DropStream();
-        AttemptFailed("no answer to the handshake");
+        AttemptFailed("the handshake timed out");
       });
 }
 
@@ -339,7 +339,8 @@ absl::StatusOr<size_t> PeerLink::OnHandshakeBytes(std::string_view input) {
 
 absl::Status PeerLink::OnFrame(const PeerFrame& frame) {
   if (frame.kind != FrameKind::kAnswer) {
-    return absl::DataLossError("only answers come back on a connection that was dialled");
+    return absl::DataLossError(
+        "unexpected frame on an outgoing connection: only responses are allowed");
   }
   absl::StatusOr<AnswerFrame> answer = DecodeAnswer(frame.payload);
   if (!answer.ok()) return answer.status();

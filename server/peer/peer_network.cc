@@ -47,7 +47,7 @@ absl::Status PeerNetwork::Listen(const std::string& url_text) {
   absl::StatusOr<SocketUrl> url = ParseSocketUrl(url_text);
   if (!url.ok()) return url.status();
   if (url->tls && options_.security == nullptr) {
-    return absl::InvalidArgumentError(fmt::format("{}: no certificate is given", url_text));
+    return absl::InvalidArgumentError(fmt::format("{}: no certificate is configured", url_text));
   }
   absl::StatusOr<std::vector<SocketAddress>> addresses = Resolve(*url);
   if (!addresses.ok()) return addresses.status();
@@ -80,7 +80,7 @@ void PeerNetwork::Accept(std::unique_ptr<ByteStream> socket) {
   });
   if (static_cast<size_t>(waiting) >= options_.handshakes_max) {
     ++counters_.connections_refused;
-    LogRefusal("closed a new connection: too many that have not said who they are");
+    LogRefusal("rejected peer connection: too many pending handshakes");
     return;
   }
   const uint64_t number = ++last_session_;
@@ -231,7 +231,7 @@ bool PeerNetwork::Befriend(const Hello& hello) {
   const auto strangers = std::count_if(peers_.begin(), peers_.end(),
                                        [](const auto& entry) { return entry.second.stranger; });
   if (hello.urls.empty() || static_cast<size_t>(strangers) >= options_.strangers_max) return false;
-  options_.log(fmt::format("member {} at {} is new here", HexId(hello.from), hello.urls));
+  options_.log(fmt::format("accepted unknown member {} at {}", HexId(hello.from), hello.urls));
   SetPeer({.id = hello.from, .urls = UrlsOf(hello)});
   Peer& stranger = peers_[hello.from];
   stranger.stranger = true;
@@ -248,7 +248,8 @@ void PeerNetwork::ForgetStrangers() {
     if (loop_->Now() - peer.connected >= options_.stranger_stay) gone.push_back(id);
   }
   for (const raft::NodeId id : gone) {
-    options_.log(fmt::format("member {}, which is in no list here, is gone", HexId(id)));
+    options_.log(
+        fmt::format("removed peer {}: it is disconnected and not in the member list", HexId(id)));
     RemovePeer(id);
   }
 }
@@ -268,8 +269,8 @@ void PeerNetwork::OnLinkDown(raft::NodeId peer, bool was_open) {
 }
 
 void PeerNetwork::OnLinkOverflow(raft::NodeId peer) {
-  options_.log(fmt::format("messages to member {} are dropped: {} bytes wait for it", HexId(peer),
-                           options_.queue_bytes_max));
+  options_.log(fmt::format("dropping messages to member {}: {} bytes are queued for it",
+                           HexId(peer), options_.queue_bytes_max));
   ReportUnreachable(peer, /*calls_lost=*/false);
 }
 
@@ -343,7 +344,8 @@ void PeerNetwork::OnSessionClosed(PeerSession* session, const absl::Status& why)
     ReportUnreachable(peer, /*calls_lost=*/false);
   } else if (session->guest()) {
     const bool left = absl::IsUnavailable(why) || absl::IsDeadlineExceeded(why);
-    if (!left) LogRefusal(fmt::format("ended the connection of a guest: {}", MessageOf(why)));
+    if (!left)
+      LogRefusal(fmt::format("closed the connection of a joining member: {}", MessageOf(why)));
   } else if (!session->refused()) {
     LogRefusal(fmt::format("a connection ended before its handshake: {}", MessageOf(why)));
   }

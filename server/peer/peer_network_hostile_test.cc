@@ -51,7 +51,7 @@ TEST_F(HostilePeerTest, GarbageIsClosedAndCounted) {
   RunUntil([&] { return end->closed; });
   EXPECT_EQ(end->received, "");
   EXPECT_EQ(a_->network->counters().protocol_errors, 1u);
-  EXPECT_TRUE(a_->Logged("does not speak the peer protocol"));
+  EXPECT_TRUE(a_->Logged("does not use the Conclave peer protocol"));
   EXPECT_THAT(a_->unreachable, IsEmpty());
 }
 
@@ -64,9 +64,9 @@ TEST_F(HostilePeerTest, OtherVersionIsToldWhy) {
   RunUntil([&] { return end->closed; });
   auto verdict = ParseVerdict(end->received);
   ASSERT_TRUE(verdict.ok() && verdict->has_value());
-  EXPECT_THAT((*verdict)->value.refusal, HasSubstr("version 2 is not spoken here"));
+  EXPECT_THAT((*verdict)->value.refusal, HasSubstr("unsupported protocol version 2"));
   EXPECT_EQ((*verdict)->value.version, kPeerProtocolVersion);
-  EXPECT_TRUE(a_->Logged("version 2 is not spoken here"));
+  EXPECT_TRUE(a_->Logged("unsupported protocol version 2"));
 }
 
 TEST_F(HostilePeerTest, SilentBeforeTheHandshakeIsClosed) {
@@ -74,7 +74,7 @@ TEST_F(HostilePeerTest, SilentBeforeTheHandshakeIsClosed) {
   auto end = Dial(*a_);
   end->connection->Write("CNC");
   RunUntil([&] { return end->closed; }, Seconds(2));
-  EXPECT_TRUE(a_->Logged("did not say who it is"));
+  EXPECT_TRUE(a_->Logged("the handshake timed out"));
 }
 
 TEST_F(HostilePeerTest, StrangersAreLimitedInNumber) {
@@ -98,7 +98,7 @@ TEST_F(HostilePeerTest, HalfAFrameAndThenSilenceIsGivenUp) {
   EXPECT_THAT(a_->received, IsEmpty());
   RunUntil([&] { return !a_->unreachable.empty(); });
   EXPECT_THAT(a_->unreachable, ElementsAre(kB));
-  EXPECT_TRUE(a_->Logged("silent"));
+  EXPECT_TRUE(a_->Logged("no data received"));
 }
 
 TEST_F(HostilePeerTest, FrameThatArrivesByteByByteIsWhole) {
@@ -313,7 +313,7 @@ TEST_F(HostilePeerTest, AcceptingEndThatIsSomebodyElseIsLeft) {
   AppendVerdict({.cluster_id = kTestCluster, .from = kC, .refusal = ""}, verdict);
   accepted_[0]->connection->Write(verdict);
   RunUntil([&] { return accepted_[0]->closed; });
-  EXPECT_TRUE(a_->Logged("accepted by member c"));
+  EXPECT_TRUE(a_->Logged("connected to member c"));
   EXPECT_FALSE(a_->Connected(kB));
 }
 
@@ -321,7 +321,7 @@ TEST_F(HostilePeerTest, AcceptingEndThatSaysNothingIsLeft) {
   a_ = Start(kA);
   a_->network->SetPeer({kB, {ListenAsForeigner(accepted_)}});
   RunUntil([&] { return !accepted_.empty() && accepted_[0]->closed; }, Seconds(2));
-  EXPECT_TRUE(a_->Logged("no answer to the handshake"));
+  EXPECT_TRUE(a_->Logged("the handshake timed out"));
   RunUntil([&] { return accepted_.size() >= 2; });
 }
 

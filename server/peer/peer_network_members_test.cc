@@ -220,7 +220,7 @@ TEST_F(PeerMembersTest, StrangersThatHaveGoneAreForgotten) {
     EXPECT_EQ(b_->network->stats().size(), 1u) << "it is connected";
   }
   RunUntil([&] { return b_->network->stats().empty(); }, Seconds(2));
-  EXPECT_TRUE(b_->Logged("77, which is in no list here, is gone"));
+  EXPECT_TRUE(b_->Logged("removed peer 77: it is disconnected"));
 
   a_ = StartRemembering(kA, &removed_at_a_, &a_was_removed_);
   a_->network->SetPeer({kB, {b_->url()}});

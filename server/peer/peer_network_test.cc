@@ -161,7 +161,7 @@ TEST_F(PeerNetworkTest, WrongClusterIsRefusedWithTheReasonInBothLogs) {
   Introduce(*a_, kA, *b_, kB);
   RunUntil([&] { return !a_->unreachable.empty() && !b_->unreachable.empty(); });
   for (const TestMember* member : {a_.get(), b_.get()}) {
-    EXPECT_TRUE(member->Logged("refused a connection from member"));
+    EXPECT_TRUE(member->Logged("rejected a connection from member"));
     EXPECT_THAT(member->log,
                 Contains(AllOf(HasSubstr("cannot connect to member"), HasSubstr("wrong cluster"))));
     EXPECT_GE(member->network->counters().connections_refused, 1u);
@@ -176,7 +176,7 @@ TEST_F(PeerNetworkTest, WrongMemberIsRefusedWithTheReasonInBothLogs) {
   StartPair();
   a_->network->SetPeer({kC, {b_->url()}});
   for (const TestMember* member : {a_.get(), b_.get()}) {
-    RunUntil([&] { return member->Logged("wrong member: c wanted, this is b"); });
+    RunUntil([&] { return member->Logged("wrong member: expected c, but reached b"); });
   }
   RunUntil([&] { return !a_->unreachable.empty(); });
   EXPECT_THAT(a_->unreachable, ElementsAre(kC));

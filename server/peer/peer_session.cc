@@ -15,8 +15,9 @@ PeerSession::PeerSession(const PeerContext* context, PeerSessionOwner* owner, ui
   handshake_timer_ = context_->loop->RunAt(deadline, [this] {
     handshake_timer_ = 0;
     stream_.Close();
-    OnStreamClosed(absl::DeadlineExceededError(guest_ ? "a guest that stayed too long"
-                                                      : "it did not say who it is"));
+    OnStreamClosed(
+        absl::DeadlineExceededError(guest_ ? "a joining member exceeded its connection time limit"
+                                           : "the handshake timed out"));
   });
 }
 
@@ -28,7 +29,7 @@ void PeerSession::SendAnswer(uint64_t call, const absl::StatusOr<std::string>& a
   const size_t bytes_max = context_->options->message_bytes_max;
   std::string& frame = stream_.BeginFrame(FrameKind::kAnswer);
   if (answer.ok() && answer->size() > bytes_max) {
-    AppendAnswer(call, absl::ResourceExhaustedError("answer too large for a peer frame"), frame);
+    AppendAnswer(call, absl::ResourceExhaustedError("response too large for a peer frame"), frame);
   } else {
     AppendAnswer(call, answer, frame);
   }
@@ -54,7 +55,7 @@ absl::StatusOr<size_t> PeerSession::OnHandshakeBytes(std::string_view input) {
     CancelTimer();
     refused_ = true;
     stream_.CloseAfterFlush();
-    owner_->OnRefused(fmt::format("refused a connection from member {} of cluster {}: {}",
+    owner_->OnRefused(fmt::format("rejected a connection from member {} of cluster {}: {}",
                                   HexId(hello.from), HexId(hello.cluster_id), verdict.refusal));
     return (*parsed)->size;
   }
@@ -79,12 +80,14 @@ absl::Status PeerSession::OnFrame(const PeerFrame& frame) {
     return DecodeMessages(Bytes::Copy(frame.payload), messages_);
   }
   if (frame.kind != FrameKind::kCall) {
-    return absl::DataLossError("only calls come from a guest, and no answers from a peer here");
+    return absl::DataLossError(
+        "unexpected frame: a joining member may send only calls, and a peer must not send "
+        "responses on this connection");
   }
   absl::StatusOr<CallFrame> call = DecodeCall(frame.payload);
   if (!call.ok()) return call.status();
   if (guest_ && std::exchange(guest_waits_, true)) {
-    return absl::DataLossError("a guest asks one question at a time");
+    return absl::DataLossError("a joining member may have only one call in progress");
   }
   owner_->OnCall(this, *call);
   return absl::OkStatus();

@@ -74,7 +74,7 @@ void PeerStream::Tick(Pings pings) {
   if (closed() || !framed_ || connection_->closing()) return;
   silent_ticks_ = std::exchange(heard_since_tick_, false) ? 0 : silent_ticks_ + 1;
   if (silent_ticks_ >= kSilentTicksMax) {
-    Fail(absl::UnavailableError("silent for an election timeout"));
+    Fail(absl::UnavailableError("no data received for an election timeout"));
     return;
   }
   if (std::exchange(sent_since_tick_, false) && pings == Pings::kIfMute) return;
@@ -148,7 +148,7 @@ absl::StatusOr<size_t> PeerStream::ConsumeFrame(std::string_view input) {
 
 absl::Status PeerStream::HandleFrame(const PeerFrame& frame) {
   if (queued_bytes() > bounds_.unread_bytes_max) {
-    return absl::ResourceExhaustedError("it asks without reading the answers");
+    return absl::ResourceExhaustedError("the peer sends requests without reading the responses");
   }
   switch (frame.kind) {
     case FrameKind::kPing:

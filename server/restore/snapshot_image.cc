@@ -95,7 +95,7 @@ absl::StatusOr<SnapshotImage> OpenSnapshotImage(FileSystem& fs, const std::strin
     const absl::StatusOr<std::string> stored = (*file)->ReadAt(bytes, kSnapshotDigestBytes);
     if (!stored.ok()) return stored.status();
     if (*stored != *digest) {
-      return absl::DataLossError(fmt::format("{} is damaged: expected sha256 {}, got {}", name,
+      return absl::DataLossError(fmt::format("{} is corrupt: expected sha256 {}, got {}", name,
                                              HexOf(*stored), HexOf(*digest)));
     }
   }

@@ -66,7 +66,8 @@ std::string_view WhyNoDatabase(std::string_view head) {
 }
 
 absl::Status NoSnapshot(const std::string& name, std::string_view cause) {
-  return absl::DataLossError(fmt::format("{} is no snapshot of etcd or conclave: {}", name, cause));
+  return absl::DataLossError(
+      fmt::format("{} contains no snapshot of etcd or conclave: {}", name, cause));
 }
 
 // Reads the next chunk, which is empty at the end of the input.

@@ -128,10 +128,9 @@ int Main(const std::vector<std::string>& arguments) {
   if (arguments.size() >= 2 && arguments[0] == "restore") {
     return Restore(arguments[1], {arguments.begin() + 2, arguments.end()});
   }
-  return Fail(
-      absl::InvalidArgumentError(
-          "expected `status FILE` or `restore FILE`: conclavectl snapshot --help tells more"),
-      kWrongArguments);
+  return Fail(absl::InvalidArgumentError(
+                  "expected `status FILE` or `restore FILE`; see conclavectl snapshot --help"),
+              kWrongArguments);
 }
 
 }  // namespace

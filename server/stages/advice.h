@@ -8,7 +8,7 @@ namespace conclave::server {
 
 // Of data that this version cannot read although its checksum is right.
 inline constexpr std::string_view kUnreadableAdvice =
-    "expected data of this version of conclave: start the version that the other members run, or "
-    "replace this member: etcdctl member remove, an empty --data-dir, etcdctl member add";
+    "expected data of this version of conclave; start the version that the other members run, or "
+    "replace this member: etcdctl member remove, empty its --data-dir, etcdctl member add";
 
 }  // namespace conclave::server

@@ -226,7 +226,7 @@ bool ApplyStage::ApplyCommand(const raft::Entry& entry, bool may_wait) {
 void ApplyStage::ApplyConfiguration(const raft::Entry& entry) {
   const auto change = raft::DecodeConfigurationEntry(entry.payload.view());
   if (!change.ok()) {
-    Fatal(fmt::format("log entry {} is no configuration: {}: {}", entry.index.value(),
+    Fatal(fmt::format("cannot parse log entry {} as a configuration: {}: {}", entry.index.value(),
                       MessageOf(change.status()), kUnreadableAdvice));
   }
   std::optional<kv::CommandHeader> waiting;
@@ -241,7 +241,7 @@ std::optional<kv::CommandHeader> ApplyStage::WaitingFor(const raft::Entry& entry
                                                         std::string_view bytes) const {
   const absl::StatusOr<kv::Command> command = kv::DecodeCommand(bytes);
   if (!command.ok()) {
-    Fatal(fmt::format("log entry {} is no command: {}: {}", entry.index.value(),
+    Fatal(fmt::format("cannot parse log entry {} as a command: {}: {}", entry.index.value(),
                       MessageOf(command.status()), kUnreadableAdvice));
   }
   if (!proposer_->Waits(command->header)) return std::nullopt;

@@ -350,8 +350,8 @@ using ApplyStageDeathTest = ApplyStageTest;
 
 TEST_F(ApplyStageDeathTest, AnEntryThatIsNotWhatItSaysEndsTheProcess) {
   EXPECT_DEATH(stage_.Apply({Next(raft::EntryKind::kConfiguration, Bytes::Copy("x"))}),
-               "log entry 1 is no configuration");
-  EXPECT_DEATH(stage_.Apply({NextConfiguration("x")}), "is no command");
+               "cannot parse log entry 1 as a configuration");
+  EXPECT_DEATH(stage_.Apply({NextConfiguration("x")}), "as a command");
 }
 
 }  // namespace

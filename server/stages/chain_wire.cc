@@ -39,7 +39,7 @@ absl::StatusOr<ChainQuestion> DecodeChainQuestion(std::string_view bytes) {
   ChainQuestion question;
   question.index = raft::LogIndex(reader.Varint());
   question.right = Read(reader);
-  if (!reader.finished()) return absl::DataLossError("not a question for a member's chain");
+  if (!reader.finished()) return absl::DataLossError("malformed state hash request");
   return question;
 }
 
@@ -48,7 +48,7 @@ absl::StatusOr<ChainAnswer> DecodeChainAnswer(std::string_view bytes) {
   ChainAnswer answer;
   answer.newest = Read(reader);
   if (reader.ok() && reader.remaining() > 0) answer.there = reader.Fixed64();
-  if (!reader.finished()) return absl::DataLossError("not an answer with a member's chain");
+  if (!reader.finished()) return absl::DataLossError("malformed state hash response");
   return answer;
 }
 

@@ -28,7 +28,7 @@ absl::Status CheckEntry(const raft::Entry& entry) {
       return change.ok() ? CheckContext(change->context) : change.status();
     }
   }
-  return absl::DataLossError("unknown kind of entry");
+  return absl::DataLossError("unknown entry kind");
 }
 
 }  // namespace

@@ -19,10 +19,11 @@ namespace {
 // it is halfway between two states.
 void OrDie(const absl::Status& status, std::string_view what) {
   if (status.ok()) return;
-  Fatal(fmt::format("a snapshot could not be {}: {}{}", what, MessageOf(status),
-                    absl::IsResourceExhausted(status)
-                        ? ": expected room on this disk; make some and start the member again"
-                        : ": look at this disk, and start the member again when it works"));
+  Fatal(fmt::format(
+      "a snapshot could not be {}: {}{}", what, MessageOf(status),
+      absl::IsResourceExhausted(status)
+          ? ": expected free space on this disk; free some space, then restart this member"
+          : "; check the disk, then restart this member"));
 }
 
 // Whether a member could start on it: once it has taken the place of the present state there is no
@@ -296,9 +297,9 @@ void SnapshotFetcher::Install(Opened opened) {
   SetStage(Stage::kInstalling);
   opened_ = std::move(opened);
   background_->Post([this, alive = alive_, lane = lane_, incoming = incoming_, home = home_] {
-    OrDie(home->Adopt(), "put in place");
+    OrDie(home->Adopt(), "moved into place");
     absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home->Open();
-    OrDie(engine.status(), "opened in its place");
+    OrDie(engine.status(), "opened after installation");
     incoming->engine = *std::move(engine);
     lane->Post([this, alive] {
       if (*alive) OnOpened();

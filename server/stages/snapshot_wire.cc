@@ -23,7 +23,7 @@ absl::StatusOr<SnapshotChunkRequest> DecodeSnapshotChunkRequest(std::string_view
   request.session = reader.Fixed64();
   request.at_least = raft::LogIndex(reader.Varint());
   request.after_key = reader.Take(reader.remaining());
-  if (!reader.finished()) return absl::DataLossError("not a request for a snapshot's chunk");
+  if (!reader.finished()) return absl::DataLossError("malformed snapshot chunk request");
   return request;
 }
 

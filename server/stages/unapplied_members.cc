@@ -18,7 +18,7 @@ namespace {
 using etcdserverpb::Member;
 
 [[noreturn]] void EndBy(const raft::Entry& entry, const absl::Status& why) {
-  Fatal(fmt::format("log entry {} changes the members, but cannot be read: {}: {}",
+  Fatal(fmt::format("cannot parse the membership change in log entry {}: {}: {}",
                     entry.index.value(), MessageOf(why), kUnreadableAdvice));
 }
 

@@ -56,7 +56,7 @@ absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(std::string_view p
       certificates.push_back(std::move(certificate));
     } else if (block.label.ends_with("CERTIFICATE")) {
       return absl::InvalidArgumentError(
-          "a certificate is damaged: " +
+          "a certificate is corrupt: " +
           (block.der.empty() ? "its PEM block is truncated or is not base64" : error));
     }
   }
@@ -76,7 +76,7 @@ absl::StatusOr<KeyPtr> ParsePrivateKey(std::string_view pem) {
   const auto* der = reinterpret_cast<const unsigned char*>(block->der.data());
   KeyPtr key(d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(block->der.size())));
   ERR_clear_error();
-  if (key == nullptr) return absl::InvalidArgumentError("the private key is damaged");
+  if (key == nullptr) return absl::InvalidArgumentError("the private key is corrupt");
   return key;
 }
 

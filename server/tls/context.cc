@@ -39,7 +39,7 @@ std::string_view WordsFor(int error) {
     case X509_V_ERR_CA_MD_TOO_WEAK:
       return "it is weak: expected RSA keys of 2048 bits or more and no SHA-1";
     case X509_V_ERR_INVALID_PURPOSE:
-      return "it was issued for another use";
+      return "its key usage does not allow this purpose";
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
       return "it was issued for another name";
@@ -49,7 +49,7 @@ std::string_view WordsFor(int error) {
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return "no trusted authority has issued it";
+      return "it is not signed by a trusted CA";
     default:
       return X509_verify_cert_error_string(error);
   }
@@ -155,8 +155,8 @@ absl::Status TlsContext::SetVersions() {
   const absl::StatusOr<std::string> ciphers = CipherListOf(settings_.cipher_suites);
   if (!ciphers.ok()) {
     return absl::InvalidArgumentError(
-        fmt::format("--cipher-suites: unexpected TLS cipher suite \"{}\": expected names as "
-                    "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, and none that is broken",
+        fmt::format("--cipher-suites: unexpected TLS cipher suite \"{}\": expected the name of a "
+                    "secure suite, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
                     MessageOf(ciphers.status())));
   }
   const char* const list = ciphers->empty() ? kDefaultCiphers : ciphers->c_str();

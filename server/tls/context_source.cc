@@ -31,10 +31,10 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContextSource::Current() {
       TlsContext::Make(settings_, end_, *files);
   if (!made.ok()) return Failed(made.status());
   if (good_ != nullptr && !SameContent(*files, read_)) {
-    log_(fmt::format("new TLS files are in use: {}", files->certificate.path));
+    log_(fmt::format("reloaded the TLS files: {}", files->certificate.path));
   }
   if ((*made)->expired()) {
-    log_(fmt::format("--{}: {}: the certificate has expired: others will refuse it",
+    log_(fmt::format("--{}: {}: the certificate has expired, so clients and peers will reject it",
                      files->certificate.flag, files->certificate.path));
   }
   read_ = *std::move(files);
@@ -47,7 +47,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContextSource::Failed(
     const absl::Status& why) {
   if (good_ == nullptr) return why;
   if (why != failure_) {
-    log_(fmt::format("{}: the files that were read before stay in use", MessageOf(why)));
+    log_(fmt::format("{}: keeping the previous TLS files", MessageOf(why)));
   }
   failure_ = why;
   return good_;

@@ -61,8 +61,8 @@ TEST_F(TlsContextTest, BadCertificatesOfClientsAreRefusedWithTheReason) {
   EXPECT_THAT(SaidOfClient(authority_.Issue({.from_days = -9, .to_days = -1})),
               HasSubstr("has expired"));
   EXPECT_THAT(SaidOfClient(authority_.Issue({.from_days = 1})), HasSubstr("not yet valid"));
-  EXPECT_THAT(SaidOfClient(authority_.Issue({.usage = "serverAuth"})), HasSubstr("another use"));
-  EXPECT_THAT(SaidOfClient(other_.Issue({})), HasSubstr("no trusted authority"));
+  EXPECT_THAT(SaidOfClient(authority_.Issue({.usage = "serverAuth"})), HasSubstr("key usage"));
+  EXPECT_THAT(SaidOfClient(other_.Issue({})), HasSubstr("not signed by a trusted CA"));
   const PemPair seventh = authority_.Issue({.serial = 77});
   EXPECT_THAT(SaidOfClient(seventh, authority_.Revoke({5, 77})),
               HasSubstr("CN = m1 is refused: it is revoked"));
@@ -93,7 +93,7 @@ TEST_F(TlsContextTest, WhoIsDialledMustHaveTheNameThatWasDialled) {
   EXPECT_EQ(SaidOfServer({}, "127.0.0.1"), "");
   EXPECT_THAT(SaidOfServer({}, "10.0.0.1"), HasSubstr("another name"));
   EXPECT_THAT(SaidOfServer({.common_name = "h", .names = ""}, "h"), HasSubstr("another name"));
-  EXPECT_THAT(SaidOfServer({.usage = "clientAuth"}, "localhost"), HasSubstr("another use"));
+  EXPECT_THAT(SaidOfServer({.usage = "clientAuth"}, "localhost"), HasSubstr("key usage"));
 }
 
 TEST_F(TlsContextTest, TheLastCommonNameIsComparedWithAllowedNames) {
@@ -108,13 +108,13 @@ TEST_F(TlsContextTest, OnlyTheExtendedKeyUsageRestrictsACertificate) {
   EXPECT_EQ(SaidOfClient(authority_.Issue({.usage = "anyExtendedKeyUsage"})), "");
   EXPECT_EQ(SaidOfClient(authority_.Issue({.key_usage = "keyEncipherment"})), "");
   EXPECT_EQ(SaidOfServer({.usage = "anyExtendedKeyUsage"}, "localhost"), "");
-  EXPECT_THAT(SaidOfClient(authority_.Issue({.usage = "codeSigning"})), HasSubstr("another use"));
+  EXPECT_THAT(SaidOfClient(authority_.Issue({.usage = "codeSigning"})), HasSubstr("key usage"));
   // The other checks still run after the usage is accepted.
   EXPECT_THAT(SaidOfClient(authority_.Issue(
                   {.usage = "anyExtendedKeyUsage", .from_days = -9, .to_days = -1})),
               HasSubstr("has expired"));
   EXPECT_THAT(SaidOfClient(other_.Issue({.usage = "anyExtendedKeyUsage"})),
-              HasSubstr("no trusted authority"));
+              HasSubstr("not signed by a trusted CA"));
 }
 
 TEST_F(TlsContextTest, AWildcardAboveOneLabelMatches) {
@@ -140,7 +140,7 @@ TEST_F(TlsContextTest, EveryRevocationListOfAFileCounts) {
   }
   for (const std::string& file :
        {first + second.substr(0, 50), in_pem.substr(0, in_pem.size() - 50)}) {
-    EXPECT_EQ(RevocationLists::Parse(file).status().message(), "revocation list 2 is damaged");
+    EXPECT_EQ(RevocationLists::Parse(file).status().message(), "revocation list 2 is corrupt");
   }
 }
 
@@ -205,7 +205,7 @@ TEST_F(TlsContextTest, ErrorsOfFilesNameFlagAndFile) {
   EXPECT_THAT(error(files), HasSubstr("--cert-file: own.crt: expected a certificate in PEM"));
   files = good;
   files.certificate.content.resize(files.certificate.content.size() / 2);
-  EXPECT_THAT(error(files), HasSubstr("--cert-file: own.crt: a certificate is damaged"));
+  EXPECT_THAT(error(files), HasSubstr("--cert-file: own.crt: a certificate is corrupt"));
   files = good;
   files.key.content = authority_.Issue({}).key;
   EXPECT_THAT(error(files), HasSubstr("--key-file: own.key: it is not the key of"));

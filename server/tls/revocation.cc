@@ -39,7 +39,7 @@ absl::StatusOr<RevocationLists> RevocationLists::Parse(std::string_view file) {
   RevocationLists parsed;
   const auto damaged = [&parsed] {
     return absl::InvalidArgumentError("revocation list " +
-                                      std::to_string(parsed.lists_.size() + 1) + " is damaged");
+                                      std::to_string(parsed.lists_.size() + 1) + " is corrupt");
   };
   while (!file.empty()) {
     if (file.starts_with(kDerSequence)) {

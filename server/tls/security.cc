@@ -107,16 +107,16 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   void Judged(bool fits, const SocketAddress& remote, Executor* home, Done done,
               std::unique_ptr<TlsStream> stream) {
     if (fits) return Finish(home, std::move(done), std::move(stream));
-    const absl::Status why = absl::UnauthenticatedError(
-        fmt::format("the certificate of \"{}\" is refused: it names no host at this address",
-                    Printable(stream->peer_certificate()->common_name)));
+    const absl::Status why = absl::UnauthenticatedError(fmt::format(
+        "the certificate of \"{}\" is refused: none of its names matches the remote address",
+        Printable(stream->peer_certificate()->common_name)));
     Refuse(remote, why);
     Finish(home, std::move(done), why);
   }
 
   void Refuse(const std::optional<SocketAddress>& remote, const absl::Status& why) {
     if (lane_->Now() - period_began_ >= kRefusalPeriod) {
-      if (not_logged_ > 0) log_(fmt::format("{} more {} connections refused", not_logged_, what_));
+      if (not_logged_ > 0) log_(fmt::format("{} more {} connections rejected", not_logged_, what_));
       period_began_ = lane_->Now();
       not_logged_ = 0;
       logged_.clear();
@@ -128,11 +128,12 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       ++not_logged_;
       return;
     }
-    const std::string from = remote.has_value() ? remote->ToString() : "a socket of this machine";
+    const std::string from = remote.has_value() ? remote->ToString() : "a Unix socket";
     if (absl::IsUnauthenticated(why)) {
       log_(fmt::format("rejected {} connection from {}: {}", what_, from, MessageOf(why)));
     } else {
-      log_(fmt::format("no TLS with a {} connection from {}: {}", what_, from, MessageOf(why)));
+      log_(fmt::format("TLS handshake failed on a {} connection from {}: {}", what_, from,
+                       MessageOf(why)));
     }
   }
 

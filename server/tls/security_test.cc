@@ -125,7 +125,8 @@ TEST_F(TlsSecurityTest, FilesAreReadAgainAndTheLastGoodOnesStay) {
   Put("own.crt", "damaged");
   ASSERT_TRUE(Connects());
   EXPECT_EQ(accepted_->peer_certificate()->common_name, "renewed");
-  EXPECT_TRUE(Logs("own.crt: expected a certificate in PEM (BEGIN CERTIFICATE): the files that"));
+  EXPECT_TRUE(
+      Logs("own.crt: expected a certificate in PEM (BEGIN CERTIFICATE): keeping the previous"));
 }
 
 TEST_F(TlsSecurityTest, ANewAuthorityCountsFromTheNextConnectionOn) {
@@ -145,10 +146,10 @@ TEST_F(TlsSecurityTest, WhoIsRefusedIsLoggedWithTheReason) {
   dialled_->Write("hello");
   EXPECT_TRUE(Logs("rejected peer connection from 127.0.0.1:"));
   EXPECT_TRUE(Logs("it has expired"));
-  EXPECT_TRUE(Logs("own.crt: the certificate has expired: others will refuse it"));
+  EXPECT_TRUE(Logs("own.crt: the certificate has expired, so clients and peers will reject it"));
   std::string buffer(EventLoop::kReadBufferSize, '\0');
   const ByteStream::Input answer = dialled_->Read(buffer.data(), buffer.size(), 9999);
-  EXPECT_THAT(std::string(answer.failure.message()), HasSubstr("the other end refuses"));
+  EXPECT_THAT(std::string(answer.failure.message()), HasSubstr("the other end rejected"));
   EXPECT_EQ(accepted_, nullptr);
 }
 
@@ -163,7 +164,7 @@ TEST_F(TlsSecurityTest, ACertificateOfAnotherAddressIsRefused) {
   EXPECT_TRUE(Connects());
   PutPair(authority_.Issue({.names = "IP:10.9.8.7"}));
   Dial().IgnoreError();
-  EXPECT_TRUE(Logs("it names no host at this address"));
+  EXPECT_TRUE(Logs("none of its names matches the remote address"));
   EXPECT_EQ(accepted_, nullptr);
 }
 

@@ -149,14 +149,15 @@ absl::Status TlsStream::FailureOf(int error) {
   const int reason = ERR_GET_REASON(ERR_peek_error());
   const std::string words = TakeOpensslError();
   if (reason > SSL_AD_REASON_OFFSET) {
-    return absl::UnavailableError(fmt::format("the other end refuses: {}", words));
+    return absl::UnavailableError(fmt::format("the other end rejected the connection: {}", words));
   }
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-    return absl::UnauthenticatedError("it has shown no certificate");
+    return absl::UnauthenticatedError("it presented no certificate");
   }
-  if (reason == SSL_R_HTTP_REQUEST) return absl::UnavailableError("it speaks HTTP without TLS");
+  if (reason == SSL_R_HTTP_REQUEST)
+    return absl::UnavailableError("it sent plain HTTP to a TLS port");
   if (reason == SSL_R_WRONG_VERSION_NUMBER) {
-    return absl::UnavailableError("the other end does not speak TLS");
+    return absl::UnavailableError("the other end does not use TLS");
   }
   if (error == SSL_ERROR_ZERO_RETURN || socket_ended_) {
     return absl::UnavailableError("closed by the other end");
@@ -193,7 +194,8 @@ void TlsStream::SendAnswers(Input& input) {
   const Output sent = Flush();
   if (input.failure.ok()) input.failure = sent.failure;
   if (input.failure.ok() && sealed_.size() > kSealedBytesMax) {
-    input.failure = absl::UnavailableError("the other end asks without reading the answers");
+    input.failure =
+        absl::UnavailableError("the other end sends requests without reading the responses");
   }
 }
 

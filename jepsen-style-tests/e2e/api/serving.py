@@ -54,7 +54,7 @@ def forgotten_connections(binary: Binary) -> None:
                 assert answered.result().count == 1
         with open(member.log_path, encoding="utf-8") as file:
             log = file.read()
-        assert log.count("clients wait to be connected") == 1, log
+        assert log.count("new client connections are waiting") == 1, log
         assert f"may open {DESCRIPTORS} files" in log, log
 
 

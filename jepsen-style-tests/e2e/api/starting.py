@@ -165,7 +165,7 @@ def files(a: Place, _b: Place) -> None:
         start_with(content).must_serve().end()
     start_with(("socket-options:\n\treuse-port: false\n" + text).encode()).must_refuse(path, "line 2", "tab")
     started = start_with((text + "data_dir: x\n").encode()).must_serve()
-    assert "perhaps data-dir is meant" in started.log(), started.log()
+    assert "perhaps you meant data-dir" in started.log(), started.log()
 
 
 def read(path: str) -> str:
@@ -216,7 +216,7 @@ def forgotten_flag(a: Place, b: Place) -> None:
     """A member that was added is started without --initial-cluster-state=existing."""
     a.start().must_serve()
     both = f"a={a.peer_url},b={b.peer_url}"
-    b.start(initial_cluster=both).must_refuse("--initial-cluster-state: ", "runs already", "etcdctl member add b")
+    b.start(initial_cluster=both).must_refuse("--initial-cluster-state: ", "is already running", "etcdctl member add b")
     a.call("Cluster.MemberAdd", peerURLs=[b.peer_url])
     b.start(initial_cluster=both).must_refuse("--initial-cluster-state: ", "--initial-cluster-state=existing")
     assert not os.path.exists(b.data_dir)

@@ -120,7 +120,7 @@ def corrupt_snapshots_are_rejected(tool: Tool, plain: bytes) -> None:
     corrupt = flipped(plain, plain.index(b"a value to corrupt"))
     for cause, content in (
             ("expected sha256", corrupt), ("expected sha256", gzip.compress(corrupt)), ("expected sha256", flipped(plain, -1)),
-            ("the file was cut off", plain[:8192]), ("checksum is truncated", plain[:-1]), ("just before its checksum", plain[:-32]),
+            ("the file is truncated", plain[:8192]), ("checksum is truncated", plain[:-1]), ("just before its checksum", plain[:-32]),
             ("other data was appended", plain + b"Snapshot saved\n"), ("gzip data is truncated", packed[:len(packed) // 2]),
             ("gzip data is truncated", packed[:-1]), ("gzip data is corrupt", flipped(packed, -6))):
         (tool.directory / "input").write_bytes(content)
@@ -143,7 +143,7 @@ def other_files_are_named(tool: Tool, plain: bytes) -> None:
             ("it is text", b"Error: context deadline exceeded\n"), ("bbolt header", bytes(8192))):
         (tool.directory / "input").write_bytes(content)
         tool.must_reject(cause, "input")
-    tool.must_reject("standard input is no snapshot of etcd or conclave: it is empty", "-")
+    tool.must_reject("standard input contains no snapshot of etcd or conclave: it is empty", "-")
     tool.must_reject("it is a directory", ".")
 
 

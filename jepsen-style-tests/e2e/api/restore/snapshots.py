@@ -154,7 +154,7 @@ def refusals(tool: Tool, directory: str) -> None:
     tool.refuses(new, "expected sha256", path["damaged"])
     tool.refuses(new, "snapshot missing hash but --skip-hash-check=false", path["cut"])
     tool.refuses(new, "no snapshot of etcd or conclave", path["text"], "--skip-hash-check")
-    tool.refuses(new, "the file was cut off", path["short"], "--skip-hash-check")
+    tool.refuses(new, "the file is truncated", path["short"], "--skip-hash-check")
     tool.refuses(new, "No such file", os.path.join(directory, "nothing"))
     tool.refuses(new, "--initial-cluster", tool.snapshot, "--name=m9", "--initial-cluster=m1=http://127.0.0.1:1")
     tool.refuses(new, "--mark-compacted", tool.snapshot, "--bump-revision=5")

@@ -51,8 +51,8 @@ def who_is_refused(binary: Binary, directory: str) -> None:
         "it is not yet valid": authority.issue(from_days=1),
         "it is revoked": revoked,
         "it is weak": authority.issue(rsa_bits=1024),
-        "it was issued for another use": authority.issue(usage="serverAuth"),
-        "no trusted authority": Authority(os.path.join(directory, "other")).issue(),
+        "its key usage does not allow this purpose": authority.issue(usage="serverAuth"),
+        "not signed by a trusted CA": Authority(os.path.join(directory, "other")).issue(),
         "no certificate": None,
     }
     of_another_host = authority.issue(sans="IP:10.9.8.7")
@@ -78,7 +78,7 @@ def who_is_refused(binary: Binary, directory: str) -> None:
         for name, port in listeners.items():
             for reason, shown in bad.items():
                 expect_refusal(name, shown, reason)
-            expect_refusal(name, of_another_host, "names no host at this" if name == "peer" else "another name")
+            expect_refusal(name, of_another_host, "none of its names matches the remote" if name == "peer" else "another name")
             assert not refusal(name, knock(port, authority.cert, tls.client)), f"{name} listener refuses a good one"
     metrics.release()
     print(f"{len(listeners)} listeners refuse {len(bad) + 1} bad certificates each", flush=True)
