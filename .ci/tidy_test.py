@@ -332,6 +332,24 @@ class Averages(unittest.TestCase):
             found = self.found("snippets", {**program, "docs/guides/client.md": f"```cpp\n{code}```\n"})
             self.assertEqual(wrong, bool(found), found)
 
+    def test_quoted_errors_are_string_literals_of_the_product(self):
+        sources = {
+            "server/a.cc": '// "in a comment"\nauto a = F("disk {} is "\n           "full", "retry");\n',
+            "server/a_test.cc": 'auto a = "in a test";\n',
+        }
+        for quote, stale in (
+            ("is full", False),
+            ("disk ... is full", False),
+            ("is empty", True),
+            ("full...disk", True),
+            ("full...retry", True),
+            ("in a comment", True),
+            ("in a test", True),
+        ):
+            page = f"| Error | Remedy |\n|---|---|\n| `retry`, `{quote}` | Run `df` |\n\n| Metric |\n|---|\n| `bytes` |\n"
+            with self.subTest(quote=quote):
+                self.assertEqual(int(stale), len(self.found("error-texts", {**sources, tidy.ERRORS_PAGE: page})))
+
     def test_citations_that_can_be_opened(self):
         for path, text in (
             ("kvstore/a.cc", "// See a.md sections 1, 1.2 and 1.2.3; docs/b.md, kvstore/a.cc.\n"),
@@ -378,7 +396,7 @@ class Program(TidyTest):
             self.assertEqual(1, code)
             self.assertRegex(output, r"^kvstore/a\.cc:1: format: .*\n$")
             code, output = self.run_tidy("--fix")
-            self.assertEqual((0, "tidy: 2 files keep 16 rules\n"), (code, output))
+            self.assertEqual((0, "tidy: 2 files keep 17 rules\n"), (code, output))
             self.assertEqual("int a;\n", pathlib.Path("kvstore/a.cc").read_text())
 
     def test_a_missing_clang_format_is_said(self):
