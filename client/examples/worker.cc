@@ -13,7 +13,21 @@
 
 namespace {
 
-std::stop_source stop_all;  // NOLINT(cert-err58-cpp): the signal handler needs a global
+// Returns a token that SIGTERM stops. Call it before any thread starts. A signal handler must not
+// call request_stop(), which runs callbacks that take locks.
+std::stop_token StopOnSigterm() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  std::stop_source source;
+  std::thread([signals, source]() mutable {
+    int signal = 0;
+    sigwait(&signals, &signal);
+    source.request_stop();
+  }).detach();
+  return source.get_token();
+}
 
 int Fail(const absl::Status& status) {
   std::cerr << status << "\n";
@@ -24,7 +38,7 @@ int Fail(const absl::Status& status) {
 
 int main(int argc, char** argv) {
   if (argc != 3) return Fail(absl::InvalidArgumentError("usage: worker ENDPOINTS NAME"));
-  std::signal(SIGTERM, [](int) { stop_all.request_stop(); });
+  const std::stop_token terminated = StopOnSigterm();
   const std::string name = argv[2];
   const conclave::Client client(argv[1]);
   const conclave::Election election(client, "worker/leader",
@@ -42,6 +56,6 @@ int main(int argc, char** argv) {
           ++next;
         }
       },
-      stop_all.get_token());
+      terminated);
   return ended.ok() ? 0 : Fail(ended);
 }
