@@ -170,13 +170,13 @@ absl::Status TakeDiscoveredMembers(FileSystem& file_system, ServerConfig& config
 class ServerThreads {
  public:
   explicit ServerThreads(EventLoop* loop)
-      : lanes_{.loop = loop,
-               .background = &background_,
-               .reads_beside = &reads_beside_,
-               .passwords = &passwords_} {
+      : lanes_{
+            .loop = loop,
+            .executors = {.main = loop, .background = &background_, .extra_reads = &reads_beside_},
+            .passwords = &passwords_} {
     AddReaders(LongReadLanes(std::thread::hardware_concurrency()), "reads", Scheduling::kYielding,
-               lanes_.reads);
-    AddReaders(kDiskReadLanes, "disk-read", Scheduling::kUsual, lanes_.disk_reads);
+               lanes_.executors.reads);
+    AddReaders(kDiskReadLanes, "disk-read", Scheduling::kUsual, lanes_.executors.disk_reads);
   }
   const ServerLanes& lanes() const { return lanes_; }
 
@@ -248,8 +248,8 @@ int Serve(const ServerConfig& config, const Environment& environment) {
   loop.Run();
   running = nullptr;
   server->reset();
-  storage->engine->StopWaitingForSpace();
-  storage->engine->Flush();  // the next start replays nothing
+  storage->member.engine->StopWaitingForSpace();
+  storage->member.engine->Flush();  // the next start replays nothing
   Log(LogLevel::kInfo, "stopped");
   return 0;
 }

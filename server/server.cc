@@ -54,9 +54,10 @@ ApiOptions ApiOptionsOf(const ServerConfig& config) {
   return options;
 }
 
-NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir) {
+NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, uint64_t seed) {
   const Identity& identity = data_dir.identity();
   NodeOptions options;
+  options.seed = seed;
   options.cluster_id = identity.cluster_id;
   options.core = CoreConfigOf(config, identity.member_id);
   options.name = config.name;
@@ -183,15 +184,14 @@ Server::Server(const ServerConfig& config, const ServerLanes& lanes, Clock* cloc
       storage_(storage),
       security_(security),
       events_(std::move(events)),
-      api_options_(ApiOptionsOf(config)),
       descriptors_(DescriptorsOfThisProcess()),
       connection_limit_(descriptors_.clients_max, AdviceOnDescriptors(descriptors_), LogWarning),
       scraper_limit_(descriptors_.scrapers_max, "these are for --listen-metrics-urls", LogWarning),
-      last_members_(storage->file_system, storage->data_dir->last_members(), loop_),
+      last_members_(storage->member.file_system, storage->data_dir->last_members(), loop_),
       read_portion_([this] {
-        return node_->log_busy()
-                   ? EventLoop::kReadBufferSize
-                   : FirstOfBurstBytes(node_->log_stats().usual_sync, EventLoop::kReadBufferSize);
+        return node_->stats().wal_busy ? EventLoop::kReadBufferSize
+                                       : FirstOfBurstBytes(storage_->member.wal->Stats().usual_sync,
+                                                           EventLoop::kReadBufferSize);
       }) {}
 
 Server::~Server() {
@@ -200,7 +200,6 @@ Server::~Server() {
   http_only_.reset();
   metrics_only_.reset();
   if (removal_timer_ != 0) loop_->CancelTimer(removal_timer_);
-  if (node_ != nullptr) node_->SetObserver(nullptr);
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config,
@@ -210,7 +209,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config
   std::unique_ptr<Server> server(
       new Server(config, lanes, clock, storage, security, std::move(events)));
   if (absl::Status status = server->StartPeers(seed); !status.ok()) return status;
-  if (absl::Status status = server->StartNode(seed); !status.ok()) return status;
+  if (absl::Status status = server->StartMember(seed); !status.ok()) return status;
   if (absl::Status status = server->StartClients(); !status.ok()) return status;
   LogConsoleAddress(config);
   server->node_->Start();
@@ -223,7 +222,7 @@ absl::Status Server::StartPeers(uint64_t seed) {
   options.cluster_id = identity.cluster_id;
   options.id = identity.member_id;
   options.listen_urls = ToStrings(config_.listen_peer_urls);
-  options.is_removed = [store = storage_->store.get()](raft::NodeId id) {
+  options.is_removed = [store = storage_->member.store.get()](raft::NodeId id) {
     return store->IsRemoved(id.value());
   };
   options.removed = [this] { EndRemoved("its peers"); };
@@ -238,7 +237,7 @@ absl::Status Server::StartPeers(uint64_t seed) {
   };
   options.log = [](std::string_view line) { Log(LogLevel::kInfo, line); };
   absl::StatusOr<std::unique_ptr<PeerNetwork>> peers =
-      PeerNetwork::Start(loop_, lanes_.background, std::move(options));
+      PeerNetwork::Start(loop_, lanes_.executors.background, std::move(options));
   if (!peers.ok()) {
     return CannotListen("--listen-peer-urls", peers.status());
   }
@@ -246,44 +245,30 @@ absl::Status Server::StartPeers(uint64_t seed) {
   return absl::OkStatus();
 }
 
-absl::Status Server::StartNode(uint64_t seed) {
+absl::Status Server::StartMember(uint64_t seed) {
   absl::StatusOr<AuthenticationParts> authentication =
-      AuthenticationPartsOf(config_, lanes_.passwords, clock_, *storage_->file_system);
+      AuthenticationPartsOf(config_, lanes_.passwords, clock_, *storage_->member.file_system);
   if (!authentication.ok()) return authentication.status();
-  const NodeParts parts{.lane = loop_,
-                        .background = lanes_.background,
-                        .reads = lanes_.reads,
-                        .reads_beside = lanes_.reads_beside,
-                        .disk_reads = lanes_.disk_reads,
-                        .clock = clock_,
-                        .wal = storage_->wal.get(),
-                        .transport = peers_.get(),
-                        .peers = peers_.get(),
-                        .engine_home = storage_->engine_home.get(),
-                        .engine = &storage_->engine,
-                        .store = storage_->store.get(),
-                        .state_lost = storage_->recovered.state_lost,
-                        .file_system = storage_->file_system};
-  node_ = std::make_unique<Node>(NodeOptionsOf(config_, *storage_->data_dir), parts,
-                                 std::move(storage_->recovered.core), seed);
-  node_->SetObserver(this);
-  OnMembersChanged();
   if (absl::Status status = StartLimitsAndAudit(); !status.ok()) return status;
-  member_ = std::make_unique<Member>(
-      MemberParts{.node = node_.get(),
-                  .peers = peers_.get(),
-                  .options = &api_options_,
-                  .rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr,
-                  .audit_log = audit_log_.get()},
-      MemberKeeperOptionsOf(config_, storage_->data_dir->identity()), *std::move(authentication));
+  member_ =
+      Member::Open({.node = NodeOptionsOf(config_, *storage_->data_dir, seed),
+                    .api = ApiOptionsOf(config_),
+                    .membership = MemberKeeperOptionsOf(config_, storage_->data_dir->identity()),
+                    .authentication = *std::move(authentication),
+                    .rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr,
+                    .audit_log = audit_log_.get(),
+                    .observer = this},
+                   lanes_.executors, clock_, &storage_->member, peers_.get(), peers_.get());
+  node_ = &member_->node();
+  OnMembersChanged();
   return absl::OkStatus();
 }
 
 absl::Status Server::StartLimitsAndAudit() {
   if (!config_.rate_limits_file.empty()) {
     absl::StatusOr<std::unique_ptr<LimitsFile>> file =
-        LimitsFile::Start(config_.rate_limits_file, storage_->file_system, &rate_limits_, loop_,
-                          lanes_.background, LogWarning);
+        LimitsFile::Start(config_.rate_limits_file, storage_->member.file_system, &rate_limits_,
+                          loop_, lanes_.executors.background, LogWarning);
     if (!file.ok()) return file.status();
     limits_file_ = *std::move(file);
   }
@@ -302,8 +287,8 @@ absl::Status Server::StartClients() {
   request_memory_ =
       std::make_unique<RequestMemory>(RequestMemory::LimitFor(body_bytes_max), body_bytes_max);
   telemetry_ =
-      std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_.get(), peers_.get(),
-                                  storage_, &member_->range_budget(), request_memory_.get());
+      std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(), storage_,
+                                  &member_->range_budget(), request_memory_.get());
 
   ServerContext shared;
   shared.loop = loop_;
@@ -324,7 +309,7 @@ absl::Status Server::StartClients() {
   shared.request_memory = request_memory_.get();
   shared.reuse_port = config_.socket_reuse_port;
   shared.may_serve = &may_serve_;
-  shared.beside = lanes_.reads.front();
+  shared.beside = lanes_.executors.reads.front();
   shared.http = HttpOptionsOf(config_, shared.http2);
   shared.http.own_names = OwnNamesOf(config_, *security_);
   ServerContext metrics_only = shared;
@@ -385,7 +370,7 @@ Http2Options Server::FrontEndOptions() const {
 }
 
 void Server::Stop(Task done) {
-  node_->StepAside([this, done = std::move(done)]() mutable {
+  node_->transfer().StepAside([this, done = std::move(done)]() mutable {
     constexpr Duration kDrainMax = Seconds(2);
     const Instant limit = loop_->Now() + kDrainMax;
     // Both servers drain concurrently, and the second one to finish calls `done`.
@@ -400,7 +385,6 @@ void Server::Stop(Task done) {
 }
 
 void Server::OnRoleChange(const raft::RoleChange& change) {
-  member_->OnRoleChange(change);
   Log(LogLevel::kInfo, "role changed",
       {{"role", raft::ToString(change.role)},
        {"term", change.term.value()},
@@ -408,8 +392,8 @@ void Server::OnRoleChange(const raft::RoleChange& change) {
 }
 
 bool Server::IsCatchingUp() const {
-  const raft::CoreStatus raft = node_->Status();
-  return node_->snapshots_fetched().under_way || raft.applied < raft.commit;
+  const raft::CoreStatus raft = node_->core().Status();
+  return node_->stats().snapshots_fetched.under_way || raft.applied < raft.commit;
 }
 
 // Drivers and scripts wait for these very lines, which etcd writes too.
@@ -435,15 +419,15 @@ void Server::TellReady() {
 
 std::vector<PeerAddress> Server::Peers() const {
   std::map<raft::NodeId, std::vector<std::string>> urls;
-  for (const etcdserverpb::Member& member : node_->KnownMembers()) {
+  for (const etcdserverpb::Member& member : node_->members().Known()) {
     urls[raft::NodeId(member.id())] = {member.peerurls().begin(), member.peerurls().end()};
   }
   if (!KnowsItself()) {
     for (const InitialMember& member : storage_->data_dir->identity().members_at_join) {
-      if (!storage_->store->IsRemoved(member.id.value())) urls[member.id] = member.peer_urls;
+      if (!storage_->member.store->IsRemoved(member.id.value())) urls[member.id] = member.peer_urls;
     }
   }
-  if (node_->state_lost()) {
+  if (storage_->member.recovered.state_lost) {
     for (const InitialMember& member : last_members_.members()) urls[member.id] = member.peer_urls;
   }
   std::vector<PeerAddress> peers;
@@ -452,7 +436,7 @@ std::vector<PeerAddress> Server::Peers() const {
 }
 
 bool Server::KnowsItself() const {
-  const std::vector<etcdserverpb::Member> members = storage_->store->Members();
+  const std::vector<etcdserverpb::Member> members = storage_->member.store->Members();
   return std::any_of(members.begin(), members.end(), [this](const etcdserverpb::Member& member) {
     return member.id() == node_->id().value();
   });
@@ -465,7 +449,7 @@ void Server::OnMembersChanged() {
 
 void Server::KeepMembers() {
   std::vector<InitialMember> members;
-  for (const etcdserverpb::Member& member : node_->KnownMembers()) {
+  for (const etcdserverpb::Member& member : node_->members().Known()) {
     members.push_back({raft::NodeId(member.id()),
                        member.name(),
                        {member.peerurls().begin(), member.peerurls().end()}});

@@ -33,10 +33,7 @@ namespace conclave::server {
 // What the server runs on.
 struct ServerLanes {
   EventLoop* loop = nullptr;
-  Executor* background = nullptr;  // as of NodeParts, like those that follow
-  std::vector<Executor*> reads = {};
-  Executor* reads_beside = nullptr;
-  std::vector<Executor*> disk_reads = {};
+  Executors executors = {};       // `main` is the loop
   Executor* passwords = nullptr;  // AuthenticationParts::background
 };
 
@@ -69,7 +66,7 @@ class Server : private NodeObserver {
          ServerSecurity* security, ServerEvents events);
 
   absl::Status StartPeers(uint64_t seed);
-  absl::Status StartNode(uint64_t seed);
+  absl::Status StartMember(uint64_t seed);
   absl::Status StartLimitsAndAudit();
   absl::Status StartClients();
   // `security` is for https URLs.
@@ -93,6 +90,8 @@ class Server : private NodeObserver {
   void OnSpaceNews(SpaceNews news) override;
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member) override;
   void OnSnapshotNews(std::string_view line) override;
+  void OnSnapshotSent(Duration elapsed) override { telemetry_->OnSnapshotSent(elapsed); }
+  void OnStoreCommit(Duration elapsed) override { telemetry_->OnStoreCommit(elapsed); }
   void OnMayServe() override;
   void TellReady();
 
@@ -104,18 +103,17 @@ class Server : private NodeObserver {
   ServerSecurity* const security_;
   ServerEvents events_;
 
-  ApiOptions api_options_;
   const DescriptorPlan descriptors_;
   ConnectionLimit connection_limit_;  // of clients
   ConnectionLimit scraper_limit_;     // of --listen-metrics-urls
   LastMembers last_members_;
   const ReadPortion read_portion_;  // of clients' connections
   std::unique_ptr<PeerNetwork> peers_;
-  std::unique_ptr<Node> node_;
   RateLimits rate_limits_;
   std::unique_ptr<LimitsFile> limits_file_;
   std::unique_ptr<AuditLog> audit_log_;
   std::unique_ptr<Member> member_;
+  Node* node_ = nullptr;  // the member's
   std::unique_ptr<RequestMemory> request_memory_;
   std::unique_ptr<Telemetry> telemetry_;
   std::unique_ptr<Http2Server> clients_;  // with I/O lanes, it only listens

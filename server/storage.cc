@@ -21,7 +21,7 @@ namespace {
 
 constexpr uint64_t kRoomToOpen = 1 << 20;
 
-absl::Status OpenLog(FileSystem& fs, Executor* lane, Storage& storage, raft::WalContents& found) {
+absl::Status OpenLog(FileSystem& fs, Executor* lane, Storage& storage) {
   const raft::WalOptions options = WalOptionsOf(*storage.data_dir);
   if (storage.data_dir->is_new()) {
     const raft::Configuration initial = InitialConfiguration(storage.data_dir->identity());
@@ -29,13 +29,10 @@ absl::Status OpenLog(FileSystem& fs, Executor* lane, Storage& storage, raft::Wal
     if (!status.ok()) return status;
     if (status = storage.data_dir->Commit(); !status.ok()) return status;
   }
-  absl::StatusOr<raft::Wal::Opened> opened = raft::Wal::Open(fs, options, lane);
-  if (!opened.ok()) return opened.status();
-  if (opened->contents.torn_tail) {
+  if (absl::Status status = storage.member.OpenWal(options, &fs, lane); !status.ok()) return status;
+  if (storage.member.log.torn_tail) {
     storage.notes.push_back("the log ended in an unfinished write, which was cut off");
   }
-  storage.wal = std::move(opened->wal);
-  found = std::move(opened->contents);
   return absl::OkStatus();
 }
 
@@ -49,20 +46,19 @@ bool HoldsNothing(const raft::WalContents& log) {
 // has made itself a directory in which it can join none. It is told so now, and once its flag is
 // corrected it starts over.
 absl::Status JoinIfMisled(FileSystem& fs, const ServerConfig& config, const IdentitySource& source,
-                          Executor* lane, Storage& storage, raft::WalContents& found) {
+                          Executor* lane, Storage& storage) {
   const Identity made_as = storage.data_dir->identity();
   const bool alone = config.initial_cluster.size() < 2 || config.force_new_cluster;
-  if (alone || made_as.joined() || !HoldsNothing(found)) return absl::OkStatus();
+  if (alone || made_as.joined() || !HoldsNothing(storage.member.log)) return absl::OkStatus();
   absl::StatusOr<Identity> identity = source.of_misled(made_as);
   if (!identity.ok()) return identity.status();
   if (identity->cluster_id == made_as.cluster_id) return absl::OkStatus();
   storage.notes.push_back(fmt::format(
       "--data-dir: {} was made for cluster {}, which never had a leader: made anew for cluster {}",
       config.data_dir, HexId(made_as.cluster_id), HexId(identity->cluster_id)));
-  CloseLog(fs, std::move(storage.wal));
-  found = {};
+  CloseLog(fs, std::move(storage.member.wal));
   absl::Status status = storage.data_dir->StartOver(*std::move(identity));
-  return status.ok() ? OpenLog(fs, lane, storage, found) : status;
+  return status.ok() ? OpenLog(fs, lane, storage) : status;
 }
 
 // An engine writes some KiB when it is opened. What the log has in reserve for a full disk serves
@@ -72,7 +68,20 @@ bool MakeRoomForEngine(FileSystem& fs, const DataDir& data_dir) {
   return free.ok() && *free < kRoomToOpen && raft::GiveUpReserve(fs, data_dir.wal()).ok();
 }
 
-absl::Status OpenStateEngine(FileSystem& fs, const raft::WalContents& found, Storage& storage) {
+kv::StoreOptions StoreOptionsOf(const ServerConfig& config, uint64_t seed) {
+  kv::StoreOptions options;
+  options.seed = seed;
+  options.watch.response_bytes_max = static_cast<size_t>(config.max_request_bytes) + (512 << 10);
+  if (config.watch_progress_notify_interval > Duration::zero()) {
+    options.watch.progress_interval = config.watch_progress_notify_interval;
+  }
+  if (config.compaction_batch_limit > 0) {
+    options.compaction_batch = static_cast<size_t>(config.compaction_batch_limit);
+  }
+  return options;
+}
+
+absl::Status OpenStore(FileSystem& fs, const kv::StoreOptions& store, Storage& storage) {
   const DescriptorPlan descriptors = DescriptorsOfThisProcess();
   if (!descriptors.ample) {
     storage.notes.push_back(
@@ -83,33 +92,24 @@ absl::Status OpenStateEngine(FileSystem& fs, const raft::WalContents& found, Sto
   kv::LevelDbOptions options = kv::StoreEngineOptions();
   options.open_files_max = descriptors.tables_max;
   options.open_value_files_max = descriptors.value_files_max;
-  storage.engine_home = kv::NewLevelDbHome(&fs, storage.data_dir->db(), options);
-  const raft::NodeId member = storage.data_dir->identity().member_id;
-  std::string note;
-  auto engine = OpenEngine(*storage.engine_home, found, member, &note);
-  if (!engine.ok() && MakeRoomForEngine(fs, *storage.data_dir)) {
-    engine = OpenEngine(*storage.engine_home, found, member, &note);
+  storage.member.engine_home = kv::NewLevelDbHome(&fs, storage.data_dir->db(), options);
+  const StorageOptions opening{.wal = WalOptionsOf(*storage.data_dir),
+                               .store = store,
+                               .initial_members = InitialMembers(storage.data_dir->identity())};
+  MemberStorage& member = storage.member;
+  absl::Status status = member.OpenStore(opening);
+  if (member.engine == nullptr && MakeRoomForEngine(fs, *storage.data_dir)) {
+    status = member.OpenStore(opening);
   }
-  if (!engine.ok()) return engine.status();
-  if (!note.empty()) storage.notes.push_back(std::move(note));
-  storage.engine = *std::move(engine);
-  return absl::OkStatus();
-}
-
-// What the log and the state machine come to together.
-absl::Status RecoverLog(raft::WalContents found, Storage& storage) {
-  absl::StatusOr<Recovered> recovered =
-      Recover(std::move(found), *storage.store, storage.data_dir->identity().member_id);
-  if (!recovered.ok()) return recovered.status();
-  storage.recovered = *std::move(recovered);
-  return absl::OkStatus();
+  if (!member.repair_note.empty()) storage.notes.push_back(member.repair_note);
+  return status;
 }
 
 // With --force-new-cluster: the log of a cluster without the others takes the place of this one.
 absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
   const Identity& identity = storage.data_dir->identity();
   absl::StatusOr<std::optional<raft::AppendTask>> task =
-      TaskOfNewCluster(storage.recovered, *storage.store, identity.member_id);
+      TaskOfNewCluster(storage.member.recovered, *storage.member.store, identity.member_id);
   if (!task.ok()) return task.status();
   if (!task->has_value()) {
     storage.notes.push_back(
@@ -117,16 +117,15 @@ absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
         "out, or the next start removes whoever was added until then");
     return absl::OkStatus();
   }
-  const raft::RecoveredState& log = storage.recovered.core;
+  const raft::RecoveredState& log = storage.member.recovered.core;
   storage.notes.push_back(fmt::format(
       "--force-new-cluster: the new cluster has only this member's log, which ends at raft index "
       "{}: if the member lagged behind, acknowledged writes after that index are lost",
       log.snapshot_index.value() + log.entries.size()));
-  CloseLog(fs, std::move(storage.wal));
+  CloseLog(fs, std::move(storage.member.wal));
   absl::Status status = AppendToLog(fs, WalOptionsOf(*storage.data_dir), **task);
-  raft::WalContents found;
-  if (status.ok()) status = OpenLog(fs, lane, storage, found);
-  if (status.ok()) status = RecoverLog(std::move(found), storage);
+  if (status.ok()) status = OpenLog(fs, lane, storage);
+  if (status.ok()) status = storage.member.RecoverLog(identity.member_id);
   if (!status.ok()) return status;
   storage.notes.push_back(
       "--force-new-cluster: all other members were removed for good: leave the flag out from now "
@@ -139,7 +138,7 @@ absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
 void WarnIfRestoredWithOtherFlags(const ServerConfig& config, Storage& storage) {
   const Identity& identity = storage.data_dir->identity();
   if (!IsRestored(identity) || identity.members.size() != 1) return;
-  const std::vector<etcdserverpb::Member> members = storage.store->Members();
+  const std::vector<etcdserverpb::Member> members = storage.member.store->Members();
   if (members.size() != 1) return;
   if (config.initial_cluster.size() > 1) {
     storage.notes.push_back(fmt::format(
@@ -161,7 +160,7 @@ void WarnIfRestoredWithOtherFlags(const ServerConfig& config, Storage& storage) 
 // One that knows it must not come back; its peers would only tell it so again.
 absl::Status CheckNotRemoved(const ServerConfig& config, const Storage& storage) {
   const raft::NodeId member = storage.data_dir->identity().member_id;
-  if (!storage.store->IsRemoved(member.value())) return absl::OkStatus();
+  if (!storage.member.store->IsRemoved(member.value())) return absl::OkStatus();
   return absl::FailedPreconditionError(
       fmt::format("--data-dir: {} belongs to member {}, which was removed from the cluster for "
                   "good: expected an empty directory, and the member to be added anew",
@@ -195,39 +194,21 @@ raft::WalOptions WalOptionsOf(const DataDir& data_dir) {
 absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
                                     const IdentitySource& identity, Executor* lane, uint64_t seed) {
   Storage storage;
-  storage.file_system = &fs;
   auto data_dir = DataDir::Open(fs, config, identity.of_new);
   if (!data_dir.ok()) return data_dir.status();
   storage.data_dir = *std::move(data_dir);
   storage.notes = storage.data_dir->warnings();
-  raft::WalContents found;
-  if (absl::Status status = OpenLog(fs, lane, storage, found); !status.ok()) return status;
-  if (absl::Status status = JoinIfMisled(fs, config, identity, lane, storage, found);
-      !status.ok()) {
-    return status;
-  }
-  if (absl::Status status = OpenStateEngine(fs, found, storage); !status.ok()) return status;
-
-  kv::StoreOptions options;
-  options.seed = seed;
-  options.watch.response_bytes_max = static_cast<size_t>(config.max_request_bytes) + (512 << 10);
-  if (config.watch_progress_notify_interval > Duration::zero()) {
-    options.watch.progress_interval = config.watch_progress_notify_interval;
-  }
-  if (config.compaction_batch_limit > 0) {
-    options.compaction_batch = static_cast<size_t>(config.compaction_batch_limit);
-  }
-  auto store =
-      kv::Store::Open(storage.engine.get(), options, InitialMembers(storage.data_dir->identity()));
-  if (!store.ok()) return store.status();
-  storage.store = *std::move(store);
-  if (absl::Status status = CheckNotRemoved(config, storage); !status.ok()) return status;
-  if (absl::Status status = RecoverLog(std::move(found), storage); !status.ok()) return status;
+  absl::Status status = OpenLog(fs, lane, storage);
+  if (status.ok()) status = JoinIfMisled(fs, config, identity, lane, storage);
+  if (status.ok()) status = OpenStore(fs, StoreOptionsOf(config, seed), storage);
+  if (status.ok()) status = CheckNotRemoved(config, storage);
+  if (status.ok()) status = storage.member.RecoverLog(storage.data_dir->identity().member_id);
+  if (!status.ok()) return status;
   WarnIfRestoredWithOtherFlags(config, storage);
   if (config.force_new_cluster) {
-    if (absl::Status status = LeaveOthers(fs, lane, storage); !status.ok()) return status;
+    if (status = LeaveOthers(fs, lane, storage); !status.ok()) return status;
   }
-  if (storage.recovered.state_lost && !storage.engine_home->damaged()) {
+  if (storage.member.recovered.state_lost && !storage.member.engine_home->damaged()) {
     storage.notes.push_back(
         fmt::format("the storage engine in {} stands before the log's first entry: the state is "
                     "fetched from another member",

@@ -9,27 +9,19 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
-#include "kvstore/engine/engine.h"
-#include "kvstore/engine/engine_home.h"
-#include "kvstore/store.h"
 #include "raft/base/executor.h"
 #include "raft/base/file_system.h"
 #include "raft/core/core.h"
 #include "raft/wal/wal.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/config.h"
-#include "server/stages/recovery.h"
+#include "server/stages/member_storage.h"
 
 namespace conclave::server {
 
 struct Storage {
-  FileSystem* file_system = nullptr;  // that all of it is on
   std::unique_ptr<DataDir> data_dir;
-  std::unique_ptr<raft::Wal> wal;
-  std::unique_ptr<kv::EngineHome> engine_home;
-  std::shared_ptr<kv::Engine> engine;  // the live one (NodeParts::engine)
-  std::unique_ptr<kv::Store> store;
-  Recovered recovered;             // what the core starts from
+  MemberStorage member;
   std::vector<std::string> notes;  // worth a log line each
 };
 

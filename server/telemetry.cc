@@ -50,16 +50,12 @@ Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, c
   grpc_.WarnOfSlow(&slow_requests_);
   AddProcessMetrics(registry_);
   grpc_.Observe("/etcdserverpb.Maintenance/Defragment", server_.defragment_seconds());
-  node_->SetTimings(
-      {.committed = [this](Duration elapsed) { server_.OnStoreCommit(elapsed); },
-       .snapshot_sent = [this](Duration elapsed) { server_.OnSnapshotSent(elapsed); }});
-  storage_->wal->SetSyncObserver(
+  storage_->member.wal->SetSyncObserver(
       [this](Duration elapsed, uint64_t entries) { server_.OnWalSync(elapsed, entries); });
 }
 
 Telemetry::~Telemetry() {
-  node_->SetTimings({});
-  storage_->wal->SetSyncObserver([](Duration, uint64_t) {});
+  storage_->member.wal->SetSyncObserver([](Duration, uint64_t) {});
 }
 
 HttpRoute Telemetry::MetricsRoute() {
@@ -73,35 +69,35 @@ HttpRoute Telemetry::MetricsRoute() {
 }
 
 ServerReading Telemetry::Read() const {
-  const raft::CoreStatus raft = node_->Status();
-  const NodeCounters counters = node_->counters();
+  const raft::CoreStatus raft = node_->core().Status();
+  const NodeStats stats = node_->stats();
   kv::Store& store = node_->store();
-  const raft::WalStats wal = storage_->wal->Stats();
+  const raft::WalStats wal = storage_->member.wal->Stats();
   const kv::WatchStats watches = store.watches().Stats();
   ServerReading reading;
-  reading.has_leader = node_->leader() != raft::kNoNode;
+  reading.has_leader = node_->role().leader != raft::kNoNode;
   reading.is_leader = node_->leading();
-  reading.is_learner = node_->IsLearner();
-  reading.leader_changes = counters.leader_changes;
+  reading.is_learner = node_->members().IsLearner();
+  reading.leader_changes = stats.leader_changes;
   reading.term = raft.term.value();
   reading.commit_index = raft.commit.value();
   reading.applied_index = raft.applied.value();
-  reading.proposals_pending = node_->proposals_pending();
-  reading.proposals_failed = counters.proposals_failed;
+  reading.proposals_pending = stats.proposals_pending;
+  reading.proposals_failed = stats.proposals_failed;
   reading.fenced = node_->fenced();
-  reading.divergences_found = counters.divergences_found;
-  reading.disk_lookups = counters.disk_lookups;
-  reading.heartbeats_late = counters.late_heartbeats;
-  reading.applies_slow = counters.slow_applies;
-  reading.read_indexes_slow = counters.slow_read_indexes;
+  reading.divergences_found = stats.divergences_found;
+  reading.disk_lookups = stats.disk_lookups;
+  reading.heartbeats_late = stats.late_heartbeats;
+  reading.applies_slow = stats.slow_applies;
+  reading.read_indexes_slow = stats.slow_read_indexes;
   reading.wal_bytes = wal.bytes;
   reading.wal_segments = wal.segments;
-  const SnapshotSourceStats& sent = node_->snapshots_sent();
+  const SnapshotSourceStats& sent = stats.snapshots_sent;
   reading.snapshots_sending = sent.sessions;
   reading.snapshots_sent = sent.sent;
   reading.snapshots_send_failed = sent.failed;
   reading.snapshot_bytes_sent = sent.bytes;
-  const SnapshotFetcherStats& fetched = node_->snapshots_fetched();
+  const SnapshotFetcherStats& fetched = stats.snapshots_fetched;
   reading.snapshot_receiving = fetched.under_way;
   reading.snapshots_installed = fetched.installed;
   reading.snapshots_receive_failed = fetched.failed;
@@ -125,7 +121,7 @@ ServerReading Telemetry::Read() const {
   reading.watch_events_sent = watches.events_sent;
   reading.watch_revisions_behind = watches.revisions_behind;
   reading.leases = store.lessor().size();
-  reading.leases_expired = counters.leases_expired;
+  reading.leases_expired = stats.leases_expired;
   const RangeBudgetStats ranges = range_budget_->stats();
   reading.range_bytes = ranges.bytes;
   reading.ranges_waiting = ranges.waiting;

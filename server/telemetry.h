@@ -37,6 +37,8 @@ class Telemetry {
     server_.OnPeerRoundTrip(peer, elapsed);
   }
 
+  void OnStoreCommit(Duration elapsed) { server_.OnStoreCommit(elapsed); }
+  void OnSnapshotSent(Duration elapsed) { server_.OnSnapshotSent(elapsed); }
   void OnHealthCheck(bool healthy) { server_.OnHealthCheck(healthy); }
   void OnProbe(std::string_view type, std::string_view name, bool passed) {
     probes_.OnCheck(type, name, passed);

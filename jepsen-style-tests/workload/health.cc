@@ -97,7 +97,7 @@ void LeaderWatch::Look() {
   }
   Close();
   // Until it has applied what former leaders have left, it ends no lease.
-  if (leader == nullptr || !leader->node().MembersSettled()) return;
+  if (leader == nullptr || !leader->node().members().IsSettled()) return;
   term_ = term;
   present_ = checker::HealthyInterval{world_->NowNs(), world_->NowNs()};
 }

@@ -247,7 +247,7 @@ Co<void> Membership::Promote(Session& session, uint64_t id) {
 // that, so the leader is asked itself.
 Co<void> Membership::ChangeVotesTogether() {
   sim::Member* const leader = world().leader();
-  if (leader == nullptr || !leader->node().MembersSettled()) co_return;
+  if (leader == nullptr || !leader->node().members().IsSettled()) co_return;
   const raft::Configuration& configuration = leader->node().core().configuration();
   const std::vector<uint64_t> voteless = MembersToGiveVotes(world(), *leader);
   uint64_t voter = 0;
@@ -273,9 +273,10 @@ Co<void> Membership::ChangeVotesTogether() {
       const auto kind = removes ? kv::CommandKind::kMemberRemove : kv::CommandKind::kMemberPromote;
       const std::string request =
           removes ? removal.SerializeAsString() : promotion.SerializeAsString();
-      leader->node().ChangeMembers(kind, request, changes, [done](const kv::ApplyResult& result) {
-        done(result.status.ok() ? 0 : CertainlyNotApplied(result.status) ? 1 : 2);
-      });
+      leader->node().members().Change(
+          kind, request, changes, [done](const kv::ApplyResult& result) {
+            done(result.status.ok() ? 0 : CertainlyNotApplied(result.status) ? 1 : 2);
+          });
     });
   });
   const int outcome = co_await changed;
@@ -309,17 +310,17 @@ Co<void> Membership::ChangeInHaste(sim::Member* leader) {
     world().scheduler().After(kTimeout, [done] { done(true); });
     leader->lane().Deliver([leader, outcomes, done, id, addition = added.SerializeAsString(),
                             removal = removal.SerializeAsString()] {
-      leader->node().ChangeMembers(kv::CommandKind::kMemberAdd, addition,
-                                   {{raft::MemberChangeKind::kAddLearner, id}},
-                                   [outcomes](const kv::ApplyResult& result) {
-                                     outcomes->addition = OutcomeOf(result.status);
-                                   });
-      leader->node().ChangeMembers(kv::CommandKind::kMemberRemove, removal,
-                                   {{raft::MemberChangeKind::kRemove, id}},
-                                   [outcomes, done](const kv::ApplyResult& result) {
-                                     outcomes->removal = OutcomeOf(result.status);
-                                     done(true);
-                                   });
+      leader->node().members().Change(kv::CommandKind::kMemberAdd, addition,
+                                      {{raft::MemberChangeKind::kAddLearner, id}},
+                                      [outcomes](const kv::ApplyResult& result) {
+                                        outcomes->addition = OutcomeOf(result.status);
+                                      });
+      leader->node().members().Change(kv::CommandKind::kMemberRemove, removal,
+                                      {{raft::MemberChangeKind::kRemove, id}},
+                                      [outcomes, done](const kv::ApplyResult& result) {
+                                        outcomes->removal = OutcomeOf(result.status);
+                                        done(true);
+                                      });
     });
   });
   co_await over;

@@ -19,7 +19,7 @@ bool CheckNotFenced(const ApiContext& context, const CallRef& call) {
 }
 
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy) {
-  if (!policy.learner && context.node->IsLearner()) {
+  if (!policy.learner && context.node->members().IsLearner()) {
     call->Finish(kv::ErrNotSupportedForLearner());
     return false;
   }

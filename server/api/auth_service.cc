@@ -273,7 +273,8 @@ struct PendingLogin {
 void SignInIfLeaderless(const ApiContext& context, const std::weak_ptr<PendingLogin>& pending) {
   const std::shared_ptr<PendingLogin> login = pending.lock();
   if (login == nullptr || !login->call->open()) return;
-  const Duration left = context.node->election_timeout() - context.leader_guard->leaderless_for();
+  const Duration left =
+      context.node->options().core.election_timeout - context.leader_guard->leaderless_for();
   if (left > Duration()) {
     Executor* const lane = context.node->lane();
     lane->RunAt(lane->Now() + left, [context, pending] { SignInIfLeaderless(context, pending); });

@@ -181,7 +181,7 @@ class LoginTest : public testing::Test {
     const size_t member = api_.follower();
     api_.cluster().Isolate(member);
     const Node& node = api_.cluster().node(member);
-    for (int step = 0; step < 10'000 && node.leader() != raft::kNoNode; ++step) {
+    for (int step = 0; step < 10'000 && node.role().leader != raft::kNoNode; ++step) {
       api_.Run(Milliseconds(1));
     }
     return member;

@@ -28,8 +28,8 @@ void ReplyMembers(const ApiContext& context, const CallRef& call) {
   call->Reply(response);
 }
 
-void MemberList(const ApiContext& context, const CallRef& call, MemberListRequest& request,
-                std::string_view) {
+void ListMembers(const ApiContext& context, const CallRef& call, MemberListRequest& request,
+                 std::string_view) {
   if (!request.linearizable()) return ReplyMembers(context, call);
   context.node->Read([context, call](const absl::Status& status) {
     if (!status.ok()) return call->Finish(status);
@@ -88,7 +88,7 @@ void AddClusterService(DispatchTable& table, const ApiContext& context) {
   AddUnary<MemberRemoveRequest>(table, service + "MemberRemove", context, MemberRemove);
   AddUnary<MemberUpdateRequest>(table, service + "MemberUpdate", context, MemberUpdate);
   AddUnary<MemberPromoteRequest>(table, service + "MemberPromote", context, MemberPromote);
-  AddUnary<MemberListRequest>(table, service + "MemberList", context, MemberList);
+  AddUnary<MemberListRequest>(table, service + "MemberList", context, ListMembers);
 }
 
 }  // namespace conclave::server

@@ -33,7 +33,7 @@ class FencedApi {
     api_.Run(Milliseconds(50));  // until all have applied it
     watch_ = api_.Start(odd_, "/etcdserverpb.Watch/Watch");
     lock_ = WaitForLock();
-    SpoilValue(*api_.cluster().member(odd_).engine, "key");
+    SpoilValue(*api_.cluster().member(odd_).storage->engine, "key");
     api_.Put("key", "again");
     for (int i = 0; i < 2000 && !node().fenced(); ++i) api_.Run(Milliseconds(1));
     EXPECT_TRUE(node().fenced());

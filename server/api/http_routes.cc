@@ -69,7 +69,7 @@ void Health(const ApiContext& context, const HttpRequest& request, const HttpRes
   const std::string alarm = ActiveAlarm(*context.node, context.node->store(), question);
   if (!alarm.empty()) return RespondHealth(respond, alarm);
   if (question.serializable) return RespondHealth(respond, "");
-  if (context.node->leader() == raft::kNoNode) return RespondHealth(respond, "RAFT NO LEADER");
+  if (context.node->role().leader == raft::kNoNode) return RespondHealth(respond, "RAFT NO LEADER");
   if (!context.node->may_serve()) return RespondHealth(respond, "CATCHING UP WITH THE CLUSTER");
   context.node->Read([respond](const absl::Status& status) {
     RespondHealth(respond, status.ok() ? "" : "RANGE ERROR:" + std::string(MessageOf(status)));

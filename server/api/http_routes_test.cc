@@ -91,7 +91,7 @@ TEST_F(HttpRoutesTest, WhoJoinsIsReadyOnceItHasCaughtUp) {
   ASSERT_TRUE(added.ok()) << added.status();
   const size_t joined = api_.Join(raft::NodeId(added->member().id()));
   const Node& node = api_.cluster().node(joined);
-  while (node.leader() == raft::kNoNode) api_.Run(std::chrono::microseconds(50));
+  while (node.role().leader == raft::kNoNode) api_.Run(std::chrono::microseconds(50));
   ASSERT_FALSE(node.may_serve());
   EXPECT_EQ(Get("/health", "", joined).body,
             "{\"health\":\"false\",\"reason\":\"CATCHING UP WITH THE CLUSTER\"}\n");

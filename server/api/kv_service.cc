@@ -47,13 +47,13 @@ void ReplyIfAllowed(const ApiContext& context, const CallRef& call, const Reques
 template <typename Request>
 void ReadFromDiskThenReply(const ApiContext& context, const CallRef& call, const Request& request,
                            std::vector<kv::ColdRead> reads, Reply<Request> reply) {
-  context.node->ReadFromDisk(std::move(reads),
-                             [context, call, request, reply](const absl::Status& status) {
-                               if (!call->open()) return;
-                               if (!status.ok()) return call->Finish(status);
-                               if (context.node->fenced()) return call->Finish(kv::ErrCorrupt());
-                               ReplyIfAllowed(context, call, request, reply, Waits::kYes);
-                             });
+  context.node->long_reads().ReadFromDisk(
+      std::move(reads), [context, call, request, reply](const absl::Status& status) {
+        if (!call->open()) return;
+        if (!status.ok()) return call->Finish(status);
+        if (context.node->fenced()) return call->Finish(kv::ErrCorrupt());
+        ReplyIfAllowed(context, call, request, reply, Waits::kYes);
+      });
 }
 
 void ReplyRange(const ApiContext& context, const CallRef& call, const RangeRequest& request,

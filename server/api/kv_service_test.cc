@@ -209,7 +209,7 @@ TEST(KvServiceTest, MalformedRequestsAreRefusedAsByGrpc) {
 
 TEST(KvServiceTest, InvalidSingleRequestsNeverReachTheLog) {
   TestApi api;
-  const uint64_t commit = api.cluster().node(0).Status().commit.value();
+  const uint64_t commit = api.cluster().node(0).core().Status().commit.value();
   EXPECT_EQ(api.StatusOf(kRange, RangeOf("")), kv::ErrEmptyKey());
   EXPECT_EQ(api.StatusOf(kPut, PutOf("")), kv::ErrEmptyKey());
   EXPECT_EQ(api.StatusOf(kDeleteRange, DeleteOf("")), kv::ErrEmptyKey());
@@ -223,12 +223,12 @@ TEST(KvServiceTest, InvalidSingleRequestsNeverReachTheLog) {
   with_lease.set_ignore_lease(true);
   with_lease.set_lease(1);
   EXPECT_EQ(api.StatusOf(kPut, with_lease), kv::ErrLeaseProvided());
-  EXPECT_EQ(api.cluster().node(0).Status().commit.value(), commit);
+  EXPECT_EQ(api.cluster().node(0).core().Status().commit.value(), commit);
 }
 
 TEST(KvServiceTest, InvalidTxnsNeverReachTheLog) {
   TestApi api(1, {.max_txn_ops = 3});
-  const uint64_t commit = api.cluster().node(0).Status().commit.value();
+  const uint64_t commit = api.cluster().node(0).core().Status().commit.value();
   EXPECT_EQ(api.StatusOf(kTxn, PutTxn({""})), kv::ErrEmptyKey());
   EXPECT_EQ(api.StatusOf(kTxn, PutTxn({"a", "a"})), kv::ErrDuplicateKey());
   EXPECT_EQ(api.StatusOf(kTxn, PutTxn({"a", "b", "c", "d"})), kv::ErrTooManyOps());
@@ -238,7 +238,7 @@ TEST(KvServiceTest, InvalidTxnsNeverReachTheLog) {
   TxnRequest compares_nothing = PutTxn({"a"});
   compares_nothing.add_compare();
   EXPECT_EQ(api.StatusOf(kTxn, compares_nothing), kv::ErrEmptyKey());
-  EXPECT_EQ(api.cluster().node(0).Status().commit.value(), commit);
+  EXPECT_EQ(api.cluster().node(0).core().Status().commit.value(), commit);
   EXPECT_TRUE(api.StatusOf(kTxn, PutTxn({"a", "b", "c"})).ok());
 }
 

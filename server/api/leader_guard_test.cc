@@ -81,7 +81,7 @@ class HasLeaderTest : public ::testing::Test {
  protected:
   void LoseLeader() {
     api_.cluster().Isolate(alone_);
-    while (api_.cluster().node(alone_).leader() != raft::kNoNode) api_.Run(Milliseconds(10));
+    while (api_.cluster().node(alone_).role().leader != raft::kNoNode) api_.Run(Milliseconds(10));
   }
   std::shared_ptr<FakeCall> Start(const char* path, const char* hasleader) {
     return api_.Start(alone_, path, {}, {{"hasleader", hasleader}});

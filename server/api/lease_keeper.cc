@@ -63,7 +63,7 @@ LeaseKeeper::~LeaseKeeper() {
 }
 
 Instant LeaseKeeper::Deadline() const {
-  return node_->lane()->Now() + Seconds(5) + 2 * node_->election_timeout();
+  return node_->lane()->Now() + Seconds(5) + 2 * node_->options().core.election_timeout;
 }
 
 void LeaseKeeper::KeepAlive(const LeaseKeepAliveRequest& request,
@@ -95,9 +95,9 @@ void LeaseKeeper::Ask(PeerMethod method, const Request& request, Instant deadlin
         });
   };
   if (node_->leading()) return AnswerAsLeader(request, deadline, std::move(retry));
-  if (node_->leader() == raft::kNoNode) return retry(kv::ErrNoLeader());
+  if (node_->role().leader == raft::kNoNode) return retry(kv::ErrNoLeader());
   SIM_REACHED("lease.question_forwarded");
-  peers_->CallPeer(node_->leader(), method, request.SerializeAsString(),
+  peers_->CallPeer(node_->role().leader, method, request.SerializeAsString(),
                    deadline - node_->lane()->Now(),
                    [retry = std::move(retry)](absl::StatusOr<std::string> bytes) mutable {
                      if (!bytes.ok()) return retry(bytes.status());

@@ -112,7 +112,7 @@ TEST(LeaseKeeperTest, TheNewLeaderIsAskedWhenTheOldOneIsGone) {
   api.Run(Seconds(4));
   api.member(follower).peers().set_failure(absl::OkStatus());
   api.Run(Milliseconds(500));
-  EXPECT_NE(api.cluster().node(follower).leader(), api.cluster().node(old_leader).id());
+  EXPECT_NE(api.cluster().node(follower).role().leader, api.cluster().node(old_leader).id());
   EXPECT_EQ(renewed->value()->ttl(), 60);
 }
 

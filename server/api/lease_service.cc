@@ -30,8 +30,8 @@ void Grant(const ApiContext& context, const CallRef& call, LeaseGrantRequest& re
   if (space.ok()) space = CheckSpace(context);
   if (space.ok()) space = CheckSound(context);
   if (!space.ok()) return call->Finish(space);
-  const int64_t min_ttl =
-      kv::MinLeaseTtlSeconds(context.node->election_timeout(), context.node->heartbeat_interval());
+  const int64_t min_ttl = kv::MinLeaseTtlSeconds(context.node->options().core.election_timeout,
+                                                 context.node->options().core.heartbeat_interval);
   if (request.ttl() < min_ttl) request.set_ttl(min_ttl);
   if (request.id() == 0) request.set_id(context.node->leases().DrawId());
   ProposeOnceAndReply<LeaseGrantResponse>(context, call, kv::CommandKind::kLeaseGrant,
@@ -55,7 +55,7 @@ void Leases(const ApiContext& context, const CallRef& call, LeaseLeasesRequest&,
   if (auth.IsRoot(call->principal())) return call->Reply(response);
   // There may be very many.
   auto allowed = std::make_shared<bool>(false);
-  context.node->ReadBehind(
+  context.node->long_reads().Run(
       [work = context.node->store().PrepareLeaseKeys(), readable = auth.Reads(call->principal()),
        allowed]() mutable {
         *allowed = work([&readable](std::string_view key) {

@@ -68,12 +68,12 @@ void SumUp(const ApiContext& context, const CallRef& call, kv::HashWork work,
   Response response;
   FillHeader(context, response.mutable_header());
   auto sum = std::make_shared<kv::HashResult>();
-  context.node->ReadBehind([work = std::move(work), sum]() mutable { *sum = work(); },
-                           [call, response, sum, fill](const absl::Status& status) mutable {
-                             if (!status.ok()) return call->Finish(status);
-                             fill(*sum, response);
-                             call->Reply(response);
-                           });
+  context.node->long_reads().Run([work = std::move(work), sum]() mutable { *sum = work(); },
+                                 [call, response, sum, fill](const absl::Status& status) mutable {
+                                   if (!status.ok()) return call->Finish(status);
+                                   fill(*sum, response);
+                                   call->Reply(response);
+                                 });
 }
 
 void Hash(const ApiContext& context, const CallRef& call, HashRequest&, std::string_view) {
@@ -96,10 +96,11 @@ void HashKv(const ApiContext& context, const CallRef& call, HashKVRequest& reque
 
 void MoveLeader(const ApiContext& context, const CallRef& call, MoveLeaderRequest& request,
                 std::string_view) {
-  context.node->MoveLeader(raft::NodeId(request.targetid()), [call](const absl::Status& status) {
-    if (!status.ok()) return call->Finish(status);
-    call->Reply(MoveLeaderResponse());
-  });
+  context.node->transfer().MoveTo(raft::NodeId(request.targetid()),
+                                  [call](const absl::Status& status) {
+                                    if (!status.ok()) return call->Finish(status);
+                                    call->Reply(MoveLeaderResponse());
+                                  });
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ TEST(StatusTest, TellsOfTheMemberThatAnswers) {
   api.Run(Seconds(1));
   const size_t follower = api.follower();
   const StatusResponse status = *api.Ask<StatusResponse>(kStatus, StatusRequest(), follower);
-  const raft::CoreStatus raft = api.cluster().node(follower).Status();
+  const raft::CoreStatus raft = api.cluster().node(follower).core().Status();
   ExpectHeader(api, status.header(), 2, follower);
   EXPECT_EQ(status.version(), "3.6.14");
   EXPECT_EQ(status.storageversion(), "3.6.0");
@@ -186,7 +186,7 @@ TEST(MoveLeaderTest, AnswersWithoutAHeaderOnceTheTargetLeads) {
   const auto response = api.Ask<MoveLeaderResponse>(kMoveLeader, MoveTo(target_id), old_leader);
   ASSERT_TRUE(response.ok()) << response.status();
   EXPECT_FALSE(response->has_header());
-  EXPECT_EQ(api.cluster().node(old_leader).leader().value(), target_id);
+  EXPECT_EQ(api.cluster().node(old_leader).role().leader.value(), target_id);
 }
 
 TEST(MoveLeaderTest, ATargetThatIsDownIsAnError) {

@@ -18,18 +18,26 @@ ApiContext WithoutLimits(ApiContext context) {
 
 }  // namespace
 
-Member::Member(const MemberParts& parts, const MemberKeeperOptions& membership,
-               AuthenticationParts authentication)
-    : leader_guard_(parts.node->lane(), parts.node->election_timeout()),
-      leases_(parts.node, parts.peers),
-      members_(membership, parts.node, parts.peers),
-      member_statuses_(parts.options, parts.node, parts.peers),
-      peer_features_(parts.node, parts.peers),
-      range_budget_(parts.options->ranges.budget, parts.node->lane()),
-      config_checks_(kConfigChecks, parts.node->lane(), authentication.background),
-      flags_(parts.node->lane(), authentication.background),
-      authentication_(std::move(authentication), parts.node),
-      context_{.node = parts.node,
+std::unique_ptr<Member> Member::Open(MemberOptions options, const Executors& executors,
+                                     Clock* clock, MemberStorage* storage,
+                                     raft::Transport* transport, PeerCalls* peers) {
+  auto node = std::make_unique<Node>(options.node, executors, clock, storage, transport, peers);
+  return std::unique_ptr<Member>(new Member(std::move(options), std::move(node), peers));
+}
+
+Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* peers)
+    : options_(std::move(options.api)),
+      node_(std::move(node)),
+      leader_guard_(node_->lane(), options.node.core.election_timeout),
+      leases_(node_.get(), peers),
+      members_(options.membership, node_.get(), peers),
+      member_statuses_(&options_, node_.get(), peers),
+      peer_features_(node_.get(), peers),
+      range_budget_(options_.ranges.budget, node_->lane()),
+      config_checks_(kConfigChecks, node_->lane(), options.authentication.background),
+      flags_(node_->lane(), options.authentication.background),
+      authentication_(std::move(options.authentication), node_.get()),
+      context_{.node = node_.get(),
                .leader_guard = &leader_guard_,
                .lease_keeper = &leases_,
                .member_keeper = &members_,
@@ -40,9 +48,11 @@ Member::Member(const MemberParts& parts, const MemberKeeperOptions& membership,
                .queues = &queues_,
                .config_checks = &config_checks_,
                .inner_methods = &inner_methods_,
-               .rate_limits = parts.rate_limits,
-               .audit_log = parts.audit_log,
-               .options = parts.options} {
+               .rate_limits = options.rate_limits,
+               .audit_log = options.audit_log,
+               .options = &options_} {
+  node_->AddObserver(this);
+  if (options.observer != nullptr) node_->AddObserver(options.observer);
   AddKvService(inner_methods_, WithoutLimits(context_));
   AddLeaseService(inner_methods_, WithoutLimits(context_));
   AddKvService(methods_, context_);

@@ -1,6 +1,6 @@
-// A member as its clients see it: what the services need beside the node, and the table of all
-// their methods. The server, the simulator and the tests each make one of these on their own seams,
-// so that a new service is simulated from its first day. On the raft lane.
+// A whole member: the node, the services on top of it, and the table of all their methods. The
+// server, the simulator, the test kit and the API tests all get theirs from Member::Open, so a new
+// service is simulated from its first day. On the raft lane.
 #pragma once
 
 #include <memory>
@@ -23,31 +23,39 @@
 
 namespace conclave::server {
 
-// What a member stands on; nothing is owned, all must outlive it.
-struct MemberParts {
-  Node* node = nullptr;
-  PeerCalls* peers = nullptr;
-  const ApiOptions* options = nullptr;
-  RateLimits* rate_limits = nullptr;  // as of ApiContext, like the next
+struct MemberOptions {
+  NodeOptions node = {};
+  ApiOptions api = {};
+  MemberKeeperOptions membership = {};
+  AuthenticationParts authentication = {};
+  // These are optional and not owned.
+  RateLimits* rate_limits = nullptr;
   AuditLog* audit_log = nullptr;
+  NodeObserver* observer = nullptr;
 };
 
-class Member {
+class Member : private NodeObserver {
  public:
-  Member(const MemberParts& parts, const MemberKeeperOptions& membership,
-         AuthenticationParts authentication);
+  // Builds a member on `storage`, which is open. All pointers must outlive the member. It takes
+  // part in its cluster, and reports events, from node().Start() on.
+  static std::unique_ptr<Member> Open(MemberOptions options, const Executors& executors,
+                                      Clock* clock, MemberStorage* storage,
+                                      raft::Transport* transport, PeerCalls* peers);
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
 
-  // Whoever observes the node passes this on.
-  void OnRoleChange(const raft::RoleChange& change) { leader_guard_.OnRoleChange(change); }
-
+  Node& node() { return *node_; }
   const ApiContext& context() const { return context_; }
   const DispatchTable& methods() const { return methods_; }
   LeaseKeeper& leases() { return leases_; }
   RangeBudget& range_budget() { return range_budget_; }
 
  private:
+  Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* peers);
+  void OnRoleChange(const raft::RoleChange& change) override { leader_guard_.OnRoleChange(change); }
+
+  const ApiOptions options_;
+  const std::unique_ptr<Node> node_;
   LeaderGuard leader_guard_;
   LeaseKeeper leases_;
   MemberKeeper members_;

@@ -108,7 +108,8 @@ MemberKeeper::~MemberKeeper() {
 void MemberKeeper::Change(const MemberChangeRequest& change, Done done) {
   if (open_ >= options_.waiting_max) return done(kv::ErrTooManyRequests());
   ++open_;
-  const Instant deadline = node_->lane()->Now() + Seconds(5) + 2 * node_->election_timeout();
+  const Instant deadline =
+      node_->lane()->Now() + Seconds(5) + 2 * node_->options().core.election_timeout;
   Ask({.change = change, .deadline = deadline, .done = std::move(done)});
 }
 
@@ -122,7 +123,7 @@ void MemberKeeper::Ask(Question question) {
                                 absl::StatusOr<kv::Response> response) mutable {
                       if (*alive) Finish(std::move(question), std::move(response));
                     }});
-  } else if (!peers_->ConnectedSince(node_->leader())) {
+  } else if (!peers_->ConnectedSince(node_->role().leader)) {
     Finish(std::move(question), kv::ErrNotLeader());
   } else {
     AskLeader(std::move(question));
@@ -133,7 +134,7 @@ void MemberKeeper::AskLeader(Question question) {
   SIM_REACHED("members.change_forwarded");
   std::string bytes = question.change.SerializeAsString();
   const Duration timeout = question.deadline - node_->lane()->Now();
-  peers_->CallPeer(node_->leader(), PeerMethod::kMemberChange, std::move(bytes), timeout,
+  peers_->CallPeer(node_->role().leader, PeerMethod::kMemberChange, std::move(bytes), timeout,
                    [this, alive = alive_,
                     question = std::move(question)](absl::StatusOr<std::string> answer) mutable {
                      if (!*alive) return;
@@ -181,7 +182,7 @@ void MemberKeeper::Finish(Question question, absl::StatusOr<kv::Response> respon
   }
   --open_;
   if (again) {
-    const bool leaderless = node_->leader() == raft::kNoNode;
+    const bool leaderless = node_->role().leader == raft::kNoNode;
     return question.done(leaderless ? kv::ErrNoLeader() : kv::ErrTimeout());
   }
   if (unknown) SIM_REACHED("members.change_outcome_unknown");
@@ -196,7 +197,8 @@ void MemberKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) 
       change.change_case() == MemberChangeRequest::CHANGE_NOT_SET) {
     return answer(absl::InvalidArgumentError("malformed request from a peer"));
   }
-  const Instant deadline = node_->lane()->Now() + Seconds(5) + 2 * node_->election_timeout();
+  const Instant deadline =
+      node_->lane()->Now() + Seconds(5) + 2 * node_->options().core.election_timeout;
   AnswerAsLeader(
       {.change = std::move(change),
        .deadline = deadline,
@@ -209,7 +211,8 @@ void MemberKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) 
 // Whether a guest may join rests on what was decided last, and this member may be far behind: one
 // that lost its data would get in again under its old id. So a linearizable read comes first.
 void MemberKeeper::AnswerGuest(PeerCalls::Answer answer) {
-  const bool can_read = node_->leader() != raft::kNoNode && guest_reads_ < options_.guest_reads_max;
+  const bool can_read =
+      node_->role().leader != raft::kNoNode && guest_reads_ < options_.guest_reads_max;
   if (!can_read) return answer(MembersForGuest(/*up_to_date=*/false));
   const uint64_t number = ++last_guest_;
   const TimerId timer =
@@ -234,11 +237,11 @@ void MemberKeeper::FinishGuest(uint64_t guest, bool up_to_date) {
 
 std::string MemberKeeper::MembersForGuest(bool up_to_date) const {
   peerpb::MembersResponse response;
-  response.set_cluster_id(node_->cluster_id());
+  response.set_cluster_id(node_->options().cluster_id);
   for (const Member& member : node_->store().Members()) *response.add_members() = member;
   for (const Member& member : options_.initial_members) *response.add_initial_members() = member;
   response.set_up_to_date(up_to_date);
-  response.set_has_log(node_->Status().last_index > raft::LogIndex(0));
+  response.set_has_log(node_->core().Status().last_index > raft::LogIndex(0));
   return response.SerializeAsString();
 }
 
@@ -254,7 +257,7 @@ void MemberKeeper::Advance() {
   while (!proposing_ && !waiting_.empty()) {
     const bool leads = node_->leading();
     const bool late = waiting_.front().deadline <= node_->lane()->Now();
-    const bool settled = node_->MembersSettled() || SEEDED_BUG(kMemberChangeJudgedEarly);
+    const bool settled = node_->members().IsSettled() || SEEDED_BUG(kMemberChangeJudgedEarly);
     if (leads && !late && !settled) {
       SIM_REACHED("members.change_waits_for_earlier");
       return AdvanceLater();
@@ -281,7 +284,7 @@ void MemberKeeper::Advance() {
 void MemberKeeper::StepAside(Question question) {
   SIM_REACHED("members.leader_steps_aside");
   proposing_ = true;
-  node_->StepAside([this, alive = alive_, question = std::move(question)]() mutable {
+  node_->transfer().StepAside([this, alive = alive_, question = std::move(question)]() mutable {
     if (!*alive) return;
     proposing_ = false;
     question.stepped_aside = true;
@@ -300,7 +303,7 @@ void MemberKeeper::AdvanceLater() {
 
 void MemberKeeper::Propose(Plan plan, Done done) {
   proposing_ = true;
-  node_->ChangeMembers(
+  node_->members().Change(
       plan.kind, plan.request, std::move(plan.changes),
       [this, alive = alive_, done = std::move(done)](kv::ApplyResult result) mutable {
         if (!*alive) return;
@@ -393,7 +396,7 @@ absl::StatusOr<MemberKeeper::Plan> MemberKeeper::JudgePromote(
   Plan plan = PlanOfVote(request);
   absl::Status fits = node_->store().CheckMemberChange(plan.kind, plan.request);
   if (!fits.ok()) return fits;
-  const raft::CoreStatus status = node_->Status();
+  const raft::CoreStatus status = node_->core().Status();
   const auto learner = std::find_if(status.peers.begin(), status.peers.end(),
                                     [id](const raft::PeerStatus& peer) { return peer.id == id; });
   const bool ready = learner != status.peers.end() && learner->recently_active &&
@@ -460,7 +463,7 @@ raft::NodeId MemberKeeper::NewId(const std::vector<std::string>& peer_urls) cons
 void MemberKeeper::LookAround() {
   look_timer_ =
       node_->lane()->RunAt(node_->lane()->Now() + kLookAroundEvery, [this] { LookAround(); });
-  const bool settled = node_->leading() && node_->MembersSettled() && !giving_vote_;
+  const bool settled = node_->leading() && node_->members().IsSettled() && !giving_vote_;
   if (settled && !proposing_ && committed_at_last_look_ != raft::LogIndex(0)) {
     for (const Member& member : node_->store().Members()) {
       const bool wanted = !member.islearner() || (options_.promote_learners && IsStarted(member));
@@ -475,7 +478,7 @@ void MemberKeeper::LookAround() {
 // It holds what was committed when the last look was taken, and answers: the quorum that counts it
 // can decide at once.
 bool MemberKeeper::HasCaughtUp(const Member& member) const {
-  const raft::CoreStatus status = node_->Status();
+  const raft::CoreStatus status = node_->core().Status();
   return std::any_of(status.peers.begin(), status.peers.end(), [&](const raft::PeerStatus& peer) {
     return peer.id.value() == member.id() && peer.recently_active &&
            peer.match >= committed_at_last_look_;

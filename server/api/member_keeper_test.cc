@@ -283,7 +283,7 @@ TEST_F(MemberKeeperTest, LearnersArePromotedByThemselvesIfThatIsWanted) {
   const size_t learner = api_->Join(raft::NodeId(id));
   api_->Run(Seconds(3));
   EXPECT_TRUE(Configuration().IsVoter(raft::NodeId(id)));
-  EXPECT_FALSE(api_->cluster().node(learner).IsLearner());
+  EXPECT_FALSE(api_->cluster().node(learner).members().IsLearner());
 }
 
 TEST_F(MemberKeeperTest, TheQuorumIsNotGambledWith) {
@@ -415,7 +415,7 @@ TEST_F(MemberKeeperTest, GuestsAreToldWhoIsThereAndWhoWasAtFirst) {
   Start(1, options);
   const uint64_t added = Add("http://b:2380");
   const peerpb::MembersResponse response = GuestAsks(0);
-  EXPECT_EQ(response.cluster_id(), api_->cluster().node(0).cluster_id());
+  EXPECT_EQ(response.cluster_id(), api_->cluster().node(0).options().cluster_id);
   EXPECT_EQ(response.members_size(), 2);
   ASSERT_EQ(response.initial_members_size(), 1);
   EXPECT_EQ(response.initial_members(0).id(), 1u);

@@ -55,7 +55,7 @@ MemberStatuses::MemberStatuses(const ApiOptions* options, Node* node, PeerCalls*
 MemberStatuses::~MemberStatuses() { peers_->SetHandler(PeerMethod::kStatus, nullptr); }
 
 etcdserverpb::StatusResponse MemberStatuses::Own() const {
-  const raft::CoreStatus raft = node_->Status();
+  const raft::CoreStatus raft = node_->core().Status();
   kv::Store& store = node_->store();
   etcdserverpb::StatusResponse response;
   node_->FillHeader(response.mutable_header());
@@ -67,13 +67,13 @@ etcdserverpb::StatusResponse MemberStatuses::Own() const {
   // Tools show the difference as what a defragmentation would give back.
   response.set_dbsizeinuse(static_cast<int64_t>(std::min(size, store.KeptBytes())));
   response.set_dbsizequota(options_->quota_bytes);
-  response.set_leader(node_->leader().value());
+  response.set_leader(node_->role().leader.value());
   response.set_raftindex(raft.commit.value());
   response.set_raftappliedindex(raft.applied.value());
   response.set_raftterm(raft.term.value());
-  response.set_islearner(node_->IsLearner());
+  response.set_islearner(node_->members().IsLearner());
   response.mutable_downgradeinfo();
-  if (node_->leader() == raft::kNoNode) {
+  if (node_->role().leader == raft::kNoNode) {
     response.add_errors(std::string(kv::ErrNoLeader().message()));
   }
   for (const etcdserverpb::AlarmMember& alarm : store.Alarms()) {
@@ -88,7 +88,7 @@ void MemberStatuses::AskAll(Done done) const {
   survey->open = 1;  // until all are asked
   node_->FillHeader(survey->response.mutable_header());
   survey->response.mutable_header()->set_revision(node_->store().revision());
-  for (etcdserverpb::Member& member : node_->KnownMembers()) {
+  for (etcdserverpb::Member& member : node_->members().Known()) {
     const raft::NodeId id(member.id());
     const int index = survey->response.members_size();
     conclavepb::MemberStatus& of = *survey->response.add_members();

@@ -25,7 +25,7 @@ absl::Status AddSecondLearnerTooSoon() {
   first.add_peerurls("http://d:2380");
   const size_t leader = api.leader();
   api.cluster().Isolate(leader);  // for less than an election timeout
-  api.cluster().node(leader).ChangeMembers(
+  api.cluster().node(leader).members().Change(
       kv::CommandKind::kMemberAdd, first.SerializeAsString(),
       {{.kind = raft::MemberChangeKind::kAddLearner, .node = raft::NodeId(77)}},
       [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()); });

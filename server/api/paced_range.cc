@@ -41,7 +41,7 @@ absl::Status PacedRange::Pin(bool needs_total) {
 
 void PacedRange::Hold(std::unique_ptr<kv::RangeView> view) {
   progress_ = view->start();
-  held_ = context().node->Hold(std::move(view));
+  held_ = context().node->long_reads().Hold(std::move(view));
   pinned_at_ = context().node->lane()->Now();
 }
 
@@ -51,7 +51,7 @@ bool PacedRange::KeepReadable() {
     if (!keeps_view_) call().Finish(kv::ErrCompacted());
     return keeps_view_;
   }
-  context().node->WhenCompacted(alive(), [this, weak = std::weak_ptr(alive())] {
+  context().node->long_reads().WhenCompacted(alive(), [this, weak = std::weak_ptr(alive())] {
     const std::shared_ptr<bool> still = weak.lock();
     if (still != nullptr && *still) OnCompacted();
   });
@@ -82,7 +82,7 @@ bool PacedRange::FindView(bool needs_total) {
 template <typename Result, typename Read, typename Done>
 void PacedRange::ReadInView(Read read, Done done) {
   auto result = std::make_shared<Result>();
-  context().node->ReadPiece(
+  context().node->long_reads().ReadChunk(
       *held_, [result, read = std::move(read)](const kv::RangeView& view) { *result = read(view); },
       [this, still = alive(), result, done = std::move(done)]() mutable {
         if (*still && call().open()) done(*result);

@@ -58,7 +58,7 @@ class PacedRange : public PacedAnswer {
   template <typename Result, typename Read, typename Done>
   void ReadInView(Read read, Done done);
 
-  std::shared_ptr<Node::HeldRange> held_;
+  std::shared_ptr<HeldRange> held_;
   Instant pinned_at_{};
   bool keeps_view_ = false;  // to the end: there will be no other one of this revision
 };

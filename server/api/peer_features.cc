@@ -45,12 +45,11 @@ struct Survey {
   }
 };
 
-void WhenAllSupport(const Node& node, PeerCalls& peers, PeerFeature feature,
-                    PeerFeatures::Done done) {
+void WhenAllSupport(Node& node, PeerCalls& peers, PeerFeature feature, PeerFeatures::Done done) {
   auto survey = std::make_shared<Survey>();
   survey->done = std::move(done);
   survey->open = 1;  // this member, which is the last to answer
-  for (const etcdserverpb::Member& member : node.KnownMembers()) {
+  for (const etcdserverpb::Member& member : node.members().Known()) {
     if (member.id() == node.id().value()) continue;
     ++survey->open;
     peers.CallPeer(raft::NodeId(member.id()), PeerMethod::kFeatures, {}, kPatience,

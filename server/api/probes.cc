@@ -48,13 +48,14 @@ void CheckDataCorruption(const ApiContext& context, const CheckDone& done) {
 }
 
 void CheckLinearizableRead(const ApiContext& context, const CheckDone& done) {
-  if (context.node->leader() == raft::kNoNode) return done(kv::ErrNoLeader());
+  if (context.node->role().leader == raft::kNoNode) return done(kv::ErrNoLeader());
   context.node->Read(done);
 }
 
 void CheckNonLearner(const ApiContext& context, const CheckDone& done) {
-  done(context.node->IsLearner() ? absl::FailedPreconditionError("not supported for learner")
-                                 : absl::OkStatus());
+  done(context.node->members().IsLearner()
+           ? absl::FailedPreconditionError("not supported for learner")
+           : absl::OkStatus());
 }
 
 // Runs checks one after the other and answers when all are done.

@@ -117,7 +117,7 @@ class UnaryRange : public PacedRange {
     return measures_ || request_.count_only() || (request_.limit() > 0 && !end_is_known_);
   }
   size_t PiecesAtOnce() const {
-    return InTurn() || !context().node->ReadsAlone() ? 1 : kPiecesAtOnce;
+    return InTurn() || !context().node->long_reads().HasSingleReader() ? 1 : kPiecesAtOnce;
   }
   size_t piece_bytes() const { return kPartsInPiece * options().part_bytes; }
 
@@ -321,7 +321,7 @@ class SortedRange : public RangeInTurn {
     RangeResponse response;
     context().node->FillHeader(response.mutable_header());
     auto answer = std::make_shared<EncodedAnswer>();
-    context().node->ReadBehind(
+    context().node->long_reads().Run(
         [work = *std::move(work), response = std::move(response), answer,
          most = context().options->max_response_bytes]() mutable {
           work(&response);

@@ -40,7 +40,7 @@ bool WantsLeader(const Call& call) { return call.Metadata("hasleader") == "true"
 }  // namespace
 
 bool CheckLeader(const ApiContext& context, const CallRef& call) {
-  if (context.node->leader() != raft::kNoNode || !WantsLeader(*call)) return true;
+  if (context.node->role().leader != raft::kNoNode || !WantsLeader(*call)) return true;
   call->Finish(kv::ErrNoLeader());
   return false;
 }

@@ -83,7 +83,7 @@ class SnapshotReply : public PacedAnswer {
     }
     view_ = ViewNow();
     begun_at_ = context().node->lane()->Now();
-    context().node->WhenReplaced(alive(), [this, weak = std::weak_ptr(alive())] {
+    context().node->long_reads().WhenReplaced(alive(), [this, weak = std::weak_ptr(alive())] {
       const std::shared_ptr<bool> still = weak.lock();  // others may hold it when this has gone
       if (still == nullptr || !*still || view_ == nullptr) return;
       SIM_REACHED("api.snapshot.state_replaced");
@@ -106,7 +106,7 @@ class SnapshotReply : public PacedAnswer {
   void Read() {
     busy_ = true;
     auto piece = std::make_shared<absl::StatusOr<SnapshotStream::Piece>>();
-    context().node->ReadBehind(
+    context().node->long_reads().Run(
         [piece, stream = stream_, bytes = snapshots().piece_bytes,
          view = SEEDED_BUG(kSnapshotOfManyRevisions) ? ViewNow() : view_] {
           *piece = stream->Next(*view, bytes);

@@ -84,7 +84,7 @@ TEST_F(SnapshotServiceTest, NeedsNoLeader) {
     if (member != last) api_.cluster().Isolate(member);
   }
   api_.Run(Seconds(20));
-  EXPECT_EQ(api_.cluster().node(last).leader(), raft::kNoNode);
+  EXPECT_EQ(api_.cluster().node(last).role().leader, raft::kNoNode);
   EXPECT_EQ(Finish(*Begin(last)).buckets.at("key").size(), 1u);
 }
 

@@ -10,8 +10,24 @@
 
 namespace conclave::server {
 
+namespace {
+
+bool IsNodeMethod(PeerMethod method) {
+  return method == PeerMethod::kSnapshotChunk || method == PeerMethod::kCompareChain;
+}
+
+}  // namespace
+
+void TestPeerCalls::SetHandler(PeerMethod method, Handler handler) {
+  if (IsNodeMethod(method)) return network_->SetHandler(method, std::move(handler));
+  handlers_[method] = std::move(handler);
+}
+
 void TestPeerCalls::CallPeer(raft::NodeId peer, PeerMethod method, std::string request,
-                             Duration /*timeout*/, Answer answer) {
+                             Duration timeout, Answer answer) {
+  if (IsNodeMethod(method)) {
+    return network_->CallPeer(peer, method, std::move(request), timeout, std::move(answer));
+  }
   ++asked_;
   if (!failure_.ok()) return answer(failure_);
   const size_t index = api_->cluster_.IndexOf(peer);
@@ -45,37 +61,36 @@ TestPeerCalls::Received TestPeerCalls::Ask(PeerMethod method, std::string_view r
   return received;
 }
 
-TestApiMember::TestApiMember(TestApi* api, Node* node, const ApiOptions* options,
-                             const MemberKeeperOptions& membership)
-    : node_(node),
-      peers_(api),
-      member_({.node = node, .peers = &peers_, .options = options}, membership,
-              {.tokens = std::make_unique<SimpleTokens>(Seconds(300), &node->clock()),
-               .password_hash = std::make_unique<CheapHash>(),
-               .background = node->lane(),
-               .draw_token_prefix = [n = 0]() mutable { return "token" + std::to_string(++n); },
-               .certificates_name_users = true}) {
-  node_->SetObserver(this);
+TestApiMember::TestApiMember(TestApi* api, MemberOptions options, const Executors& executors,
+                             Clock* clock, TestMember& machine)
+    : peers_(api, machine.peers.get()) {
+  options.authentication = {
+      .tokens = std::make_unique<SimpleTokens>(Seconds(300), clock),
+      .password_hash = std::make_unique<CheapHash>(),
+      .background = executors.main,
+      .draw_token_prefix = [n = 0]() mutable { return "token" + std::to_string(++n); },
+      .certificates_name_users = true};
+  options.observer = this;
+  member_ = Member::Open(std::move(options), executors, clock, machine.storage.get(),
+                         machine.transport.get(), &peers_);
 }
 
-TestApiMember::~TestApiMember() { node_->SetObserver(nullptr); }
+TestCluster::NodeFactory TestApi::MemberFactory(const ApiOptions& api,
+                                                const MemberKeeperOptions& membership) {
+  return [this, api, membership](const NodeOptions& node, const Executors& executors, Clock* clock,
+                                 TestMember& machine) {
+    const auto& member = members_.emplace_back(std::make_shared<TestApiMember>(
+        this, MemberOptions{.node = node, .api = api, .membership = membership}, executors, clock,
+        machine));
+    return std::shared_ptr<Node>(member, &member->node());
+  };
+}
 
 TestApi::TestApi(size_t members, const ApiOptions& options, const MemberKeeperOptions& membership,
                  const NodeOptions& nodes)
-    : options_(options), membership_(membership), cluster_(members, /*seed=*/1, nodes) {
-  for (size_t i = 0; i < members; ++i) {
-    members_.push_back(
-        std::make_unique<TestApiMember>(this, &cluster_.node(i), &options_, membership_));
-  }
+    : cluster_(members, /*seed=*/1, nodes, /*background=*/{}, MemberFactory(options, membership)) {
   CHECK(cluster_.RunUntilLeader());
   Run(Seconds(1));  // the members publish themselves
-}
-
-size_t TestApi::Join(raft::NodeId id) {
-  const size_t index = cluster_.Join(id);
-  members_.push_back(
-      std::make_unique<TestApiMember>(this, &cluster_.node(index), &options_, membership_));
-  return index;
 }
 
 void TestApi::Stop(size_t member) {
@@ -144,9 +159,9 @@ void TestApi::Grant(int64_t id, int64_t ttl_seconds) {
 void ExpectHeader(TestApi& api, const etcdserverpb::ResponseHeader& header, int64_t revision,
                   size_t member) {
   const Node& node = api.cluster().node(member);
-  EXPECT_EQ(header.cluster_id(), node.cluster_id());
+  EXPECT_EQ(header.cluster_id(), node.options().cluster_id);
   EXPECT_EQ(header.member_id(), node.id().value());
-  EXPECT_EQ(header.raft_term(), node.Status().term.value());
+  EXPECT_EQ(header.raft_term(), node.core().Status().term.value());
   EXPECT_EQ(header.revision(), revision);
 }
 

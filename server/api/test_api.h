@@ -23,13 +23,12 @@ namespace conclave::server {
 
 class TestApi;
 
-// The questions of one member to the others. Each takes a millisecond each way.
+// The questions of one member to the others. Each takes a millisecond each way. The node's own
+// questions go over the cluster's network instead.
 class TestPeerCalls : public PeerCalls {
  public:
-  explicit TestPeerCalls(TestApi* api) : api_(api) {}
-  void SetHandler(PeerMethod method, Handler handler) override {
-    handlers_[method] = std::move(handler);
-  }
+  TestPeerCalls(TestApi* api, PeerCalls* network) : api_(api), network_(network) {}
+  void SetHandler(PeerMethod method, Handler handler) override;
   // For ever, if the peer runs and nobody is cut off.
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, PeerMethod method, std::string request, Duration timeout,
@@ -47,6 +46,7 @@ class TestPeerCalls : public PeerCalls {
 
  private:
   TestApi* const api_;
+  PeerCalls* const network_;
   std::map<PeerMethod, Handler> handlers_;
   absl::Status failure_;
   bool cut_off_ = false;
@@ -56,29 +56,22 @@ class TestPeerCalls : public PeerCalls {
 // What server/server.h makes around a node, without sockets.
 class TestApiMember : private NodeObserver {
  public:
-  TestApiMember(TestApi* api, Node* node, const ApiOptions* options,
-                const MemberKeeperOptions& membership);
-  ~TestApiMember() override;
+  TestApiMember(TestApi* api, MemberOptions options, const Executors& executors, Clock* clock,
+                TestMember& machine);
 
-  const ApiContext& context() const { return member_.context(); }
-  const DispatchTable& methods() const { return member_.methods(); }
+  Node& node() { return member_->node(); }
+  const ApiContext& context() const { return member_->context(); }
+  const DispatchTable& methods() const { return member_->methods(); }
   TestPeerCalls& peers() { return peers_; }
-  LeaseKeeper& leases() { return member_.leases(); }
-  RangeBudget& range_budget() { return member_.range_budget(); }
+  LeaseKeeper& leases() { return member_->leases(); }
+  RangeBudget& range_budget() { return member_->range_budget(); }
   bool removed() const { return removed_; }
 
  private:
-  void OnRoleChange(const raft::RoleChange& change) override { member_.OnRoleChange(change); }
-  void OnPublished() override {}
-  void OnMembersChanged() override {}
   void OnRemoved() override { removed_ = true; }
-  void OnSpaceNews(SpaceNews) override {}
-  void OnIntegrityNews(IntegrityNews, raft::NodeId) override {}
-  void OnSnapshotNews(std::string_view) override {}
 
-  Node* const node_;
   TestPeerCalls peers_;
-  Member member_;
+  std::unique_ptr<Member> member_;
   bool removed_ = false;
 };
 
@@ -92,7 +85,7 @@ class TestApi {
   ~TestApi();
 
   // Starts a further member, which must have been added; returns its index.
-  size_t Join(raft::NodeId id);
+  size_t Join(raft::NodeId id) { return cluster_.Join(id); }
   // Ends the member for good.
   void Stop(size_t member);
 
@@ -140,12 +133,12 @@ class TestApi {
  private:
   friend class TestPeerCalls;
 
+  TestCluster::NodeFactory MemberFactory(const ApiOptions& api,
+                                         const MemberKeeperOptions& membership);
   void RunUntilOver(FakeCall& call);
 
-  const ApiOptions options_;
-  const MemberKeeperOptions membership_;
+  std::vector<std::shared_ptr<TestApiMember>> members_;  // filled by the cluster, which shares them
   TestCluster cluster_;
-  std::vector<std::unique_ptr<TestApiMember>> members_;
   std::vector<std::shared_ptr<FakeCall>> calls_;  // closed at the end, as a transport does
 };
 

@@ -73,7 +73,7 @@ class LongTxn : public PacedAnswer {
     reading->allowance = kv::ReadAllowance::OfMemory(memory_, bounds_.keys);
     TxnResponse response;
     context().node->FillHeader(response.mutable_header());
-    context().node->ReadBehind(
+    context().node->long_reads().Run(
         [work = context().node->store().PrepareTxn(request_), reading,
          response = std::move(response), is_answer = IsAnswer(),
          most = context().options->max_response_bytes]() mutable {
@@ -160,7 +160,7 @@ class WrittenTxn : public LongTxn {
     context().node->FillHeader(response->mutable_header());
     auto answer = std::make_shared<EncodedAnswer>();
     const size_t most = context().options->max_response_bytes;
-    context().node->ReadBehind(
+    context().node->long_reads().Run(
         [response, answer, most] {
           answer->Encode(*response, most);
           response->Clear();

@@ -230,7 +230,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
 
   // Encoded. Most messages have the same as the one before.
   const std::string& Header(int64_t revision) {
-    const uint64_t term = context_.node->term().value();
+    const uint64_t term = context_.node->role().term.value();
     if (revision == header_revision_ && term == header_term_) return header_;
     etcdserverpb::ResponseHeader header;
     context_.node->FillHeader(&header);

@@ -78,9 +78,9 @@ class RestoreMemberTest : public ::testing::Test {
   }
   // Ends a member: its log must be let go before its file system is used again.
   void Close(Storage& storage) {
-    storage.store.reset();
-    storage.engine.reset();
-    CloseLog(fs_, std::move(storage.wal));
+    storage.member.store.reset();
+    storage.member.engine.reset();
+    CloseLog(fs_, std::move(storage.member.wal));
     storage.data_dir.reset();
   }
 
@@ -100,9 +100,9 @@ TEST_F(RestoreMemberTest, AllMembersStartWithTheSameState) {
     EXPECT_EQ(restored->keys, 3);
     absl::StatusOr<Storage> storage = Open(Config(name));
     ASSERT_TRUE(storage.ok()) << storage.status();
-    hashes.push_back(storage->store->Hash());
-    EXPECT_THAT(storage->store->Members(), SizeIs(3));
-    const raft::RecoveredState& log = storage->recovered.core;
+    hashes.push_back(storage->member.store->Hash());
+    EXPECT_THAT(storage->member.store->Members(), SizeIs(3));
+    const raft::RecoveredState& log = storage->member.recovered.core;
     EXPECT_EQ(log.applied, raft::LogIndex(1));
     EXPECT_EQ(log.snapshot_index, raft::LogIndex(1));  // a log from 0 would need no snapshot
     EXPECT_EQ(log.hard_state.term, raft::Term(1));
@@ -186,7 +186,7 @@ TEST_F(RestoreMemberTest, OneMemberGoesOnWithoutTheOthers) {
     absl::StatusOr<Storage> storage = Open(config);
     ASSERT_TRUE(storage.ok()) << storage.status();
     const raft::NodeId self = storage->data_dir->identity().member_id;
-    const raft::RecoveredState& log = storage->recovered.core;
+    const raft::RecoveredState& log = storage->member.recovered.core;
     // Two removals, and the change that makes it so.
     ASSERT_THAT(log.entries, SizeIs(3));
     const auto change = raft::DecodeConfigurationEntry(log.entries.back().payload.view());
@@ -200,11 +200,11 @@ TEST_F(RestoreMemberTest, OneMemberGoesOnWithoutTheOthers) {
     // What is applied of it is the member list of one.
     for (const raft::Entry& entry : log.entries) {
       const auto decoded = raft::DecodeConfigurationEntry(entry.payload.view());
-      storage->store->ApplyConfiguration(entry.index.value(), entry.term.value(), "",
-                                         decoded->context, false);
+      storage->member.store->ApplyConfiguration(entry.index.value(), entry.term.value(), "",
+                                                decoded->context, false);
     }
-    storage->store->Commit();
-    EXPECT_THAT(storage->store->Members(), SizeIs(1));
+    storage->member.store->Commit();
+    EXPECT_THAT(storage->member.store->Members(), SizeIs(1));
     Close(*storage);
   }
 }

@@ -5,7 +5,8 @@ conclave_library(conclave_stages_wire
 
 conclave_library(conclave_stages
   SOURCES
-    apply_stage.cc auto_compactor.cc backlog.cc burst.cc catch_up.cc chain_ring.cc chain_round.cc disk_reads.cc fenced_transport.cc flow_control.cc integrity_stage.cc lease_stage.cc log_keeper.cc log_watchdog.cc node.cc proposer.cc raft_stage.cc
+    apply_stage.cc auto_compactor.cc backlog.cc burst.cc catch_up.cc chain_ring.cc chain_round.cc disk_reads.cc fenced_transport.cc flow_control.cc integrity_stage.cc
+    leadership_transfer.cc lease_stage.cc log_keeper.cc log_watchdog.cc long_reads.cc member_list.cc member_storage.cc node.cc proposer.cc raft_stage.cc
     read_gate.cc read_lanes.cc recovery.cc snapshot_fetcher.cc snapshot_source.cc space_watch.cc state_rebuild.cc unapplied_members.cc
   DEPS conclave_kvstore conclave_raft_core conclave_raft_wal conclave_stages_wire fmt::fmt)
 

@@ -75,9 +75,10 @@ TEST(CatchUpOfNode, AMemberThatJoinsServesOnceItHasWhatWasCommitted) {
   added.set_id(9);
   added.set_islearner(true);
   added.add_peerurls("http://m9:2380");
-  cluster.node(leader).ChangeMembers(kv::CommandKind::kMemberAdd, added.SerializeAsString(),
-                                     {{raft::MemberChangeKind::kAddLearner, raft::NodeId(9)}},
-                                     [](const kv::ApplyResult& r) { EXPECT_TRUE(r.status.ok()); });
+  cluster.node(leader).members().Change(
+      kv::CommandKind::kMemberAdd, added.SerializeAsString(),
+      {{raft::MemberChangeKind::kAddLearner, raft::NodeId(9)}},
+      [](const kv::ApplyResult& r) { EXPECT_TRUE(r.status.ok()); });
   cluster.Run(Seconds(1));
   ASSERT_TRUE(answer->ok());
   const size_t joined = cluster.Join(raft::NodeId(9));
@@ -87,7 +88,7 @@ TEST(CatchUpOfNode, AMemberThatJoinsServesOnceItHasWhatWasCommitted) {
     cluster.Run(Milliseconds(1));
   }
   EXPECT_EQ(cluster.Get(joined, "k"), "v");
-  EXPECT_TRUE(cluster.node(joined).IsLearner());
+  EXPECT_TRUE(cluster.node(joined).members().IsLearner());
 }
 
 // What it had applied is in its log, but whether that was committed only a quorum can say.

@@ -38,7 +38,7 @@ class FlowControlTest : public ::testing::Test {
     cluster_->Run(Seconds(1));
     leader_ = cluster_->leader();
     follower_ = (leader_ + 1) % 3;
-    term_ = node(leader_).term();
+    term_ = node(leader_).role().term;
   }
 
   Node& node(size_t member) { return cluster_->node(member); }
@@ -94,7 +94,7 @@ TEST_F(FlowControlTest, ASlowLeaderMakesItsOwnWritersWait) {
   node(leader_).apply().Release();
   cluster_->Run(Seconds(1));
   EXPECT_EQ(Count(puts, absl::OkStatus()), puts.size());
-  EXPECT_EQ(node(leader_).term(), term_);
+  EXPECT_EQ(node(leader_).role().term, term_);
 }
 
 TEST_F(FlowControlTest, ASlowLeaderDefersForwardedWritesButNotControlCommands) {
@@ -129,7 +129,7 @@ TEST_F(FlowControlTest, DeferredWritesAreRetriedAtTheNextLeader) {
   node(slow).apply().Hold();
   const std::vector<Answer> puts = Puts(follower_, 30);
   cluster_->Run(Milliseconds(500));
-  node(slow).MoveLeader(node((slow + 2) % 3).id(), [](const absl::Status&) {});
+  node(slow).transfer().MoveTo(node((slow + 2) % 3).id(), [](const absl::Status&) {});
   cluster_->Run(Seconds(1));
   EXPECT_EQ(Count(puts, absl::OkStatus()), puts.size());
   EXPECT_EQ(cluster_->store(follower_).revision(), 1 + 30) << "each is applied once";
@@ -186,7 +186,7 @@ TEST_F(FlowControlTest, ASlowFollowerStillAnswersHeartbeatsAndVotes) {
   cluster_->Cut(leader_, other);
   cluster_->Run(Seconds(5));
   EXPECT_TRUE(node(leader_).leading()) << "the slow follower completes its quorum";
-  EXPECT_EQ(node(leader_).term(), term_);
+  EXPECT_EQ(node(leader_).role().term, term_);
   cluster_->Crash(leader_);
   ASSERT_TRUE(cluster_->RunUntilLeader());
   EXPECT_EQ(cluster_->leader(), other);

@@ -34,7 +34,7 @@ bool AWrongMemberLeads() {
   const size_t led = LeaderAfterAWhile(cluster);
   const size_t odd = (led + 1) % 3;
   Put(cluster, led, "right");
-  SpoilValue(*cluster.member(odd).engine, "key");
+  SpoilValue(*cluster.member(odd).storage->engine, "key");
   Put(cluster, led, "again");
   cluster.Run(Seconds(1));
   EXPECT_TRUE(cluster.node(odd).fenced());
@@ -66,7 +66,7 @@ uint64_t FoundAfterRestarts() {
     cluster.Restart(member);
     Put(cluster, LeaderAfterAWhile(cluster), "value");
     cluster.Run(Seconds(2));
-    for (size_t i = 0; i < 3; ++i) found += cluster.node(i).counters().divergences_found;
+    for (size_t i = 0; i < 3; ++i) found += cluster.node(i).stats().divergences_found;
   }
   return found;
 }
@@ -82,10 +82,10 @@ bool IsFound() {
   TestCluster cluster(3, 5);
   const size_t led = LeaderAfterAWhile(cluster);
   Put(cluster, led, "right");
-  SpoilValue(*cluster.member((led + 1) % 3).engine, "key");
+  SpoilValue(*cluster.member((led + 1) % 3).storage->engine, "key");
   Put(cluster, led, "again");
   cluster.Run(Seconds(1));
-  return cluster.node(led).counters().divergences_found == 1;
+  return cluster.node(led).stats().divergences_found == 1;
 }
 
 TEST(IntegritySeededBugsTest, ChainsNotCompared) {
@@ -102,7 +102,7 @@ TEST(IntegritySeededBugsTest, PutSpoiled) {
     for (int i = 0; i < 20; ++i) Put(cluster, (led + 1) % 3, "value");
     cluster.Run(Seconds(1));
     uint64_t count = 0;
-    for (size_t i = 0; i < 3; ++i) count += cluster.node(i).counters().divergences_found;
+    for (size_t i = 0; i < 3; ++i) count += cluster.node(i).stats().divergences_found;
     return count;
   };
   EXPECT_EQ(found(), 0u);

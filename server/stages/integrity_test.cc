@@ -41,7 +41,7 @@ class IntegrityTest : public testing::Test {
   }
 
   void Spoil(size_t member, const std::string& key) {
-    SpoilValue(*cluster_.member(member).engine, key);
+    SpoilValue(*cluster_.member(member).storage->engine, key);
   }
   // And an entry that depends on it is applied; all in a moment.
   void Diverge(size_t member) {
@@ -101,7 +101,7 @@ TEST_F(IntegrityTest, AFollowerThatDivergesIsFencedWithinASecond) {
   for (size_t i = 0; i < 3; ++i) {
     EXPECT_TRUE(i == odd || !cluster_.node(i).fenced());
   }
-  EXPECT_EQ(cluster_.node(leader()).counters().divergences_found, 1u);
+  EXPECT_EQ(cluster_.node(leader()).stats().divergences_found, 1u);
   EXPECT_TRUE(Put(leader(), "key", "more").ok());
   EXPECT_TRUE(Read(leader()).ok());
 }
@@ -110,7 +110,7 @@ TEST_F(IntegrityTest, TheStateIsReplacedByTheLeaders) {
   const size_t odd = follower();
   Diverge(odd);
   cluster_.Run(Seconds(5));
-  EXPECT_EQ(cluster_.node(odd).snapshots_fetched().installed, 1u);
+  EXPECT_EQ(cluster_.node(odd).stats().snapshots_fetched.installed, 1u);
   ExpectAllSound();
   EXPECT_TRUE(Put(odd, "key", "well").ok());
   EXPECT_TRUE(Read(odd).ok());
@@ -121,7 +121,7 @@ TEST_F(IntegrityTest, ItIsReplacedUnderLoadToo) {
   Spoil(odd, "key");
   for (int i = 0; i < 200; ++i) Put(leader(), "key", std::to_string(i)).IgnoreError();
   cluster_.Run(Seconds(3));
-  EXPECT_EQ(cluster_.node(odd).snapshots_fetched().installed, 1u);
+  EXPECT_EQ(cluster_.node(odd).stats().snapshots_fetched.installed, 1u);
   ExpectAllSound();
 }
 
@@ -154,7 +154,7 @@ TEST_F(IntegrityTest, ADeletedValueCountsToo) {
   cluster_.node(leader()).Propose(kv::CommandKind::kDeleteRange, request.SerializeAsString(),
                                   [](const kv::ApplyResult&) {});
   cluster_.Run(Seconds(1));
-  EXPECT_EQ(cluster_.node(leader()).counters().divergences_found, 1u);
+  EXPECT_EQ(cluster_.node(leader()).stats().divergences_found, 1u);
 }
 
 TEST_F(IntegrityTest, AnAlarmRaisedByHandStopsTheWholeCluster) {
@@ -212,8 +212,8 @@ TEST_F(FencedMemberTest, VotesButDoesNotLead) {
 TEST_F(FencedMemberTest, IsNoTargetOfATransfer) {
   const size_t led = leader();
   auto answer = std::make_shared<absl::Status>(absl::UnknownError("pending"));
-  cluster_.node(led).MoveLeader(raft::NodeId(odd_ + 1),
-                                [answer](const absl::Status& status) { *answer = status; });
+  cluster_.node(led).transfer().MoveTo(raft::NodeId(odd_ + 1),
+                                       [answer](const absl::Status& status) { *answer = status; });
   cluster_.Run(Seconds(10));
   EXPECT_EQ(*answer, kv::ErrTimeoutLeaderTransfer());
   EXPECT_EQ(leader(), led);

@@ -65,7 +65,7 @@ TEST_F(LostStateTest, ItIsFetchedAndNothingIsServedBefore) {
   cluster_.node(odd).Read([answer](const absl::Status& status) { *answer = status; });
   EXPECT_EQ(*answer, kv::ErrCorrupt());
   cluster_.Run(Seconds(3));
-  EXPECT_EQ(cluster_.node(odd).snapshots_fetched().installed, 1u);
+  EXPECT_EQ(cluster_.node(odd).stats().snapshots_fetched.installed, 1u);
   ExpectAllSound();
   EXPECT_TRUE(Put(odd, "key", "well").ok());
   EXPECT_EQ(cluster_.Get(odd, "key"), "well");
@@ -138,7 +138,7 @@ TEST_F(LostStateTest, ALogThatIsWholeIsEnough) {
   EXPECT_FALSE(cluster.node(odd).fenced());
   cluster.Run(Seconds(2));
   EXPECT_EQ(cluster.Get(odd, "key"), "value");
-  EXPECT_EQ(cluster.node(odd).snapshots_fetched().begun, 0u);
+  EXPECT_EQ(cluster.node(odd).stats().snapshots_fetched.begun, 0u);
   EXPECT_EQ(cluster.store(odd).chain(), cluster.store(cluster.leader()).chain());
 }
 

@@ -110,16 +110,16 @@ TEST(NodeTest, MoveLeaderAnswersOnceTheNewLeaderIsSeen) {
   const size_t leader = cluster.leader();
   const size_t target = (leader + 1) % 3;
   Answer answer = Pending();
-  cluster.node(leader).MoveLeader(cluster.node(target).id(),
-                                  [answer](const absl::Status& status) { *answer = status; });
+  cluster.node(leader).transfer().MoveTo(
+      cluster.node(target).id(), [answer](const absl::Status& status) { *answer = status; });
   cluster.Run(Milliseconds(500));
   EXPECT_TRUE(answer->ok()) << *answer;
   EXPECT_TRUE(cluster.node(target).leading());
-  cluster.node(leader).MoveLeader(cluster.node(target).id(),
-                                  [answer](const absl::Status& status) { *answer = status; });
+  cluster.node(leader).transfer().MoveTo(
+      cluster.node(target).id(), [answer](const absl::Status& status) { *answer = status; });
   EXPECT_EQ(*answer, kv::ErrNotLeader());
-  cluster.node(target).MoveLeader(raft::NodeId(99),
-                                  [answer](const absl::Status& status) { *answer = status; });
+  cluster.node(target).transfer().MoveTo(
+      raft::NodeId(99), [answer](const absl::Status& status) { *answer = status; });
   EXPECT_EQ(*answer, kv::ErrBadLeaderTransferee());
 }
 
@@ -232,8 +232,8 @@ TEST(NodeTest, ReadsBehindInTheBackground) {
   int read = 0;
   std::vector<absl::Status> answers;
   const auto ask = [&] {
-    cluster.node(0).ReadBehind([&] { ++read; },
-                               [&](const absl::Status& status) { answers.push_back(status); });
+    cluster.node(0).long_reads().Run(
+        [&] { ++read; }, [&](const absl::Status& status) { answers.push_back(status); });
   };
   for (int i = 0; i < 64; ++i) ask();
   EXPECT_TRUE(answers.empty());
@@ -261,11 +261,12 @@ TEST(NodeTest, LongReadsDoNotQueueBehindFlushes) {
   const size_t tasks_before = flushes.tasks_run();
   etcdserverpb::RangeRequest request;
   request.set_key("key");
-  const auto held = node.Hold(*node.store().ViewRange(request, {}, /*needs_total=*/false));
+  const auto held =
+      node.long_reads().Hold(*node.store().ViewRange(request, {}, /*needs_total=*/false));
   int done = 0;
-  node.ReadPiece(
+  node.long_reads().ReadChunk(
       *held, [](const kv::RangeView&) {}, [&] { ++done; });
-  node.ReadBehind([] {}, [&](const absl::Status& status) { done += status.ok(); });
+  node.long_reads().Run([] {}, [&](const absl::Status& status) { done += status.ok(); });
   cluster.Run(Milliseconds(10));
   EXPECT_EQ(done, 2);
   EXPECT_EQ(flushes.tasks_run(), tasks_before);
@@ -274,8 +275,7 @@ TEST(NodeTest, LongReadsDoNotQueueBehindFlushes) {
 // Records the configuration that a member had applied when it reported its own removal.
 class RemovalObserver : public NodeObserver {
  public:
-  explicit RemovalObserver(Node* node) : node_(node) { node_->SetObserver(this); }
-  ~RemovalObserver() override { node_->SetObserver(nullptr); }
+  explicit RemovalObserver(Node* node) : node_(node) { node_->AddObserver(this); }
 
   const std::optional<raft::Configuration>& configuration() const { return configuration_; }
 
@@ -283,12 +283,6 @@ class RemovalObserver : public NodeObserver {
   void OnRemoved() override {
     configuration_ = *raft::DecodeConfiguration(node_->store().position().configuration);
   }
-  void OnRoleChange(const raft::RoleChange&) override {}
-  void OnPublished() override {}
-  void OnMembersChanged() override {}
-  void OnSpaceNews(SpaceNews) override {}
-  void OnIntegrityNews(IntegrityNews, raft::NodeId) override {}
-  void OnSnapshotNews(std::string_view) override {}
 
   Node* const node_;
   std::optional<raft::Configuration> configuration_;
@@ -304,7 +298,7 @@ TEST(NodeTest, ARemovedMemberStaysUntilTheJointConfigurationHasEnded) {
   RemovalObserver removal(&leader);
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(leader.id().value());
-  leader.ChangeMembers(
+  leader.members().Change(
       kv::CommandKind::kMemberRemove, request.SerializeAsString(),
       {{raft::MemberChangeKind::kRemove, leader.id()}, {raft::MemberChangeKind::kRemove, follower}},
       [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()) << result.status; });

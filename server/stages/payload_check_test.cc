@@ -84,7 +84,7 @@ TEST(PayloadCheckTest, OneBadMessageEndsNobody) {
   std::vector<std::string>& refusals = cluster.ExpectRefusals();
   const size_t leader = cluster.leader();
   const size_t follower = (leader + 1) % 3;
-  const raft::CoreStatus status = cluster.node(leader).Status();
+  const raft::CoreStatus status = cluster.node(leader).core().Status();
 
   raft::AppendRequest append;
   append.prev_index = status.last_index;

@@ -13,7 +13,7 @@ namespace conclave::server {
 
 class ReadLanes {
  public:
-  // `lanes` are for nothing else, or for other reads; at least one. `engine` is NodeParts::engine.
+  // `lanes` are for nothing else, or for other reads; at least one. `engine` is MemberStorage's.
   ReadLanes(Executor* lane, const std::vector<Executor*>& lanes,
             std::shared_ptr<kv::Engine>* engine);
   ~ReadLanes() { *alive_ = false; }

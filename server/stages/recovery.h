@@ -26,7 +26,7 @@ absl::StatusOr<std::shared_ptr<kv::Engine>> OpenEngine(kv::EngineHome& home,
 struct Recovered {
   raft::RecoveredState core;
   // The state machine stands before the log's first entry: it is no state to go on from, and has to
-  // be fetched (NodeParts::state_lost).
+  // be fetched.
   bool state_lost = false;
 };
 

@@ -42,8 +42,8 @@ class SnapshotClusterTest : public ::testing::Test {
     cluster_->Isolate(behind_);
     Write(leader_, 100);
     cluster_->Run(Milliseconds(100));
-    ASSERT_GT(cluster_->node(leader_).Status().first_index,
-              cluster_->node(behind_).Status().last_index);
+    ASSERT_GT(cluster_->node(leader_).core().Status().first_index,
+              cluster_->node(behind_).core().Status().last_index);
   }
 
   // One put after the other, each acknowledged.
@@ -69,7 +69,7 @@ class SnapshotClusterTest : public ::testing::Test {
     }
     return false;
   }
-  const SnapshotFetcherStats& fetched() { return cluster_->node(behind_).snapshots_fetched(); }
+  SnapshotFetcherStats fetched() { return cluster_->node(behind_).stats().snapshots_fetched; }
   bool RunUntilFetchedBytes(uint64_t bytes) {
     return RunUntil([&] { return fetched().bytes_now >= bytes; });
   }
@@ -99,7 +99,7 @@ TEST_F(SnapshotClusterTest, MemberThatIsBehindGetsTheStateAndGoesOnFromTheLog) {
   EXPECT_EQ(fetched().begun, 1u);
   EXPECT_EQ(fetched().failed, 0u);
   EXPECT_FALSE(fetched().under_way);
-  const SnapshotSourceStats& sent = cluster_->node(leader_).snapshots_sent();
+  const SnapshotSourceStats sent = cluster_->node(leader_).stats().snapshots_sent;
   EXPECT_EQ(sent.begun, 1u);
   EXPECT_EQ(sent.sent, 1u);
   EXPECT_EQ(sent.sessions, 0u);
@@ -136,12 +136,12 @@ TEST_F(SnapshotClusterTest, ARangeThatIsReadInPiecesLosesItsViewWithTheEngine) {
   const auto view = [&] {
     return *cluster_->store(behind_).ViewRange(request, {}, /*needs_total=*/false);
   };
-  const auto resting = node.Hold(view());
-  const auto busy = node.Hold(view());
+  const auto resting = node.long_reads().Hold(view());
+  const auto busy = node.long_reads().Hold(view());
   int pieces = 0;
   std::function<void()> read_on = [&] {
     if (busy->view == nullptr) return;
-    node.ReadPiece(
+    node.long_reads().ReadChunk(
         *busy,
         [&](const kv::RangeView& range) {
           pieces += range.Read(range.start(), {.keys_max = 5, .bytes_max = 1000}).keys > 0;
@@ -183,7 +183,8 @@ TEST_F(SnapshotClusterTest, GoesOnWithItsSourceWhenAnotherLeads) {
   LeaveBehind();
   cluster_->Heal();
   ASSERT_TRUE(RunUntilFetchedBytes(2000));
-  cluster_->node(leader_).MoveLeader(cluster_->node(third_).id(), [](const absl::Status&) {});
+  cluster_->node(leader_).transfer().MoveTo(cluster_->node(third_).id(),
+                                            [](const absl::Status&) {});
   ASSERT_TRUE(RunUntil([&] { return cluster_->node(third_).leading(); }));
   ASSERT_FALSE(fetched().installed);
   ASSERT_TRUE(RunUntil([&] { return fetched().installed >= 1; }));
@@ -233,13 +234,13 @@ TEST_F(SnapshotClusterTest, LogIsHeldForTheMemberThatFetches) {
   const raft::LogIndex held = cluster_->node(leader_).core().applied();
   while (fetched().installed == 0) {
     Write(leader_, 20);
-    EXPECT_LE(cluster_->node(leader_).Status().first_index, held.Next());
+    EXPECT_LE(cluster_->node(leader_).core().Status().first_index, held.Next());
   }
   EXPECT_EQ(fetched().begun, 1u);
   ExpectEqualMembers();
   Write(leader_, 50);
   cluster_->Run(Seconds(2));
-  EXPECT_GT(cluster_->node(leader_).Status().first_index, held);
+  EXPECT_GT(cluster_->node(leader_).core().Status().first_index, held);
 }
 
 TEST_F(SnapshotClusterTest, SessionThatHoldsBackTooMuchIsGivenUp) {
@@ -251,7 +252,7 @@ TEST_F(SnapshotClusterTest, SessionThatHoldsBackTooMuchIsGivenUp) {
   cluster_->Heal();
   ASSERT_TRUE(RunUntilFetchedBytes(400));
   Write(leader_, 60);
-  EXPECT_EQ(cluster_->node(leader_).snapshots_sent().failed, 1u);
+  EXPECT_EQ(cluster_->node(leader_).stats().snapshots_sent.failed, 1u);
   ASSERT_TRUE(RunUntil([&] { return fetched().installed == 1; }));
   EXPECT_EQ(fetched().begun, 2u);
   ExpectEqualMembers();
@@ -304,7 +305,7 @@ TEST_F(SnapshotClusterTest, OldStateOrNewAfterACrashAtAnyStep) {
             cluster_->node(behind_).core().LogStartAt(raft::LogIndex(position.index));
         ASSERT_TRUE(start.has_value());
         EXPECT_EQ(start->term.value(), position.term);
-        EXPECT_EQ(cluster_->node(behind_).Status().last_index.value(), position.index);
+        EXPECT_EQ(cluster_->node(behind_).core().Status().last_index.value(), position.index);
       }
       ASSERT_TRUE(RunUntil([&] {
         return cluster_->store(behind_).applied_index() == cluster_->store(leader_).applied_index();

@@ -36,7 +36,7 @@ uint64_t SnapshotsOfASlowMember() {
   put(3000);
   cluster.Run(Seconds(5));
   EXPECT_EQ(cluster.store(slow).applied_index(), cluster.store(led).applied_index());
-  return cluster.node(led).snapshots_sent().begun;
+  return cluster.node(led).stats().snapshots_sent.begun;
 }
 
 TEST(SnapshotSeededBugsTest, SnapshotLogLetGoEarly) {

@@ -128,9 +128,10 @@ TEST_F(SpaceWatchTest, ThatOfAMemberWhichIsRemovedEnds) {
   etcdserverpb::MemberRemoveRequest removal;
   removal.set_id(follower_ + 1);
   cluster_.node(cluster_.leader())
-      .ChangeMembers(kv::CommandKind::kMemberRemove, removal.SerializeAsString(),
-                     {{raft::MemberChangeKind::kRemove, raft::NodeId(follower_ + 1)}},
-                     [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()); });
+      .members()
+      .Change(kv::CommandKind::kMemberRemove, removal.SerializeAsString(),
+              {{raft::MemberChangeKind::kRemove, raft::NodeId(follower_ + 1)}},
+              [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()); });
   cluster_.Run(Seconds(3));
   EXPECT_EQ(AlarmsAt(cluster_.leader()), "");
 }

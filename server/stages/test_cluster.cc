@@ -6,7 +6,6 @@
 #include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "raft/transport/codec.h"
-#include "server/stages/recovery.h"
 
 namespace conclave::server {
 
@@ -21,6 +20,12 @@ raft::WalOptions WalOptionsOf(raft::NodeId id) {
           .member = id,
           .segment_bytes = 256 << 10,
           .reserve_bytes = 256 << 10};
+}
+
+std::shared_ptr<Node> NewBareNode(const NodeOptions& options, const Executors& executors,
+                                  Clock* clock, TestMember& member) {
+  return std::make_shared<Node>(options, executors, clock, member.storage.get(),
+                                member.transport.get(), member.peers.get());
 }
 
 }  // namespace
@@ -99,8 +104,12 @@ void TestBackground::Post(Task task) {
 }
 
 TestCluster::TestCluster(size_t members, uint64_t seed, const NodeOptions& options,
-                         Duration background)
-    : members_at_start_(members), options_(options), background_delay_(background), random_(seed) {
+                         Duration background, NodeFactory new_node)
+    : members_at_start_(members),
+      options_(options),
+      background_delay_(background),
+      new_node_(new_node ? std::move(new_node) : NewBareNode),
+      random_(seed) {
   for (size_t i = 0; i < members; ++i) Create(raft::NodeId(i + 1));
   for (size_t i = 0; i < members; ++i) Restart(i);
 }
@@ -155,7 +164,7 @@ void TestCluster::Crash(size_t index) {
 }
 
 void TestCluster::Stop(size_t index) {
-  members_[index]->engine->Flush();
+  members_[index]->storage->engine->Flush();
   End(index);
 }
 
@@ -164,10 +173,7 @@ void TestCluster::End(size_t index) {
   member.reads.reset();
   member.background.reset();
   member.node.reset();
-  member.store.reset();
-  member.engine.reset();
-  member.home.reset();
-  member.wal.reset();
+  member.storage.reset();
   member.transport.reset();
   member.peers.reset();
   for (const auto& other : members_) {
@@ -178,18 +184,13 @@ void TestCluster::End(size_t index) {
 
 void TestCluster::Restart(size_t index) {
   TestMember& member = *members_[index];
-  auto opened = raft::Wal::Open(member.disk, WalOptionsOf(member.id), &lane_);
-  CHECK_MSG(opened.ok(), MessageOf(opened.status()));
-  member.wal = std::move(opened->wal);
-  member.home = kv::NewMemoryHome(&member.home_disk);
-  std::string note;
-  auto engine = OpenEngine(*member.home, opened->contents, member.id, &note);
-  CHECK_MSG(engine.ok(), MessageOf(engine.status()));
-  member.engine = *std::move(engine);
+  StorageOptions storage{.wal = WalOptionsOf(member.id), .initial_members = BootstrapMembers()};
   // No cache of records: what a test does to the engine is what is read.
-  kv::StoreOptions store;
-  store.record_cache_bytes = 0;
-  member.store = *kv::Store::Open(member.engine.get(), store, BootstrapMembers());
+  storage.store.record_cache_bytes = 0;
+  member.storage = std::make_unique<MemberStorage>();
+  const absl::Status opened =
+      member.storage->Open(storage, &member.disk, kv::NewMemoryHome(&member.home_disk), &lane_);
+  CHECK_MSG(opened.ok(), MessageOf(opened));
   member.transport = std::make_unique<TestTransport>(this, member.id);
   member.peers = std::make_unique<TestPeers>(this, member.id);
   member.background = std::make_unique<TestBackground>(&lane_, background_delay_);
@@ -199,23 +200,11 @@ void TestCluster::Restart(size_t index) {
   options.cluster_id = kClusterId;
   options.core.id = member.id;
   options.name = "m" + std::to_string(index);
-  auto recovered = Recover(std::move(opened->contents), *member.store, member.id);
-  CHECK_MSG(recovered.ok(), MessageOf(recovered.status()));
-  NodeParts parts{.lane = &lane_,
-                  .background = member.background.get(),
-                  .reads = {member.reads.get()},
-                  .reads_beside = member.reads.get(),
-                  .disk_reads = {member.reads.get()},
-                  .clock = &lane_,
-                  .wal = member.wal.get(),
-                  .transport = member.transport.get(),
-                  .peers = member.peers.get(),
-                  .engine_home = member.home.get(),
-                  .engine = &member.engine,
-                  .store = member.store.get(),
-                  .state_lost = recovered->state_lost,
-                  .file_system = &member.disk};
-  member.node = std::make_unique<Node>(options, parts, std::move(recovered->core), random_.Next());
+  options.seed = random_.Next();
+  Executors executors = Executors::AllOn(member.reads.get());
+  executors.main = &lane_;
+  executors.background = member.background.get();
+  member.node = new_node_(options, executors, &lane_, member);
   member.node->Start();
 }
 
@@ -253,7 +242,7 @@ size_t TestCluster::leader() const {
   for (size_t i = 0; i < members_.size(); ++i) {
     if (!up(i) || !members_[i]->node->leading()) continue;
     if (best == members_.size() ||
-        members_[i]->node->Status().term > members_[best]->node->Status().term) {
+        members_[i]->node->core().Status().term > members_[best]->node->core().Status().term) {
       best = i;
     }
   }
@@ -265,7 +254,7 @@ bool TestCluster::RunUntilLeader() {
     const size_t leads = leader();
     const bool agreed =
         leads < size() && std::all_of(members_.begin(), members_.end(), [&](const auto& member) {
-          return member->node == nullptr || member->node->leader() == members_[leads]->id;
+          return member->node == nullptr || member->node->role().leader == members_[leads]->id;
         });
     if (agreed) return true;
     Run(Milliseconds(10));

@@ -109,19 +109,20 @@ struct TestMember {
   std::unique_ptr<TestPeers> peers;
   std::unique_ptr<TestBackground> background;
   std::unique_ptr<TestBackground> reads;
-  std::unique_ptr<raft::Wal> wal;
-  std::unique_ptr<kv::EngineHome> home;
-  std::shared_ptr<kv::Engine> engine;
-  std::unique_ptr<kv::Store> store;
-  std::unique_ptr<Node> node;  // nullptr while down
+  std::unique_ptr<MemberStorage> storage;
+  std::shared_ptr<Node> node;  // nullptr while down
 };
 
 class TestCluster {
  public:
+  // Builds the node of a member that starts. The default is a node without services.
+  using NodeFactory = std::function<std::shared_ptr<Node>(const NodeOptions&, const Executors&,
+                                                          Clock*, TestMember&)>;
+
   // `options` are every member's, but for who it is; `background` is what each task of their
   // background lanes takes.
   TestCluster(size_t members, uint64_t seed, const NodeOptions& options = {},
-              Duration background = {});
+              Duration background = {}, NodeFactory new_node = nullptr);
   ~TestCluster();
 
   // Starts a further member, with an empty disk; the others must have added it. Returns its index.
@@ -155,7 +156,7 @@ class TestCluster {
   size_t leader() const;
 
   Node& node(size_t member) { return *members_[member]->node; }
-  kv::Store& store(size_t member) { return *members_[member]->store; }
+  kv::Store& store(size_t member) { return *members_[member]->storage->store; }
   MemoryFileSystem& disk(size_t member) { return members_[member]->disk; }
   size_t size() const { return members_.size(); }
   Random& random() { return random_; }
@@ -181,6 +182,7 @@ class TestCluster {
   const size_t members_at_start_;
   const NodeOptions options_;
   const Duration background_delay_;
+  const NodeFactory new_node_;
   Random random_;
   ManualExecutor lane_;
   std::vector<std::unique_ptr<TestMember>> members_;

@@ -1,7 +1,7 @@
 // The changes of membership that are in this member's log but not in its state machine yet. A new
 // member must be dialled as soon as the entry that adds it is in the log, for the entry may need
 // its vote; and no change may be judged while an earlier one is unapplied. Follows every write to
-// the log. Owned by Node; raft lane.
+// the log. Owned by MemberList; raft lane.
 #pragma once
 
 #include <map>

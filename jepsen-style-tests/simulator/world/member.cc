@@ -15,7 +15,6 @@
 #include "server/api/member.h"
 #include "server/auth/cheap_hash.h"
 #include "server/auth/simple_tokens.h"
-#include "server/stages/recovery.h"
 
 namespace conclave::sim {
 
@@ -48,6 +47,20 @@ class BackgroundLane : public Executor {
   std::deque<Task> tasks_;
 };
 
+server::AuthenticationParts SimulatedAuthentication(const Clock* clock, Executor* background,
+                                                    Random random) {
+  return {.tokens = std::make_unique<server::SimpleTokens>(Seconds(300), clock),
+          .password_hash = std::make_unique<server::CheapHash>(),
+          .background = background,
+          .draw_token_prefix =
+              [random]() mutable {
+                return server::NewTokenPrefix([&random](char* out, size_t size) {
+                  for (size_t i = 0; i < size; ++i) out[i] = static_cast<char>(random.Next());
+                });
+              },
+          .certificates_name_users = true};
+}
+
 }  // namespace
 
 // What a process holds; members are destroyed from the last to the first.
@@ -67,7 +80,6 @@ struct Member::Process : server::NodeObserver {
     for (const auto& served : calls) {
       if (const auto call = served.lock()) call->Close();
     }
-    if (node != nullptr) node->SetObserver(nullptr);
     for (BackgroundLane& each : reads) each.Drop();
     reads_beside.Drop();
     for (BackgroundLane& each : disk_reads) each.Drop();
@@ -76,10 +88,8 @@ struct Member::Process : server::NodeObserver {
   }
 
   void OnRoleChange(const raft::RoleChange& change) override {
-    api->OnRoleChange(change);
     if (change.role == raft::RoleName::kLeader) member->world_->OnLeads(*member, change.term);
   }
-  void OnPublished() override {}
   void OnMembersChanged() override { member->world_->OnMembersChanged(*member); }
   void OnSpaceNews(server::SpaceNews news) override {
     if (news == server::SpaceNews::kDiskShort) {
@@ -118,11 +128,8 @@ struct Member::Process : server::NodeObserver {
   BackgroundLane reads_beside;
   BackgroundLane disk_reads[2];
   MemberLinks links;
-  std::unique_ptr<kv::EngineHome> engine_home;
-  std::shared_ptr<kv::Engine> engine;  // the live one (NodeParts::engine)
-  std::unique_ptr<raft::Wal> wal;
-  std::unique_ptr<ObservedStore> store;
-  std::unique_ptr<server::Node> node;
+  server::MemberStorage storage;
+  ObservedStore* store = nullptr;  // storage.store
   std::unique_ptr<server::Member> api;
   std::vector<std::weak_ptr<ServedCall>> calls;
   size_t forget_at = 64;
@@ -163,7 +170,7 @@ raft::WalOptions Member::wal_options() const {
           .reserve_bytes = options_.segment_bytes};
 }
 
-server::Node& Member::node() { return *process_->node; }
+server::Node& Member::node() { return process_->api->node(); }
 MemberLane& Member::lane() { return process_->lane; }
 kv::Store& Member::store() { return *process_->store; }
 void Member::SpoilNextPut() { process_->store->SpoilNextPut(); }
@@ -239,43 +246,46 @@ std::unique_ptr<kv::EngineHome> Member::NewEngineHome() {
   return kv::NewLevelDbHome(&locked_disk_, kDbDirectory, options);
 }
 
-absl::Status Member::StartProcess() {
-  Process& process = *process_;
-  auto opened = raft::Wal::Open(disk_, wal_options(), &process.lane);
-  if (!opened.ok()) return opened.status();
-  process.engine_home = NewEngineHome();
-  std::string note;
-  auto engine = server::OpenEngine(*process.engine_home, opened->contents, id(), &note);
-  if (!engine.ok()) return engine.status();
+absl::Status Member::OpenStorage() {
+  server::StorageOptions options{.wal = wal_options(),
+                                 .store = options_.store,
+                                 .initial_members = world_->bootstrap_members(),
+                                 .wrap = [this] { WrapStorage(); }};
+  options.store.recorder = [this](const auto& revisions) {
+    if (!state_is_wrong()) world_->OnEvents(*this, revisions);
+  };
+  return process_->storage.Open(options, &disk_, NewEngineHome(), &process_->lane);
+}
+
+// Puts the WAL and the store under the watch of the invariants.
+void Member::WrapStorage() {
+  server::MemberStorage& storage = process_->storage;
+  const std::string& note = storage.repair_note;
   if (!note.empty()) {
     if (!ever_damaged_) world_->Report(fmt::format("durability: {}: {}", name(), note));
     world_->Note("{}: {}", name(), note);
   }
-  engine_damaged_ = !note.empty() && opened->contents.snapshot_index > raft::LogIndex(0);
-  process.engine = *std::move(engine);
-
-  kv::StoreOptions store_options = options_.store;
-  store_options.recorder = [this](const auto& revisions) {
-    if (!state_is_wrong()) world_->OnEvents(*this, revisions);
-  };
-  auto store = kv::Store::Open(process.engine.get(), store_options, world_->bootstrap_members());
-  if (!store.ok()) return store.status();
-  world_->invariants().OnStart(id(), opened->contents,
-                               {.applied = (*store)->applied_index(),
-                                .installed = (*store)->installed_index(),
-                                .revision = (*store)->revision(),
-                                .configuration = (*store)->position().configuration,
+  engine_damaged_ = !note.empty() && storage.log.snapshot_index > raft::LogIndex(0);
+  world_->invariants().OnStart(id(), storage.log,
+                               {.applied = storage.store->applied_index(),
+                                .installed = storage.store->installed_index(),
+                                .revision = storage.store->revision(),
+                                .configuration = storage.store->position().configuration,
                                 .lost = engine_damaged_,
                                 .remade = !note.empty() && !engine_damaged_});
-  process.wal = std::make_unique<ObservedWal>(id(), std::move(opened->wal), &world_->invariants());
-  process.store = std::make_unique<ObservedStore>(id(), *std::move(store), engine_damaged_,
-                                                  &world_->invariants(), world_);
-  process.store->SetEngine(process.engine.get());
-  process.store->SetBuffer(std::make_unique<FullBuffer>(
-      options_.full_buffer, &process.lane, random_.Stream(fmt::format("buffer {}", runs_))));
-  auto recovered = server::Recover(std::move(opened->contents), *process.store, id());
-  if (!recovered.ok()) return recovered.status();
+  storage.wal = std::make_unique<ObservedWal>(id(), std::move(storage.wal), &world_->invariants());
+  auto store = std::make_unique<ObservedStore>(id(), std::move(storage.store), engine_damaged_,
+                                               &world_->invariants(), world_);
+  store->SetEngine(storage.engine.get());
+  store->SetBuffer(std::make_unique<FullBuffer>(options_.full_buffer, &process_->lane,
+                                                random_.Stream(fmt::format("buffer {}", runs_))));
+  process_->store = store.get();
+  storage.store = std::move(store);
+}
 
+absl::Status Member::StartProcess() {
+  if (absl::Status status = OpenStorage(); !status.ok()) return status;
+  Process& process = *process_;
   server::NodeOptions node_options = options_.node;
   node_options.cluster_id = options_.cluster_id;
   node_options.core.id = id();
@@ -283,46 +293,23 @@ absl::Status Member::StartProcess() {
   node_options.client_urls = {"http://" + ClientAddress(position())};
   node_options.log_watchdog.directory = kWalDirectory;
   node_options.space.directories = {kWalDirectory};
-  const server::NodeParts parts{.lane = &process.lane,
-                                .background = &process.background,
-                                .reads = {&process.reads[0], &process.reads[1]},
-                                .reads_beside = &process.reads_beside,
-                                .disk_reads = {&process.disk_reads[0], &process.disk_reads[1]},
-                                .clock = &process.lane,
-                                .wal = process.wal.get(),
-                                .transport = &process.links,
-                                .peers = &process.links,
-                                .engine_home = process.engine_home.get(),
-                                .engine = &process.engine,
-                                .store = process.store.get(),
-                                .state_lost = recovered->state_lost,
-                                .file_system = &disk_};
-  process.node = std::make_unique<server::Node>(node_options, parts, std::move(recovered->core),
-                                                random_.Stream(fmt::format("{}", ++runs_)).Next());
-  Serve();
-  process.node->Start();
+  node_options.seed = random_.Stream(fmt::format("{}", ++runs_)).Next();
+  const server::Executors executors{.main = &process.lane,
+                                    .background = &process.background,
+                                    .reads = {&process.reads[0], &process.reads[1]},
+                                    .extra_reads = &process.reads_beside,
+                                    .disk_reads = {&process.disk_reads[0], &process.disk_reads[1]}};
+  process.api = server::Member::Open(
+      {.node = node_options,
+       .api = options_.api,
+       .membership = options_.membership,
+       .authentication = SimulatedAuthentication(&process.lane, &process.background,
+                                                 random_.Stream(fmt::format("tokens {}", runs_))),
+       .observer = &process},
+      executors, &process.lane, &process.storage, &process.links, &process.links);
+  if (server::HasLeft(store(), id())) world_->OnRemoved(*this);
+  node().Start();
   return absl::OkStatus();
-}
-
-void Member::Serve() {
-  Process& process = *process_;
-  process.api = std::make_unique<server::Member>(
-      server::MemberParts{
-          .node = process.node.get(), .peers = &process.links, .options = &options_.api},
-      options_.membership,
-      server::AuthenticationParts{
-          .tokens = std::make_unique<server::SimpleTokens>(Seconds(300), &process.lane),
-          .password_hash = std::make_unique<server::CheapHash>(),
-          .background = &process.background,
-          .draw_token_prefix =
-              [random = random_.Stream(fmt::format("tokens {}", runs_))]() mutable {
-                return server::NewTokenPrefix([&random](char* out, size_t size) {
-                  for (size_t i = 0; i < size; ++i) out[i] = static_cast<char>(random.Next());
-                });
-              },
-          .certificates_name_users = true});
-  process.node->SetObserver(&process);
-  if (server::HasLeft(*process.store, id())) world_->OnRemoved(*this);
 }
 
 void Member::OnProcessEnded(const ProcessEnded& end) {
@@ -350,7 +337,7 @@ void Member::BuryIfDead() {
 void Member::End(EndOfProcess how) {
   CHECK(running());
   const bool gently = how == EndOfProcess::kStop && !silent();
-  if (gently) process_->engine->Flush();
+  if (gently) process_->storage.engine->Flush();
   // What came in the event in which the fuse blew may not have reached the disk.
   if (process_->store != nullptr && !disk_.fuse_blown()) engine_damaged_ = process_->store->lost();
   process_->lane.End();
@@ -365,7 +352,7 @@ void Member::End(EndOfProcess how) {
 
 void Member::StopGently() {
   process_->lane.Deliver([this] {
-    process_->node->StepAside([this, run = runs_] {
+    node().transfer().StepAside([this, run = runs_] {
       // Not from within the node that is to go.
       world_->scheduler().After(Duration::zero(), [this, run] {
         if (running() && runs_ == run) End(EndOfProcess::kStop);

@@ -131,7 +131,8 @@ class Member {
   struct Process;
 
   absl::Status StartProcess();
-  void Serve();
+  absl::Status OpenStorage();
+  void WrapStorage();
   bool DamageLevelDb();
   std::unique_ptr<kv::EngineHome> NewEngineHome();
   void OnProcessEnded(const ProcessEnded& end);

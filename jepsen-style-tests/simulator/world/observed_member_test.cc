@@ -12,14 +12,13 @@
 #include "jepsen-style-tests/simulator/world/observed_store.h"
 #include "jepsen-style-tests/simulator/world/observed_wal.h"
 #include "jepsen-style-tests/simulator/world/raft_invariants.h"
-#include "kvstore/engine/memory_engine.h"
+#include "kvstore/engine/memory_home.h"
 #include "raft/base/check.h"
 #include "raft/base/manual_executor.h"
 #include "raft/base/memory_file_system.h"
 #include "raft/base/random.h"
 #include "raft/transport/transport.h"
 #include "server/stages/node.h"
-#include "server/stages/recovery.h"
 
 namespace conclave::sim {
 namespace {
@@ -87,10 +86,9 @@ class HastyWal : public raft::Wal {
 struct Member {
   NodeId id;
   MemoryFileSystem disk;
+  kv::MemoryHomeDisk engine_disk;
   std::unique_ptr<Link> link;
-  std::unique_ptr<raft::Wal> wal;
-  std::shared_ptr<kv::Engine> engine;
-  std::unique_ptr<kv::Store> store;
+  std::unique_ptr<server::MemberStorage> storage;
   std::unique_ptr<server::Node> node;  // null while down
 };
 
@@ -178,54 +176,43 @@ class Cluster {
                          [](const kv::ApplyResult&) {});
   }
 
-  void Start(Member& member) {
-    auto opened = raft::Wal::Open(member.disk, OptionsOf(member), &lane_);
-    CHECK(opened.ok());
-    // Keeps what its log was let go of for; else the log is replayed from its start.
-    if (member.engine == nullptr) member.engine = std::make_shared<kv::MemoryEngine>();
-    std::vector<etcdserverpb::Member> bootstrap(kMembers);
-    for (size_t i = 0; i < kMembers; ++i) bootstrap[i].set_id(i + 1);
-    auto store = *kv::Store::Open(member.engine.get(), {}, bootstrap);
-    invariants_.OnStart(member.id, opened->contents,
-                        {.applied = store->applied_index(),
-                         .installed = store->installed_index(),
-                         .revision = store->revision()});
-    member.wal = std::make_unique<ObservedWal>(member.id, std::move(opened->wal), &invariants_);
-    if (hasty_) member.wal = std::make_unique<HastyWal>(std::move(member.wal));
-    member.store = std::make_unique<ObservedStore>(member.id, std::move(store), /*lost=*/false,
-                                                   &invariants_, &applied_);
-    member.link = std::make_unique<Link>(this);
-    member.node = MakeNode(
-        member, server::Recover(std::move(opened->contents), *member.store, member.id)->core);
-    member.node->Start();
+  void Wrap(NodeId id, server::MemberStorage& storage) {
+    invariants_.OnStart(id, storage.log,
+                        {.applied = storage.store->applied_index(),
+                         .installed = storage.store->installed_index(),
+                         .revision = storage.store->revision()});
+    storage.wal = std::make_unique<ObservedWal>(id, std::move(storage.wal), &invariants_);
+    if (hasty_) storage.wal = std::make_unique<HastyWal>(std::move(storage.wal));
+    storage.store = std::make_unique<ObservedStore>(id, std::move(storage.store), /*lost=*/false,
+                                                    &invariants_, &applied_);
   }
 
-  std::unique_ptr<server::Node> MakeNode(Member& member, raft::RecoveredState recovered) {
+  void Start(Member& member) {
+    member.storage = std::make_unique<server::MemberStorage>();
+    server::StorageOptions storage{.wal = OptionsOf(member),
+                                   .wrap = [&] { Wrap(member.id, *member.storage); }};
+    for (size_t i = 0; i < kMembers; ++i) storage.initial_members.emplace_back().set_id(i + 1);
+    CHECK(
+        member.storage->Open(storage, &member.disk, kv::NewMemoryHome(&member.engine_disk), &lane_)
+            .ok());
+    member.link = std::make_unique<Link>(this);
     server::NodeOptions options;
     options.core.id = member.id;
     options.core.heartbeat_interval = Milliseconds(10);
     options.core.election_timeout = Milliseconds(100);
     options.log_keeper.entries_max = 100;
-    const server::NodeParts parts{.lane = &lane_,
-                                  .background = &lane_,
-                                  .reads = {&lane_},
-                                  .reads_beside = &lane_,
-                                  .disk_reads = {&lane_},
-                                  .clock = &lane_,
-                                  .wal = member.wal.get(),
-                                  .transport = member.link.get(),
-                                  .peers = &no_peers_,
-                                  .engine_home = nullptr,
-                                  .engine = &member.engine,
-                                  .store = member.store.get()};
-    return std::make_unique<server::Node>(options, parts, std::move(recovered), random_.Next());
+    options.seed = random_.Next();
+    member.node =
+        std::make_unique<server::Node>(options, server::Executors::AllOn(&lane_), &lane_,
+                                       member.storage.get(), member.link.get(), &no_peers_);
+    member.node->Start();
   }
 
   void Crash(Member& member) {
     if (member.node == nullptr) return;
     member.node.reset();
-    member.store.reset();
-    member.wal.reset();
+    member.engine_disk.Detach();
+    member.storage.reset();
     member.link.reset();
     member.disk.CrashAndKeepSome(random_);
     invariants_.OnCrash(member.id);

@@ -157,7 +157,7 @@ void World::AfterEvent(Member& member) {
   if (member.silent()) return BurySoon(member);
   member.AfterEvent();
   invariants_.AfterEvent(member.id(), member.node().core());
-  if (damaged_.contains(member.position()) && !member.node().Status().incomplete) {
+  if (damaged_.contains(member.position()) && !member.node().core().Status().incomplete) {
     damaged_.erase(member.position());
     Note("{} is whole again", member.name());
   }
@@ -214,7 +214,7 @@ void World::CheckStall(Member& member) {
 // Whoever fetches a snapshot here will go on from the log after it.
 void World::CheckHeldLog(Member& member) {
   const raft::Core& core = member.node().core();
-  const std::optional<raft::LogIndex> held = member.node().log_held_for_snapshots();
+  const std::optional<raft::LogIndex> held = member.node().stats().log_held_for_snapshots;
   if (!held || core.log_starts_anew() || core.LogStartAt(*held)) return;
   Report(
       fmt::format("snapshots: held log: {} has let go of its log after {}, which is to follow a "

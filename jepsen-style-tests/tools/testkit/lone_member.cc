@@ -9,7 +9,6 @@
 #include "raft/base/text.h"
 #include "server/auth/cheap_hash.h"
 #include "server/auth/simple_tokens.h"
-#include "server/stages/recovery.h"
 
 namespace conclave::testing {
 namespace {
@@ -26,12 +25,6 @@ std::vector<etcdserverpb::Member> Members() {
   return members;
 }
 
-template <typename T>
-T Must(absl::StatusOr<T> result) {
-  CHECK_MSG(result.ok(), MessageOf(result.status()));
-  return *std::move(result);
-}
-
 }  // namespace
 
 void LoneMember::NoPeers::CallPeer(raft::NodeId, server::PeerMethod, std::string, Duration,
@@ -40,7 +33,7 @@ void LoneMember::NoPeers::CallPeer(raft::NodeId, server::PeerMethod, std::string
 }
 
 LoneMember::LoneMember(Executor* lane, Clock* clock, absl::AnyInvocable<void()> ready)
-    : ready_(std::move(ready)), engine_home_(kv::NewMemoryHome(&engine_disk_)) {
+    : ready_(std::move(ready)) {
   const raft::WalOptions log{.directory = kLogDirectory,
                              .cluster_id = kClusterId,
                              .member = kSelf,
@@ -48,48 +41,30 @@ LoneMember::LoneMember(Executor* lane, Clock* clock, absl::AnyInvocable<void()> 
                              .reserve_bytes = kSegmentBytes};
   raft::Configuration alone;
   alone.voters = {kSelf};
-  const absl::Status created = raft::Wal::Create(disk_, log, alone);
-  CHECK_MSG(created.ok(), MessageOf(created));
-  auto opened = Must(raft::Wal::Open(disk_, log, lane));
-  wal_ = std::move(opened.wal);
-  std::string note;
-  engine_ = Must(server::OpenEngine(*engine_home_, opened.contents, kSelf, &note));
-  store_ = Must(kv::Store::Open(engine_.get(), {}, Members()));
-  auto recovered = Must(server::Recover(std::move(opened.contents), *store_, kSelf));
+  absl::Status status = raft::Wal::Create(disk_, log, alone);
+  if (status.ok()) {
+    status = storage_.Open({.wal = log, .initial_members = Members()}, &disk_,
+                           kv::NewMemoryHome(&engine_disk_), lane);
+  }
+  CHECK_MSG(status.ok(), MessageOf(status));
 
-  // All that could wait for a disk runs on the lane, too.
-  const server::NodeParts parts{.lane = lane,
-                                .background = lane,
-                                .reads = {lane},
-                                .reads_beside = lane,
-                                .disk_reads = {lane},
-                                .clock = clock,
-                                .wal = wal_.get(),
-                                .transport = &peers_,
-                                .peers = &peers_,
-                                .engine_home = engine_home_.get(),
-                                .engine = &engine_,
-                                .store = store_.get()};
   server::NodeOptions options;
   options.cluster_id = kClusterId;
   options.core.id = kSelf;
   options.name = "fake";
   options.client_urls = {"http://fake:2379"};
   options.log_watchdog.directory = kLogDirectory;
-  node_ = std::make_unique<server::Node>(options, parts, std::move(recovered.core), /*seed=*/1);
-  member_ = std::make_unique<server::Member>(
-      server::MemberParts{.node = node_.get(), .peers = &peers_, .options = &options_},
-      server::MemberKeeperOptions{},
-      server::AuthenticationParts{
-          .tokens = std::make_unique<server::SimpleTokens>(Seconds(300), clock),
-          .password_hash = std::make_unique<server::CheapHash>(),
-          .background = lane,
-          .draw_token_prefix = [] { return server::NewTokenPrefix(); }});
-  node_->SetObserver(this);
-  node_->Start();
+  options.seed = 1;
+  member_ = server::Member::Open(
+      {.node = options,
+       .authentication = {.tokens = std::make_unique<server::SimpleTokens>(Seconds(300), clock),
+                          .password_hash = std::make_unique<server::CheapHash>(),
+                          .background = lane,
+                          .draw_token_prefix = [] { return server::NewTokenPrefix(); }},
+       .observer = this},
+      server::Executors::AllOn(lane), clock, &storage_, &peers_, &peers_);
+  member_->node().Start();
 }
-
-LoneMember::~LoneMember() { node_->SetObserver(nullptr); }
 
 void LoneMember::OnPublished() {
   published_ = true;
@@ -108,7 +83,7 @@ void LoneMember::TellReady() {
 void LoneMember::EndLease(int64_t lease, absl::AnyInvocable<void(const absl::Status&)> done) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(lease);
-  node_->Propose(
+  member_->node().Propose(
       kv::CommandKind::kLeaseRevoke, request.SerializeAsString(),
       [done = std::move(done)](const kv::ApplyResult& result) mutable { done(result.status); });
 }

@@ -12,14 +12,11 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "kvstore/engine/engine_home.h"
 #include "kvstore/engine/memory_home.h"
-#include "kvstore/store.h"
 #include "raft/base/clock.h"
 #include "raft/base/executor.h"
 #include "raft/base/memory_file_system.h"
 #include "raft/transport/transport.h"
-#include "raft/wal/wal.h"
 #include "server/api/member.h"
 #include "server/api/service.h"
 #include "server/peer/peer_calls.h"
@@ -30,10 +27,9 @@ namespace conclave::testing {
 
 class LoneMember : private server::NodeObserver {
  public:
-  // `ready` runs once clients can be served.
+  // `ready` runs once clients can be served. Destroy the member after its calls, and run none of
+  // its tasks afterwards.
   LoneMember(Executor* lane, Clock* clock, absl::AnyInvocable<void()> ready);
-  // After its calls. Tasks that it has posted must not run any more.
-  ~LoneMember() override;
   LoneMember(const LoneMember&) = delete;
   LoneMember& operator=(const LoneMember&) = delete;
 
@@ -54,29 +50,18 @@ class LoneMember : private server::NodeObserver {
                   Duration timeout, Answer answer) override;
   };
 
-  void OnRoleChange(const raft::RoleChange& change) override { member_->OnRoleChange(change); }
   void OnPublished() override;
   void OnMayServe() override;
-  void OnMembersChanged() override {}
-  void OnRemoved() override {}
-  void OnSpaceNews(server::SpaceNews) override {}
-  void OnIntegrityNews(server::IntegrityNews, raft::NodeId) override {}
-  void OnSnapshotNews(std::string_view) override {}
 
   void TellReady();
 
   absl::AnyInvocable<void()> ready_;
   bool published_ = false;
   bool may_serve_ = false;
-  const server::ApiOptions options_;
   NoPeers peers_;
   MemoryFileSystem disk_;
   kv::MemoryHomeDisk engine_disk_;
-  std::unique_ptr<kv::EngineHome> engine_home_;
-  std::shared_ptr<kv::Engine> engine_;
-  std::unique_ptr<raft::Wal> wal_;
-  std::unique_ptr<kv::Store> store_;
-  std::unique_ptr<server::Node> node_;
+  server::MemberStorage storage_;
   std::unique_ptr<server::Member> member_;
 };
 

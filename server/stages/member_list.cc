@@ -1,0 +1,123 @@
+#include "server/stages/member_list.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "kvstore/errors.h"
+#include "raft/base/check.h"
+#include "raft/base/probe.h"
+#include "raft/base/text.h"
+#include "raft/core/configuration.h"
+#include "server/stages/advice.h"
+
+namespace conclave::server {
+
+namespace {
+
+// Ignores the names and client URLs that members publish, because no observer needs them.
+bool ChangesMembers(const raft::Entry& entry) {
+  if (entry.kind == raft::EntryKind::kConfiguration) return true;
+  if (entry.kind != raft::EntryKind::kCommand || entry.payload.size() == 0) return false;
+  return kv::KindOf(entry.payload.view()) == kv::CommandKind::kMemberUpdate;
+}
+
+}  // namespace
+
+bool HasLeft(const kv::Store& store, raft::NodeId member) {
+  if (!store.IsRemoved(member.value())) return false;
+  const std::string encoded = store.position().configuration;
+  if (encoded.empty()) return true;
+  const absl::StatusOr<raft::Configuration> applied = raft::DecodeConfiguration(encoded);
+  if (!applied.ok()) {
+    Fatal(fmt::format("cannot read the Raft configuration from the store: {}; {}",
+                      MessageOf(applied.status()), kUnreadableAdvice));
+  }
+  if (applied->Contains(member)) SIM_REACHED("stages.members.removed_but_needed");
+  return !applied->Contains(member);
+}
+
+MemberList::MemberList(Parts parts, const raft::RecoveredState& recovered)
+    : parts_(std::move(parts)), unapplied_(recovered) {}
+
+std::vector<etcdserverpb::Member> MemberList::Known() const {
+  std::vector<etcdserverpb::Member> members = parts_.store->Members();
+  for (etcdserverpb::Member& added : unapplied_.Added()) members.push_back(std::move(added));
+  return members;
+}
+
+void MemberList::Change(kv::CommandKind kind, std::string_view request,
+                        std::vector<raft::MemberChange> changes, Proposer::Done done) {
+  if (parts_.quarantined()) return done({.status = kv::ErrNotLeader(), .response = {}});
+  parts_.proposer->ProposeChange(kind, request, std::move(changes), parts_.role->term,
+                                 std::move(done));
+}
+
+void MemberList::OnAppend(const raft::AppendTask& task) {
+  if (unapplied_.OnAppend(task)) Refresh();
+}
+
+void MemberList::OnCommitted(const std::vector<raft::Entry>& entries) {
+  change_pending_ |= std::ranges::any_of(entries, ChangesMembers);
+}
+
+void MemberList::OnApplied(raft::LogIndex index, raft::Term term) {
+  unapplied_.OnApplied(index);
+  applied_term_ = term;
+}
+
+void MemberList::RefreshIfChanged(bool more_to_apply) {
+  if (!change_pending_) return;
+  change_pending_ = more_to_apply;
+  Refresh();
+}
+
+void MemberList::Refresh() {
+  is_learner_ = false;
+  for (const etcdserverpb::Member& member : parts_.store->Members()) {
+    if (member.id() == parts_.member.value()) is_learner_ = member.islearner();
+  }
+  if (parts_.observers->empty()) return;  // the removal is reported once, so it must not be missed
+  parts_.observers->Notify(&NodeObserver::OnMembersChanged);
+  if (removal_reported_ || !HasLeft(*parts_.store, parts_.member)) return;
+  removal_reported_ = true;
+  parts_.observers->Notify(&NodeObserver::OnRemoved);
+}
+
+bool MemberList::IsPublished() const {
+  for (const etcdserverpb::Member& member : parts_.store->Members()) {
+    if (member.id() != parts_.member.value()) continue;
+    return member.name() == parts_.name &&
+           std::equal(member.clienturls().begin(), member.clienturls().end(),
+                      parts_.client_urls.begin(), parts_.client_urls.end());
+  }
+  return false;
+}
+
+void MemberList::Publish() {
+  if (publishing_ || published_ || parts_.quarantined()) return;
+  if (parts_.role->leader == raft::kNoNode) return;
+  if (IsPublished()) return OnPublishResult(absl::OkStatus());
+  publishing_ = true;
+  etcdserverpb::Member self;
+  self.set_id(parts_.member.value());
+  self.set_name(parts_.name);
+  for (const std::string& url : parts_.client_urls) self.add_clienturls(url);
+  parts_.proposer->Propose(
+      kv::CommandKind::kMemberAttributes, self.SerializeAsString(),
+      [this](const kv::ApplyResult& result) { OnPublishResult(result.status); });
+}
+
+void MemberList::OnPublishResult(const absl::Status& status) {
+  publishing_ = false;
+  published_ = status.ok();
+  if (published_) return parts_.observers->Notify(&NodeObserver::OnPublished);
+  SIM_REACHED("stages.publish.tried_again");
+  // The usual causes, no quorum or a list without this member, take a while to go away.
+  parts_.executor->RunAt(parts_.executor->Now() + Seconds(1), [this, alive = alive_] {
+    if (*alive) Publish();
+  });
+}
+
+}  // namespace conclave::server
