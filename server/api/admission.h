@@ -24,6 +24,7 @@
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/member_status.pb.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/validate.h"
 #include "server/rpc/call.h"
 #include "server/stages/node.h"
 
@@ -47,23 +48,35 @@ struct Policy {
   // them to get it out of the way (docs/operations/integrity.md).
   bool fenced = false;
   bool leaderless = false;  // is served without a leader though the client asks for one
+  // The request changes keys or leases, so a CORRUPT alarm rejects it.
+  bool writes = false;
+  // The most bytes that it can add to the store. Unless that is 0, the quota and a NOSPACE alarm
+  // can reject it.
+  uint64_t space = 0;
 };
 
 // ---- KV. ----
 inline Policy PolicyOf(const etcdserverpb::RangeRequest& request) {
   return {.access = Access::kKeys, .learner = request.serializable()};
 }
-inline Policy PolicyOf(const etcdserverpb::PutRequest&) { return {.access = Access::kKeys}; }
-inline Policy PolicyOf(const etcdserverpb::DeleteRangeRequest&) {
-  return {.access = Access::kKeys};
+inline Policy PolicyOf(const etcdserverpb::PutRequest& request) {
+  return {.access = Access::kKeys, .writes = true, .space = kv::SpaceFor(request)};
 }
-inline Policy PolicyOf(const etcdserverpb::TxnRequest&) { return {.access = Access::kKeys}; }
-inline Policy PolicyOf(const etcdserverpb::CompactionRequest&) { return {}; }
+inline Policy PolicyOf(const etcdserverpb::DeleteRangeRequest&) {
+  return {.access = Access::kKeys, .writes = true};
+}
+inline Policy PolicyOf(const etcdserverpb::TxnRequest& request) {
+  return {
+      .access = Access::kKeys, .writes = !kv::IsReadOnly(request), .space = kv::SpaceFor(request)};
+}
+inline Policy PolicyOf(const etcdserverpb::CompactionRequest&) { return {.writes = true}; }
 
 // ---- Leases; the keys that hang on one are judged where they are known. ----
-inline Policy PolicyOf(const etcdserverpb::LeaseGrantRequest&) { return {.access = Access::kUser}; }
+inline Policy PolicyOf(const etcdserverpb::LeaseGrantRequest&) {
+  return {.access = Access::kUser, .writes = true, .space = kv::kSpaceForLease};
+}
 inline Policy PolicyOf(const etcdserverpb::LeaseRevokeRequest&) {
-  return {.access = Access::kUser};
+  return {.access = Access::kUser, .writes = true};
 }
 inline Policy PolicyOf(const etcdserverpb::LeaseLeasesRequest&) {
   return {.access = Access::kUser};

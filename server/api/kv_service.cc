@@ -122,7 +122,6 @@ void ReadThenReply(const ApiContext& context, const CallRef& call, Request& requ
 
 void Range(const ApiContext& context, const CallRef& call, RangeRequest& request,
            std::string_view) {
-  if (absl::Status status = kv::Validate(request); !status.ok()) return call->Finish(status);
   kv::SortBeforeLimit(request);
   ReadThenReply(context, call, request, request.serializable(), ReplyRange);
 }
@@ -146,36 +145,20 @@ void ReplyStream(const ApiContext& context, const CallRef& call, const RangeRequ
 
 void RangeStream(const ApiContext& context, const CallRef& call, RangeRequest& request,
                  std::string_view) {
-  absl::Status status = kv::Validate(request);
-  if (status.ok()) status = CheckStreamable(request);
-  if (!status.ok()) return call->Finish(status);
+  if (absl::Status status = CheckStreamable(request); !status.ok()) return call->Finish(status);
   ReadThenReply(context, call, request, request.serializable(), ReplyStream);
 }
 
-// Replicates a request that writes, if it is valid.
-template <typename Response>
-void Write(const ApiContext& context, const CallRef& call, const absl::Status& valid,
-           kv::CommandKind kind, std::string_view bytes) {
-  if (!valid.ok()) return call->Finish(valid);
-  if (absl::Status status = CheckSound(context); !status.ok()) return call->Finish(status);
-  ProposeOnceAndReply<Response>(context, call, kind, bytes, bytes);
-}
-
-void Put(const ApiContext& context, const CallRef& call, PutRequest& request,
-         std::string_view bytes) {
-  absl::Status valid = CheckQuota(context, kv::SpaceFor(request));
-  if (valid.ok()) valid = kv::Validate(request);
-  if (valid.ok()) valid = CheckSpace(context);
-  Write<PutResponse>(context, call, valid, kv::CommandKind::kPut, bytes);
+void Put(const ApiContext& context, const CallRef& call, PutRequest&, std::string_view bytes) {
+  ProposeOnceAndReply<PutResponse>(context, call, kv::CommandKind::kPut, bytes, bytes);
 }
 
 void DeleteRange(const ApiContext& context, const CallRef& call, DeleteRangeRequest& request,
                  std::string_view bytes) {
-  const absl::Status valid = kv::Validate(request);
-  if (!valid.ok() || !MayReadMuch(kv::KeysOf(request))) {
-    return Write<DeleteRangeResponse>(context, call, valid, kv::CommandKind::kDeleteRange, bytes);
+  if (!MayReadMuch(kv::KeysOf(request))) {
+    return ProposeOnceAndReply<DeleteRangeResponse>(context, call, kv::CommandKind::kDeleteRange,
+                                                    bytes, bytes);
   }
-  if (absl::Status status = CheckSound(context); !status.ok()) return call->Finish(status);
   TxnRequest reads;
   *reads.add_success()->mutable_request_delete_range() = request;
   WriteAfterReading<DeleteRangeResponse>(context, call, reads, kv::CommandKind::kDeleteRange, bytes,
@@ -198,19 +181,11 @@ TxnRequest Decided(const kv::Store& store, const TxnRequest& request) {
 
 void Txn(const ApiContext& context, const CallRef& call, TxnRequest& request,
          std::string_view bytes) {
-  const uint64_t space = kv::SpaceFor(request);
-  absl::Status valid = CheckQuota(context, space);
-  const kv::RequestKeys keys = kv::KeysOf(request);
-  if (valid.ok()) valid = kv::Validate(request, keys, context.options->max_txn_ops);
-  if (!valid.ok()) return call->Finish(valid);
-  const bool may_read_much = MayReadMuch(keys);
+  const bool may_read_much = MayReadMuch(kv::KeysOf(request));
   const bool changed = kv::SortBeforeLimit(request);
   if (kv::IsReadOnly(request)) {
     return ReadThenReply(context, call, request, kv::IsSerializable(request), ReplyReadOnlyTxn);
   }
-  if (space != 0) valid = CheckSpace(context);
-  if (valid.ok()) valid = CheckSound(context);
-  if (!valid.ok()) return call->Finish(valid);
   if (SEEDED_BUG(kCompareAtPropose)) request = Decided(context.node->store(), request);
   const std::string written =
       changed || SEEDED_BUG(kCompareAtPropose) ? request.SerializeAsString() : "";
@@ -233,9 +208,6 @@ void Compact(const ApiContext& context, const CallRef& call, CompactionRequest& 
              std::string_view bytes) {
   const bool physical = request.physical();
   const int64_t revision = request.revision();
-  absl::Status valid = CheckSize(context, bytes);
-  if (valid.ok()) valid = CheckSound(context);
-  if (!valid.ok()) return call->Finish(valid);
   const absl::StatusOr<kv::RequestIdentity> identity = IdentityOf(*call, bytes);
   if (!identity.ok()) return call->Finish(identity.status());
   context.node->Propose(

@@ -26,12 +26,8 @@ using etcdserverpb::LeaseTimeToLiveResponse;
 
 void Grant(const ApiContext& context, const CallRef& call, LeaseGrantRequest& request,
            std::string_view as_sent) {
-  absl::Status space = CheckQuota(context, kv::kSpaceForLease);
-  if (space.ok()) space = CheckSpace(context);
-  if (space.ok()) space = CheckSound(context);
-  if (!space.ok()) return call->Finish(space);
-  const int64_t min_ttl = kv::MinLeaseTtlSeconds(context.node->options().core.election_timeout,
-                                                 context.node->options().core.heartbeat_interval);
+  const raft::CoreConfig& core = context.node->options().core;
+  const int64_t min_ttl = kv::MinLeaseTtlSeconds(core.election_timeout, core.heartbeat_interval);
   if (request.ttl() < min_ttl) request.set_ttl(min_ttl);
   if (request.id() == 0) request.set_id(context.node->leases().DrawId());
   ProposeOnceAndReply<LeaseGrantResponse>(context, call, kv::CommandKind::kLeaseGrant,
@@ -40,7 +36,6 @@ void Grant(const ApiContext& context, const CallRef& call, LeaseGrantRequest& re
 
 void Revoke(const ApiContext& context, const CallRef& call, LeaseRevokeRequest&,
             std::string_view bytes) {
-  if (absl::Status status = CheckSound(context); !status.ok()) return call->Finish(status);
   ProposeOnceAndReply<LeaseRevokeResponse>(context, call, kv::CommandKind::kLeaseRevoke, bytes,
                                            bytes);
 }

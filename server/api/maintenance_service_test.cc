@@ -132,6 +132,43 @@ TEST(AlarmTest, WithoutSpaceOnlyWhatFreesItWorks) {
   EXPECT_TRUE(api.StatusOf("/etcdserverpb.KV/DeleteRange", remove).ok());
 }
 
+TEST(AlarmTest, WritesFailInEtcdsOrderOfErrors) {
+  NodeOptions node;
+  node.space.quota_bytes = 1 << 20;
+  TestApi api(1, {}, {}, node);
+  for (const auto alarm : {etcdserverpb::NOSPACE, etcdserverpb::CORRUPT}) {
+    ASSERT_TRUE(api.StatusOf(kAlarm, AlarmOf(AlarmRequest::ACTIVATE, alarm, 1)).ok());
+  }
+  const raft::LogIndex last_index = api.cluster().node(0).core().last_index();
+  const auto expect_put = [&](const std::string& key, size_t bytes, const absl::Status& expected) {
+    etcdserverpb::TxnRequest txn;
+    etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
+    put.set_key(key);
+    put.set_value(std::string(bytes, 'v'));
+    EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/Put", put), expected);
+    EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/Txn", txn), expected);
+  };
+  expect_put("", 1 << 20, kv::ErrNoSpace());  // the quota comes before validation
+  expect_put("", 1, kv::ErrEmptyKey());       // validation comes before the alarms
+  expect_put("a", 1, kv::ErrNoSpace());       // NOSPACE comes before CORRUPT
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.Lease/LeaseGrant", etcdserverpb::LeaseGrantRequest()),
+            kv::ErrNoSpace());
+
+  etcdserverpb::TxnRequest txn;
+  txn.add_success()->mutable_request_range()->set_key("a");
+  EXPECT_TRUE(api.StatusOf("/etcdserverpb.KV/Txn", txn).ok());
+  etcdserverpb::DeleteRangeRequest& remove = *txn.add_success()->mutable_request_delete_range();
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/DeleteRange", remove), kv::ErrEmptyKey());
+  remove.set_key("a");
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/DeleteRange", remove), kv::ErrCorrupt());
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/Txn", txn), kv::ErrCorrupt());
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.KV/Compact", etcdserverpb::CompactionRequest()),
+            kv::ErrCorrupt());
+  EXPECT_EQ(api.StatusOf("/etcdserverpb.Lease/LeaseRevoke", etcdserverpb::LeaseRevokeRequest()),
+            kv::ErrCorrupt());
+  EXPECT_EQ(api.cluster().node(0).core().last_index(), last_index) << "none reached the log";
+}
+
 TEST(HashKvTest, ErrorsAndWhatItCovers) {
   TestApi api;
   for (int i = 0; i < 4; ++i) api.Put("a", std::to_string(i));  // revisions 2 to 5

@@ -82,22 +82,19 @@ absl::StatusOr<kv::RequestIdentity> IdentityOf(const Call& call, std::string_vie
   return kv::RequestIdentity{.id = *id, .fingerprint = kv::FingerprintOf(as_sent)};
 }
 
-absl::Status CheckQuota(const ApiContext& context, uint64_t bytes) {
-  if (bytes == 0 || context.node->space().HasRoomFor(bytes)) return absl::OkStatus();
+absl::Status CheckQuota(const ApiContext& context, const Policy& policy) {
+  if (policy.space == 0 || context.node->space().HasRoomFor(policy.space)) return absl::OkStatus();
   SIM_REACHED("api.space.over_quota");
   return kv::ErrNoSpace();
 }
 
-absl::Status CheckSpace(const ApiContext& context) {
-  if (!IsOutOfSpace(context.node->store()) || SEEDED_BUG(kPutWithoutSpace)) {
-    return absl::OkStatus();
+absl::Status CheckAlarms(const ApiContext& context, const Policy& policy) {
+  const kv::Store& store = context.node->store();
+  if (policy.space != 0 && IsOutOfSpace(store) && !SEEDED_BUG(kPutWithoutSpace)) {
+    SIM_REACHED("api.space.refused");
+    return kv::ErrNoSpace();
   }
-  SIM_REACHED("api.space.refused");
-  return kv::ErrNoSpace();
-}
-
-absl::Status CheckSound(const ApiContext& context) {
-  return context.node->store().IsCorrupt() ? kv::ErrCorrupt() : absl::OkStatus();
+  return policy.writes && store.IsCorrupt() ? kv::ErrCorrupt() : absl::OkStatus();
 }
 
 }  // namespace conclave::server

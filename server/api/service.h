@@ -95,14 +95,12 @@ std::string WithoutPatch(const std::string& version);
 // ErrRequestTooLarge if a request that is to be replicated is over its bound.
 absl::Status CheckSize(const ApiContext& context, std::string_view request);
 
-// ErrNoSpace if what a request may take up, `bytes`, would make the store pass its quota; asked
-// before anything else of the request is looked at (etcd-v3-behaviour.md section 10.3). 0 is fine.
-absl::Status CheckQuota(const ApiContext& context, uint64_t bytes);
-// ErrNoSpace while a member is out of space: what makes the store grow is refused before it takes
-// room in the logs. Applying refuses it as well, which decides.
-absl::Status CheckSpace(const ApiContext& context);
-// ErrCorrupt while a CORRUPT alarm is on that names no diverged member: nothing is written then.
-absl::Status CheckSound(const ApiContext& context);
+// Returns ErrNoSpace if the request would take the store over its quota.
+absl::Status CheckQuota(const ApiContext& context, const Policy& policy);
+// Returns ErrNoSpace if the request grows the store while a member is out of space, or ErrCorrupt
+// if it writes during a CORRUPT alarm that names no diverged member. This keeps such requests out
+// of the log. Applying a request checks the alarms again, and has the final say.
+absl::Status CheckAlarms(const ApiContext& context, const Policy& policy);
 
 // The identity that the client has given this write, `as_sent` its bytes; none if it did not.
 // ErrBadRequestId. Points into the call.
@@ -157,20 +155,38 @@ absl::Status CheckForm(const ApiContext& context, const Request& request) {
   }
 }
 
-// Calls `handle` if the caller may do this, now or after a linearizable read, or ends the call.
+// Calls `handle` if the request is valid and the store can take it, or ends the call. The order of
+// the errors is etcd's (etcd-v3-behaviour.md sections 3.4, 10.3 and 10.4).
 template <typename Request, typename Handle>
-void HandleIfAllowed(const ApiContext& context, const CallRef& call, Request& request,
-                     std::string_view bytes, const Handle& handle) {
+void HandleIfValid(const ApiContext& context, const CallRef& call, const Policy& policy,
+                   Request& request, std::string_view bytes, const Handle& handle) {
+  absl::Status status = CheckQuota(context, policy);
+  if (status.ok()) status = CheckForm(context, request);
+  if constexpr (std::is_same_v<Request, etcdserverpb::CompactionRequest>) {
+    if (status.ok()) status = CheckSize(context, bytes);
+  }
+  if (status.ok()) status = CheckAlarms(context, policy);
+  if (!status.ok()) return call->Finish(status);
+  handle(context, call, request, bytes);
+}
+
+// Goes on with HandleIfValid if the caller may do this, now or after a linearizable read, or ends
+// the call.
+template <typename Request, typename Handle>
+void HandleIfAllowed(const ApiContext& context, const CallRef& call, const Policy& policy,
+                     Request& request, std::string_view bytes, const Handle& handle) {
+  if (!AsksForUsers(context)) return HandleIfValid(context, call, policy, request, bytes, handle);
   absl::Status status = CheckForm(context, request);
   if (!status.ok()) return call->Finish(status);
   status = JudgeRequest(context, *call, request);
-  if (status.ok()) return handle(context, call, request, bytes);
+  if (status.ok()) return HandleIfValid(context, call, policy, request, bytes, handle);
   const auto kept = std::make_shared<Request>(std::move(request));
   JudgeAgain(
       context, call, status, [context, call, kept] { return JudgeRequest(context, *call, *kept); },
-      [context, call, kept, bytes = std::string(bytes), handle](const absl::Status& verdict) {
+      [context, call, policy, kept, bytes = std::string(bytes),
+       handle](const absl::Status& verdict) {
         if (!verdict.ok()) return call->Finish(verdict);
-        handle(context, call, *kept, bytes);
+        HandleIfValid(context, call, policy, *kept, bytes, handle);
       });
 }
 
@@ -204,8 +220,7 @@ void AddUnary(DispatchTable& table, std::string path, const ApiContext& context,
                    const Policy policy = PolicyOf(request);
                    if (!CheckServed(context, call, policy)) return;
                    if (!policy.leaderless && !CheckLeader(context, call)) return;
-                   if (!AsksForUsers(context)) return handle(context, call, request, bytes);
-                   HandleIfAllowed(context, call, request, bytes, handle);
+                   HandleIfAllowed(context, call, policy, request, bytes, handle);
                  },
              .on_start = nullptr,
              .has_policy = true});
@@ -227,8 +242,7 @@ void AddServerStream(DispatchTable& table, std::string path, const ApiContext& c
                    if constexpr (HasKeys<Request>) policy.learner = false;
                    if (!CheckServed(context, call, policy)) return;
                    GuardLeader(context, call);
-                   if (!AsksForUsers(context)) return handle(context, call, request, bytes);
-                   HandleIfAllowed(context, call, request, bytes, handle);
+                   HandleIfAllowed(context, call, policy, request, bytes, handle);
                  },
              .on_start = nullptr,
              .has_policy = true});
