@@ -39,8 +39,8 @@ raft::CoreConfig CoreConfigOf(const ServerConfig& config, raft::NodeId id) {
 }
 
 absl::Status CannotListen(std::string_view flag, const absl::Status& why) {
-  return absl::UnavailableError(fmt::format(
-      "{}: {}: expected an address of this machine that nothing listens on", flag, MessageOf(why)));
+  return absl::UnavailableError(
+      fmt::format("{}: {}: expected a local address that is not in use", flag, MessageOf(why)));
 }
 
 ApiOptions ApiOptionsOf(const ServerConfig& config) {
@@ -162,8 +162,8 @@ absl::StatusOr<AuthenticationParts> AuthenticationPartsOf(const ServerConfig& co
 
 std::string AdviceOnDescriptors(const DescriptorPlan& plan) {
   return fmt::format(
-      "the process may open {} files: raise the limit (LimitNOFILE of systemd, ulimit -n), or look "
-      "for clients that leave their connections open",
+      "the process may open {} files; raise the limit (LimitNOFILE in systemd, or ulimit -n), or "
+      "look for clients that leak connections",
       plan.limit);
 }
 
@@ -186,7 +186,8 @@ Server::Server(const ServerConfig& config, const ServerLanes& lanes, Clock* cloc
       events_(std::move(events)),
       descriptors_(DescriptorsOfThisProcess()),
       connection_limit_(descriptors_.clients_max, AdviceOnDescriptors(descriptors_), LogWarning),
-      scraper_limit_(descriptors_.scrapers_max, "these are for --listen-metrics-urls", LogWarning),
+      scraper_limit_(descriptors_.scrapers_max, "this limit applies to --listen-metrics-urls",
+                     LogWarning),
       last_members_(storage->member.file_system, storage->data_dir->last_members(), loop_),
       read_portion_([this] {
         return node_->stats().wal_busy ? EventLoop::kReadBufferSize
@@ -456,7 +457,7 @@ void Server::KeepMembers() {
   }
   last_members_.Keep(std::move(members), [](const absl::Status& status) {
     if (status.ok()) return;
-    Log(LogLevel::kWarn, "the list of members could not be kept beside the data",
+    Log(LogLevel::kWarn, "cannot save the member list in the data directory",
         {{"why", MessageOf(status)}});
   });
 }
@@ -466,9 +467,8 @@ void Server::OnRemoved() { EndRemoved("its own log"); }
 void Server::EndRemoved(std::string_view who_says) {
   if (std::exchange(removed_, true)) return;
   Log(LogLevel::kError,
-      "the member has been permanently removed from the cluster: it stops; to come back it needs "
-      "an "
-      "empty --data-dir and etcdctl member add",
+      "the member has been permanently removed from the cluster and is stopping; to rejoin, empty "
+      "its --data-dir and run etcdctl member add",
       {{"member", HexId(node_->id())}, {"by", who_says}});
   removal_timer_ = loop_->RunAt(loop_->Now() + kRemovedLinger, [this] {
     removal_timer_ = 0;
@@ -479,18 +479,16 @@ void Server::EndRemoved(std::string_view who_says) {
 void Server::OnSpaceNews(SpaceNews news) {
   switch (news) {
     case SpaceNews::kDiskShort:
-      return Log(
-          LogLevel::kWarn,
-          "the disk is nearly full: nothing that makes the store grow is accepted until there "
-          "is room");
+      return Log(LogLevel::kWarn,
+                 "the disk is nearly full: writes that add data are rejected until space is freed");
     case SpaceNews::kDiskHasRoom:
       return Log(LogLevel::kInfo, "the disk has space again");
     case SpaceNews::kQuotaReached:
       return Log(LogLevel::kWarn,
-                 "the store has reached --quota-backend-bytes: nothing that makes it grow is "
-                 "accepted until keys are deleted and their revisions compacted");
+                 "the store has reached --quota-backend-bytes: writes that add data are rejected; "
+                 "delete keys and compact their revisions");
     case SpaceNews::kQuotaHasRoom:
-      return Log(LogLevel::kInfo, "there is room again: this member's alarm is lifted");
+      return Log(LogLevel::kInfo, "space is available again: cleared this member's NOSPACE alarm");
   }
 }
 
@@ -498,21 +496,22 @@ void Server::OnIntegrityNews(IntegrityNews news, raft::NodeId member) {
   switch (news) {
     case IntegrityNews::kDiverged:
       return Log(LogLevel::kError,
-                 "a member's state differs from that of the majority: it is fenced until its state "
-                 "is replaced",
+                 "a member's state has diverged from the majority: it is quarantined until its "
+                 "state is replaced",
                  {{"member", HexId(member)}});
     case IntegrityNews::kDisputed:
-      return Log(LogLevel::kError,
-                 "the states of members differ and no majority agrees: nothing is written until "
-                 "that is settled: compare them by etcdctl endpoint hashkv, and replace members "
-                 "until most agree");
+      return Log(
+          LogLevel::kError,
+          "the members' states have diverged and no majority agrees: writes are rejected; compare "
+          "the members with etcdctl endpoint hashkv, and replace members until a majority agrees");
     case IntegrityNews::kFenced:
       return Log(LogLevel::kError,
-                 "the state of this member is wrong: it serves nothing from it and does not lead",
+                 "this member is quarantined because its state has diverged or is missing: it does "
+                 "not serve data or become leader",
                  {{"member", HexId(member)}});
     case IntegrityNews::kSound:
       OnMembersChanged();  // from a state that can be believed
-      return Log(LogLevel::kInfo, "the state of this member is sound again: it serves",
+      return Log(LogLevel::kInfo, "this member's state is healthy again: it has resumed serving",
                  {{"member", HexId(member)}});
   }
 }

@@ -31,7 +31,7 @@ absl::Status OpenLog(FileSystem& fs, Executor* lane, Storage& storage) {
   }
   if (absl::Status status = storage.member.OpenWal(options, &fs, lane); !status.ok()) return status;
   if (storage.member.log.torn_tail) {
-    storage.notes.push_back("the log ended in an unfinished write, which was cut off");
+    storage.notes.push_back("truncated an unfinished write at the end of the WAL");
   }
   return absl::OkStatus();
 }
@@ -53,9 +53,10 @@ absl::Status JoinIfMisled(FileSystem& fs, const ServerConfig& config, const Iden
   absl::StatusOr<Identity> identity = source.of_misled(made_as);
   if (!identity.ok()) return identity.status();
   if (identity->cluster_id == made_as.cluster_id) return absl::OkStatus();
-  storage.notes.push_back(fmt::format(
-      "--data-dir: {} was made for cluster {}, which never had a leader: made anew for cluster {}",
-      config.data_dir, HexId(made_as.cluster_id), HexId(identity->cluster_id)));
+  storage.notes.push_back(
+      fmt::format("--data-dir: {} was created for cluster {}, which never had a leader; "
+                  "reinitialized it for cluster {}",
+                  config.data_dir, HexId(made_as.cluster_id), HexId(identity->cluster_id)));
   CloseLog(fs, std::move(storage.member.wal));
   absl::Status status = storage.data_dir->StartOver(*std::move(identity));
   return status.ok() ? OpenLog(fs, lane, storage) : status;
@@ -85,8 +86,8 @@ absl::Status OpenStore(FileSystem& fs, const kv::StoreOptions& store, Storage& s
   const DescriptorPlan descriptors = DescriptorsOfThisProcess();
   if (!descriptors.ample) {
     storage.notes.push_back(
-        fmt::format("the process may open only {} files: expected 1,024 or more, for the store may "
-                    "need them: raise the limit (LimitNOFILE of systemd, ulimit -n)",
+        fmt::format("the process may open only {} files: expected 1,024 or more for the store; "
+                    "raise the limit (LimitNOFILE in systemd, or ulimit -n)",
                     descriptors.limit));
   }
   kv::LevelDbOptions options = kv::StoreEngineOptions();
@@ -113,8 +114,8 @@ absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
   if (!task.ok()) return task.status();
   if (!task->has_value()) {
     storage.notes.push_back(
-        "--force-new-cluster: this member is the only one of its cluster already: leave the flag "
-        "out, or the next start removes whoever was added until then");
+        "--force-new-cluster: this member is already the only member of its cluster; remove the "
+        "flag, or the next start will remove any members added in the meantime");
     return absl::OkStatus();
   }
   const raft::RecoveredState& log = storage.member.recovered.core;
@@ -128,8 +129,8 @@ absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
   if (status.ok()) status = storage.member.RecoverLog(identity.member_id);
   if (!status.ok()) return status;
   storage.notes.push_back(
-      "--force-new-cluster: all other members were removed for good: leave the flag out from now "
-      "on, and never start the others on their data again");
+      "--force-new-cluster: all other members were permanently removed; remove the flag before the "
+      "next start, and never restart the other members with their old data");
   return absl::OkStatus();
 }
 
@@ -162,8 +163,8 @@ absl::Status CheckNotRemoved(const ServerConfig& config, const Storage& storage)
   const raft::NodeId member = storage.data_dir->identity().member_id;
   if (!storage.member.store->IsRemoved(member.value())) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      fmt::format("--data-dir: {} belongs to member {}, which was removed from the cluster for "
-                  "good: expected an empty directory, and the member to be added anew",
+      fmt::format("--data-dir: {} belongs to member {}, which was permanently removed from the "
+                  "cluster: expected an empty directory; empty it and add the member again",
                   config.data_dir, HexId(member)));
 }
 

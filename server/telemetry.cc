@@ -14,7 +14,7 @@ namespace conclave::server {
 namespace {
 
 void WarnOfSlowRequest(std::string_view method, Duration elapsed, uint64_t others) {
-  Log(LogLevel::kWarn, "a request took long",
+  Log(LogLevel::kWarn, "slow request",
       {{"method", method}, {"ms", elapsed / Milliseconds(1)}, {"others since", others}});
 }
 

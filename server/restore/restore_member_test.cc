@@ -192,7 +192,8 @@ TEST_F(RestoreMemberTest, OneMemberGoesOnWithoutTheOthers) {
     const auto change = raft::DecodeConfigurationEntry(log.entries.back().payload.view());
     EXPECT_THAT(change->configuration.voters, ElementsAre(self));
     EXPECT_EQ(log.hard_state, (raft::HardState{raft::Term(2), self}));
-    EXPECT_THAT(storage->notes.back(), HasSubstr(again ? "the only one" : "removed for good"));
+    EXPECT_THAT(storage->notes.back(),
+                HasSubstr(again ? "already the only member" : "permanently removed"));
     if (!again) {
       EXPECT_THAT(storage->notes,
                   Contains(HasSubstr("index 1: if the member lagged behind, acknowledged writes")));

@@ -315,8 +315,8 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
   std::shared_ptr<kv::Engine> old = std::exchange(storage_->engine, std::move(engine));
   const absl::Status adopted = store().Adopt(storage_->engine.get());
   if (!adopted.ok()) {
-    Fatal(fmt::format("the state that was fetched from another member cannot be read: {}: {}",
-                      MessageOf(adopted), kUnreadableAdvice));
+    Fatal(fmt::format("cannot read the snapshot from another member: {}: {}", MessageOf(adopted),
+                      kUnreadableAdvice));
   }
   CHECK(store().applied_index() == start.index.value());
   storage_->recovered.state_lost = false;
@@ -327,8 +327,8 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
     const absl::Status removed = home->RemoveOld();
     if (!removed.ok()) {
       Fatal(
-          fmt::format("a state that was replaced cannot be removed: {}: expected files in "
-                      "--data-dir that this process may remove: start the member again when it can",
+          fmt::format("cannot remove the store that a snapshot replaced: {}: expected permission "
+                      "to remove files in --data-dir; fix the error, then restart this member",
                       MessageOf(removed)));
     }
   });
