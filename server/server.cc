@@ -200,6 +200,7 @@ Server::~Server() {
   clients_.reset();  // calls that are open end while what serves them is still there
   http_only_.reset();
   metrics_only_.reset();
+  telemetry_.reset();  // the member and the peers outlive it, and their callbacks check for null
   if (removal_timer_ != 0) loop_->CancelTimer(removal_timer_);
 }
 

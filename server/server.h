@@ -90,8 +90,12 @@ class Server : private NodeObserver {
   void OnSpaceNews(SpaceNews news) override;
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member) override;
   void OnSnapshotNews(std::string_view line) override;
-  void OnSnapshotSent(Duration elapsed) override { telemetry_->OnSnapshotSent(elapsed); }
-  void OnStoreCommit(Duration elapsed) override { telemetry_->OnStoreCommit(elapsed); }
+  void OnSnapshotSent(Duration elapsed) override {
+    if (telemetry_ != nullptr) telemetry_->OnSnapshotSent(elapsed);
+  }
+  void OnStoreCommit(Duration elapsed) override {
+    if (telemetry_ != nullptr) telemetry_->OnStoreCommit(elapsed);
+  }
   void OnMayServe() override;
   void TellReady();
 
