@@ -211,8 +211,8 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   }
   if (storage.member.recovered.state_lost && !storage.member.engine_home->damaged()) {
     storage.notes.push_back(
-        fmt::format("the storage engine in {} stands before the log's first entry: the state is "
-                    "fetched from another member",
+        fmt::format("the store in {} is older than the WAL's first entry; fetching a snapshot from "
+                    "another member",
                     storage.data_dir->db()));
   }
   return storage;

@@ -231,7 +231,7 @@ Decision Conductor::WaitForEvidence(std::string missing) {
 }
 
 Decision Conductor::Decide() {
-  if (!under_way_) return {.write = Abandon("the document was changed meanwhile")};
+  if (!under_way_) return {.write = Abandon("the document was changed during the rollout")};
   if (tally_.revision() == 0) return {};
   if (std::string trouble = tally_.Trouble(stage_.fail_percent, changed_texts_); !trouble.empty()) {
     return {.write = Abandon(std::move(trouble))};
@@ -258,7 +258,7 @@ Decision Conductor::Decide() {
   const Instant late = After(After(begun_, bake), kReportTime);
   if (now < late) return {.until = std::min(baked, late)};
   const std::string missing =
-      "a changed text has no reader that has run it for the whole bake time";
+      "no instance has run the changed document or layer for the whole bake time";
   // A replacement reader gets the time for a whole bake of its own.
   const Instant limit =
       options_->wait ? After(After(late, bake), core::Bounded(*options_->wait)) : kNever;

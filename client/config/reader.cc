@@ -89,7 +89,7 @@ Verdict Reader::State::Judge(const Texts& texts) {
   Save();
   Verdict verdict{.refusal = "", .on_trial = file.trials().on_trial()};
   if (fell_back) {
-    verdict.refusal = fmt::format("two processes in a row have died within {} s of taking it",
+    verdict.refusal = fmt::format("two consecutive processes died within {} s of applying it",
                                   kTrialTime / Seconds(1));
   }
   if (used.has_value() && SameVersion(*used, chosen.texts)) return verdict;

@@ -103,7 +103,7 @@ void Tally::Delete(const std::string& key) {
   const auto found = reports_.find(key);
   if (found == reports_.end()) return;
   const InstanceReport& last = found->second.report;
-  if (last.version == version_ && IsRunning(last)) failed_.emplace(last.name, "has vanished");
+  if (last.version == version_ && IsRunning(last)) failed_.emplace(last.name, "stopped reporting");
   reports_.erase(found);
 }
 
@@ -137,7 +137,7 @@ std::string Tally::Trouble(int fail_percent, const ChangedTexts& changed) const 
   }
   for (const auto& [layer, group] : groups) {
     if (group.failed == 0 || group.failed * 100 <= group.tried * fail_percent) continue;
-    return fmt::format("{} of {} instances that had {} are in trouble; {}", group.failed,
+    return fmt::format("{} of {} instances that received {} are unhealthy; {}", group.failed,
                        group.tried, layer.empty() ? "it" : TextOfChanged(layer), group.example);
   }
   return "";

@@ -105,7 +105,7 @@ class RandomAccessDiskFile : public leveldb::RandomAccessFile {
     *result = leveldb::Slice(scratch, *read);
     if (IsFooter(offset, size) || IsIntact({scratch, *read})) return leveldb::Status::OK();
     return leveldb::Status::Corruption(
-        fmt::format("{}: the block at {} does not have its checksum", path_, offset));
+        fmt::format("{}: checksum mismatch in the block at offset {}", path_, offset));
   }
 
  private:

@@ -87,8 +87,8 @@ absl::StatusOr<std::unique_ptr<Engine>> LevelDbHome::Open() {
   damaged_ = !unknown_.ok() || IsMarkedDamaged();
   if (!unknown_.ok()) return unknown_;
   if (damaged_) {
-    return absl::DataLossError(fmt::format(
-        "storage engine in {}: it was found to be damaged, says {}", PathOf(live_), DamagedPath()));
+    return absl::DataLossError(fmt::format("storage engine in {}: marked as corrupt by the file {}",
+                                           PathOf(live_), DamagedPath()));
   }
   LevelDbOptions options = options_;
   options.damaged = [this, number = live_] { MarkDamaged(number); };
@@ -140,12 +140,11 @@ absl::Status LevelDbHome::SetUp(const std::vector<std::string>& names) {
   // Written first of all, so nothing but a crash in writing it precedes it.
   for (const std::string& name : names) {
     if (name == kUnfinishedCurrent) continue;
-    return absl::DataLossError(fmt::format(
-        "storage engine in {}: there are files but no {}: the directory is damaged, or "
-        "was made by an older version of conclave, whose format this one cannot read: "
-        "move it away and start this member again: it makes its state anew, from its log "
-        "or from another member",
-        directory_, kCurrent));
+    return absl::DataLossError(
+        fmt::format("storage engine in {}: there are files but no {}: the directory is corrupt, or "
+                    "has the unsupported format of an older version of conclave; move it away and "
+                    "restart this member to rebuild the store from the WAL or from another member",
+                    directory_, kCurrent));
   }
   if (absl::Status status = SetCurrent(kFirst); !status.ok()) return status;
   live_ = kFirst;
@@ -169,10 +168,10 @@ absl::StatusOr<uint64_t> LevelDbHome::ReadNumber(const std::string& path) const 
   if (!text.ok()) return text.status();
   uint64_t number = 0;
   if (!absl::SimpleAtoi(*text, &number) || fmt::format("{}\n", number) != *text || number == 0) {
-    return absl::DataLossError(fmt::format(
-        "storage engine: {} is damaged: expected the number of an engine in this folder, alone on "
-        "a line",
-        path));
+    return absl::DataLossError(
+        fmt::format("storage engine: {} is corrupt: expected one line with the number of an engine "
+                    "in this directory",
+                    path));
   }
   return number;
 }

@@ -189,7 +189,7 @@ TEST_F(LevelDbHomeFilesTest, ADamagedDbCurrentIsDataLoss) {
   (void)NewHome()->Open();
   for (const char* text : {"", "\n", "x\n", "0\n", "01\n", "1", "-1\n", "1\n\n", "2 \n"}) {
     ASSERT_TRUE(ReplaceFile(disk_, "data/db/db-current", text).ok());
-    EXPECT_THAT(OpenError(), HasSubstr("db-current is damaged")) << text;
+    EXPECT_THAT(OpenError(), HasSubstr("db-current is corrupt")) << text;
   }
 }
 

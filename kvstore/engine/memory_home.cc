@@ -19,7 +19,7 @@ class MemoryHome : public EngineHome {
   }
 
   absl::StatusOr<std::unique_ptr<Engine>> Open() override {
-    if (damaged()) return absl::DataLossError("storage engine: it is damaged");
+    if (damaged()) return absl::DataLossError("storage engine: marked as corrupt");
     return std::make_unique<MemoryEngine>(live_.get());
   }
   bool damaged() const override { return live_ == disk_->damaged_; }

@@ -49,7 +49,7 @@ std::optional<Row> ReadRow(ByteReader& in) {
   return row;
 }
 
-absl::Status Damaged() { return absl::DataLossError("a chunk of a snapshot is damaged"); }
+absl::Status Damaged() { return absl::DataLossError("corrupt snapshot chunk"); }
 
 absl::StatusOr<Chunk> Parse(std::string_view bytes) {
   ByteReader in(bytes);
@@ -120,7 +120,7 @@ absl::Status SnapshotWriter::Write(std::string_view chunk) {
   if (!parsed.ok()) return parsed.status();
   if (finished_ || parsed->after_key != last_key_) {
     SIM_REACHED("kv.snapshot.chunk_out_of_turn");
-    return absl::FailedPreconditionError("a chunk of a snapshot comes out of its turn");
+    return absl::FailedPreconditionError("snapshot chunk received out of order");
   }
 
   WriteBatch batch;
@@ -135,7 +135,7 @@ absl::Status SnapshotWriter::Write(std::string_view chunk) {
     last = row->key;
   }
   if (parsed->totals && *parsed->totals != totals) {
-    return absl::DataLossError("a snapshot arrived with other rows than were sent");
+    return absl::DataLossError("the snapshot's rows do not match the sender's totals");
   }
   if (!batch.empty()) engine_->Write(batch);
   if (absl::Status status = engine_->CheckSpace(); !status.ok()) return status;

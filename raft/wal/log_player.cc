@@ -58,7 +58,7 @@ absl::StatusOr<LogIndex> LogPlayer::Play(const FoundSegment& segment) {
       Lose(DescribeDamage(directory_, segment, *damage++));
     }
     if (absl::Status status = PlayRecord(kept, record, last_index); !status.ok()) {
-      return absl::DataLossError(fmt::format("{}: damaged at offset {}: {}",
+      return absl::DataLossError(fmt::format("{}: corrupt at offset {}: {}",
                                              SegmentPath(directory_, segment.sequence),
                                              record.offset, MessageOf(status)));
     }
@@ -79,7 +79,7 @@ absl::StatusOr<Replay::Outcome> LogPlayer::Finish() {
   if (damage_.empty() && outcome->after_damage) {
     damage_ = directory_ + ": the oldest segments are missing";
   } else if (damage_.empty() && outcome->state.lost_through > LogIndex(0)) {
-    damage_ = directory_ + ": entries that were lost earlier are not filled up yet";
+    damage_ = directory_ + ": entries that were lost earlier have not been recovered yet";
   } else if (!damage_.empty() && !outcome->after_damage) {
     SIM_REACHED("wal.damage_took_nothing");
   }

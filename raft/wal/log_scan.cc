@@ -136,7 +136,7 @@ absl::StatusOr<LogFiles> ListLogFiles(FileSystem& fs, const std::string& directo
     if (const auto sequence = SequenceOfFree(name)) files.free.push_back(*sequence);
     if (IsUnfinishedSegment(name)) files.unfinished.push_back(name);
   }
-  if (files.segments.empty()) return absl::NotFoundError(directory + ": holds no log");
+  if (files.segments.empty()) return absl::NotFoundError(directory + ": contains no WAL");
   return files;
 }
 
@@ -162,17 +162,17 @@ std::optional<SegmentHeader> ReadSegmentHeader(std::string_view segment) {
 
 std::string DescribeDamage(const std::string& directory, const FoundSegment& segment,
                            const SegmentScan::Damage& damage) {
-  std::string how = "what follows in the log was written after it was durable";
+  std::string how = "later parts of the WAL show that this data had been synced";
   if (damage.unreadable) {
-    how = "the disk cannot read what is there";
+    how = "disk read error";
   } else if (damage.witness > 0) {
-    how = fmt::format("the record at {} was written after it was durable", damage.witness);
+    how = fmt::format("the record at {} shows that this data had been synced", damage.witness);
   } else if (segment.header.has_value() && segment.content.size() < segment.header->file_bytes) {
-    how = fmt::format("the file has {} bytes and was made of {}", segment.content.size(),
+    how = fmt::format("the file has {} bytes, expected {}", segment.content.size(),
                       segment.header->file_bytes);
   }
-  return fmt::format("{}: damaged at offset {}: {}{}", SegmentPath(directory, segment.sequence),
-                     damage.offset, damage.offset == 0 ? "no header of this segment; " : "", how);
+  return fmt::format("{}: corrupt at offset {}: {}{}", SegmentPath(directory, segment.sequence),
+                     damage.offset, damage.offset == 0 ? "no valid segment header; " : "", how);
 }
 
 std::string DescribeMissing(const std::string& directory, uint64_t sequence) {

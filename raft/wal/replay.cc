@@ -100,7 +100,7 @@ absl::Status Replay::Add(const SegmentHeader& header) {
     KeepBefore();
     EndAt(start.last_index);
   } else if (Contradicts(start)) {
-    return absl::DataLossError("the segment does not go on where the one before it ends");
+    return absl::DataLossError("the segment does not start where the previous one ends");
   }
   if (!told_) EndAt(start.last_index);
   BeginAt({start.snapshot_index, start.snapshot_term, start.configuration});
@@ -141,7 +141,7 @@ absl::Status Replay::Add(Batch batch) {
                       state_.last_index.value(), state_.snapshot_index.value()));
     }
     if (Contradicts(state_.last_index, batch.lost_through)) {
-      return absl::DataLossError("the log lacks other entries");
+      return absl::DataLossError("the batch disagrees with earlier records about the lost entries");
     }
     AddEntries(std::move(batch.entries));
   }
@@ -163,10 +163,11 @@ void Replay::AddEntries(std::vector<Entry> entries) {
 
 absl::Status Replay::Add(Release release) {
   const LogIndex index = release.start.index;
-  if (index <= state_.snapshot_index) return absl::DataLossError("the log's start moves back");
+  if (index <= state_.snapshot_index)
+    return absl::DataLossError("a release record does not advance the log's start");
   state_.last_index = std::max(state_.last_index, index);
   if (Contradicts(release.last_index, release.lost_through)) {
-    return absl::DataLossError("a log of another length is released");
+    return absl::DataLossError("a release record disagrees with the log's length");
   }
   BeginAt(release.start);
   if (!told_ || index == release.last_index) EndAt(release.last_index);
@@ -177,7 +178,7 @@ absl::Status Replay::Add(Release release) {
 absl::Status Replay::Add(Reset reset) {
   const LogIndex index = reset.start.index;
   if (index < state_.snapshot_index) {
-    return absl::DataLossError("the log is started anew before its start");
+    return absl::DataLossError("a reset record moves the log's start backward");
   }
   BeginAt(reset.start);
   EndAt(index);
@@ -187,7 +188,7 @@ absl::Status Replay::Add(Reset reset) {
 
 absl::Status Replay::Add(const Completion& completion) {
   if (Contradicts(completion.last_index, state_.lost_through)) {
-    return absl::DataLossError("a log of another length is complete");
+    return absl::DataLossError("a completion record disagrees with the log's length");
   }
   if (!told_) EndAt(completion.last_index);
   Note(completion.hard_state, completion.last_index, LogIndex(0));
@@ -205,8 +206,8 @@ void Replay::Lose() {
 // ---- The end. ----
 
 absl::StatusOr<Replay::Outcome> Replay::Finish() {
-  if (!told_) return absl::DataLossError("what was written last is lost");
-  if (!start_known_) return absl::DataLossError("where the log starts is lost");
+  if (!told_) return absl::DataLossError("the most recent writes are lost");
+  if (!start_known_) return absl::DataLossError("the log's start index is lost");
   if (state_.last_index < state_.snapshot_index) {
     return absl::DataLossError(fmt::format("the log ends at {}, before its start at {}",
                                            state_.last_index.value(),

@@ -148,7 +148,8 @@ TEST_F(ReplayTest, EntriesBelongToTheLogThatThereIs) {
   Play(Released(StartAfter(2, 1), 3));
   ExpectRefused(Written(5, {1}), "entry 5 after entry 3 of a log that starts after 2");
   ExpectRefused(Written(2, {1}), "entry 2 after entry 3 of a log that starts after 2");
-  ExpectRefused(Written(4, {1}, /*lost_through=*/7), "the log lacks other entries");
+  ExpectRefused(Written(4, {1}, /*lost_through=*/7),
+                "the batch disagrees with earlier records about the lost entries");
   ExpectRefused(Voted(9, 4), "the log ends at 3, not at 4");
   EXPECT_EQ(Log(), "after 2/1: 3/1") << "what was refused has left nothing behind";
 }
@@ -164,14 +165,16 @@ TEST_F(ReplayTest, ALogNeverEndsBeforeItsStart) {
 TEST_F(ReplayTest, TheStartNeverMovesBack) {
   Play(Written(1, {1, 1, 1, 1}));
   Play(Released(StartAfter(3, 1), 4));
-  ExpectRefused(Released(StartAfter(3, 1), 4), "the log's start moves back");
-  ExpectRefused(Released(StartAfter(4, 1), 6), "a log of another length is released");
-  ExpectRefused(Reset{StartAfter(2, 1), Voted(9, 2)}, "the log is started anew before its start");
+  ExpectRefused(Released(StartAfter(3, 1), 4), "a release record does not advance the log's start");
+  ExpectRefused(Released(StartAfter(4, 1), 6), "a release record disagrees with the log's length");
+  ExpectRefused(Reset{StartAfter(2, 1), Voted(9, 2)},
+                "a reset record moves the log's start backward");
 }
 
 TEST_F(ReplayTest, ACompletionIsOfThisLog) {
   Play(Written(1, {1, 1}));
-  ExpectRefused(Completion{{Term(9), kNoNode}, LogIndex(3)}, "a log of another length is complete");
+  ExpectRefused(Completion{{Term(9), kNoNode}, LogIndex(3)},
+                "a completion record disagrees with the log's length");
 }
 
 TEST_F(ReplayTest, ASegmentOfAnotherLogIsNoticedByWhateverItSays) {
@@ -196,7 +199,7 @@ TEST_F(ReplayTest, ASegmentOfAnotherLogIsNoticedByWhateverItSays) {
   of_others.start.configuration.voters.pop_back();
   for (const SegmentHeader& wrong : {of_other_length, of_other_term, of_other_vote, that_lacks_some,
                                      of_earlier_start, of_other_start, of_others}) {
-    ExpectRefused(wrong, "the segment does not go on where the one before it ends");
+    ExpectRefused(wrong, "the segment does not start where the previous one ends");
   }
   Play(right);
   EXPECT_EQ(Log(), "after 1/1: 2/1 3/2");
@@ -207,14 +210,14 @@ TEST_F(ReplayTest, ASegmentOfAnotherLogIsNoticedByWhateverItSays) {
 TEST_F(ReplayTest, WhatWasWrittenLastMustBeThere) {
   Play(Written(1, {1, 1}));
   replay_.Lose();
-  EXPECT_EQ(Log(), "what was written last is lost");
+  EXPECT_EQ(Log(), "the most recent writes are lost");
 }
 
 TEST(ReplayOfNoStartTest, WhereTheLogStartsMustBeKnown) {
   Replay replay;
   replay.Lose();
   ASSERT_TRUE(replay.Add(Written(5, {1})).ok());
-  EXPECT_EQ(replay.Finish().status().message(), "where the log starts is lost");
+  EXPECT_EQ(replay.Finish().status().message(), "the log's start index is lost");
 }
 
 // The lost records may have replaced any entry, so what is before and what is after them are not
@@ -271,7 +274,7 @@ TEST_F(ReplayTest, ASegmentThatWasBegunAfterDamageSaysWhatTheLogIs) {
   Play(Written(1, {1, 1, 1}));
   SegmentHeader header = SegmentAt(2, 1);
   header.start.lost_through = LogIndex(3);
-  ExpectRefused(header, "the segment does not go on where the one before it ends");
+  ExpectRefused(header, "the segment does not start where the previous one ends");
   header.after_damage = true;
   Play(header);
   EXPECT_EQ(Log(), "after 0/0: 1/1 2/1, lost through 3");

@@ -94,16 +94,14 @@ void SegmentSupply::GiveBack(uint64_t sequence, bool reusable) {
   if (keep_file) free_files_.push_back(sequence);
   if (!keep_file) SIM_REACHED("wal.segment_removed");
   RemoveSurplusWhenIdle();
-  fs_.RunInBackground(
-      [fs = &fs_, directory = options_.directory, sequence, keep_file] {
-        return DropSegment(*fs, directory, sequence, keep_file);
-      },
-      lane_,
-      [](absl::Status status) {
-        if (!status.ok()) {
-          Fatal("a segment could not be released: " + std::string(MessageOf(status)));
-        }
-      });
+  fs_.RunInBackground([fs = &fs_, directory = options_.directory, sequence,
+                       keep_file] { return DropSegment(*fs, directory, sequence, keep_file); },
+                      lane_,
+                      [](absl::Status status) {
+                        if (!status.ok()) {
+                          Fatal("cannot release a WAL segment: " + std::string(MessageOf(status)));
+                        }
+                      });
 }
 
 void SegmentSupply::RemoveSurplusWhenIdle() {
@@ -142,7 +140,7 @@ void SegmentSupply::MakeRoom(Task again) {
 
 void SegmentSupply::OnRoomMade(const absl::Status& status, Task again) {
   if (!status.ok() && !absl::IsNotFound(status) && !absl::IsResourceExhausted(status)) {
-    Fatal("the log could not give up its reserve: " + std::string(MessageOf(status)));
+    Fatal("cannot free the WAL's reserved space: " + std::string(MessageOf(status)));
   }
   const std::shared_ptr<bool> alive = alive_;
   if (options_.reserve_bytes > 0) SetLow(true);
@@ -168,7 +166,7 @@ void SegmentSupply::CheckReserve() {
         checking_ = false;
         // Want of room is one thing; a disk that fails a write or a sync is not asked again.
         if (!status.ok() && !absl::IsResourceExhausted(status)) {
-          Fatal("the log could not be given its reserve: " + std::string(MessageOf(status)));
+          Fatal("cannot reserve space for the WAL: " + std::string(MessageOf(status)));
         }
         SetLow(!status.ok());
       });

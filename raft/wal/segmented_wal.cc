@@ -254,7 +254,7 @@ void SegmentedWal::OnSynced(absl::Status status) {
   // The bytes to write over are there, but some file systems (btrfs) write them to a new place. All
   // of it is written anew then: whatever came of the first try, none of it counts.
   if (absl::IsResourceExhausted(status)) return supply_.MakeRoom([this] { Issue(); });
-  if (!status.ok()) Fatal("the log could not be written: " + std::string(MessageOf(status)));
+  if (!status.ok()) Fatal("cannot write the WAL: " + std::string(MessageOf(status)));
   Write done = *std::move(in_flight_);
   in_flight_.reset();
   // A new buffer would be copied each time it grows, and its pages would have to be faulted in.
@@ -286,7 +286,7 @@ void SegmentedWal::OnPrepared(const absl::Status& status) {
   // A disk that is full now may have room again when the file is needed: it is tried once more
   // then. One that fails a write or a sync is not asked again.
   if (prepare_failed_ && (awaited || !absl::IsResourceExhausted(status))) {
-    Fatal("the log could not be continued: " + std::string(MessageOf(status)));
+    Fatal("cannot create the next WAL segment: " + std::string(MessageOf(status)));
   }
   IssueNext();
 }

@@ -80,7 +80,7 @@ TEST(WalDumpTest, DamageIsNamedWhereItIs) {
   const WalDump dump = DumpOf(world);
   EXPECT_TRUE(dump.damaged());
   const std::string text = DumpAsText(dump, /*entries=*/false);
-  EXPECT_THAT(text, HasSubstr("damaged at offset 176"));
+  EXPECT_THAT(text, HasSubstr("corrupt at offset 176"));
   EXPECT_THAT(text, Not(HasSubstr("refused"))) << "a reset came after it";
 }
 
@@ -93,7 +93,7 @@ TEST(WalDumpTest, ABlockThatCannotBeReadIsDamage) {
   const WalDump dump = DumpOf(world);
   EXPECT_TRUE(dump.damaged());
   const std::string text = DumpAsText(dump, /*entries=*/false);
-  EXPECT_THAT(text, HasSubstr("the disk cannot read what is there"));
+  EXPECT_THAT(text, HasSubstr("disk read error"));
   EXPECT_THAT(text, HasSubstr("lost: what follows, through 6\n"));
 }
 
@@ -193,7 +193,7 @@ TEST_F(WalProgramTest, TellsByItsStatusHowTheLogIs) {
   const std::string second = SegmentPath(options_.directory, 2);
   ASSERT_TRUE(fs_.Rename(first, second).ok());
   EXPECT_EQ(Run(options_.directory), 1) << output_;
-  EXPECT_THAT(output_, HasSubstr("no header of this segment"));
+  EXPECT_THAT(output_, HasSubstr("no valid segment header"));
 }
 
 TEST_F(WalProgramTest, SaysWhatItCannotRead) {
@@ -202,7 +202,7 @@ TEST_F(WalProgramTest, SaysWhatItCannotRead) {
   EXPECT_THAT(output_, HasSubstr("No such file"));
   ASSERT_TRUE(fs_.CreateDirectory(options_.directory).ok());
   EXPECT_EQ(Run(options_.directory), 2);
-  EXPECT_EQ(output_, "conclave-wal: " + options_.directory + ": holds no log\n");
+  EXPECT_EQ(output_, "conclave-wal: " + options_.directory + ": contains no WAL\n");
 }
 
 TEST_F(WalProgramTest, AUsageErrorNamesItsCause) {

@@ -165,9 +165,9 @@ TEST(WalTornTailTest, ARecordOfALaterWriteIsAWitnessEvenIfItIsTornItself) {
   const absl::Status status = log.world.Open();
   EXPECT_TRUE(absl::IsDataLoss(status));
   EXPECT_EQ(MessageOf(status),
-            log.world.path(1) + ": damaged at offset " + std::to_string(damaged) +
+            log.world.path(1) + ": corrupt at offset " + std::to_string(damaged) +
                 ": the record at " + std::to_string(log.begin) +
-                " was written after it was durable: what was written last is lost");
+                " shows that this data had been synced: the most recent writes are lost");
 }
 
 TEST(WalRecoveryTest, WhatAKilledProcessHadOnlyWrittenIsMadeDurable) {
@@ -211,7 +211,7 @@ TEST(WalRecoveryTest, ASegmentThatReadsAsZerosIsDamaged) {
       log.world.fs.Damage(log.world.path(in_use), 0, std::string(512, '\0'));
       const absl::Status status = log.world.Open();
       EXPECT_TRUE(absl::IsDataLoss(status)) << in_use << next_is_torn << status;
-      EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("damaged at offset 0"));
+      EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("corrupt at offset 0"));
     }
   }
 }
@@ -225,7 +225,7 @@ TEST(WalRecoveryTest, AFileThatEndsInTheLastWriteIsNoTornTail) {
   ASSERT_TRUE((*file)->Truncate(log.begin + 1).ok());
   const absl::Status status = log.world.Open();
   EXPECT_TRUE(absl::IsDataLoss(status)) << "a file is made whole before it is used: " << status;
-  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("bytes and was made of 768"));
+  EXPECT_THAT(std::string(MessageOf(status)), HasSubstr("bytes, expected 768"));
 }
 
 TEST(WalRecoveryTest, ALogWhoseFileLostOnlyZerosGoesOnForGood) {

@@ -122,7 +122,7 @@ TEST_F(WalReserveTest, WhenThatIsUsedUpTheProcessEnds) {
   FillDisk(/*files=*/0);
   for (int i = 0; i < 4; ++i) WriteHalf();
   ASSERT_THAT(told_, ElementsAre(true));
-  EXPECT_EXIT(WriteHalf(), ::testing::ExitedWithCode(1), "could not be continued: .*no space");
+  EXPECT_EXIT(WriteHalf(), ::testing::ExitedWithCode(1), "next WAL segment: .*no space");
 }
 
 // As on btrfs, where bytes that are written over go to a new place.
@@ -203,7 +203,7 @@ TEST_F(WalReserveTest, ADiskThatFailsIsNotTakenForAFullOne) {
                : absl::OkStatus();
   });
   EXPECT_EXIT(world_.lane->Advance(Seconds(10)), ::testing::ExitedWithCode(1),
-              "could not be given its reserve: input/output error");
+              "cannot reserve space for the WAL: input/output error");
 }
 
 TEST_F(WalReserveTest, AProcessThatStartsWithoutItIsTold) {

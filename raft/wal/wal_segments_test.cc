@@ -322,7 +322,7 @@ TEST_F(WalSegmentsTest, AFullDiskEndsTheProcessOnlyWhenRoomIsNeeded) {
         WriteHalf(10);
         WriteHalf(11);
       },
-      ::testing::ExitedWithCode(1), "could not be continued: no room");
+      ::testing::ExitedWithCode(1), "cannot create the next WAL segment: no room");
 }
 
 TEST_F(WalSegmentsTest, ADiskThatFailsAWriteIsNotAskedAgain) {
@@ -335,7 +335,7 @@ TEST_F(WalSegmentsTest, ADiskThatFailsAWriteIsNotAskedAgain) {
   });
   // Though the segment is not needed yet.
   EXPECT_EXIT(WriteHalf(3), ::testing::ExitedWithCode(1),
-              "could not be continued: input/output error");
+              "cannot create the next WAL segment: input/output error");
 }
 
 TEST_F(WalSegmentsTest, AMissingSegmentIsNamed) {

@@ -98,10 +98,9 @@ TEST_F(UnreadableLogTest, WhereTheLogEndsItIsRefusedByName) {
   world_.fs.MakeUnreadable(world_.path(1), 0);
   const absl::Status status = world_.Open();
   EXPECT_TRUE(absl::IsDataLoss(status)) << status;
-  EXPECT_THAT(
-      std::string(MessageOf(status)),
-      HasSubstr(world_.path(1) + ": damaged at offset 0: no header of this segment; the disk "
-                                 "cannot read what is there"));
+  EXPECT_THAT(std::string(MessageOf(status)),
+              HasSubstr(world_.path(1) + ": corrupt at offset 0: no valid segment header; "
+                                         "disk read error"));
 }
 
 // Else the log could not be written there: the kernel reads a block before it writes a part of it.

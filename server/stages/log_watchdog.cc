@@ -48,8 +48,8 @@ void LogWatchdog::Look() {
   if (looks_in_vain_ >= kLooksMax && !SEEDED_BUG(kHungDiskEndured)) {
     SIM_REACHED("stages.log.disk_hangs");
     Fatal(
-        fmt::format("the log could not be written for {:.3g} s: the disk of {} hangs: look at "
-                    "the disk, and start the member again when it works",
+        fmt::format("a WAL write has not completed for {:.3g} s: the disk of {} is not responding; "
+                    "check the disk, then restart this member",
                     ToSeconds(options_.stall_max), options_.directory));
   }
   LookLater();

@@ -10,7 +10,8 @@
 namespace conclave::server {
 namespace {
 
-constexpr const char* kLastWords = "the log could not be written for 10 s: the disk of wal hangs";
+constexpr const char* kLastWords =
+    "a WAL write has not completed for 10 s: the disk of wal is not responding";
 
 class LogWatchdogTest : public testing::Test {
  protected:

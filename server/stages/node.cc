@@ -158,7 +158,8 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
       long_reads_(executors, storage, &disk_reads_) {
   peers->SetHandler(PeerMethod::kSnapshotChunk,
                     [this](std::string_view request, PeerCalls::Answer answer) {
-                      if (fenced()) return answer(absl::UnavailableError("its state is wrong"));
+                      if (fenced())
+                        return answer(absl::UnavailableError("this member is quarantined"));
                       snapshot_source_.Answer(request, std::move(answer));
                     });
   peers->SetHandler(PeerMethod::kCompareChain,
@@ -310,7 +311,7 @@ void Node::OnInstallSnapshot(const raft::LogStart& start) {
 
 // The one moment at which the state changes other than by applying. On disk it has changed already.
 void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Engine> engine) {
-  snapshot_source_.EndAll("this member installs a snapshot itself");
+  snapshot_source_.EndAll("this member is installing a snapshot");
   long_reads_.ReleaseViews();
   std::shared_ptr<kv::Engine> old = std::exchange(storage_->engine, std::move(engine));
   const absl::Status adopted = store().Adopt(storage_->engine.get());
@@ -355,7 +356,7 @@ void Node::OnIntegrityChanged() {
   if (integrity_.diverged()) rebuild_.Start();
   if (!fenced()) return members_.Publish();
   catch_up_.End();  // every call is judged by itself from now on
-  snapshot_source_.EndAll("its state is wrong");
+  snapshot_source_.EndAll("this member is quarantined");
   fence_waiters_.TellAll();
 }
 

@@ -27,13 +27,12 @@ bool Fits(const raft::WalContents& found, LogIndex applied, Term term) {
 }
 
 absl::Status PartIsMissing(const raft::WalContents& found, LogIndex applied) {
-  return absl::DataLossError(
-      fmt::format("the log holds entries {} to {}, but the state machine stands at {}: part of "
-                  "this member's data is missing: expected --data-dir and --wal-dir as this member "
-                  "left them: put back what is missing, or replace the member: etcdctl member "
-                  "remove, empty directories, etcdctl member add",
-                  found.snapshot_index.value() + 1,
-                  (found.snapshot_index + found.entries.size()).value(), applied.value()));
+  return absl::DataLossError(fmt::format(
+      "the WAL holds entries {} to {}, but the store's applied index is {}: part of this member's "
+      "data is missing; check --data-dir and --wal-dir and restore the missing files, or replace "
+      "the member: run etcdctl member remove, empty its directories, then run etcdctl member add",
+      found.snapshot_index.value() + 1, (found.snapshot_index + found.entries.size()).value(),
+      applied.value()));
 }
 
 // The newest in the log, which is in force whether it is committed or not (thesis 4.1). The log may
@@ -79,16 +78,16 @@ absl::StatusOr<std::shared_ptr<kv::Engine>> OpenEngine(kv::EngineHome& home,
   const std::string_view damage = MessageOf(opened.status());
   if (found.snapshot_index == LogIndex(0)) {
     SIM_REACHED("stages.recovery.state_from_log");
-    *note = fmt::format("{}: the whole log is applied again", damage);
+    *note = fmt::format("{}; rebuilding the store from the WAL", damage);
     return ReplaceByEmpty(home);
   }
   if (!HasOtherVoters(found, member)) {
-    return absl::DataLossError(fmt::format(
-        "{}; the log begins at entry {}, and there is no other member to take the state "
-        "from: restore this member from a copy of its data",
-        damage, found.snapshot_index.value() + 1));
+    return absl::DataLossError(
+        fmt::format("{}; the WAL begins at entry {}, and there is no other member to fetch a "
+                    "snapshot from; restore this member from a backup",
+                    damage, found.snapshot_index.value() + 1));
   }
-  *note = fmt::format("{}: the state is fetched from another member", damage);
+  *note = fmt::format("{}; fetching a snapshot from another member", damage);
   return std::make_shared<kv::MemoryEngine>();
 }
 

@@ -193,7 +193,7 @@ TEST_F(DamagedEngineTest, AWholeLogIsAppliedToAnEmptyOne) {
   auto engine = Open(Log(0, 9, 1));
   ASSERT_TRUE(engine.ok());
   EXPECT_FALSE(home_->damaged());
-  EXPECT_THAT(note_, testing::HasSubstr("the whole log is applied again"));
+  EXPECT_THAT(note_, testing::HasSubstr("rebuilding the store from the WAL"));
   kv::WriteBatch batch;
   batch.Put("key", "value");
   (*engine)->Write(batch);
@@ -206,7 +206,7 @@ TEST_F(DamagedEngineTest, WithoutTheLogsBeginningAStandInWaitsForAState) {
   const auto engine = Open(Log(5, 9, 2));
   ASSERT_TRUE(engine.ok());
   EXPECT_TRUE(home_->damaged()) << "until another one is adopted";
-  EXPECT_THAT(note_, testing::HasSubstr("the state is fetched"));
+  EXPECT_THAT(note_, testing::HasSubstr("fetching a snapshot"));
   const auto store = *kv::Store::Open(engine->get(), {}, {});
   EXPECT_TRUE(Recover(Log(5, 9, 2), *store, NodeId(1))->state_lost);
 }
@@ -217,7 +217,7 @@ TEST_F(DamagedEngineTest, AMemberAloneIsRefused) {
   const auto engine = Open(log);
   EXPECT_TRUE(absl::IsDataLoss(engine.status()));
   EXPECT_THAT(std::string(engine.status().message()),
-              testing::HasSubstr("the log begins at entry 6"));
+              testing::HasSubstr("the WAL begins at entry 6"));
 }
 
 // The log begins when the member was alone, and its newest configuration counts.
@@ -230,7 +230,7 @@ TEST_F(DamagedEngineTest, AMemberOfAClusterThatHasGrownSinceIsNotAlone) {
   };
   set(1, kChanged);
   EXPECT_TRUE(Open(log).ok());
-  EXPECT_THAT(note_, testing::HasSubstr("the state is fetched"));
+  EXPECT_THAT(note_, testing::HasSubstr("fetching a snapshot"));
   kv::MemoryEngine empty;
   const auto store = *kv::Store::Open(&empty, {}, {});
   EXPECT_TRUE(Recover(log, *store, NodeId(1))->state_lost);

@@ -20,7 +20,7 @@ namespace {
 void OrDie(const absl::Status& status, std::string_view what) {
   if (status.ok()) return;
   Fatal(fmt::format(
-      "a snapshot could not be {}: {}{}", what, MessageOf(status),
+      "cannot {} a snapshot: {}{}", what, MessageOf(status),
       absl::IsResourceExhausted(status)
           ? ": expected free space on this disk; free some space, then restart this member"
           : "; check the disk, then restart this member"));
@@ -75,7 +75,7 @@ absl::Status SnapshotFetcher::Incoming::Finish(const raft::LogStart& promised) {
   const bool kept =
       position->index == promised.index.value() && position->term == promised.term.value();
   if (!kept && !SEEDED_BUG(kSnapshotPositionLate)) {
-    return absl::DataLossError(fmt::format("it stands at entry {} and not at {}", position->index,
+    return absl::DataLossError(fmt::format("its applied index is {}, expected {}", position->index,
                                            promised.index.value()));
   }
   if (const absl::Status opens = CheckOpens(engine.get()); !opens.ok()) return opens;
@@ -125,7 +125,7 @@ void SnapshotFetcher::Fetch(const raft::SnapshotWanted& wanted) {
         return observer_.fetched(*start_);
       }
       SIM_REACHED("snapshot.fetch.outdated");
-      GiveUp("a later one is needed");
+      GiveUp("a newer snapshot is needed");
       return Begin(wanted);
     case Stage::kFetching:
       // The source keeps its log from there on; another leader may not.
@@ -206,7 +206,7 @@ void SnapshotFetcher::OnCallFailed(const absl::Status& why) {
   const bool lost = !start_ || lane_->Now() - heard_at_ >= options_.source_lost_after;
   if (offered_by_ != source_ && lost) {
     SIM_REACHED("snapshot.fetch.source_lost");
-    return GiveUp("its source leads no more and does not answer");
+    return GiveUp("the sender is no longer the leader and is not responding");
   }
   if (start_) SIM_REACHED("snapshot.fetch.resumed");
   AskLater();
@@ -244,17 +244,17 @@ void SnapshotFetcher::OnWritten(const Written& written) {
 
 void SnapshotFetcher::GiveUp(std::string_view why) {
   without_space_ = false;
-  observer_.log(fmt::format("gave up the snapshot from member {}: {}", HexId(source_), why));
+  observer_.log(fmt::format("aborted the snapshot from member {}: {}", HexId(source_), why));
   Drop(options_.rest);
 }
 
 // The leader offers it again and again, and so it is tried: it is told once, until that changes.
 void SnapshotFetcher::GiveUpWithoutSpace(std::string_view why) {
   if (!std::exchange(without_space_, true)) {
-    observer_.log(fmt::format(
-        "gave up the snapshot from member {}: {}: expected room for a second state; tried again "
-        "every {:.3g} s",
-        HexId(source_), why, ToSeconds(options_.rest_without_space)));
+    observer_.log(
+        fmt::format("aborted the snapshot from member {}: {}: expected free space for a second "
+                    "copy of the store; retrying every {:.3g} s",
+                    HexId(source_), why, ToSeconds(options_.rest_without_space)));
   }
   Drop(options_.rest_without_space);
 }
@@ -268,7 +268,7 @@ void SnapshotFetcher::Drop(Duration rest) {
     incoming->Close();
     const absl::Status dropped = home->DropIncoming();
     // A full disk may refuse even a removal; the home makes up for it.
-    if (!absl::IsResourceExhausted(dropped)) OrDie(dropped, "dropped");
+    if (!absl::IsResourceExhausted(dropped)) OrDie(dropped, "discard");
   });
 }
 
@@ -287,7 +287,7 @@ void SnapshotFetcher::DropIfUnwanted() {
   if (stage_ == Stage::kIdle || stage_ == Stage::kInstalling || unwanted_timer_ != 0) return;
   if (lane_->Now() < wanted_at_ + options_.unwanted_after) return WatchUnwanted();
   SIM_REACHED("snapshot.fetch.unwanted");
-  GiveUp("nobody has offered one any more");
+  GiveUp("no leader is offering a snapshot any longer");
 }
 
 // ---- Installation. ----
@@ -297,9 +297,9 @@ void SnapshotFetcher::Install(Opened opened) {
   SetStage(Stage::kInstalling);
   opened_ = std::move(opened);
   background_->Post([this, alive = alive_, lane = lane_, incoming = incoming_, home = home_] {
-    OrDie(home->Adopt(), "moved into place");
+    OrDie(home->Adopt(), "install");
     absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home->Open();
-    OrDie(engine.status(), "opened after installation");
+    OrDie(engine.status(), "reopen the store after installing");
     incoming->engine = *std::move(engine);
     lane->Post([this, alive] {
       if (*alive) OnOpened();

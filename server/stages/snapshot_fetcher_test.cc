@@ -421,7 +421,7 @@ TEST_F(SnapshotFetcherFullDiskTest, AnAttemptFailsAndIsMadeAgainOnceThereIsRoom)
   EXPECT_FALSE(locked_.Exists("db/db-2"));
   EXPECT_FALSE(fetcher_.stats().under_way);
   ASSERT_EQ(lines_.size(), 2u) << "it began, and ended";
-  EXPECT_NE(lines_.back().find("no space left on device: expected free space for a second state"),
+  EXPECT_NE(lines_.back().find("no space left on device: expected free space for a second copy"),
             std::string::npos)
       << lines_.back();
 
@@ -456,9 +456,8 @@ TEST_F(SnapshotFetcherFullDiskDeathTest, WithoutRoomToPutItInPlaceTheMemberEndsW
     fetcher_.Install([](std::unique_ptr<kv::Engine>) {});
     lane_.RunPosted();
   };
-  EXPECT_EXIT(
-      install(), testing::ExitedWithCode(1),
-      "a snapshot could not be moved into place: .*no space left on device: expected free space");
+  EXPECT_EXIT(install(), testing::ExitedWithCode(1),
+              "cannot install a snapshot: .*no space left on device: expected free space");
 }
 
 }  // namespace

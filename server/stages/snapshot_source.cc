@@ -19,9 +19,7 @@ constexpr Duration kBetweenTicks = Seconds(1);
 constexpr uint64_t kNanoseconds = 1'000'000'000;  // of a second
 constexpr size_t kMarksMax = 256;                 // in held_back_bytes_max, evenly
 
-absl::Status SessionIsOver() {
-  return absl::NotFoundError("this member does not know the snapshot session");
-}
+absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
 
 // What a peer is known to hold of what is committed, which no leader can take back; nothing if this
 // member does not lead.
@@ -72,7 +70,7 @@ void SnapshotSource::Answer(std::string_view request, PeerCalls::Answer answer) 
   if (session.question) {
     // Its member has given it up. What is being read for it may do for this one.
     SIM_REACHED("snapshot.source.asked_again");
-    session.question->answer(absl::UnavailableError("asked again"));
+    session.question->answer(absl::UnavailableError("superseded by a newer request"));
   }
   session.question = Question{asked->after_key, std::move(answer)};
   if (!session.reading) ReadSoon(asked->member, session);
@@ -92,13 +90,13 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   absl::StatusOr<raft::LogStart> start = Position();
   if (!start.ok()) return start.status();
   if (start->index < request.at_least) {
-    return absl::UnavailableError("this member has not applied that far");
+    return absl::UnavailableError("this member has not applied the requested index yet");
   }
-  if (before != sessions_.end()) End(before, "its member starts anew");
+  if (before != sessions_.end()) End(before, "the receiver restarted the transfer");
   const auto reads = [](const auto& session) { return session.second.view != nullptr; };
   if (std::cmp_greater_equal(std::count_if(sessions_.begin(), sessions_.end(), reads),
                              options_.sessions_max)) {
-    return absl::ResourceExhaustedError("too many members fetch a snapshot here");
+    return absl::ResourceExhaustedError("too many concurrent snapshot transfers");
   }
   Session& session = sessions_[request.member];
   session.id = ++stats_.begun;
@@ -111,7 +109,7 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   session.begun = lane_->Now();
   session.bytes_held_from = applied_bytes_;
   session.view = std::make_shared<View>(*engine_);
-  observer_.log(fmt::format("member {} fetches a snapshot as of entry {}, about {} bytes",
+  observer_.log(fmt::format("member {} is fetching a snapshot as of entry {}, about {} bytes",
                             HexId(request.member), session.start.index.value(),
                             session.total_bytes));
   TellHeld();
@@ -129,7 +127,7 @@ absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
   if (start && start->term == term) return *std::move(start);
   SIM_REACHED("snapshot.source.position_from_store");
   if (position.configuration.empty()) {
-    return absl::UnavailableError("this member does not know the configuration of its state");
+    return absl::UnavailableError("this member's store has no Raft configuration");
   }
   absl::StatusOr<raft::Configuration> configuration =
       raft::DecodeConfiguration(position.configuration);
@@ -203,7 +201,9 @@ void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     const bool holds_back_too_much = HeldBackBytes(it->second) > options_.held_back_bytes_max;
     if (holds_back_too_much) SIM_REACHED("snapshot.source.held_back_too_much");
-    it = holds_back_too_much ? End(it, "it holds back too much of the log") : std::next(it);
+    it = holds_back_too_much
+             ? End(it, "the transfer keeps too much of the log from being compacted")
+             : std::next(it);
   }
   TellHeld();
 }
@@ -224,7 +224,7 @@ SnapshotSource::Sessions::iterator SnapshotSource::End(Sessions::iterator sessio
   if (ended.log_is_there) observer_.sent(ended.used - ended.begun);
   observer_.log(fmt::format("the snapshot for member {} as of entry {} {}: {}",
                             HexId(session->first), ended.start.index.value(),
-                            sent ? "is done" : "is given up", why));
+                            sent ? "is done" : "was aborted", why));
   if (ended.question) ended.question->answer(SessionIsOver());
   return sessions_.erase(session);
 }
@@ -243,7 +243,7 @@ void SnapshotSource::Tick() {
     // Or it would be beyond the log again at once, and fetch for ever.
     const bool caught_up = session.view == nullptr &&
                            (core_->WellWithinTail(match) || SEEDED_BUG(kSnapshotLogLetGoEarly));
-    const std::string_view why = caught_up ? "its member has caught up" : ReasonToEnd(session);
+    const std::string_view why = caught_up ? "the receiver has caught up" : ReasonToEnd(session);
     it = why.empty() ? std::next(it) : End(it, why);
   }
   ForgetMarks();
@@ -273,9 +273,9 @@ std::string_view SnapshotSource::ReasonToEnd(const Session& session) const {
   const Instant now = lane_->Now();
   if (now - session.used >= options_.idle_max) {
     SIM_REACHED("snapshot.source.idle");
-    return "its member asks no more";
+    return "the receiver stopped requesting chunks";
   }
-  if (now - session.begun >= options_.age_max) return "it has grown too old";
+  if (now - session.begun >= options_.age_max) return "the transfer exceeded its time limit";
   return {};
 }
 

@@ -51,16 +51,16 @@ absl::StatusOr<SnapshotChunkAnswer> DecodeSnapshotChunkAnswer(std::string_view b
   answer.start.configuration = *std::move(configuration);
   answer.total_bytes = reader.Varint();
   answer.chunk = reader.Take(reader.remaining());
-  if (!reader.finished()) return absl::DataLossError("not a chunk of a snapshot");
+  if (!reader.finished()) return absl::DataLossError("malformed snapshot chunk");
   // The log goes on after that entry.
   constexpr uint64_t kNumbersMax = uint64_t{1} << 62;
   const uint64_t index = answer.start.index.value();
   const uint64_t term = answer.start.term.value();
   if (index == 0 || term == 0 || std::max(index, term) > kNumbersMax) {
-    return absl::DataLossError("a chunk of a snapshot as of an entry that cannot be");
+    return absl::DataLossError("malformed snapshot chunk: invalid index or term");
   }
   if (answer.start.configuration.voters.empty()) {
-    return absl::DataLossError("a chunk of a snapshot that says of no member that it votes");
+    return absl::DataLossError("malformed snapshot chunk: the configuration has no voters");
   }
   return answer;
 }

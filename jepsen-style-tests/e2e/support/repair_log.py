@@ -2,8 +2,8 @@
 
 from cluster import Member
 
-FROM_PEER = "the state is fetched from another member"
-FROM_LOG = "the whole log is applied again"
+FROM_PEER = "fetching a snapshot from another member"
+FROM_LOG = "rebuilding the store from the WAL"
 
 
 def said(member: Member, words: str) -> bool:

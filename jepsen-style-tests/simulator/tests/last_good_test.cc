@@ -265,7 +265,7 @@ TEST_F(LastGoodTest, ADocumentThatKillsItsReaderIsLeftAfterTwoDeaths) {
   EXPECT_EQ(*config().Get(), json({{"n", 1}}));
   ASSERT_TRUE(config().state().refused.has_value());
   EXPECT_EQ(config().state().refused->version, 2);
-  EXPECT_THAT(config().state().refused->reason, HasSubstr("have died"));
+  EXPECT_THAT(config().state().refused->reason, HasSubstr("processes died"));
   Publish({{kCheckout, R"({"n": 3})"}});
   EXPECT_TRUE(Reaches(config(), {{"n", 3}}));
 }

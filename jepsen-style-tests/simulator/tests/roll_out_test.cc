@@ -157,7 +157,7 @@ TEST_F(RollOutTest, ProcessesThatVanishCountAsTrouble) {
     if (&readers_[static_cast<size_t>(i)] == AnyWithNew()) process("i" + std::to_string(i)).Kill();
   }
   ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(20)));
-  EXPECT_THAT(*conducting.result(), HasSubstr("has vanished"));
+  EXPECT_THAT(*conducting.result(), HasSubstr("stopped reporting"));
 }
 
 TEST_F(RollOutTest, ARollbackOrAChangeByHandEndsIt) {
@@ -176,7 +176,7 @@ TEST_F(RollOutTest, ARollbackOrAChangeByHandEndsIt) {
   PutByHand("config/checkout", R"({"n": 9})");
   for (const JsonConfig& reader : readers_) EXPECT_TRUE(Reaches(reader, {{"n", 9}}));
   ASSERT_TRUE(RunUntil([&] { return again.done(); }, Seconds(5)));
-  EXPECT_THAT(*again.result(), HasSubstr("changed meanwhile"));
+  EXPECT_THAT(*again.result(), HasSubstr("changed during the rollout"));
 }
 
 TEST_F(RollOutTest, AMistypedLabelStopsItUntilAReaderMatches) {
@@ -229,7 +229,7 @@ TEST_F(RollOutTest, OtherInstancesDoNotDiluteTheFailuresOfALayer) {
   Run(Seconds(5));
   eu.ReportFailing("reload failed");
   ASSERT_TRUE(RunUntil([&] { return conducting.done(); }, Seconds(5)));
-  EXPECT_THAT(*conducting.result(), HasSubstr("1 of 1 instances that had the layer eu"));
+  EXPECT_THAT(*conducting.result(), HasSubstr("1 of 1 instances that received the layer eu"));
 }
 
 TEST_F(RollOutTest, AReplacementReaderJoinsTheStageAndBakesInFull) {

@@ -105,8 +105,8 @@ struct Member::Process : server::NodeObserver {
   void OnSnapshotNews(std::string_view line) override {
     member->world_->Note("{}: {}", member->name(), line);
     // Whatever arrives has come as it was sent, so what is wrong with it was wrong there.
-    const bool damaged = line.ends_with("a chunk of a snapshot is damaged") ||
-                         line.ends_with("a snapshot arrived with other rows than were sent");
+    const bool damaged = line.ends_with("corrupt snapshot chunk") ||
+                         line.ends_with("the snapshot's rows do not match the sender's totals");
     if (damaged) {
       member->world_->Report(fmt::format("snapshots: damaged: {}: {}", member->name(), line));
     }
@@ -316,8 +316,11 @@ void Member::OnProcessEnded(const ProcessEnded& end) {
   process_->lane.Silence();
   world_->Note("{} ends itself: {}", name(), end.what);
   // Only a disk that fails may end a process, and only its log sees one fail (sim_disk.h).
-  const bool expected = !end.bug && (end.what.starts_with("the log could not be ") ||
-                                     end.what.starts_with("a segment could not be released"));
+  const bool expected = !end.bug && (end.what.starts_with("cannot write the WAL") ||
+                                     end.what.starts_with("a WAL write has not completed") ||
+                                     end.what.starts_with("cannot create the next WAL segment") ||
+                                     end.what.starts_with("cannot reserve space for the WAL") ||
+                                     end.what.starts_with("cannot release a WAL segment"));
   if (!expected) {
     world_->Report(fmt::format("{}: {}: {}", end.bug ? "check: failed" : "fatal: ended itself",
                                name(), end.what));

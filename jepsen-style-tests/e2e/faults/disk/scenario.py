@@ -42,7 +42,7 @@ POWER_DELAYS_S = (0.02, 1)
 # More keys than a volume can hold.
 FILLING_KEYS = range(100_000)
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
-LAST_WORDS = "the log could not be written for 10 s: the disk of"
+LAST_WORDS = "a WAL write has not completed for 10 s: the disk of"
 
 
 class VolumeCluster(Cluster):
