@@ -35,7 +35,7 @@ def header(machine: Machine) -> dict:
 
 def expect_cluster_of_three(machines: list[Machine]) -> None:
     for machine in machines:
-        machine.wait_healthy()
+        machine.wait_ready()
         endpoint = f" --endpoints https://{machine.address}:2379"
         assert machine.run(ALL_ORDERS + endpoint) == ORDERS
         members = json.loads(machine.run("conclavectl member list -w json" + endpoint))["members"]
@@ -45,6 +45,12 @@ def expect_cluster_of_three(machines: list[Machine]) -> None:
 def expect_exit(machine: Machine, message: str) -> None:
     wait_until(lambda: not machine.is_running() or machine.is_healthy(), HANG_LIMIT_S, "the member to exit")
     assert not machine.is_running() and machine.exit_status == 1 and message in machine.log(), machine.log()
+
+
+def move_leader(machine: Machine, target: Machine) -> None:
+    """Retries until the target leads. A member that has just joined cannot lead before the leader has made it a voter."""
+    command = f"conclavectl move-leader {target.name}"
+    wait_until(lambda: machine.shell(command).returncode == 0, HANG_LIMIT_S, f"{target.name} to lead", every_s=0.25)
 
 
 def pages_use_the_data_directory_of_the_unit() -> None:
@@ -73,6 +79,19 @@ def a_restore_one_level_too_high_is_noticed(site: Site) -> None:
         expect_exit(machine, "cannot start an empty cluster")
 
 
+def the_examples_of_the_settings_file_form_a_cluster(site: Site) -> None:
+    settings = (REPOSITORY / "packaging/debian/conclave.default").read_text(encoding="utf-8")
+    examples = "".join(re.findall(r"^#(ETCD_(?:NAME|LISTEN_PEER_URLS|INITIAL_\w+)=.*\n)", settings, re.MULTILINE))
+    with site.machines(3) as machines:
+        for machine in machines:
+            own = examples.replace("NAME=m1", f"NAME={machine.name}").replace("URLS=http://10.0.0.1", f"URLS=http://{machine.address}")
+            machine.run(f"cat >> /etc/default/conclave <<END\n{own}END\nsystemctl start --no-block conclave")
+        for machine in machines:
+            machine.wait_ready()
+        members = json.loads(machines[0].run("conclavectl member list -w json"))["members"]
+        assert sorted(member["name"] for member in members) == ["m1", "m2", "m3"], members
+
+
 def three_members_are_deployed(site: Site, machines: list[Machine]) -> None:
     first = machines[0]
     first.run(production("Create the certificates"))
@@ -83,7 +102,7 @@ def three_members_are_deployed(site: Site, machines: list[Machine]) -> None:
         own = f"name={machine.name} address={machine.address}"
         machine.run(production("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
     for machine in machines:
-        machine.wait_healthy()
+        machine.wait_ready()
     first.cluster_flags = [LONG_ELECTION_TIMEOUT]
     first.run("systemctl restart conclave")
     site.exports = production("Connect as the administrator")
@@ -151,13 +170,16 @@ def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
     survivor, *lost = machines
     cluster_id = header(survivor)["cluster_id"]
     # A leader without peers would wait for the long election timeout before it stops.
-    survivor.run("conclavectl move-leader m2")
+    move_leader(survivor, lost[0])
     for machine in lost:
         machine.kill()
     survivor.run(recovery("The quorum is lost"))
     rejoin = blocks("disaster-recovery.md", "One member lost its data")[1]
     for machine in lost:
         machine.run(rejoin.replace("m3", machine.name).replace("10.0.0.3", machine.address))
+    # Stopping the survivor costs the quorum unless both others are voters, and only a voter can lead.
+    for machine in lost:
+        move_leader(survivor, machine)
     # This would remove the others again if the setting were still there.
     survivor.run("systemctl restart conclave")
     expect_cluster_of_three(machines)
@@ -166,7 +188,8 @@ def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
 
 def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Machine]) -> None:
     first, second, old = machines
-    first.run("conclavectl put orders/3 'not in the backup'\nconclavectl move-leader m3")
+    first.run("conclavectl put orders/3 'not in the backup'")
+    move_leader(first, old)
     before = header(first)
     # The old member keeps leading with a longer log than the restored ones, so it would overwrite theirs.
     for machine in (first, second):
@@ -175,7 +198,7 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
     first.run(recovery("A cluster"))
     wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
     second.run(recovery("A cluster"))
-    first.wait_healthy()
+    first.wait_ready()
     old.kill()
     old.run(recovery("Restore from a backup") + recovery("A cluster"))
     expect_cluster_of_three(machines)
@@ -196,7 +219,7 @@ def main() -> None:
     pages_use_the_data_directory_of_the_unit()
     with tempfile.TemporaryDirectory(prefix="conclave-test-documented-") as directory:
         site = Site(Path(directory))
-        for test in (a_single_member_is_restored, a_restore_one_level_too_high_is_noticed):
+        for test in (a_single_member_is_restored, a_restore_one_level_too_high_is_noticed, the_examples_of_the_settings_file_form_a_cluster):
             test(site)
             print(f"ok: {test.__name__}", flush=True)
         with site.machines(3) as machines:

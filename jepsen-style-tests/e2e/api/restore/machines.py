@@ -27,6 +27,7 @@ SERVICE_UID, SERVICE_GID = (65534, 65534) if IS_ROOT else (os.getuid(), os.getgi
 CLEAN_ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "CONCLAVE"))}
 TOOLS = os.path.dirname(os.path.abspath(CTL))
 DOCUMENTED_PORTS = (2379, 2380, 2381, 12379, 12380)
+READY = "ready to serve client requests"
 # The commands that a machine runs separately from the shell code around them.
 SPECIAL_COMMAND = re.compile(r"^((?:systemctl|apt|conclave|conclavectl member) .*)\n", re.MULTILINE)
 # The settings of a fresh installation, except that the ports are explicit so that they can be replaced.
@@ -138,6 +139,11 @@ class Machine(Member):
                 ["setpriv", *account, "--pdeathsig", "KILL", "--", self.binary.path, *self.cluster_flags], stdin=subprocess.DEVNULL,
                 stdout=log, stderr=log, cwd=self.path(unit_values("WorkingDirectory")[0]), env=environment)
 
+    def wait_ready(self) -> None:
+        """Blocks until this start would notify systemd. Unlike /health, that includes publishing the member's name."""
+        wait_until(lambda: READY in self.log() or not self.is_running(), HANG_LIMIT_S, f"{self.name} to be ready")
+        self.wait_healthy()
+
     def run(self, commands: str, typed: str = "") -> str:
         """Runs a block of the docs and returns its output. `typed` answers prompts. Raises AssertionError if a command fails."""
         parts = SPECIAL_COMMAND.split(commands.replace("\\\n", "") + "\n")
@@ -150,11 +156,11 @@ class Machine(Member):
             self.start()
         elif part == "systemctl start conclave":
             self.start()
-            self.wait_healthy()
+            self.wait_ready()
         elif part == "systemctl restart conclave" or part.startswith("apt install --reinstall "):
             self._stop()
             self.start()
-            self.wait_healthy()
+            self.wait_ready()
         elif part.startswith("conclave "):
             self._foreground = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "--", self.binary.path, *shlex.split(self._localize(part))[1:]],
