@@ -2,6 +2,7 @@
 
 import pathlib
 import re
+import shlex
 import tempfile
 
 from cluster import Binary, Cluster
@@ -16,7 +17,7 @@ def token_of(shell, name):
 
 def main():
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster, Shell(pathlib.Path(folder), {}) as shell:
-        leader = f"{EXAMPLES}/election_snippets {cluster.endpoints[0]}"
+        leader = f"{shlex.quote(EXAMPLES)}/election_snippets {cluster.endpoints[0]}"
         shell.run(f"{leader} a & a=$!")
         first = token_of(shell, "a")
         shell.run(f"{leader} b & kill -9 $a")

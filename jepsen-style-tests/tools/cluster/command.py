@@ -18,11 +18,10 @@ from cluster.control_socket import END, Server, ask, running_clusters
 from cluster.guard import VARIABLE
 from cluster.member import MemberFailed
 from cluster.programs import find_beside
-from cluster.waiting import wait_until
+from cluster.waiting import HANG_LIMIT_S, wait_until
 
 NAME = "conclave-cluster"
 MEMBERS_MAX = 9
-ENDED_WITHIN_S = 30
 CHILD_ENDS_WITHIN_S = 10
 # What `env` and others end with when it is not the command that failed.
 FAILED_ITSELF, NOT_EXECUTABLE, NOT_FOUND = 125, 126, 127
@@ -146,7 +145,7 @@ def _stop(options: argparse.Namespace) -> int:
         return _tell(options, {"do": "stop", "member": options.member})
     directory = _directory(options)
     _ask(directory, END)
-    wait_until(lambda: not os.path.exists(directory), ENDED_WITHIN_S, f"the end of the cluster {directory}")
+    wait_until(lambda: not os.path.exists(directory), HANG_LIMIT_S, f"the end of the cluster {directory}")
     return 0
 
 

@@ -15,10 +15,7 @@ from cluster.cluster import Cluster
 from cluster.faults import FaultRefused, Faults
 from cluster.member import Member, MemberFailed
 from cluster.quantities import parse_bytes, parse_ms, parse_permille, parse_seconds
-from cluster.waiting import wait_until
-
-LEADER_WITHIN_S = 10
-HEALTHY_WITHIN_S = 30
+from cluster.waiting import HANG_LIMIT_S, wait_until
 
 
 class BadRequest(Exception):
@@ -133,7 +130,7 @@ class Control:
             self._cluster.faults.heal()
         elif name == "wait":
             for member in self._cluster.members:
-                wait_until(member.is_healthy, HEALTHY_WITHIN_S, f"{member.name} is healthy")
+                wait_until(member.is_healthy, HANG_LIMIT_S, f"{member.name} is healthy")
         return self.status() if name == "status" else {}
 
     def _run_with_fields(self, command: Command, request: dict[str, object]) -> None:
@@ -168,7 +165,7 @@ class Control:
             return by_name[name]
         if name not in ("leader", "follower"):
             raise BadRequest(f"unknown member {name!r}: expected {', '.join(by_name)}, leader or follower")
-        leader = wait_until(self._cluster.leader_now, LEADER_WITHIN_S, "a leader of the cluster")
+        leader = wait_until(self._cluster.leader_now, HANG_LIMIT_S, "a leader of the cluster")
         assert leader is not None
         if name == "leader":
             return leader
