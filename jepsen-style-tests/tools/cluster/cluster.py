@@ -154,11 +154,13 @@ class Cluster:
             member.kill()
 
     def leader(self, timeout_s: float = HANG_LIMIT_S) -> Member:
-        """The member that the running members agree on as leader; waits for there to be one."""
+        """The member that the running members agree on as leader; waits for there to be one. Asks through the JSON gateway."""
         return wait_until(self._leader_now, timeout_s, f"a leader of {self.binary.kind} {self.endpoints}")
 
     def move_leader(self, member: Member) -> None:
-        """Blocks until the member leads. Asks again if an election gets in the way."""
+        """Blocks until the member leads. Asks again if an election gets in the way.
+
+        Uses the JSON gateway, which ignores the user name in a client certificate, so this fails once authentication is enabled."""
         def leads() -> bool:
             leader = self.leader()
             if leader is not member:

@@ -21,10 +21,10 @@ import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed, wait_until
 from cluster.cluster import member_id
-from cluster.member import POLL_TIMEOUT_S
 from e2e.support import rpc
 from e2e.support.churn import Churn
 from e2e.support.crash_load import CrashTest, now_us
+from e2e.support.grpc_cluster import GrpcCluster
 from e2e.support.settings import BIN, SERVER
 from e2e.support.values import Values, store_files, total_bytes, value_files
 
@@ -36,22 +36,6 @@ UNKNOWN_FORMAT = "8+6"
 CLUSTER_KEYS = range(200)
 ALONE_KEYS = range(4000)
 KILLS = 20
-
-
-class GrpcCluster(Cluster):
-    """Finds and moves the leader by gRPC, because release 52b0e14 has no JSON gateway."""
-
-    def _leader_known_to(self, member: Member) -> int:
-        status = rpc.status_or_none(member.client_address, POLL_TIMEOUT_S)
-        return 0 if status is None else status.leader
-
-    def _ask_to_move_leader(self, leader: Member, target_id: int) -> None:
-        with rpc.Connection(leader.client_address) as connection:
-            try:
-                connection.call("Maintenance.MoveLeader", targetID=target_id)
-            except grpc.RpcError as error:
-                if error.code() not in rpc.INTERRUPTED and "not leader" not in error.details():
-                    raise
 
 
 class MixedTest(CrashTest):

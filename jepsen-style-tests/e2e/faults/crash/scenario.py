@@ -20,6 +20,7 @@ from chaos.trial import Trial
 from cluster import Binary, Cluster
 from e2e.support.crash_load import CrashTest, now_us
 from e2e.support.driver import Driver
+from e2e.support.grpc_cluster import GrpcCluster
 
 HELD_TTL_S = 5
 WATCHED_S = 20
@@ -56,7 +57,7 @@ def options(parser: Any) -> None:
 
 def run(trial: Trial) -> None:
     asked = trial.options
-    with trial.watched(Cluster(trial.server, 3, trial.keep)) as cluster:
+    with trial.watched(GrpcCluster(trial.server, 3, trial.keep)) as cluster:
         test = CrashTest(cluster, asked.load or trial.program("conclave-crash-load"))
         try:
             for i in range(asked.stop_rounds):
