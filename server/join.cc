@@ -198,11 +198,12 @@ class Reason {
   }
   absl::Status ToStatus() const {
     if (!why_.ok() && !absl::IsUnavailable(why_)) return why_;
-    return absl::UnavailableError(
-        fmt::format("--initial-cluster: cannot join: expected a reachable member that has a "
-                    "leader: {}; restart this member when the cluster has a leader, or use "
-                    "--initial-cluster-state=new to create the cluster",
-                    why_.ok() ? "no response" : MessageOf(why_)));
+    return absl::UnavailableError(fmt::format(
+        "--initial-cluster: cannot join: expected a reachable member that has a "
+        "leader: {}; check the peer URLs and the peer TLS flags, and restart this member "
+        "when the cluster has a leader (use --initial-cluster-state=new only if no "
+        "cluster exists yet)",
+        why_.ok() ? "no response" : MessageOf(why_)));
   }
 
  private:

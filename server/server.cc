@@ -468,8 +468,8 @@ void Server::OnRemoved() { EndRemoved("its own log"); }
 void Server::EndRemoved(std::string_view who_says) {
   if (std::exchange(removed_, true)) return;
   Log(LogLevel::kError,
-      "the member has been permanently removed from the cluster and is stopping; to rejoin, empty "
-      "its --data-dir and run etcdctl member add",
+      "the member has been permanently removed from the cluster and is stopping (to rejoin, empty "
+      "its --data-dir and run etcdctl member add)",
       {{"member", HexId(node_->id())}, {"by", who_says}});
   removal_timer_ = loop_->RunAt(loop_->Now() + kRemovedLinger, [this] {
     removal_timer_ = 0;

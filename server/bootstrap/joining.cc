@@ -162,7 +162,7 @@ absl::Status CheckNeverRan(const ServerConfig& config, raft::NodeId member,
   if (found == cluster.members().end() || found->name().empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(fmt::format(
       "--data-dir: {} is empty, but {} has run before, so the writes that it acknowledged are lost "
-      "with its data: expected the member to be replaced: etcdctl member remove {}, then {}",
+      "with its data: replace the member: etcdctl member remove {}, then {}",
       config.data_dir, Describe(*found), HexId(member), HowToAdd(config)));
 }
 

@@ -124,7 +124,7 @@ void ReadingCommand::AddFlags(Flags& flags) {
   flags.Text("--cache-dir", cache_dir_,
              "keep the last good version here, to start without servers");
   flags.Seconds("--exec-timeout", exec_timeout_,
-                "time limit of each command that it runs; 0: none");
+                "time limit of each command; 0: none; default: 30s for render, none for watch");
 }
 
 int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const Signals& signals) {

@@ -154,7 +154,7 @@ class ConductAll : public Command {
 }  // namespace
 
 CLI::Option* RolloutFlags::Add(Flags& flags) {
-  flags.Switch("--force", force_, "advance the stages without evidence from readers");
+  flags.Switch("--force", force_, "advance even if no instance has tried the version");
   wait_flag_ = flags.Duration("--wait", wait_, "stop if a stage lacks evidence for this long");
   return wait_flag_;
 }
@@ -206,7 +206,7 @@ int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions opti
     throw Failure(interrupted ? kInterrupted : kError, Visible(reason),
                   RolloutAdvice(Visible(name)));
   }
-  if (!reason.empty()) throw Failure(kError, "given up: " + Visible(reason));
+  if (!reason.empty()) throw Failure(kError, "the rollout was abandoned: " + Visible(reason));
   if (!wants_json) Print(fmt::format("{}: all instances take it now\n", Visible(name)));
   return kDone;
 }

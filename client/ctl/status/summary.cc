@@ -118,7 +118,9 @@ void AddMemberProblems(const MemberView& view, bool has_quorum,
   };
   if (!member.status && member.endpoint.empty()) {
     return add(fmt::format("{} was added, but has not started.", name),
-               fmt::format("Start it, or run `conclavectl member remove {:x}`.", member.id));
+               fmt::format("Start it, or run `conclavectl member remove {:x}`. If it is running, "
+                           "look for the cause in its log.",
+                           member.id));
   }
   if (!member.status) {
     return add(fmt::format("{}: {}.", name, member.error),

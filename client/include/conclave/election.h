@@ -61,8 +61,8 @@ class Observer {
 };
 
 // Called whenever this process leads. It should return soon after `stop` is requested, which
-// happens when a third of the session's TTL is left, when the leadership is lost, and when Run is
-// stopped. The request comes from a separate thread, so blocked callbacks do not delay it.
+// happens when failed keepalives leave only a third of the TTL, when the leadership is lost, and
+// when Run is stopped. A separate thread requests it, so blocked callbacks do not delay it.
 using LeadFunction = std::function<void(Hold& lead, std::stop_token stop)>;
 
 // A leader election under one name.

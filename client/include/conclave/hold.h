@@ -86,7 +86,7 @@ class Hold {
   // is sent. It may be called again after an error.
   Future<void> Release() const;
 
-  // Write as the Client's functions of the same names do, but only if the hold is still valid. The
+  // These write like Client::Put, Delete and Commit, but only if the hold is still valid. The
   // store checks that in the same transaction. FailedPrecondition: the hold is lost, and nothing
   // was written.
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;

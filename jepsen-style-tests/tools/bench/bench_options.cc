@@ -140,6 +140,12 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
         "--target-leader cannot be used with --op=sign-in: finding the leader needs "
         "authentication");
   }
+  for (const std::string& endpoint : options.endpoints) {
+    if (endpoint.find("://") != std::string::npos) {
+      return absl::InvalidArgumentError(
+          "--endpoints: expected host:port, not a URL; --cacert enables TLS");
+    }
+  }
   if (options.range_keys > options.key_space) {
     return absl::InvalidArgumentError("--range-keys: expected at most --key-space");
   }

@@ -39,6 +39,11 @@ TEST(BenchOptionsTest, OneConnectionToTheLeaderUnlessMoreAreAskedFor) {
   EXPECT_EQ(Parse({"--endpoints=a:1,b:2", "--target-leader", "--connections=4"})->connections, 4u);
 }
 
+TEST(BenchOptionsTest, RejectsUrlsAsEndpoints) {
+  EXPECT_THAT(std::string(Parse({"--endpoints=a:1,https://b:2"}).status().message()),
+              testing::HasSubstr("expected host:port"));
+}
+
 TEST(BenchOptionsTest, EveryOperationHasItsName) {
   for (const char* name :
        {"put", "range", "txn", "mixed", "watch", "keepalive", "sign-in", "verify"}) {
