@@ -369,7 +369,7 @@ TEST_F(DataDirTest, AWalDirectoryApartMustBeEmptyAtFirst) {
   ASSERT_TRUE(fs_.CreateDirectory("/w").ok());
   ASSERT_TRUE(ReplaceFile(fs_, "/w/x", "precious").ok());
   EXPECT_THAT(Error(config),
-              AllOf(HasSubstr("--wal-dir: /w is not empty"), HasSubstr("it has x: ")));
+              AllOf(HasSubstr("--wal-dir: /w is not empty"), HasSubstr("it has x; ")));
   ASSERT_TRUE(fs_.Remove("/w/x").ok());
   {
     const std::unique_ptr<DataDir> dir = MustOpen(config);

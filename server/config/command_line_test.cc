@@ -90,7 +90,7 @@ TEST(CommandLineTest, EachErrorNamesTheFlagAndWhatWasExpected) {
       {{"--max-concurrent-streams=4294967296"},
        "--max-concurrent-streams: ",
        "from 1 to 4294967295"},
-      {{"--grpc-keepalive-timeout=20"}, "--grpc-keepalive-timeout: ", "with a unit"},
+      {{"--grpc-keepalive-timeout=20"}, "--grpc-keepalive-timeout: ", "needs a unit"},
       {{"--grpc-keepalive-timeout=-1s"}, "--grpc-keepalive-timeout: ", "at least 0s"},
       {{"--log-level=loud"}, "--log-level: ", "one of debug, info"},
       {{"--listen-peer-urls=127.0.0.1:2380"}, "--listen-peer-urls: ", "the scheme http"},

@@ -152,7 +152,7 @@ TEST(LimitRulesTest, ErrorsNameTheLineAndTheCause) {
            {rule("methods: Lease/LeaseKeepAlive"),
             "\"Lease/LeaseKeepAlive\": it is never limited: rejecting keepalives would expire"},
            {rule("methods: [KV, Cluster]"), "\"Cluster\": it is never limited"},
-           {rule("methods: grpc.health.v1.Health"), "it is never limited: a probe"},
+           {rule("methods: grpc.health.v1.Health"), "it is never limited: a rejected health probe"},
            {rule("methods: Auth/AuthStatus"), "it is never limited: it is needed to diagnose"},
            {rule("methods: Maintenance/Alarm"), "it is never limited: it is needed to diagnose"},
            {rule("methods: KV/put"), "unknown method: KV has Range, RangeStream, Put"},
