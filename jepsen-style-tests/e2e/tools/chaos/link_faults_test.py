@@ -47,9 +47,9 @@ def write_for_ever(protocol: str, port: str, *files: str) -> None:
                 connection.call("KV.Put", key=key, value=value.encode())
             else:
                 post(member, "put", key=key, value=value.encode())
-            print("ok", value, flush=True)
+            print(f"ok {value}", flush=True)  # one string: a kill can cut unbuffered output between the arguments of print
         except failures:
-            print("failed", value, flush=True)
+            print(f"failed {value}", flush=True)
         time.sleep(0.03)
 
 
