@@ -13,6 +13,7 @@
 #include "kvstore/mvcc/txn.h"
 #include "kvstore/mvcc/write_txn.h"
 #include "kvstore/mvcc_store.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/validate.h"
 #include "raft/base/check.h"
 #include "raft/base/probe.h"
@@ -80,6 +81,9 @@ ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) 
       return ApplyAuth(command.request);
     case CommandKind::kAuthUpgrade:
       auth_.Upgrade(keys_->drain.batch());
+      return {};
+    case CommandKind::kRoster:
+      members_.ChangeRoster(Parse<conclavepb::RosterChange>(command.request), keys_->drain.batch());
       return {};
   }
   EndForEntry("command that this version supports");
@@ -326,6 +330,9 @@ ApplyResult MvccStore::ApplyMemberAdd(std::string_view request) {
       MembershipResult<etcdserverpb::MemberAddResponse>(members_.Add(member, keys_->drain.batch()));
   if (auto* response = std::get_if<etcdserverpb::MemberAddResponse>(&result.response)) {
     *response->mutable_member() = *members_.Find(member.id());
+    if (member.islearner() && Parse<conclavepb::ReplicaMark>(request).replica()) {
+      members_.MarkReplica(member.id(), keys_->drain.batch());
+    }
   }
   return result;
 }

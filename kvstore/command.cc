@@ -51,6 +51,7 @@ bool IsKnown(CommandKind kind) {
     case CommandKind::kDivergenceAlarm:
     case CommandKind::kAuth:
     case CommandKind::kAuthUpgrade:
+    case CommandKind::kRoster:
       return true;
   }
   return false;

@@ -45,6 +45,7 @@ enum class CommandKind : uint8_t {
   kAuth = 16,  // conclavepb.AuthChange
   // Likewise. Has no request; see AuthStore::Upgrade.
   kAuthUpgrade = 17,
+  kRoster = 18,  // conclavepb.RosterChange, only once every member supports it
 };
 
 struct CommandHeader {

@@ -5,6 +5,7 @@
 #include "fmt/format.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/auth_change.pb.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/base/coding.h"
 
@@ -121,6 +122,8 @@ bool ParsesAsIts(CommandKind kind, std::string_view request) {
       return ParsesAs<conclavepb::AuthChange>(request);
     case CommandKind::kAuthUpgrade:
       return request.empty();
+    case CommandKind::kRoster:
+      return ParsesAs<conclavepb::RosterChange>(request);
   }
   return false;
 }

@@ -40,6 +40,7 @@ absl::Status MvccStore::Judge(const Command& command) {
     case CommandKind::kMemberRemove:
     case CommandKind::kMemberPromote:
     case CommandKind::kMemberUpdate:
+    case CommandKind::kRoster:
       return absl::OkStatus();
   }
   return absl::OkStatus();

@@ -40,7 +40,32 @@ absl::Status Members::Load(const Engine& engine) {
     }
     removed_.insert(LoadOrdered64(it->key().data() + kRemovedPrefix.size()));
   }
+  conclavepb::StoredRoster stored;
+  if (!ParseNested(engine.Get(kRosterKey).value_or(""), kNestedMax, stored)) {
+    return CorruptEntry("roster", kRosterKey, "a cluster size and a list of replicas");
+  }
+  roster_ = {stored.size(), stored.formed(), {stored.replicas().begin(), stored.replicas().end()}};
   return absl::OkStatus();
+}
+
+void Members::StoreRoster(WriteBatch& batch) const {
+  conclavepb::StoredRoster stored;
+  stored.set_size(roster_.size);
+  stored.set_formed(roster_.formed);
+  for (const uint64_t id : roster_.replicas) stored.add_replicas(id);
+  batch.Put(kRosterKey, stored.SerializeAsString());
+}
+
+void Members::ChangeRoster(const conclavepb::RosterChange& change, WriteBatch& batch) {
+  if (change.if_unset() && roster_.size != 0) return;
+  if (change.size() != 0) roster_.size = change.size();
+  roster_.formed |= change.formed();
+  StoreRoster(batch);
+}
+
+void Members::MarkReplica(uint64_t id, WriteBatch& batch) {
+  roster_.replicas.insert(id);
+  StoreRoster(batch);
 }
 
 void Members::Set(const Member& member, WriteBatch& batch) {
@@ -99,6 +124,7 @@ absl::Status Members::Remove(uint64_t id, WriteBatch& batch) {
   if (absl::Status status = CheckRemove(id); !status.ok()) return status;
   batch.Delete(IdKey(kMemberPrefix, id));
   by_id_.erase(id);
+  if (roster_.replicas.erase(id) != 0) StoreRoster(batch);
   if (SEEDED_BUG(kRemovedIdForgotten)) return absl::OkStatus();
   batch.Put(IdKey(kRemovedPrefix, id), {});
   removed_.insert(id);
@@ -114,6 +140,7 @@ absl::Status Members::Promote(uint64_t id, WriteBatch& batch) {
   if (absl::Status status = CheckPromote(id); !status.ok()) return status;
   Member member = by_id_.at(id);
   member.set_islearner(false);
+  if (roster_.replicas.erase(id) != 0) StoreRoster(batch);
   Set(member, batch);
   return absl::OkStatus();
 }

@@ -12,7 +12,9 @@
 
 #include "absl/status/status.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/roster.h"
 
 namespace conclave::kv {
 
@@ -43,6 +45,12 @@ class Members {
   absl::Status CheckUpdate(const etcdserverpb::MemberUpdateRequest& update) const;
   absl::Status Update(const etcdserverpb::MemberUpdateRequest& update, WriteBatch& batch);
 
+  // Changes the target size, or records that the cluster has formed.
+  void ChangeRoster(const conclavepb::RosterChange& change, WriteBatch& batch);
+  // Makes a learner a read replica, until it is removed or promoted.
+  void MarkReplica(uint64_t id, WriteBatch& batch);
+  const Roster& roster() const { return roster_; }
+
   bool IsRemoved(uint64_t id) const { return removed_.contains(id); }
   // Null if it is not in the cluster; good until the list changes.
   const etcdserverpb::Member* Find(uint64_t id) const;
@@ -56,6 +64,9 @@ class Members {
   // No member but `except` may have any of them.
   absl::Status CheckFree(const Urls& peer_urls, uint64_t except) const;
 
+  void StoreRoster(WriteBatch& batch) const;
+
+  Roster roster_;
   std::map<uint64_t, etcdserverpb::Member> by_id_;
   std::set<uint64_t> removed_;
 };

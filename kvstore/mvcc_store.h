@@ -83,6 +83,7 @@ class MvccStore final : public Store {
   StoreView ViewAll() const override;
   std::vector<etcdserverpb::Member> Members() const override { return members_.List(); }
   bool IsRemoved(uint64_t member) const override { return members_.IsRemoved(member); }
+  const Roster& roster() const override { return members_.roster(); }
   absl::Status CheckMemberChange(CommandKind kind, std::string_view request) const override;
   std::vector<etcdserverpb::AlarmMember> Alarms() const override { return alarms_.List(); }
   bool IsAlarmOn(etcdserverpb::AlarmType type) const override { return alarms_.IsOn(type); }

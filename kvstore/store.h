@@ -30,6 +30,7 @@
 #include "kvstore/mvcc/range_view.h"
 #include "kvstore/mvcc/read_allowance.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/roster.h"
 #include "kvstore/watch/watch_hub.h"
 
 namespace conclave::kv {
@@ -250,6 +251,8 @@ class Store : public History {
   virtual std::vector<etcdserverpb::Member> Members() const = 0;
   // True for a member that was removed, whose id can never come back.
   virtual bool IsRemoved(uint64_t member) const = 0;
+  // Returns the target size and the read replicas.
+  virtual const Roster& roster() const = 0;
   // What applying a kMemberAdd, kMemberRemove, kMemberPromote or kMemberUpdate with this `request`
   // would answer now. It holds until the next such command is applied. Fatal if the request does
   // not parse.

@@ -380,6 +380,18 @@ constexpr Story kStories[] = {
     // ---- Request ids of users. ----
     {kUsersShareRequestIds, "a write is rejected because another user has used its request id",
      "exactly-once: other-users-id"},
+    // ---- Forming, healing, replicas. ----
+    {kSilenceCountsAsEmpty, "a node that does not respond counts as one without data",
+     "forming: two clusters"},
+    {kMemberIdReused, "a node that lost its disk rejoins under its old ID", "forming: lost write"},
+    {kUnformedClusterServes, "a cluster serves clients before it has all its voters",
+     "forming: two clusters"},
+    {kRemovedWithoutSpare, "an unreachable voter is removed although no spare is waiting",
+     "forming: membership changed"},
+    {kReplicaSkipsReadIndex, "a replica serves a linearizable read without asking the leader",
+     "linearizability"},
+    {kReplicaRaisesNoSpace, "a replica with a full disk stops the writes of the whole cluster",
+     "liveness"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

@@ -226,7 +226,14 @@
   BUG(kValueFileRemovedEarly, 201)    \
   BUG(kLiveValueNotCopied, 202)       \
   /* Request ids of users. */         \
-  BUG(kUsersShareRequestIds, 203)
+  BUG(kUsersShareRequestIds, 203)     \
+  /* Forming, healing, replicas. */   \
+  BUG(kSilenceCountsAsEmpty, 210)     \
+  BUG(kMemberIdReused, 211)           \
+  BUG(kUnformedClusterServes, 212)    \
+  BUG(kRemovedWithoutSpare, 213)      \
+  BUG(kReplicaSkipsReadIndex, 214)    \
+  BUG(kReplicaRaisesNoSpace, 215)
 
 namespace conclave {
 

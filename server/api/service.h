@@ -27,6 +27,7 @@ namespace conclave::server {
 
 class AuditLog;
 class Authentication;
+class Autopilot;
 class LeaderGuard;
 class LeaseKeeper;
 class MemberStatuses;
@@ -61,6 +62,7 @@ struct ApiContext {
   LeaderGuard* leader_guard = nullptr;
   LeaseKeeper* lease_keeper = nullptr;
   MemberKeeper* member_keeper = nullptr;
+  Autopilot* autopilot = nullptr;
   MemberStatuses* member_statuses = nullptr;
   RangeBudget* range_budget = nullptr;
   Authentication* authentication = nullptr;

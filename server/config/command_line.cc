@@ -188,7 +188,8 @@ absl::Status ReadFileInto(const std::string& path, const FileReader& read_file,
 
 absl::StatusOr<ParseOutcome> ParseCommandLine(const std::vector<std::string>& arguments,
                                               const Environment& environment,
-                                              const FileReader& read_file) {
+                                              const FileReader& read_file,
+                                              const OwnHostFinder& own_host) {
   ParseOutcome outcome;
   Settings settings;
   Problems problems;
@@ -221,6 +222,10 @@ absl::StatusOr<ParseOutcome> ParseCommandLine(const std::vector<std::string>& ar
         !status.ok()) {
       return status;
     }
+  }
+  if (!*version && problems.ToStatus().ok()) {
+    if (absl::Status status = CompleteJoinFlags(outcome.config, own_host); !status.ok())
+      return status;
   }
   if (!*version) {
     CheckTls(outcome.config, outcome.warnings, problems);

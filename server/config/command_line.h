@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "server/config/config.h"
+#include "server/config/join_flags.h"
 
 namespace conclave::server {
 
@@ -33,6 +34,7 @@ struct ParseOutcome {
 // the flag and what was expected, to be written to standard error before exit with status 1.
 absl::StatusOr<ParseOutcome> ParseCommandLine(const std::vector<std::string>& arguments,
                                               const Environment& environment,
-                                              const FileReader& read_file);
+                                              const FileReader& read_file,
+                                              const OwnHostFinder& own_host = nullptr);
 
 }  // namespace conclave::server

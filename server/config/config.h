@@ -64,7 +64,20 @@ struct ServerConfig {
   std::string auto_compaction_mode = "periodic";  // or revision
   std::string auto_compaction_retention = "0";    // see AutoCompactionOf
 
+  // ---- Forming and healing, none of it in etcd (join_flags.h). ----
+  std::vector<std::string> join;
+  int64_t cluster_size = 0;
+  std::string advertise_host;
+  std::string bootstrap_member;  // empty: the first of `join`
+  std::string bootstrap_from;
+  bool join_insecure = false;
+  Duration replace_after = Seconds(600);  // 0: never
+  bool replica = false;
+  int64_t max_replicas = 8;
+  std::string recover;
+
   // ---- Security: TLS of clients and monitoring, of members, and of both (tls.md). ----
+  std::string certs_dir;  // ours
   std::string cert_file;
   std::string key_file;
   std::string client_cert_file;

@@ -4,6 +4,7 @@
 
 #include "server/config/feature_gates.h"
 #include "server/config/flags.h"
+#include "server/config/join_flags.h"
 #include "server/config/retired_flags.h"
 #include "server/config/security_flags.h"
 
@@ -485,7 +486,7 @@ constexpr Flag kFlags[] = {
 std::span<const Flag> AllFlags() {
   static const std::vector<Flag> all = [] {
     std::vector<Flag> flags(std::begin(kFlags), std::end(kFlags));
-    for (const std::span<const Flag> part : {SecurityFlags(), RetiredFlags()}) {
+    for (const std::span<const Flag> part : {JoinFlags(), SecurityFlags(), RetiredFlags()}) {
       flags.insert(flags.end(), part.begin(), part.end());
     }
     return flags;

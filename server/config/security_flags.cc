@@ -8,6 +8,12 @@ using G = FlagGroup;
 
 constexpr Flag kSecurityFlags[] = {
     // ---- Security. ----
+    {.name = "certs-dir",
+     .group = FlagGroup::kSecurity,
+     .target = &ServerConfig::certs_dir,
+     .help = "Member folder of conclavectl cert init. Enables mutual TLS with self-renewing "
+             "certificates.",
+     .differs = kNotInEtcd},
     {.name = "cert-file",
      .group = G::kSecurity,
      .target = &C::cert_file,

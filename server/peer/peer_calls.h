@@ -27,6 +27,8 @@ enum class PeerMethod : uint8_t {
   kCompareChain = 6,     // server/stages/chain_wire.h
   kFeatures = 7,         // peerpb.FeaturesRequest and Response
   kStatus = 8,           // nothing, and etcdserverpb.StatusResponse
+  kJoin = 9,             // peerpb.JoinRequest and JoinResponse; a joining member may call it too
+  kVitals = 10,          // nothing, and conclavepb.MemberVitals
 };
 
 class PeerCalls {

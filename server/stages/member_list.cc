@@ -8,6 +8,7 @@
 #include "kvstore/errors.h"
 #include "raft/base/check.h"
 #include "raft/base/probe.h"
+#include "raft/base/seeded_bug.h"
 #include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "server/stages/advice.h"
@@ -20,7 +21,8 @@ namespace {
 bool ChangesMembers(const raft::Entry& entry) {
   if (entry.kind == raft::EntryKind::kConfiguration) return true;
   if (entry.kind != raft::EntryKind::kCommand || entry.payload.size() == 0) return false;
-  return kv::KindOf(entry.payload.view()) == kv::CommandKind::kMemberUpdate;
+  const kv::CommandKind kind = kv::KindOf(entry.payload.view());
+  return kind == kv::CommandKind::kMemberUpdate || kind == kv::CommandKind::kRoster;
 }
 
 }  // namespace
@@ -45,6 +47,12 @@ std::vector<etcdserverpb::Member> MemberList::Known() const {
   std::vector<etcdserverpb::Member> members = parts_.store->Members();
   for (etcdserverpb::Member& added : unapplied_.Added()) members.push_back(std::move(added));
   return members;
+}
+
+bool MemberList::IsForming() const {
+  const kv::Roster& roster = parts_.store->roster();
+  return (parts_.managed || roster.size != 0) && !roster.formed &&
+         !SEEDED_BUG(kUnformedClusterServes);
 }
 
 void MemberList::Change(kv::CommandKind kind, std::string_view request,

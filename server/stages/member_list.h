@@ -25,6 +25,7 @@ class MemberList {
  public:
   struct Parts {
     raft::NodeId member;
+    bool managed;  // NodeOptions::managed
     std::string name;
     std::vector<std::string> client_urls;
     Executor* executor;
@@ -48,6 +49,11 @@ class MemberList {
   // Returns true if the member list marks this member as a learner. A member that was added as a
   // voter is not one, even before Raft gives it a vote (server/api/member_keeper.h).
   bool IsLearner() const { return is_learner_; }
+  // Returns true if this member is a read replica. The member list shows it as a learner.
+  bool IsReplica() const { return parts_.store->roster().replicas.contains(parts_.member.value()); }
+  // Returns true until a cluster that --join created has had all its voters. It serves no clients
+  // before, because the loss of one disk could then lead to a second cluster.
+  bool IsForming() const;
   // Proposes a membership command together with its configuration change, which is empty for a URL
   // update. The caller must have passed Store::CheckMemberChange while IsSettled() was true.
   // ErrNotLeader means that the change was certainly not made.

@@ -49,6 +49,7 @@ namespace conclave::server {
 
 struct NodeOptions {
   uint64_t cluster_id = 0;
+  bool managed = false;  // --join created this member, so its cluster has a roster or will get one
   raft::CoreConfig core = {};  // core.id is this member
   std::string name = {};
   std::vector<std::string> client_urls = {};  // as published in the member list

@@ -127,6 +127,7 @@ class ObservedStore final : public kv::Store {
   kv::StoreView ViewAll() const override { return store_->ViewAll(); }
   std::vector<etcdserverpb::Member> Members() const override { return store_->Members(); }
   bool IsRemoved(uint64_t member) const override { return store_->IsRemoved(member); }
+  const kv::Roster& roster() const override { return store_->roster(); }
   absl::Status CheckMemberChange(kv::CommandKind kind, std::string_view request) const override {
     return store_->CheckMemberChange(kind, request);
   }
