@@ -1,0 +1,186 @@
+"""Nodes that are started with --join, on loopback.
+
+    with Nodes(4, size=3) as nodes:
+        nodes.form()                  # n0, n1 and n2 vote
+        nodes[3].start()
+        nodes[3].wait_waiting("is a spare")
+"""
+
+import http.client
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Self, TypeVar
+
+from cluster import HANG_LIMIT_S, Binary, Member, wait_until
+from cluster.guard import Guard
+from cluster.member import POLL_TIMEOUT_S
+from cluster.ports import ReservedPort, reserve_ports
+from cluster.status import leader_among, status_of
+from e2e.support.ctl import tool_environment
+from e2e.support.settings import CTL, SERVER
+
+T = TypeVar("T")
+
+
+class Node(Member):
+    """A server process that is a member, a spare or a read replica, or waits to become one."""
+
+    def set_flag(self, name: str, value: object = "true") -> None:
+        """Sets a flag, such as "--replica", for the next start. None removes it."""
+        kept = [flag for flag in self.cluster_flags if flag.partition("=")[0] != name]
+        self.cluster_flags = kept if value is None else [*kept, f"{name}={value}"]
+
+    def wipe(self) -> None:
+        """Kills the process and deletes its data directory."""
+        self.kill()
+        shutil.rmtree(self.data_dir)
+
+    def has_data(self) -> bool:
+        """Returns true if the data directory holds a member."""
+        return os.path.exists(f"{self.data_dir}/member/identity.json")
+
+    def log(self) -> str:
+        """Returns the log of all starts."""
+        with open(self.log_path, encoding="utf-8", errors="replace") as file:
+            return file.read()
+
+    def request(self, path: str, body: dict[str, Any] | None = None) -> tuple[int, str]:
+        """Sends a GET, or a POST with `body`. Returns the status and the text, or (0, "") if there is no response."""
+        connection = self.http_connection(POLL_TIMEOUT_S)
+        try:
+            connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body))
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+        except (OSError, http.client.HTTPException):
+            return 0, ""
+        finally:
+            connection.close()
+
+    def roster(self) -> dict[str, Any]:
+        """Returns this member's conclavepb.RosterResponse as JSON, or an empty dictionary if it gives none."""
+        status, text = self.request("/v3/cluster/roster", {})
+        return json.loads(text) if status == 200 else {}
+
+    def ids(self) -> tuple[int, int]:
+        """Returns the cluster ID and the member ID of a running member."""
+        header = self.wait(self.roster, "its roster")["header"]
+        return int(header["cluster_id"]), int(header["member_id"])
+
+    def wait(self, condition: Callable[[], T], what: str) -> T:
+        """Returns the first true result of `condition`. Raises MemberFailed if the process exits, or after the hang limit."""
+        def checked() -> T:
+            if not self.is_running():
+                raise self.failure(f"exited with status {self.exit_status} before {what}")
+            return condition()
+        try:
+            return wait_until(checked, HANG_LIMIT_S, what)
+        except TimeoutError as error:
+            raise self.failure(f"{error}; /readyz says {self.request('/readyz')}") from None
+
+    def wait_ready(self) -> None:
+        """Blocks until /readyz passes, which means that the node votes or serves as a read replica."""
+        self.wait(lambda: self.request("/readyz")[0] == 200, "/readyz to pass")
+
+    def wait_waiting(self, reason: str) -> str:
+        """Blocks until /readyz fails with a text that contains `reason`, and returns the text."""
+        def waiting() -> str:
+            status, text = self.request("/readyz")
+            return text if status == 503 and reason in text else ""
+        return self.wait(waiting, f"/readyz to say {reason!r}")
+
+    def wait_exited(self) -> int:
+        """Blocks until the process exits by itself, and returns its status."""
+        wait_until(lambda: not self.is_running(), HANG_LIMIT_S, f"{self.name} to exit")
+        return self.exit_status
+
+
+class Nodes:
+    """`count` nodes named n0, n1, ..., none of them started. --join lists the first `size`, so n0 creates the cluster.
+
+    A context manager: leaving kills the nodes and removes their directory."""
+
+    def __init__(self, count: int, size: int = 3, flags: Sequence[str] = ()):
+        self.members: list[Node] = []
+        self.directory = ""
+        self._count = count
+        self._size = size
+        self._flags = flags
+        self._ports: list[ReservedPort] = []
+
+    def __enter__(self) -> Self:
+        signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+        self._ports = reserve_ports(2 * self._count)
+        self.directory = tempfile.mkdtemp(prefix="conclave-test-join-")
+        self._guard = Guard(self.directory)
+        numbers = [port.number for port in self._ports]
+        self.members = [Node(Binary.of(SERVER), f"n{i}", self.directory, *numbers[2 * i:2 * i + 2]) for i in range(self._count)]
+        join = ",".join(node.peer_address for node in self.members[:self._size])
+        for node in self.members:
+            node.cluster_flags = [f"--join={join}", f"--cluster-size={self._size}", "--join-insecure", *self._flags]
+        return self
+
+    def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
+        for node in self.members:
+            node.kill()
+            if failure is not None:
+                print(f"-- the end of {node.name}'s log:\n{node.log_tail()}", file=sys.stderr)
+        for port in self._ports:
+            port.release()
+        shutil.rmtree(self.directory, ignore_errors=True)
+        self._guard.close()
+
+    def __getitem__(self, index: int) -> Node:
+        return self.members[index]
+
+    def __iter__(self) -> Iterator[Node]:
+        return iter(self.members)
+
+    def running(self) -> list[Node]:
+        """Returns the nodes whose process runs."""
+        return [node for node in self.members if node.is_running()]
+
+    def start(self, nodes: Sequence[Node]) -> None:
+        """Starts those of the nodes that do not run, and blocks until all of them are ready."""
+        for node in nodes:
+            if not node.is_running():
+                node.start()
+        for node in nodes:
+            node.wait_ready()
+
+    def form(self) -> list[Node]:
+        """Starts the nodes of --join, blocks until they vote, and returns them."""
+        voters = self.members[:self._size]
+        self.start(voters)
+        self.wait_voters(voters)
+        return voters
+
+    def leader(self) -> Node:
+        """Blocks until a node leads, and returns it."""
+        leader = wait_until(lambda: leader_among(self.members), HANG_LIMIT_S, "a leader")
+        assert isinstance(leader, Node)
+        return leader
+
+    def wait_voters(self, voters: Sequence[Node]) -> None:
+        """Blocks until each of these nodes reports that exactly these nodes vote."""
+        def agreed() -> bool:
+            statuses = [status_of(node, POLL_TIMEOUT_S) for node in voters]
+            ids = sorted(status.member_id if status else "" for status in statuses)
+            return all(sorted(node.roster().get("voters", ())) == ids for node in voters)
+        wait_until(agreed, HANG_LIMIT_S, f"the voters to be {[node.name for node in voters]}")
+
+    def environment(self, via: Sequence[Node] = ()) -> dict[str, str]:
+        """Returns an environment in which conclavectl connects to `via`, by default to the running nodes."""
+        return tool_environment() | {"ETCDCTL_ENDPOINTS": ",".join(node.client_url for node in via or self.running())}
+
+    def ctl(self, *arguments: str, via: Sequence[Node] = (), status: int = 0) -> str:
+        """Runs conclavectl and checks its exit status. Returns its standard output, followed by its standard error."""
+        done = subprocess.run([CTL, *arguments], env=self.environment(via), text=True, capture_output=True, check=False,
+                              stdin=subprocess.DEVNULL, timeout=2 * HANG_LIMIT_S)
+        assert done.returncode == status, f"{arguments}: exit status {done.returncode}, expected {status}\n{done.stdout}{done.stderr}"
+        return done.stdout + done.stderr
