@@ -9,6 +9,7 @@ add_subdirectory(proto)
 add_subdirectory(transport)
 add_subdirectory(core)
 add_subdirectory(recipes)
+add_subdirectory(credentials)
 add_subdirectory(documents)
 add_subdirectory(config)
 

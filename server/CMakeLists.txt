@@ -26,7 +26,7 @@ conclave_library(conclave_storage
 add_subdirectory(restore)
 
 conclave_program(conclave
-  SOURCES allocator.cc join.cc main.cc security.cc server.cc telemetry.cc
+  SOURCES allocator.cc join.cc main.cc security.cc server.cc telemetry.cc root_reset.cc
   DEPS
     conclave_api conclave_audit conclave_auth conclave_bootstrap conclave_config conclave_console conclave_gateway conclave_http2 conclave_kvstore conclave_lanes conclave_limits conclave_logging conclave_metrics conclave_net
     conclave_ofrep conclave_peer conclave_raft_core conclave_raft_transport conclave_raft_wal conclave_stages conclave_storage conclave_tls)

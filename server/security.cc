@@ -1,6 +1,7 @@
 #include "server/security.h"
 
 #include <algorithm>
+#include <ctime>
 #include <string>
 #include <utility>
 #include <vector>
@@ -8,8 +9,11 @@
 #include "fmt/format.h"
 #include "raft/base/text.h"
 #include "server/config/check_tls.h"
+#include "server/config/join_flags.h"
 #include "server/logging/log.h"
+#include "server/net/this_host.h"
 #include "server/tls/certificates.h"
+#include "server/tls/member_certificate.h"
 #include "server/tls/self_signed.h"
 
 namespace conclave::server {
@@ -102,10 +106,45 @@ absl::Status SignIfWanted(const ServerConfig& config, bool wanted, const std::st
   return absl::OkStatus();
 }
 
+// Returns the hosts under which clients may reach this member.
+std::vector<std::string> CertificateHosts(const ServerConfig& config) {
+  std::vector<std::string> hosts;
+  for (const std::vector<Url>* urls :
+       {&config.advertise_client_urls, &config.initial_advertise_peer_urls,
+        &config.listen_client_urls, &config.listen_client_http_urls, &config.listen_metrics_urls,
+        &config.listen_peer_urls}) {
+    for (const Url& url : *urls) hosts.push_back(url.host);
+  }
+  hosts.insert(hosts.end(), config.console_hosts.begin(), config.console_hosts.end());
+  if (const absl::StatusOr<std::vector<Url>> join = JoinUrlsOf(config); join.ok()) {
+    for (const Url& url : *join) hosts.push_back(url.host);
+  }
+  hosts.insert(hosts.end(), {config.advertise_host, HostName()});
+  return hosts;
+}
+
+void UseCertsDir(const ServerConfig& config, TlsSettings& clients, TlsSettings& peers) {
+  clients.member_certificate = peers.member_certificate = std::make_shared<MemberCertificate>(
+      config.certs_dir, CertificateHosts(config),
+      [](std::string_view line) { Log(LogLevel::kInfo, line); });
+  clients.wants_client_certificate = peers.wants_client_certificate = true;
+  clients.client_certificate_optional = ClientCertificatesAreOptional(config);
+  peers.trusts_member_ca = true;
+  // Every member holds the CA's key, so the names in a peer's certificate prove nothing more.
+  peers.checks_server_name = peers.checks_remote_address = false;
+}
+
+absl::StatusOr<std::string> ReadOwnCertificate(const TlsSettings& settings, FileSystem& files) {
+  if (settings.member_certificate == nullptr) return ReadFile(files, settings.cert_file);
+  const absl::StatusOr<TlsFiles> issued =
+      settings.member_certificate->Current(files, settings.trusts_member_ca, std::time(nullptr));
+  if (!issued.ok()) return issued.status();
+  return issued->certificate.content;
+}
+
 // Returns no names if the file cannot be read. CheckFiles reports that where the file is needed.
-std::vector<std::string> DnsNamesIn(const std::string& cert_file, FileSystem& files) {
-  if (cert_file.empty()) return {};
-  const absl::StatusOr<std::string> pem = ReadFile(files, cert_file);
+std::vector<std::string> DnsNamesIn(const TlsSettings& settings, FileSystem& files) {
+  const absl::StatusOr<std::string> pem = ReadOwnCertificate(settings, files);
   if (!pem.ok()) return {};
   const absl::StatusOr<std::vector<CertificatePtr>> chain = ParseCertificates(*pem);
   if (!chain.ok()) return {};
@@ -127,6 +166,7 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
   }
   TlsSettings clients = ClientsOf(config);
   TlsSettings peers = PeersOf(config);
+  if (!config.certs_dir.empty()) UseCertsDir(config, clients, peers);
   std::vector<Url> client_urls = config.listen_client_urls;
   client_urls.insert(client_urls.end(), config.listen_client_http_urls.begin(),
                      config.listen_client_http_urls.end());
@@ -139,7 +179,7 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
         SignIfWanted(config, config.peer_auto_tls, "peer", config.listen_peer_urls, files, peers);
   }
   if (!status.ok()) return status;
-  std::vector<std::string> client_names = DnsNamesIn(clients.cert_file, files);
+  std::vector<std::string> client_names = DnsNamesIn(clients, files);
   std::unique_ptr<ServerSecurity> security(
       new ServerSecurity(std::move(clients), std::move(peers), clock, files));
   security->client_names_ = std::move(client_names);
@@ -148,16 +188,26 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
     status.Update(security->peers_.CheckFiles(TlsEnd::kAcceptor));
   if (DialsWithTls(config)) status.Update(security->peers_.CheckFiles(TlsEnd::kDialer));
   if (!status.ok()) return status;
+  if (HasTls(client_urls)) security->clients_.WatchExpiry(TlsEnd::kAcceptor, "server", "client-ca");
+  if (HasTls(config.listen_peer_urls)) {
+    security->peers_.WatchExpiry(TlsEnd::kAcceptor, "peer", "peer-ca");
+  }
+  if (DialsWithTls(config)) {
+    security->peers_.WatchExpiry(
+        TlsEnd::kDialer, config.peer_client_cert_file.empty() ? "peer" : "peer-client", "peer-ca");
+  }
   return security;
 }
 
 ServerSecurity::ServerSecurity(TlsSettings clients, TlsSettings peers, const Clock* clock,
                                FileSystem& files)
-    : client_lane_(clock, "tls-clients"),
+    : expiry_(LogWarning),
+      client_lane_(clock, "tls-clients"),
       peer_lane_(clock, "tls-peers"),
-      clients_(clients, "client", &client_lane_, files, LogWarning),
-      http_only_(HttpOnlyOf(clients), "client", &client_lane_, files, LogWarning),
-      metrics_(MetricsOf(HttpOnlyOf(clients)), "metrics", &client_lane_, files, LogWarning),
-      peers_(std::move(peers), "peer", &peer_lane_, files, LogWarning) {}
+      clients_(clients, "client", &client_lane_, files, LogWarning, &expiry_),
+      http_only_(HttpOnlyOf(clients), "client", &client_lane_, files, LogWarning, &expiry_),
+      metrics_(MetricsOf(HttpOnlyOf(clients)), "metrics", &client_lane_, files, LogWarning,
+               &expiry_),
+      peers_(std::move(peers), "peer", &peer_lane_, files, LogWarning, &expiry_) {}
 
 }  // namespace conclave::server

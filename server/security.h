@@ -12,6 +12,7 @@
 #include "raft/base/file_system.h"
 #include "server/config/config.h"
 #include "server/net/transport_security.h"
+#include "server/tls/expiry.h"
 #include "server/tls/handshake_lane.h"
 #include "server/tls/security.h"
 
@@ -33,10 +34,13 @@ class ServerSecurity {
   TransportSecurity* peers() { return &peers_; }
   // Returns the DNS names that the certificate for clients had at start-up.
   const std::vector<std::string>& client_names() const { return client_names_; }
+  // Returns the expiry times of the loaded certificates and CAs.
+  const ExpiryMonitor& expiry() const { return expiry_; }
 
  private:
   ServerSecurity(TlsSettings clients, TlsSettings peers, const Clock* clock, FileSystem& files);
 
+  ExpiryMonitor expiry_;  // outlives the lanes
   // Members must find each other while thousands of clients connect again.
   HandshakeLane client_lane_;
   HandshakeLane peer_lane_;

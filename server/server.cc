@@ -14,11 +14,13 @@
 #include "server/api/probes.h"
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
+#include "server/config/check_tls.h"
 #include "server/config/validate.h"
 #include "server/config/version.h"
 #include "server/console/console.h"
 #include "server/gateway/gateway.h"
 #include "server/logging/log.h"
+#include "server/metrics/tls_metrics.h"
 #include "server/net/address.h"
 #include "server/ofrep/ofrep_routes.h"
 #include "server/security.h"
@@ -153,11 +155,13 @@ absl::StatusOr<AuthenticationParts> AuthenticationPartsOf(const ServerConfig& co
       MakeTokens(config.auth_token, Seconds(config.auth_token_ttl), files, clock, warnings);
   if (!tokens.ok()) return tokens.status();
   for (const std::string& warning : warnings) Log(LogLevel::kWarn, warning);
-  return AuthenticationParts{.tokens = *std::move(tokens),
-                             .password_hash = NewBcrypt(static_cast<int>(config.bcrypt_cost)),
-                             .background = background,
-                             .draw_token_prefix = [] { return NewTokenPrefix(); },
-                             .certificates_name_users = config.client_cert_auth};
+  return AuthenticationParts{
+      .tokens = *std::move(tokens),
+      .password_hash = NewBcrypt(static_cast<int>(config.bcrypt_cost)),
+      .background = background,
+      .draw_token_prefix = [] { return NewTokenPrefix(); },
+      .certificates_name_users = config.client_cert_auth || !config.certs_dir.empty(),
+      .certificates_optional = ClientCertificatesAreOptional(config)};
 }
 
 std::string AdviceOnDescriptors(const DescriptorPlan& plan) {
@@ -262,6 +266,9 @@ absl::Status Server::StartMember(uint64_t seed) {
                     .observer = this},
                    lanes_.executors, clock_, &storage_->member, peers_.get(), peers_.get());
   node_ = &member_->node();
+  root_reset_ =
+      std::make_unique<RootReset>(config_.data_dir + "/member", storage_->member.file_system,
+                                  lanes_.executors.background, node_, audit_log_.get());
   OnMembersChanged();
   return absl::OkStatus();
 }
@@ -291,6 +298,7 @@ absl::Status Server::StartClients() {
   telemetry_ =
       std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(), storage_,
                                   &member_->range_budget(), request_memory_.get());
+  AddTlsMetrics(telemetry_->registry(), [this] { return security_->expiry().Times(); });
 
   ServerContext shared;
   shared.loop = loop_;

@@ -24,6 +24,7 @@
 #include "server/net/descriptors.h"
 #include "server/net/event_loop.h"
 #include "server/peer/peer_network.h"
+#include "server/root_reset.h"
 #include "server/stages/node.h"
 #include "server/storage.h"
 #include "server/telemetry.h"
@@ -118,6 +119,7 @@ class Server : private NodeObserver {
   std::unique_ptr<AuditLog> audit_log_;
   std::unique_ptr<Member> member_;
   Node* node_ = nullptr;  // the member's
+  std::unique_ptr<RootReset> root_reset_;
   std::unique_ptr<RequestMemory> request_memory_;
   std::unique_ptr<Telemetry> telemetry_;
   std::unique_ptr<Http2Server> clients_;  // with I/O lanes, it only listens

@@ -44,6 +44,8 @@ class Telemetry {
     probes_.OnCheck(type, name, passed);
   }
 
+  // Returns the registry, for parts that add their own series.
+  MetricRegistry& registry() { return registry_; }
   HttpRoute MetricsRoute();
 
  private:

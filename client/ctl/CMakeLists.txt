@@ -62,13 +62,18 @@ conclave_library(conclave_ctl_render
   DEPS conclave_config_text conclave_ctl_guard absl::strings fmt::fmt nlohmann_json::nlohmann_json)
 conclave_test(ctl_render_test SOURCES render/content_test.cc DEPS conclave_ctl_render ONE_THREAD)
 
+conclave_library(conclave_ctl_reset
+  SOURCES reset_root.cc
+  DEPS conclave_base
+  OWN nlohmann_json::nlohmann_json PkgConfig::libxcrypt)
+
 conclave_library(conclave_ctl
   SOURCES
     auth_commands.cc check_commands.cc cluster_commands.cc completion_command.cc context_commands.cc hold_commands.cc key_commands.cc
     lease_commands.cc maintenance_commands.cc manual.cc member_commands.cc migrate_command.cc mirror_command.cc run_tool.cc snapshot_commands.cc tool.cc top_command.cc txn_command.cc
     wait_for_hold.cc watch_command.cc
     config/apply.cc config/delete.cc config/folder.cc config/grant.cc config/list.cc config/stored.cc config/validate.cc
-    help/help.cc help/topics.cc member_names.cc
+    help/help.cc help/topics.cc member_names.cc cert_commands.cc
   APART  # their classes are named like those of the key commands
     config/changing_command.cc
     config/edit.cc
@@ -85,7 +90,7 @@ conclave_library(conclave_ctl
     config_commands.cc
     flag_command.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
-    conclave_ctl_render CLI11::CLI11 absl::strings fmt::fmt
+    conclave_ctl_render conclave_credentials conclave_ctl_reset CLI11::CLI11 absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)
 set_source_files_properties(run_tool.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_test(ctl_commands_test SOURCES help/help_test.cc member_names_test.cc DEPS conclave_ctl ONE_THREAD)

@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "client/ctl/command.h"
 #include "client/ctl/key_range.h"
+#include "client/ctl/reset_root.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
@@ -121,6 +122,29 @@ std::string NewPassword(const std::string& user, bool interactive) {
   }
   return password;
 }
+
+class AuthResetRoot : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    flags.Text("--data-dir", data_dir_, "the data directory of a running member");
+    flags.Switch("--interactive", interactive_, "=false: read the password from stdin at once");
+    flags.Duration("--wait", wait_, "how long to wait for the member");
+  }
+
+  int Run(Tool&, const Words& words) override {
+    TakeWords(words, 0, "auth reset-root command does not accept any arguments");
+    if (data_dir_.empty()) throw Failure(kBadArguments, "auth reset-root needs --data-dir");
+    ResetRootPassword(
+        data_dir_, [this] { return NewPassword(kRoot, interactive_); }, wait_);
+    Print("Password updated\n");
+    return kDone;
+  }
+
+ private:
+  std::string data_dir_;
+  bool interactive_ = true;
+  std::chrono::nanoseconds wait_ = std::chrono::seconds(30);
+};
 
 class UserAdd : public Command {
  public:
@@ -397,6 +421,8 @@ std::vector<CommandEntry> AuthCommands() {
   return {{"auth status", "", "Shows whether authentication is enabled", Make<AuthStatus>},
           {"auth enable", "", "Enables authentication", Make<AuthEnable>},
           {"auth disable", "", "Disables authentication", Make<AuthDisable>},
+          {"auth reset-root", "", "Sets a lost root password, on a member's machine",
+           Make<AuthResetRoot>},
           {"user add", "<name>[:<password>]", "Adds a user", Make<UserAdd>},
           {"user delete", "<name>", "Deletes a user", Make<UserDelete>},
           {"user get", "<name>", "Prints the roles of a user", Make<UserGet>},

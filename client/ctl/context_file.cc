@@ -19,6 +19,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "client/credentials/files.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
 #include "client/documents/text/encoding.h"
@@ -98,6 +99,7 @@ class ContextReader {
     const std::map<std::string, std::string Context::*> files{
         {"cacert", &Context::ca_file}, {"cert", &Context::cert_file}, {"key", &Context::key_file}};
     const int begin = line_;
+    std::string folder;
     ForEach(settings, "context " + Quoted(name),
             [&](const std::string& key, const YAML::Node& value) {
               if (key == "endpoints") {
@@ -106,14 +108,21 @@ class ContextReader {
                 context.*text->second = Scalar(value, key);
               } else if (const auto file = files.find(key); file != files.end()) {
                 context.*file->second = FilePath(Scalar(value, key));
+              } else if (key == "certs_dir") {
+                folder = FilePath(Scalar(value, key));
               } else if (key == "password") {
                 Fail(line_, "no passwords in this file: let password_command print it");
               } else {
-                Fail(line_, fmt::format("{} is not known: expected endpoints, cacert, cert, key, "
-                                        "user or password_command",
+                Fail(line_, fmt::format("{} is not known: expected endpoints, certs_dir, cacert, "
+                                        "cert, key, user or password_command",
                                         Quoted(key)));
               }
             });
+    if (!folder.empty()) {
+      if (context.ca_file.empty()) context.ca_file = folder + credentials::kServerCa;
+      if (context.cert_file.empty()) context.cert_file = folder + credentials::kClientCertificate;
+      if (context.key_file.empty()) context.key_file = folder + credentials::kClientKey;
+    }
     if (context.endpoints.empty()) {
       Fail(begin, fmt::format("context {} has no endpoints", Quoted(name)));
     }

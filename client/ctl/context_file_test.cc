@@ -80,7 +80,8 @@ TEST(ContextFileTest, NamesTheLineAndTheCause) {
   EXPECT_EQ(Complaint("contexts:\n  a:\n    endpoints: b\n    endpoints: c\n"),
             "f, line 4: \"endpoints\" is there twice, first in line 3");
   EXPECT_EQ(Complaint("contexts:\n  a:\n    endpoint: b\n"),
-            "f, line 3: \"endpoint\" is not known: expected endpoints, cacert, cert, key, user or "
+            "f, line 3: \"endpoint\" is not known: expected endpoints, certs_dir, cacert, cert, "
+            "key, user or "
             "password_command");
   EXPECT_EQ(Complaint("contexts:\n  a:\n    user: b\n"),
             "f, line 2: context \"a\" has no endpoints");

@@ -98,7 +98,8 @@ std::string ManualPage(const std::vector<CommandEntry>& commands, std::string_vi
   page += ".SH FILES\n" + Item("~/.config/conclave/contexts.yaml",
                                "Named connection settings for --context and `context use`. The key "
                                "`current` names the default context. Each entry of `contexts` can "
-                               "set endpoints, cacert, cert, key, user and password_command.");
+                               "set endpoints, certs_dir, cacert, cert, key, user and "
+                               "password_command.");
   page += ".SH \"EXIT STATUS\"\n";
   for (const auto& [status, text] : kStatuses) page += Item(status, text);
   return page + ".SH EXAMPLES\n" + kExamples;

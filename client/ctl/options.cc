@@ -16,6 +16,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
+#include "client/credentials/files.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/help/typos.h"
@@ -79,6 +80,25 @@ std::string SuggestFlag(const CLI::App& app, const std::string& flag) {
   }
   for (std::string& name : meant) name.insert(0, "--");
   return DidYouMean(meant);
+}
+
+// Returns 2 for an option on the command line, 1 for one from the environment, and otherwise 0.
+int PrecedenceOf(const CLI::App& app, const std::string& flag) {
+  const CLI::Option* const option = app.get_option(flag);
+  if (option->count() == 0) return 0;
+  const char* const variable = std::getenv(option->get_envname().c_str());
+  return variable != nullptr && option->results().back() == variable ? 1 : 2;
+}
+
+// Takes the TLS files from a client's folder, except for those that are named individually.
+void UseClientFolder(const CLI::App& app, const std::string& folder, GlobalOptions& options) {
+  if (folder.empty()) return;
+  const auto take = [&](const std::string& flag, const char* name, std::string& file) {
+    if (PrecedenceOf(app, flag) < PrecedenceOf(app, "--certs-dir")) file = folder + name;
+  };
+  take("--cacert", credentials::kServerCa, options.ca_file);
+  take("--cert", credentials::kClientCertificate, options.cert_file);
+  take("--key", credentials::kClientKey, options.key_file);
 }
 
 std::string AskPassword() {
@@ -224,6 +244,9 @@ void AddGlobalFlags(CLI::App& app, GlobalOptions& options) {
   flags.Text("--cacert", options.ca_file, "CA certificate that verifies the servers");
   flags.Text("--cert", options.cert_file, "client certificate");
   flags.Text("--key", options.key_file, "private key of --cert");
+  // After the three flags above, because CLI11 runs the callbacks in this order.
+  AddRead(app, "--certs-dir", "a client folder of `cert`, in place of the three files", "",
+          [&app, &options](const std::string& folder) { UseClientFolder(app, folder, options); });
   flags.Switch("--insecure-transport", options.insecure_transport,
                "=false: use TLS for endpoints without a scheme");
   flags.Switch("--debug", options.debug, "log each call to the standard error");

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "client/ctl/cert_commands.h"
 #include "client/ctl/choose_command.h"
 #include "client/ctl/completion/complete.h"
 #include "client/ctl/help/help.h"
@@ -76,6 +77,7 @@ Chosen ChooseOrExplain(const std::vector<CommandEntry>& commands,
 bool IsOffline(std::string_view name) {
   if (name == "snapshot status" || name == "snapshot restore") return true;
   const std::string_view group = GroupOf(name);
+  if (group == "cert" || name == "auth reset-root") return true;
   return group == "context" || group == "completion" || group == "version" || group == "options";
 }
 
@@ -117,7 +119,7 @@ std::vector<CommandEntry> AllCommands() {
   for (std::vector<CommandEntry> group :
        {KeyCommands(), TxnCommands(), WatchCommands(), LeaseCommands(), HoldCommands(),
         ConfigCommands(), FlagCommands(), ClusterCommands(), MemberCommands(),
-        MaintenanceCommands(), SnapshotCommands(), AuthCommands(), MirrorCommands(),
+        MaintenanceCommands(), SnapshotCommands(), AuthCommands(), CertCommands(), MirrorCommands(),
         MigrateCommands(), CheckCommands(), TopCommands(), ContextCommands(),
         CompletionCommands()}) {
     all.insert(all.end(), group.begin(), group.end());

@@ -66,8 +66,8 @@ void UseContext(const CLI::App& flags, GlobalOptions& options) {
     CheckVariable(*context, options);
   }
   options.context = name;
-  if (!given("--cacert")) options.ca_file = context->ca_file;
-  if (!given("--cert") && !given("--key")) {
+  if (!given("--cacert") && !given("--certs-dir")) options.ca_file = context->ca_file;
+  if (!given("--cert") && !given("--key") && !given("--certs-dir")) {
     options.cert_file = context->cert_file;
     options.key_file = context->key_file;
   }

@@ -100,6 +100,8 @@ for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd proto
     add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
 add("ctl_migrate", "e2e ci load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
 add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
+add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
+add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
 add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
@@ -139,6 +141,7 @@ add("released_programs", "e2e ci packaging", "packaging/released", "conclave rel
 # ---- tier 3 ----
 
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
+add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
 for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
     add(f"client_{client}", "e2e full", "e2e.compat.clients.smoke", SERVER, tools, arguments=f"--client {client}", skips=True)

@@ -19,6 +19,10 @@ bool CheckNotFenced(const ApiContext& context, const CallRef& call) {
 }
 
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy) {
+  if (absl::Status status = context.authentication->CheckCertificate(*call); !status.ok()) {
+    call->Finish(status);
+    return false;
+  }
   if (!policy.learner && context.node->members().IsLearner()) {
     call->Finish(kv::ErrNotSupportedForLearner());
     return false;
@@ -96,7 +100,8 @@ absl::Status JudgeForKeys(const ApiContext& context, Call& call) {
 }  // namespace
 
 absl::Status JudgeKeys(const ApiContext& context, Call& call, const kv::RequestKeys& keys) {
-  if (!AsksForUsers(context)) return absl::OkStatus();
+  // A watch stream can outlive `auth disable`.
+  if (!AsksForUsers(context)) return context.authentication->CheckCertificate(call);
   if (absl::Status status = JudgeForKeys(context, call); !status.ok()) return status;
   return context.node->store().auth().CheckKeys(call.principal(), keys);
 }

@@ -51,6 +51,15 @@ absl::Status Authentication::Identify(Call& call) const {
   return absl::OkStatus();
 }
 
+absl::Status Authentication::CheckCertificate(const Call& call) const {
+  if (!parts_.certificates_optional || call.peer().has_certificate ||
+      node_->store().auth().enabled()) {
+    return absl::OkStatus();
+  }
+  return absl::UnauthenticatedError(
+      "conclave: a client certificate is required while authentication is disabled");
+}
+
 // ---- Passwords. ----
 
 void Authentication::SignIn(const CallRef& call, std::string_view user, std::string_view password,

@@ -33,6 +33,8 @@ struct AuthenticationParts {
   Executor* background = nullptr;
   std::function<std::string()> draw_token_prefix;  // that nobody can guess
   bool certificates_name_users = false;            // --client-cert-auth
+  // TLS admits clients without a certificate, which then need a password.
+  bool certificates_optional = false;
 };
 
 class Authentication : private kv::SignInObserver {
@@ -45,6 +47,10 @@ class Authentication : private kv::SignInObserver {
   // While users are asked for: sets the call's principal, to nobody if it names none.
   // ErrInvalidAuthToken if its token is not one, or not any more.
   absl::Status Identify(Call& call) const;
+
+  // Returns Unauthenticated for a client without the optional certificate while authentication is
+  // disabled, because nothing else would restrict it.
+  absl::Status CheckCertificate(const Call& call) const;
 
   // Whether the call's address may have another password hashed now. Who sends thousands is refused
   // before they cost anything else.

@@ -166,9 +166,61 @@ bool IsLoopback(const Url& url) {
          url.host.starts_with("127.");
 }
 
+void CheckCertsDir(const ServerConfig& config, Problems& problems) {
+  constexpr std::string_view kCompatible[] = {"certs-dir",
+                                              "client-cert-auth",
+                                              "client-crl-file",
+                                              "client-cert-allowed-cn",
+                                              "client-cert-allowed-hostname",
+                                              "peer-client-cert-auth",
+                                              "peer-skip-client-san-verification",
+                                              "self-signed-cert-validity",
+                                              "cipher-suites",
+                                              "tls-min-version",
+                                              "tls-max-version"};
+  std::vector<std::string_view> conflicts = GivenFlags(config);
+  std::erase_if(conflicts,
+                [&](std::string_view name) { return std::ranges::count(kCompatible, name) > 0; });
+  if (!conflicts.empty()) {
+    problems.Add("--certs-dir",
+                 Error("expected either this flag or --{}, because the folder provides all "
+                       "certificates and CAs",
+                       fmt::join(conflicts, ", --")));
+  }
+  const std::pair<const char*, const std::vector<Url>&> flags[] = {
+      {"--listen-client-urls", config.listen_client_urls},
+      {"--advertise-client-urls", config.advertise_client_urls},
+      {"--listen-peer-urls", config.listen_peer_urls},
+      {"--initial-advertise-peer-urls", config.initial_advertise_peer_urls}};
+  for (const auto& [flag, urls] : flags) {
+    if (FindTls(urls) != nullptr) continue;
+    problems.Add(flag, Error("expected an https URL, because --certs-dir is set"));
+  }
+  CheckVersions(config, problems);
+}
+
 }  // namespace
 
+void ApplyCertsDir(ServerConfig& config) {
+  if (config.certs_dir.empty()) return;
+  const std::pair<const char*, std::vector<Url>&> flags[] = {
+      {"listen-client-urls", config.listen_client_urls},
+      {"advertise-client-urls", config.advertise_client_urls},
+      {"listen-peer-urls", config.listen_peer_urls},
+      {"initial-advertise-peer-urls", config.initial_advertise_peer_urls}};
+  for (const auto& [flag, urls] : flags) {
+    if (config.IsGiven(flag)) continue;
+    for (Url& url : urls) url.scheme = "https";
+  }
+}
+
+bool ClientCertificatesAreOptional(const ServerConfig& config) {
+  return !config.certs_dir.empty() && config.IsGiven("client-cert-auth") &&
+         !config.client_cert_auth;
+}
+
 void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Problems& problems) {
+  if (!config.certs_dir.empty()) return CheckCertsDir(config, problems);
   const Url* const clients = FindTls(config.listen_client_urls);
   const Url* const http = FindTls(config.listen_client_http_urls);
   const Url* const metrics = FindTls(config.listen_metrics_urls);
@@ -208,7 +260,7 @@ std::string WarningOfOpenGateway(const ServerConfig& config) {
   const auto plain =
       std::find_if(urls.begin(), urls.end(), [](const Url& u) { return !u.IsTls(); });
   if (plain == urls.end() || !config.enable_grpc_gateway ||
-      !ClientsOf(config).AsksForCertificates()) {
+      (!ClientsOf(config).AsksForCertificates() && config.certs_dir.empty())) {
     return "";
   }
   return fmt::format(

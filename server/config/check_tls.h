@@ -10,6 +10,13 @@
 
 namespace conclave::server {
 
+// With --certs-dir, changes the URLs that were left at their defaults to https. Call it before
+// CheckTls.
+void ApplyCertsDir(ServerConfig& config);
+
+// Returns true if --certs-dir is combined with an explicit --client-cert-auth=false.
+bool ClientCertificatesAreOptional(const ServerConfig& config);
+
 // Flags that come to nothing are warned of, as in etcd.
 void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Problems& problems);
 

@@ -228,6 +228,7 @@ absl::StatusOr<ParseOutcome> ParseCommandLine(const std::vector<std::string>& ar
       return status;
   }
   if (!*version) {
+    ApplyCertsDir(outcome.config);
     CheckTls(outcome.config, outcome.warnings, problems);
     CheckAuth(outcome.config, outcome.warnings);
   }

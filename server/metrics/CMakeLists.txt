@@ -1,5 +1,5 @@
 conclave_library(conclave_metrics
-  SOURCES grpc_metrics.cc probe_metrics.cc process_metrics.cc registry.cc server_metrics.cc slow_warnings.cc
+  SOURCES grpc_metrics.cc probe_metrics.cc process_metrics.cc registry.cc server_metrics.cc slow_warnings.cc tls_metrics.cc
   DEPS conclave_base conclave_rpc absl::flat_hash_map fmt::fmt)
 
 conclave_test(metrics_test

@@ -11,6 +11,7 @@
 #include "server/metrics/process_metrics.h"
 #include "server/metrics/registry.h"
 #include "server/metrics/server_metrics.h"
+#include "server/metrics/tls_metrics.h"
 
 namespace conclave::server {
 namespace {
@@ -53,6 +54,7 @@ std::vector<MetricFamily> AllMetricFamilies() {
   });
   ProbeMetrics(registry).OnCheck("readyz", "serializable_read", true);
   AddProcessMetrics(registry);
+  AddTlsMetrics(registry, [] { return std::map<std::string, int64_t>{{"server", 0}}; });
   registry.Render();
   return registry.Families();
 }

@@ -95,6 +95,13 @@ int AcceptAsEtcd(int ok, X509_STORE_CTX* store) {
   return accepted ? 1 : 0;
 }
 
+Expiry EarliestExpiry(const std::vector<CertificatePtr>& certificates) {
+  std::vector<Expiry> all;
+  all.reserve(certificates.size());
+  for (const CertificatePtr& certificate : certificates) all.push_back(ExpiryOf(certificate.get()));
+  return *std::ranges::min_element(all, {}, &Expiry::time);
+}
+
 // Go knows this one without its end.
 std::string FullName(const std::string& name) {
   return name.ends_with("_CHACHA20_POLY1305") ? name + "_SHA256" : name;
@@ -168,6 +175,7 @@ absl::Status TlsContext::SetOwnCertificate(const TlsFiles& files) {
   if (!files.certificate.given()) return absl::OkStatus();
   absl::StatusOr<std::vector<CertificatePtr>> chain = ParseCertificates(files.certificate.content);
   if (!chain.ok()) return Wrong(files.certificate, MessageOf(chain.status()));
+  own_expiry_ = EarliestExpiry(*chain);
   const absl::StatusOr<KeyPtr> key = ParsePrivateKey(files.key.content);
   if (!key.ok()) return Wrong(files.key, MessageOf(key.status()));
   ERR_clear_error();
@@ -197,6 +205,7 @@ absl::Status TlsContext::SetAuthorities(const TlsFile& file) {
   }
   const absl::StatusOr<std::vector<CertificatePtr>> trusted = ParseCertificates(file.content);
   if (!trusted.ok()) return Wrong(file, MessageOf(trusted.status()));
+  ca_expiry_ = EarliestExpiry(*trusted);
   X509_STORE* const store = SSL_CTX_get_cert_store(context_.get());
   X509_STORE_set_get_issuer(store, FindTrustedIssuer);
   for (const CertificatePtr& authority : *trusted) {
@@ -215,7 +224,9 @@ void TlsContext::SetRules() {
   const bool verifies =
       end_ == TlsEnd::kAcceptor ? settings_.wants_client_certificate : settings_.verifies_servers;
   if (verifies) {
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, AcceptAsEtcd);
+    const int required =
+        settings_.client_certificate_optional ? 0 : SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | required, AcceptAsEtcd);
     SSL_CTX_set_cert_verify_callback(context, &TlsContext::Verify, this);
   } else {
     SSL_CTX_set_verify(context, SSL_VERIFY_NONE, nullptr);

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "server/tls/expiry.h"
 #include "server/tls/openssl.h"
 #include "server/tls/revocation.h"
 #include "server/tls/settings.h"
@@ -49,6 +51,9 @@ class TlsContext {
   SslPtr NewSession(HandshakeNotes* notes) const;
   // Whether this end's own certificate is past its time: it is shown, but others will refuse it.
   bool expired() const;
+  // Return the earliest expiry in the own chain and in the CA file, or nothing without that file.
+  const std::optional<Expiry>& own_expiry() const { return own_expiry_; }
+  const std::optional<Expiry>& ca_expiry() const { return ca_expiry_; }
 
  private:
   TlsContext(const TlsSettings& settings, TlsEnd end);
@@ -69,6 +74,8 @@ class TlsContext {
   const TlsEnd end_;
   const SslContextPtr context_;
   RevocationLists revoked_;
+  std::optional<Expiry> own_expiry_;
+  std::optional<Expiry> ca_expiry_;
 };
 
 // OpenSSL's list of cipher suites for their IANA names; InvalidArgument with the first unknown one.

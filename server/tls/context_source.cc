@@ -1,9 +1,11 @@
 #include "server/tls/context_source.h"
 
+#include <ctime>
 #include <utility>
 
 #include "fmt/format.h"
 #include "raft/base/text.h"
+#include "server/tls/member_certificate.h"
 
 namespace conclave::server {
 
@@ -30,7 +32,8 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContextSource::Current() {
   absl::StatusOr<std::shared_ptr<const TlsContext>> made =
       TlsContext::Make(settings_, end_, *files);
   if (!made.ok()) return Failed(made.status());
-  if (good_ != nullptr && !SameContent(*files, read_)) {
+  // MemberCertificate logs its own changes.
+  if (good_ != nullptr && !SameContent(*files, read_) && settings_.member_certificate == nullptr) {
     log_(fmt::format("reloaded the TLS files: {}", files->certificate.path));
   }
   if ((*made)->expired()) {
@@ -71,6 +74,12 @@ absl::StatusOr<TlsFiles> TlsContextSource::ReadAll() const {
        settings_.crl_file},
   };
   TlsFiles files;
+  if (settings_.member_certificate != nullptr) {
+    absl::StatusOr<TlsFiles> issued = settings_.member_certificate->Current(
+        file_system_, settings_.trusts_member_ca, std::time(nullptr));
+    if (!issued.ok()) return issued;
+    files = *std::move(issued);
+  }
   for (const auto& [member, flag, path] : wanted) {
     if (path.empty()) continue;
     absl::StatusOr<std::string> content = ReadFile(file_system_, path);

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -36,6 +37,8 @@ class HandshakeLane {
   using Done = absl::AnyInvocable<void(absl::Status failure, std::unique_ptr<TlsStream> stream)>;
   void Begin(std::unique_ptr<TlsStream> stream, Duration limit, Done done);
   Instant Now() const { return loop_.Now(); }
+  // Runs `task` on the thread after `delay`. Call it from that thread.
+  void RunAfter(Duration delay, Task task) { loop_.RunAt(Now() + delay, std::move(task)); }
   // Of the thread itself: runs `work`, which asks the name service and so may block, elsewhere, and
   // after it `then` on the thread.
   void RunBlocking(Task work, Task then);

@@ -1,5 +1,6 @@
 #include "server/tls/security.h"
 
+#include <ctime>
 #include <set>
 #include <utility>
 
@@ -14,6 +15,7 @@ namespace conclave::server {
 namespace {
 
 constexpr Duration kAcceptLimit = Seconds(10);  // etcd's
+constexpr Duration kExpiryCheckInterval = Seconds(5);
 
 // So many refusals have a line of their own in each period, all different; the others are counted.
 constexpr size_t kRefusalLines = 20;
@@ -31,16 +33,30 @@ std::string Printable(std::string text) {
 // What the handshake lane works with. On that lane, but for CheckFiles.
 class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
  public:
-  Ends(TlsSettings settings, std::string what, HandshakeLane* lane, FileSystem& files, LogLine log)
+  Ends(TlsSettings settings, std::string what, HandshakeLane* lane, FileSystem& files, LogLine log,
+       ExpiryMonitor* expiry)
       : settings_(std::move(settings)),
         what_(std::move(what)),
         lane_(lane),
         log_(std::move(log)),
+        expiry_(expiry),
         acceptor_(settings_, TlsEnd::kAcceptor, files, log_),
         dialer_(settings_, TlsEnd::kDialer, files, log_) {}
 
   absl::Status CheckFiles(TlsEnd end) {
     return (end == TlsEnd::kAcceptor ? acceptor_ : dialer_).Current().status();
+  }
+
+  void WatchExpiry(TlsEnd end, const std::string& own_use, const std::string& ca_use) {
+    if (const auto context = (end == TlsEnd::kAcceptor ? acceptor_ : dialer_).Current();
+        context.ok()) {
+      const std::time_t now = std::time(nullptr);
+      if (const auto& own = (*context)->own_expiry()) expiry_->OnLoaded(own_use, *own, now);
+      if (const auto& ca = (*context)->ca_expiry()) expiry_->OnLoaded(ca_use, *ca, now);
+    }
+    lane_->RunAfter(kExpiryCheckInterval, [self = shared_from_this(), end, own_use, ca_use] {
+      self->WatchExpiry(end, own_use, ca_use);
+    });
   }
 
   void Accept(ScopedFd fd, Executor* home, Done done) {
@@ -63,7 +79,8 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   void Dial(ScopedFd fd, const std::string& host, Duration limit, Executor* home, Done done) {
     auto context = dialer_.Current();
     if (!context.ok()) return Finish(home, std::move(done), context.status());
-    auto stream = std::make_unique<TlsStream>(*std::move(context), TlsEnd::kDialer, host,
+    auto stream = std::make_unique<TlsStream>(*std::move(context), TlsEnd::kDialer,
+                                              settings_.checks_server_name ? host : "",
                                               std::make_unique<SocketStream>(std::move(fd)));
     lane_->Begin(std::move(stream), limit,
                  [home, done = std::move(done)](absl::Status failure,
@@ -88,6 +105,9 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
       return Finish(home, std::move(done), std::move(failure));
     }
     const PeerCertificate* const certificate = stream->peer_certificate();
+    if (certificate != nullptr && expiry_ != nullptr) {
+      expiry_->OnAccepted(what_, stream->PeerExpiry(), std::time(nullptr));
+    }
     if (!settings_.checks_remote_address || certificate == nullptr || !remote.has_value()) {
       return Finish(home, std::move(done), std::move(stream));
     }
@@ -141,6 +161,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   const std::string what_;
   HandshakeLane* const lane_;
   const LogLine log_;
+  ExpiryMonitor* const expiry_;
   TlsContextSource acceptor_;
   TlsContextSource dialer_;
   Instant period_began_;
@@ -149,12 +170,18 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
 };
 
 TlsSecurity::TlsSecurity(TlsSettings settings, std::string what, HandshakeLane* lane,
-                         FileSystem& files, LogLine log)
+                         FileSystem& files, LogLine log, ExpiryMonitor* expiry)
     : lane_(lane),
       ends_(std::make_shared<Ends>(std::move(settings), std::move(what), lane, files,
-                                   std::move(log))) {}
+                                   std::move(log), expiry)) {}
 
 absl::Status TlsSecurity::CheckFiles(TlsEnd end) { return ends_->CheckFiles(end); }
+
+void TlsSecurity::WatchExpiry(TlsEnd end, std::string own_use, std::string ca_use) {
+  lane_->Post([ends = ends_, end, own_use = std::move(own_use), ca_use = std::move(ca_use)] {
+    ends->WatchExpiry(end, own_use, ca_use);
+  });
+}
 
 void TlsSecurity::Accept(ScopedFd fd, Executor* home, Done done) {
   lane_->Post([ends = ends_, fd = std::move(fd), home, done = std::move(done)]() mutable {

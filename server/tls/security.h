@@ -11,6 +11,7 @@
 #include "raft/base/file_system.h"
 #include "server/net/transport_security.h"
 #include "server/tls/context.h"
+#include "server/tls/expiry.h"
 #include "server/tls/handshake_lane.h"
 #include "server/tls/settings.h"
 
@@ -22,12 +23,16 @@ class TlsSecurity : public TransportSecurity {
   using LogLine = std::function<void(std::string_view line)>;
 
   // `lane` must outlive it, and `files` the lane. `what` is for the log: "client".
+  // `expiry` may be null, and must outlive the lane.
   TlsSecurity(TlsSettings settings, std::string what, HandshakeLane* lane, FileSystem& files,
-              LogLine log);
+              LogLine log, ExpiryMonitor* expiry = nullptr);
 
   // Reads the files that `end` needs, so that a server does not start with bad ones. Blocks;
   // before any other call. Errors are one line that names the flag and the file.
   absl::Status CheckFiles(TlsEnd end);
+  // Reloads the files of `end` every few seconds, also without connections, and reports their
+  // expiry to the monitor under these uses. Requires a monitor and a successful CheckFiles.
+  void WatchExpiry(TlsEnd end, std::string own_use, std::string ca_use);
 
   void Accept(ScopedFd fd, Executor* home, Done done) override;
   void Dial(ScopedFd fd, const std::string& host, Duration limit, Executor* home,

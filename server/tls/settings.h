@@ -2,10 +2,13 @@
 // other members'. Filled by server/security.cc from the configuration. Plain values, any lane.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 namespace conclave::server {
+
+class MemberCertificate;
 
 struct TlsSettings {
   // "" or "peer-": before the names of the flags, in what people read.
@@ -19,11 +22,18 @@ struct TlsSettings {
   std::string client_key_file;
   std::string trusted_ca_file;  // empty: the system's authorities
   std::string crl_file;
+  // With --certs-dir, this replaces all files but the revocation list.
+  std::shared_ptr<MemberCertificate> member_certificate;
+  bool trusts_member_ca = false;  // otherwise that folder's client CA
 
   // Who connects must show a certificate of a trusted authority.
   bool wants_client_certificate = false;
+  // Accepts clients without a certificate, but still verifies one that is presented.
+  bool client_certificate_optional = false;
   // Who is dialled must. False for members that sign their own certificates.
   bool verifies_servers = true;
+  // The certificate must also name the dialled host.
+  bool checks_server_name = true;
   // Who connects must do so from an address that its certificate names (remote_names.h).
   bool checks_remote_address = false;
   // One of them must be in the other end's certificate; empty: any.

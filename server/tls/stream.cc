@@ -44,6 +44,7 @@ TlsStream::TlsStream(std::shared_ptr<const TlsContext> context, TlsEnd end, cons
     return;
   }
   SSL_set_connect_state(ssl_.get());
+  if (host.empty()) return;
   // An IP address is no name that a server could choose its certificate by.
   if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), host.c_str()) == 1) return;
   ERR_clear_error();

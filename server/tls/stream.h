@@ -18,7 +18,7 @@ namespace conclave::server {
 
 class TlsStream final : public ByteStream {
  public:
-  // `host`, of the dialling end only: whom the certificate must name.
+  // `host`, of the dialling end only: whom the certificate must name. Empty: any name.
   TlsStream(std::shared_ptr<const TlsContext> context, TlsEnd end, const std::string& host,
             std::unique_ptr<ByteStream> socket);
 
@@ -38,6 +38,8 @@ class TlsStream final : public ByteStream {
   void RenewKey();
   // Whether the other end has sent anything.
   bool heard() const { return heard_; }
+  // Returns the expiry of the other end's certificate. Requires a peer_certificate().
+  Expiry PeerExpiry() const { return ExpiryOf(SSL_get0_peer_certificate(ssl_.get())); }
 
   int fd() const override { return socket_->fd(); }
   Input Read(char* buffer, size_t size, size_t portion) override;

@@ -68,6 +68,7 @@ std::vector<Candidate> ValuesIn(const std::string& help) {
 Wanted ValuesOf(const std::string& flag) {
   if (flag == "context") return Wanted::kContexts;
   if (flag == "cacert" || flag == "cert" || flag == "key") return Wanted::kFiles;
+  if (flag == "certs-dir") return Wanted::kFiles;
   if (flag == "lease") return Wanted::kLeases;
   if (flag == "user") return Wanted::kUsers;
   return Wanted::kNothing;

@@ -78,7 +78,7 @@ ErrorText ExplainFailedHandshake(bool tls, std::string_view reason, const Server
     return {
         "the server closed the connection; it may require a client certificate, and none is "
         "configured",
-        "Pass a client certificate with --cert and --key."};
+        "Pass a client certificate with --cert and --key, or with --certs-dir."};
   }
   if (MentionsAny(reason, {"may have rejected"})) {
     return {"the server closed the connection; it may have rejected the client certificate",

@@ -70,6 +70,14 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
           description: "New clients wait when none is left. Raise LimitNOFILE, or find the client that leaks connections."
 
+      - alert: ConclaveCertificateExpiring
+        expr: conclave_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "New connections fail after that. Renew it (docs/operations/tls.md#certificate-expiry)."
+
       - alert: ConclaveLogLinesDropped
         expr: increase(conclave_log_lines_dropped_total[15m]) > 0
         labels: {severity: info}

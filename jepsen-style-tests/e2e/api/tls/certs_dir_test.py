@@ -1,0 +1,274 @@
+"""Checks `conclavectl cert` and --certs-dir: who may connect, renewal, expiry warnings, and the documented CA rotation."""
+
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import socket
+import ssl
+import subprocess
+import tempfile
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until
+from cluster.ports import reserve_ports
+from cluster.preload import Preload
+from e2e.support.certs_dir import give_member_folder, run_ctl, tls_of
+from e2e.support.settings import FAULTS_LIBRARY, SERVER
+from e2e.support.shell import Shell, code_blocks
+
+DAY = 24 * 3600
+PAGE = pathlib.Path(__file__).parents[4] / "docs/operations/certificates.md"
+KEY = {"key": "aw=="}
+
+
+def log_of(member):
+    return pathlib.Path(member.log_path).read_text()
+
+
+def wait_for_log(member, text):
+    wait_until(lambda: text in log_of(member), HANG_LIMIT_S, f"{text!r} in the log of {member.name}")
+
+
+def served_certificate(member):
+    with contextlib.closing(member.http_connection()) as connection:
+        connection.connect()
+        return connection.sock.getpeercert()
+
+
+def days_left(member):
+    return round((ssl.cert_time_to_seconds(served_certificate(member)["notAfter"]) - time.time()) / DAY)
+
+
+def days_in_metric(member):
+    with contextlib.closing(member.http_connection()) as connection:
+        connection.request("GET", "/metrics")
+        page = connection.getresponse().read().decode()
+    series = re.findall(r'^conclave_tls_certificate_expiry_timestamp_seconds\{use="(.*)"\} (.*)$', page, re.MULTILINE)
+    return {use: round((float(value) - time.time()) / DAY) for use, value in series}
+
+
+def post(connection, path, body, headers=None):
+    with contextlib.closing(connection):
+        connection.request("POST", path, json.dumps(body), headers or {})
+        response = connection.getresponse()
+        return response.status, json.loads(response.read())
+
+
+class CertsTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.certs = self.folder / "certs"
+        self.root = self.certs / "clients/root"
+        self.faults = {}
+
+    def preload(self, name, data_dir, offset_s):
+        self.faults[name] = Preload(FAULTS_LIBRARY, str(self.folder / f"{name}.faults"), data_dir)
+        self.addCleanup(self.faults[name].close)
+        self.faults[name].set_clock(offset_s, 1)
+        return self.faults[name].environment
+
+    def cluster(self, size=1, flags=(), offset_s=None):
+        if not self.certs.exists():
+            run_ctl("cert", "init", "--dir", self.certs, "--host", "service.test,10.9.8.7")
+
+        def prepare(member):
+            give_member_folder(self.certs, member)
+            if offset_s is not None:
+                member.environment = self.preload(member.name, member.data_dir, offset_s)
+        return self.enterContext(Cluster(Binary.of(SERVER), size, flags=flags, tls=tls_of(self.certs), prepare=prepare))
+
+    def ask(self, member, *arguments, user="root", **options):
+        return run_ctl("--endpoints", member.client_address, "--certs-dir", self.certs / "clients" / user, *arguments, **options)
+
+    def put_through_each(self, cluster):
+        for member in cluster.members:
+            self.ask(member, "put", "k", member.name)
+
+    def context(self, *pair):
+        context = ssl.create_default_context(cafile=self.root / "ca.crt")
+        if pair:
+            context.load_cert_chain(*pair)
+        return context
+
+    def signed_by_member_ca(self):
+        """Returns a pair such as any member can issue, with the name root and a foreign host."""
+        pair, member = (self.folder / "forged.crt", self.folder / "forged.key"), self.certs / "member"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=root",
+                        "-CA", member / "member-ca.crt", "-CAkey", member / "member-ca.key", "-addext", "basicConstraints=CA:FALSE",
+                        "-addext", "subjectAltName=IP:192.0.2.1", "-out", pair[0], "-keyout", pair[1]], check=True, capture_output=True)
+        return pair
+
+    def assert_rejected(self, port, context, alert):
+        with socket.create_connection(("127.0.0.1", port), HANG_LIMIT_S) as plain, self.assertRaisesRegex(ssl.SSLError, alert), \
+                context.wrap_socket(plain, server_hostname="127.0.0.1") as secured:
+            secured.recv(1)
+
+    def test_files_are_private_and_bad_input_changes_nothing(self):
+        run_ctl("cert", "init", "--dir", self.certs)
+        before = {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()}
+        self.assertEqual(sorted(str(path.relative_to(self.certs)) for path in before), [
+            "client-ca.key", "clients/root/ca.crt", "clients/root/tls.crt", "clients/root/tls.key",
+            "member/client-ca.crt", "member/hosts", "member/member-ca.crt", "member/member-ca.key"])
+        self.assertEqual({path.stat().st_mode & 0o777 for path in before}, {0o600})
+        subprocess.run(["openssl", "verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", self.certs / "member/client-ca.crt",
+                        self.root / "tls.crt"], check=True, capture_output=True)
+        for arguments, error in ((["init"], "already exists"), (["init", "--host", "a:2379"], "without a port"),
+                                 (["client", "../x"], "without /"), (["client", "x" * 65], "1 to 64"), (["client", "a\n"], "control"),
+                                 (["client", "ada", "--days", "0"], "1 to 3650"), (["client"], "name of one user")):
+            done = run_ctl("cert", *arguments, "--dir", self.certs, check=False)
+            self.assertTrue(done.returncode != 0 and error in done.stderr, done)
+        self.assertIn("cannot read the CAs", run_ctl("cert", "client", "ada", "--dir", self.root, check=False).stderr)
+        self.assertEqual(before, {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()})
+
+    def test_server_rejects_conflicting_flags_and_wrong_folders(self):
+        run_ctl("cert", "init", "--dir", self.certs)
+        good = f"--certs-dir={self.certs}/member"
+        for flags, error in (([good, "--cert-file=c", "--peer-auto-tls"], "either this flag or --cert-file, --peer-auto-tls"),
+                             ([good, "--listen-peer-urls=http://127.0.0.1:0"], "--listen-peer-urls: expected an https URL"),
+                             ([f"--certs-dir={self.certs}"], 'the folder "member"')):
+            done = subprocess.run([SERVER, f"--data-dir={self.folder}/data", "--listen-client-urls=https://127.0.0.1:0",
+                                   "--advertise-client-urls=https://127.0.0.1:1", "--listen-peer-urls=https://127.0.0.1:0", *flags],
+                                  capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+            self.assertTrue(done.returncode == 1 and error in done.stderr, done)
+
+    def test_each_port_accepts_only_its_own_ca(self):
+        member, = self.cluster().members
+        names = {name for _, name in served_certificate(member)["subjectAltName"]}
+        self.assertLessEqual({"service.test", "10.9.8.7", "localhost", "127.0.0.1", socket.gethostname()}, names)
+        self.assert_rejected(member.peer_port, self.context(self.root / "tls.crt", self.root / "tls.key"), "UNKNOWN_CA")
+        self.assert_rejected(member.client_port, self.context(*self.signed_by_member_ca()), "UNKNOWN_CA")
+        for port in (member.peer_port, member.client_port):
+            self.assert_rejected(port, self.context(), "CERTIFICATE_REQUIRED")
+        wait_for_log(member, "rejected peer connection")
+
+    def test_peers_are_verified_by_ca_and_not_by_address(self):
+        member, = self.cluster().members
+        pair = self.signed_by_member_ca()
+        port, = reserve_ports(1)
+        self.addCleanup(port.release)
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=self.root / "ca.crt")
+        context.load_cert_chain(*pair)
+        context.verify_mode = ssl.CERT_REQUIRED
+        with socket.create_server(("127.0.0.1", port.number)) as listener, self.context(*pair).wrap_socket(
+                socket.create_connection(("127.0.0.1", member.peer_port), HANG_LIMIT_S), server_hostname="127.0.0.1"):
+            listener.settimeout(HANG_LIMIT_S)
+            self.ask(member, "member", "add", "other", "--learner", f"--peer-urls=https://127.0.0.1:{port.number}")
+            with context.wrap_socket(listener.accept()[0], server_side=True) as dialled:
+                self.assertTrue(dialled.recv(1), "the member begins the peer protocol")
+        self.assertNotIn("rejected peer connection from", log_of(member))
+
+    def test_certificate_names_the_user_by_flag_variable_or_context(self):
+        member, = self.cluster().members
+        for command in ("user add root:lost", "user add ada --no-password", "auth enable"):
+            self.ask(member, *command.split())
+        run_ctl("cert", "client", "ada", "--dir", self.certs, "--days", 5)
+        ada = self.certs / "clients/ada"
+        self.assertIn("permission denied", self.ask(member, "user", "list", user="ada", check=False).stderr)
+        wait_for_log(member, "a client connection's certificate (CN = ada) expires on")
+        self.assertNotIn("(CN = root)", log_of(member))
+        endpoint = f"--endpoints={member.client_address}"
+        run_ctl(endpoint, "user", "list", environment={"ETCDCTL_CERTS_DIR": str(self.root)})
+        self.ask(member, "user", "list", environment={"ETCDCTL_CERT": "/other", "ETCDCTL_CERTS_DIR": str(ada)})
+        self.ask(member, "user", "list", "--cert", self.root / "tls.crt", "--key", self.root / "tls.key", user="ada")
+        (self.folder / "conclave").mkdir()
+        (self.folder / "conclave/contexts.yaml").write_text(
+            f"current: c\ncontexts:\n  c:\n    endpoints: {member.client_address}\n    certs_dir: ../certs/clients/root\n")
+        contexts = {"XDG_CONFIG_HOME": str(self.folder)}
+        run_ctl("user", "passwd", "root", "--interactive=false", stdin="found\n", environment=contexts)
+        self.assertIn("permission denied", run_ctl("user", "list", "--certs-dir", ada, environment=contexts, check=False).stderr)
+        self.ask(member, "user", "list", "--user=root:found", user="ada")
+
+    def test_browser_needs_only_a_password_if_certificates_are_optional(self):
+        member, = self.cluster(flags=("--client-cert-auth=false",)).members
+
+        def browser():
+            return http.client.HTTPSConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S, context=self.context())
+        for path in ("/v3/kv/put", "/v3/kv/range", "/v3/auth/user/add", "/v3/maintenance/snapshot"):
+            self.assertIn("certificate is required while authentication is disabled", str(post(browser(), path, KEY)))
+        for command in ("user add root:secret", "auth enable"):
+            self.ask(member, *command.split())
+        self.assertIn("user name is empty", str(post(browser(), "/v3/kv/put", KEY)))
+        _, login = post(browser(), "/v3/auth/authenticate", {"name": "root", "password": "secret"})
+        self.assertEqual(post(browser(), "/v3/kv/put", KEY, {"Authorization": login["token"]})[0], 200)
+        with contextlib.closing(browser()) as page:
+            page.request("GET", "/console/")
+            self.assertEqual(page.getresponse().status, 200)
+        self.ask(member, "user", "list")
+        self.assert_rejected(member.client_port, self.context(*self.signed_by_member_ca()), "UNKNOWN_CA")
+
+    def test_renewal_under_load_with_skew_after_expiry_and_on_a_full_disk(self):
+        run_ctl("cert", "init", "--dir", self.certs, environment=self.preload("ctl", "/nonexistent", -200 * DAY))
+        cluster = self.cluster(3, offset_s=-61 * DAY)
+        members = cluster.members
+        self.assertEqual([days_left(member) for member in members], [29] * 3)
+        statuses, running = [], [True]
+
+        def load(member):  # Each put makes a new connection, and a TLS error ends the test.
+            while running:
+                statuses.append(post(member.http_connection(), "/v3/kv/put", KEY)[0])
+        with ThreadPoolExecutor() as pool:
+            loads = [pool.submit(load, member) for member in members]
+            try:
+                for member, skew_s in zip(members, (0, 50 * 60, 0), strict=True):
+                    wanted = statuses.count(200) + 20
+                    wait_until(lambda wanted=wanted: statuses.count(200) >= wanted, HANG_LIMIT_S, "puts")
+                    self.faults[member.name].set_clock(skew_s, 1)
+                    self.assertEqual(days_left(member), 90)
+            finally:
+                running.clear()
+            for each in loads:
+                each.result()
+        for member in members:
+            self.faults[member.name].set_clock(-100 * DAY, 1)
+            self.assertRaisesRegex(ssl.SSLError, "has expired", served_certificate, member)
+        cluster.kill()
+        for member, skew_s in zip(members, (0, 50 * 60, 0), strict=True):
+            self.faults[member.name].set_clock(skew_s, 1)
+        cluster.start()
+        self.put_through_each(cluster)
+        self.assertEqual(days_in_metric(members[0]), {"server": 90, "peer": 90, "client-ca": 3450, "peer-ca": 3450})
+        self.faults["m0"].set_clock(-61 * DAY, 1)
+        self.assertEqual(days_left(members[0]), 29)
+        self.faults["m0"].set_disk(is_full=True)
+        self.faults["m0"].set_clock(0, 1)
+        self.assertEqual(days_left(members[0]), 90)
+
+    def test_documented_ca_rotation_keeps_the_cluster_serving(self):
+        cluster = self.cluster(3)
+        old = self.context(self.root / "tls.crt", self.root / "tls.key")
+        steps = code_blocks(PAGE.read_text().split("## Rotate the CAs")[1].split("\n## ")[0])
+        self.assertEqual(len(steps), 3)
+        for _, commands in steps:
+            with Shell(self.folder, os.environ) as shell:
+                shell.run(commands)
+            # The restarts make a member with the new files connect to members with the old ones.
+            first, *others = cluster.members
+            give_member_folder(self.certs, first)
+            first.terminate()
+            cluster.start()
+            self.put_through_each(cluster)
+            for member in others:
+                give_member_folder(self.certs, member)
+        old.load_verify_locations(self.root / "ca.crt")
+        for member in cluster.members:
+            self.assert_rejected(member.client_port, old, "UNKNOWN_CA")
+        self.put_through_each(cluster)
+
+    def test_external_certificates_have_the_metric_and_the_warning(self):
+        authority = Authority(str(self.folder / "ca"))
+        own, dialling = authority.issue(to_days=10), authority.issue(to_days=40)
+        flags = (f"--peer-client-cert-file={dialling.cert}", f"--peer-client-key-file={dialling.key}")
+        member, = self.enterContext(Cluster(Binary.of(SERVER), flags=flags, tls=Tls(authority.cert, own, dialling))).members
+        expected = {"server": 10, "peer": 10, "peer-client": 40, "client-ca": 1000, "peer-ca": 1000}
+        wait_until(lambda: days_in_metric(member) == expected, HANG_LIMIT_S, "the expiry times")
+        wait_for_log(member, "the server certificate (CN = m) expires on")
+        renewed = authority.issue(to_days=60)
+        os.replace(renewed.cert, own.cert)
+        os.replace(renewed.key, own.key)
+        wait_until(lambda: days_in_metric(member) == expected | {"server": 60, "peer": 60}, HANG_LIMIT_S, "the new expiry times")
+        self.assertEqual(log_of(member).count("the server certificate"), 1)

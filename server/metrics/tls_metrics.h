@@ -1,0 +1,17 @@
+// The expiry times of the loaded certificates and CAs. On the registry's lane. A member without TLS
+// has no such series.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "server/metrics/registry.h"
+
+namespace conclave::server {
+
+// Calls `read` at each scrape. It returns a Unix time for each value of the label `use`.
+void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string, int64_t>()> read);
+
+}  // namespace conclave::server

@@ -1,0 +1,17 @@
+// The name and the addresses of the machine that this process runs on.
+// Any thread.
+#pragma once
+
+#include <string>
+
+#include "server/net/address.h"
+
+namespace conclave::server {
+
+// Returns the host name, or "localhost" if there is none.
+std::string HostName();
+
+// Returns true if a socket can be bound to `address`, whose port should be 0.
+bool IsOwnAddress(const SocketAddress& address);
+
+}  // namespace conclave::server
