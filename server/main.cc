@@ -5,7 +5,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
-#include <mutex>
 #include <random>
 #include <string>
 #include <thread>
@@ -26,11 +25,13 @@
 #include "server/config/command_line.h"
 #include "server/config/flags.h"
 #include "server/config/same_urls.h"
+#include "server/forming/waiting_node.h"
 #include "server/join.h"
 #include "server/logging/log.h"
 #include "server/logging/log_output.h"
 #include "server/logging/log_rotation.h"
 #include "server/logging/log_session.h"
+#include "server/main_signals.h"
 #include "server/net/descriptors.h"
 #include "server/net/event_loop.h"
 #include "server/net/locked_memory.h"
@@ -69,60 +70,6 @@ uint64_t SeedFromSystem() {
   std::random_device device;
   return (static_cast<uint64_t>(device()) << 32) | device();
 }
-
-sigset_t StopSignals() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  sigaddset(&signals, SIGINT);
-  return signals;
-}
-
-// In every thread that is started from now on as well, so that only StopOnSignal gets them.
-void BlockStopSignals() {
-  const sigset_t signals = StopSignals();
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  std::signal(SIGPIPE, SIG_IGN);
-}
-
-// Runs `stop` on the lane on SIGTERM or SIGINT, to end cleanly. A second one ends the process at
-// once, as does the first when this is gone already.
-class StopOnSignal {
- public:
-  StopOnSignal(Executor* lane, Task stop) : shared_(std::make_shared<Shared>()) {
-    shared_->lane = lane;
-    shared_->stop = std::move(stop);
-    std::thread([shared = shared_] { Wait(*shared); }).detach();
-  }
-  ~StopOnSignal() {
-    const std::lock_guard<std::mutex> lock(shared_->mutex);
-    shared_->lane = nullptr;
-  }
-  StopOnSignal(const StopOnSignal&) = delete;
-  StopOnSignal& operator=(const StopOnSignal&) = delete;
-
- private:
-  struct Shared {
-    std::mutex mutex;
-    Executor* lane = nullptr;  // guarded by mutex
-    Task stop;                 // likewise
-  };
-
-  static void Wait(Shared& shared) {
-    const sigset_t signals = StopSignals();
-    int signal = 0;
-    sigwait(&signals, &signal);
-    {
-      const std::lock_guard<std::mutex> lock(shared.mutex);
-      if (shared.lane == nullptr) std::_Exit(128 + signal);
-      shared.lane->Post(std::move(shared.stop));
-    }
-    sigwait(&signals, &signal);
-    std::_Exit(128 + signal);
-  }
-
-  const std::shared_ptr<Shared> shared_;
-};
 
 // Log files are known by their paths, so whoever moves them and says so by SIGHUP, as for other
 // services, needs no answer. A member that writes none ends with its terminal.
@@ -195,62 +142,133 @@ class ServerThreads {
   ServerLanes lanes_;
 };
 
-int Serve(const ServerConfig& config, const Environment& environment) {
-  PosixClock clock;
-  EventLoop loop(&clock);
-  PosixFileSystem file_system({.sync = !config.unsafe_no_fsync});
-  ServiceManager service_manager(environment, &loop,
-                                 [](std::string_view line) { Log(LogLevel::kWarn, line); });
-  Server* running = nullptr;
-  bool stopping = false;
-  const auto stop = [&] {
-    if (std::exchange(stopping, true)) return;
-    Log(LogLevel::kInfo, "stopping");
-    service_manager.Stopping();
-    if (running != nullptr) running->Stop([&] { loop.Stop(); });
-  };
-  const StopOnSignal stop_on_signal(&loop, stop);
-
-  const absl::StatusOr<std::unique_ptr<ServerSecurity>> security =
-      ServerSecurity::Make(config, &clock, file_system);
-  if (!security.ok()) return Fail(security.status());
-
-  JoinOptions join;
-  join.seed = SeedFromSystem();
-  join.stop_wanted = [&] { return stopping; };
-  join.security = (*security)->peers();
-  absl::StatusOr<Storage> storage =
-      OpenStorage(file_system, config,
-                  {.of_new = [&] { return IdentityOfNewMember(config, &loop, join); },
-                   .of_misled =
-                       [&](const Identity& made_as) {
-                         return IdentityOfMisledMember(config, made_as, &loop, join);
-                       }},
-                  &loop, join.seed);
-  loop.RunTurn(Duration::zero());  // opening may have taken long: time starts now
-  if (stopping) {
-    Log(LogLevel::kInfo, "stopped before it served clients");
-    return 0;
+// One run of a member, from opening its data directory until it stops.
+class MemberRun {
+ public:
+  MemberRun(const ServerConfig& config, const Environment& environment, StopOnSignal* signals)
+      : config_(config),
+        signals_(signals),
+        file_system_({.sync = !config.unsafe_no_fsync}),
+        service_manager_(environment, &loop_,
+                         [](std::string_view line) { Log(LogLevel::kWarn, line); }) {
+    signals_->Attach(&loop_, [this] { Stop(); });
   }
-  if (!storage.ok()) return Fail(storage.status());
-  for (const std::string& note : storage->notes) Log(LogLevel::kWarn, note);
+  ~MemberRun() { signals_->Detach(); }
+  MemberRun(const MemberRun&) = delete;
+  MemberRun& operator=(const MemberRun&) = delete;
 
-  // Before the server, so that they end after it, and after the storage that is flushed in the
-  // background.
-  const ServerThreads threads(&loop);
-  absl::StatusOr<std::unique_ptr<Server>> server =
-      Server::Start(config, threads.lanes(), &clock, &*storage, security->get(), join.seed,
-                    {.ready = [&] { service_manager.Ready(); }, .stop_wanted = stop});
-  if (!server.ok()) return Fail(server.status());
-  running = server->get();
-  service_manager.Starting([running] { return running->IsCatchingUp(); });
-  ScheduleThisThread(Scheduling::kPrompt);
-  loop.Run();
-  running = nullptr;
-  server->reset();
-  storage->member.engine->StopWaitingForSpace();
-  storage->member.engine->Flush();  // the next start replays nothing
-  Log(LogLevel::kInfo, "stopped");
+  // Returns an error, which is one line for the user, if the member cannot start.
+  absl::Status Run() {
+    const absl::StatusOr<std::unique_ptr<ServerSecurity>> security =
+        ServerSecurity::Make(config_, &clock_, file_system_);
+    if (!security.ok()) return security.status();
+    absl::StatusOr<Storage> storage = Open(**security);
+    loop_.RunTurn(Duration::zero());  // opening may have taken long: time starts now
+    if (stopping_) {
+      Log(LogLevel::kInfo, "stopped before it served clients");
+      return absl::OkStatus();
+    }
+    if (!storage.ok()) return storage.status();
+    for (const std::string& note : storage->notes) Log(LogLevel::kWarn, note);
+    rejoins_ = storage->removed;
+    return rejoins_ ? absl::OkStatus() : Serve(*storage, **security);
+  }
+
+  // Returns true if the cluster has removed the member, and the node is to join it again.
+  bool rejoins() const { return rejoins_; }
+
+ private:
+  absl::StatusOr<Storage> Open(ServerSecurity& security) {
+    JoinOptions join;
+    join.seed = seed_;
+    join.stop_wanted = [this] { return stopping_; };
+    join.security = security.peers();
+    absl::StatusOr<Identity> admitted;
+    if (!config_.join.empty() && !DataDir::HasMember(file_system_, config_)) {
+      // A spare may wait forever, so the service manager must not wait for it.
+      admitted = WaitForCluster(config_, file_system_, &loop_,
+                                {.seed = SeedFromSystem(),
+                                 .peer_security = security.peers(),
+                                 .client_security = security.clients(),
+                                 .metrics_security = security.metrics(),
+                                 .listening = [this] { NotifyReady(); },
+                                 .stop_wanted = join.stop_wanted});
+      if (!admitted.ok()) return admitted.status();
+    }
+    const auto of_new = [&] {
+      return config_.join.empty() ? IdentityOfNewMember(config_, &loop_, join) : admitted;
+    };
+    const auto of_misled = [&](const Identity& made_as) {
+      return IdentityOfMisledMember(config_, made_as, &loop_, join);
+    };
+    return OpenStorage(file_system_, config_, {.of_new = of_new, .of_misled = of_misled}, &loop_,
+                       seed_);
+  }
+
+  absl::Status Serve(Storage& storage, ServerSecurity& security) {
+    // Before the server, so that they end after it, and after the storage that is flushed in the
+    // background.
+    const ServerThreads threads(&loop_);
+    absl::StatusOr<std::unique_ptr<Server>> server =
+        Server::Start(config_, threads.lanes(), &clock_, &storage, &security, seed_,
+                      {.ready = [this] { NotifyReady(); }, .removed = [this] { OnRemoved(); }});
+    if (!server.ok()) return server.status();
+    running_ = server->get();
+    if (!ready_) service_manager_.Starting([this] { return running_->IsCatchingUp(); });
+    ScheduleThisThread(Scheduling::kPrompt);
+    loop_.Run();
+    running_ = nullptr;
+    server->reset();
+    storage.member.engine->StopWaitingForSpace();
+    storage.member.engine->Flush();  // the next start replays nothing
+    Log(LogLevel::kInfo, "stopped");
+    return absl::OkStatus();
+  }
+
+  void NotifyReady() {
+    if (!std::exchange(ready_, true)) service_manager_.Ready();
+  }
+
+  void OnRemoved() {
+    rejoins_ = !config_.join.empty();
+    Stop();
+  }
+
+  void Stop() {
+    if (std::exchange(stopping_, true)) return;
+    Log(LogLevel::kInfo, "stopping");
+    if (!rejoins_) service_manager_.Stopping();
+    if (running_ != nullptr) running_->Stop([this] { loop_.Stop(); });
+  }
+
+  const ServerConfig& config_;
+  StopOnSignal* const signals_;
+  const uint64_t seed_ = SeedFromSystem();
+  PosixClock clock_;
+  EventLoop loop_{&clock_};
+  PosixFileSystem file_system_;
+  ServiceManager service_manager_;
+  Server* running_ = nullptr;
+  bool ready_ = false;
+  bool stopping_ = false;
+  bool rejoins_ = false;
+};
+
+// With --join, a member that was removed starts over as a node without data.
+int Serve(const ServerConfig& config, const Environment& environment, StopOnSignal& signals) {
+  while (!signals.received()) {
+    {
+      MemberRun run(config, environment, &signals);
+      if (absl::Status status = run.Run(); !status.ok()) return Fail(status);
+      if (!run.rejoins()) break;
+    }
+    PosixFileSystem file_system;
+    if (absl::Status status = DataDir::MoveAside(file_system, config); !status.ok()) {
+      return Fail(status);
+    }
+    Log(LogLevel::kWarn, "moved the removed member's data aside until this node has rejoined",
+        {{"to", config.data_dir + "/removed"}});
+  }
   return 0;
 }
 
@@ -258,13 +276,15 @@ int Main(const std::vector<std::string>& arguments) {
   const Environment environment = ReadEnvironment();
   PosixFileSystem file_system;
   absl::StatusOr<ParseOutcome> parsed = ParseCommandLine(
-      arguments, environment, [&](const std::string& path) { return ReadFile(file_system, path); });
+      arguments, environment, [&](const std::string& path) { return ReadFile(file_system, path); },
+      FindOwnHost);
   if (!parsed.ok()) return Fail(parsed.status());
   if (!parsed->print.empty()) {
     std::fputs(parsed->print.c_str(), stdout);
     return 0;
   }
-  BlockStopSignals();
+  StopOnSignal signals;
+  std::signal(SIGPIPE, SIG_IGN);
   RaiseDescriptorLimit();
   OutliveHangUps(parsed->config);
   if (absl::Status status = parsed->config.memory_mlock ? LockMemory() : absl::OkStatus();
@@ -279,7 +299,7 @@ int Main(const std::vector<std::string>& arguments) {
   if (absl::Status status = TakeDiscoveredMembers(file_system, parsed->config); !status.ok()) {
     return Fail(status);
   }
-  return Serve(parsed->config, environment);
+  return Serve(parsed->config, environment, signals);
 }
 
 }  // namespace

@@ -133,4 +133,17 @@ absl::StatusOr<std::optional<raft::AppendTask>> TaskOfNewCluster(const Recovered
   return task;
 }
 
+MembershipHistory HistoryOf(const Recovered& recovered, const kv::Store& store, raft::NodeId self) {
+  const absl::StatusOr<MembersToBe> members = MembersAtEnd(recovered.core, store, self);
+  MembershipHistory history{.alone = members.ok() && members->listed == std::set{self.value()},
+                            .reconfigured = !store.position().configuration.empty(),
+                            .has_roster = store.roster().size != 0};
+  for (const raft::Entry& entry : recovered.core.entries) {
+    history.reconfigured |= entry.kind == raft::EntryKind::kConfiguration;
+    history.has_roster |= entry.kind == raft::EntryKind::kCommand && entry.payload.size() != 0 &&
+                          kv::KindOf(entry.payload.view()) == kv::CommandKind::kRoster;
+  }
+  return history;
+}
+
 }  // namespace conclave::server

@@ -20,4 +20,12 @@ absl::StatusOr<std::optional<raft::AppendTask>> TaskOfNewCluster(const Recovered
                                                                  const kv::Store& store,
                                                                  raft::NodeId self);
 
+// What a member's store and log together show of its cluster's membership.
+struct MembershipHistory {
+  bool alone = false;         // the member is the only one
+  bool reconfigured = false;  // the membership has changed, or the cluster was restored
+  bool has_roster = false;
+};
+MembershipHistory HistoryOf(const Recovered& recovered, const kv::Store& store, raft::NodeId self);
+
 }  // namespace conclave::server

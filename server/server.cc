@@ -19,6 +19,7 @@
 #include "server/config/version.h"
 #include "server/console/console.h"
 #include "server/gateway/gateway.h"
+#include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
 #include "server/metrics/tls_metrics.h"
 #include "server/net/address.h"
@@ -40,11 +41,6 @@ raft::CoreConfig CoreConfigOf(const ServerConfig& config, raft::NodeId id) {
   return core;
 }
 
-absl::Status CannotListen(std::string_view flag, const absl::Status& why) {
-  return absl::UnavailableError(
-      fmt::format("{}: {}: expected a local address that is not in use", flag, MessageOf(why)));
-}
-
 ApiOptions ApiOptionsOf(const ServerConfig& config) {
   ApiOptions options;
   options.max_txn_ops = static_cast<size_t>(config.max_txn_ops);
@@ -61,6 +57,7 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   NodeOptions options;
   options.seed = seed;
   options.cluster_id = identity.cluster_id;
+  options.managed = identity.managed;
   options.core = CoreConfigOf(config, identity.member_id);
   options.name = config.name;
   options.client_urls = ToStrings(config.advertise_client_urls);
@@ -145,6 +142,17 @@ MemberKeeperOptions MemberKeeperOptionsOf(const ServerConfig& config, const Iden
   options.promote_learners = config.auto_promote_learners;
   options.initial_members = InitialMembers(identity);
   return options;
+}
+
+AutopilotOptions AutopilotOptionsOf(const ServerConfig& config) {
+  return {.enabled = !config.join.empty(),
+          .cluster_size = static_cast<uint32_t>(config.cluster_size),
+          .token = config.initial_cluster_token,
+          .enable_auth = !config.certs_dir.empty(),
+          .replace_after = config.replace_after,
+          .replicas_max = static_cast<size_t>(config.max_replicas),
+          .log = [](std::string_view line) { Log(LogLevel::kInfo, line); },
+          .warn = [](std::string_view line) { Log(LogLevel::kWarn, line); }};
 }
 
 absl::StatusOr<AuthenticationParts> AuthenticationPartsOf(const ServerConfig& config,
@@ -260,6 +268,7 @@ absl::Status Server::StartMember(uint64_t seed) {
       Member::Open({.node = NodeOptionsOf(config_, *storage_->data_dir, seed),
                     .api = ApiOptionsOf(config_),
                     .membership = MemberKeeperOptionsOf(config_, storage_->data_dir->identity()),
+                    .autopilot = AutopilotOptionsOf(config_),
                     .authentication = *std::move(authentication),
                     .rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr,
                     .audit_log = audit_log_.get(),
@@ -332,14 +341,16 @@ absl::Status Server::StartClients() {
     io_lanes_ = std::make_unique<IoLanes>(lanes, clock_, shared);
     clients_->ServeElsewhere([this](ClientSocket socket) { io_lanes_->Serve(std::move(socket)); });
   }
-  if (absl::Status status = Listen(*clients_, config_.listen_client_urls, "--listen-client-urls",
-                                   security_->clients());
+  if (absl::Status status =
+          ListenOnUrls(*clients_, "--listen-client-urls", ToStrings(config_.listen_client_urls),
+                       security_->clients());
       !status.ok()) {
     return status;
   }
   http_only_ = std::make_unique<Http2Server>(shared, Http2Server::Protocols::kHttp1Only);
-  if (absl::Status status = Listen(*http_only_, config_.listen_client_http_urls,
-                                   "--listen-client-http-urls", security_->http_only());
+  if (absl::Status status =
+          ListenOnUrls(*http_only_, "--listen-client-http-urls",
+                       ToStrings(config_.listen_client_http_urls), security_->http_only());
       !status.ok()) {
     return status;
   }
@@ -347,26 +358,8 @@ absl::Status Server::StartClients() {
   metrics_only.methods = nullptr;
   metrics_only.connections = &scraper_limit_;
   metrics_only_ = std::make_unique<Http2Server>(std::move(metrics_only));
-  return Listen(*metrics_only_, config_.listen_metrics_urls, "--listen-metrics-urls",
-                security_->metrics());
-}
-
-absl::Status Server::Listen(Http2Server& server, const std::vector<Url>& urls, const char* flag,
-                            TransportSecurity* security) {
-  for (const std::string& text : ToStrings(urls)) {
-    absl::StatusOr<SocketUrl> url = ParseSocketUrl(text);
-    if (!url.ok())
-      return absl::InvalidArgumentError(std::string(flag) + ": " +
-                                        std::string(MessageOf(url.status())));
-    absl::StatusOr<std::vector<SocketAddress>> addresses = Resolve(*url);
-    absl::Status status = addresses.ok()
-                              ? server.Listen(addresses->front(), url->tls ? security : nullptr)
-                              : addresses.status();
-    if (!status.ok()) {
-      return CannotListen(flag, status);
-    }
-  }
-  return absl::OkStatus();
+  return ListenOnUrls(*metrics_only_, "--listen-metrics-urls",
+                      ToStrings(config_.listen_metrics_urls), security_->metrics());
 }
 
 Http2Options Server::FrontEndOptions() const {
@@ -422,9 +415,24 @@ void Server::OnMayServe() {
 }
 
 void Server::TellReady() {
-  if (!published_ || !may_serve_) return;
+  if (!published_ || !may_serve_ || node_->members().IsForming()) return;
+  DeleteRemovedCopy();
+  if (!events_.ready) return;
   Log(LogLevel::kInfo, "ready to serve client requests");
-  loop_->Post(std::move(events_.ready));
+  loop_->Post(std::exchange(events_.ready, nullptr));
+}
+
+// The data of this node's former member is kept until the node has all of it again.
+void Server::DeleteRemovedCopy() {
+  const bool restored =
+      node_->members().IsReplica() || node_->core().configuration().IsVoter(node_->id());
+  if (config_.join.empty() || !restored || std::exchange(removed_copy_deleted_, true)) return;
+  lanes_.executors.background->Post([fs = storage_->member.file_system, config = &config_] {
+    const absl::Status status = DataDir::DeleteRemovedCopy(*fs, *config);
+    if (status.ok()) return;
+    Log(LogLevel::kWarn, "cannot delete the data of the removed member",
+        {{"why", MessageOf(status)}});
+  });
 }
 
 std::vector<PeerAddress> Server::Peers() const {
@@ -455,6 +463,7 @@ bool Server::KnowsItself() const {
 void Server::OnMembersChanged() {
   peers_->SetPeers(Peers());
   if (!node_->fenced() && KnowsItself()) KeepMembers();
+  TellReady();
 }
 
 void Server::KeepMembers() {
@@ -475,13 +484,16 @@ void Server::OnRemoved() { EndRemoved("its own log"); }
 
 void Server::EndRemoved(std::string_view who_says) {
   if (std::exchange(removed_, true)) return;
-  Log(LogLevel::kError,
-      "the member has been permanently removed from the cluster and is stopping (to rejoin, empty "
-      "its --data-dir and run etcdctl member add)",
+  const bool rejoins = !config_.join.empty();
+  Log(rejoins ? LogLevel::kWarn : LogLevel::kError,
+      rejoins ? "this member was removed from the cluster, and will wait as a spare"
+              : "the member has been permanently removed from the cluster and is stopping (to "
+                "rejoin, empty "
+                "its --data-dir and run etcdctl member add)",
       {{"member", HexId(node_->id())}, {"by", who_says}});
   removal_timer_ = loop_->RunAt(loop_->Now() + kRemovedLinger, [this] {
     removal_timer_ = 0;
-    events_.stop_wanted();
+    events_.removed();
   });
 }
 

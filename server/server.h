@@ -42,8 +42,8 @@ class ServerSecurity;
 
 // What whoever started the server is told; each at most once, in a task of its own.
 struct ServerEvents {
-  Task ready;        // clients are served
-  Task stop_wanted;  // this member was removed from its cluster and should end
+  Task ready;    // clients are served
+  Task removed;  // this member was removed from its cluster and should stop
 };
 
 class Server : private NodeObserver {
@@ -70,9 +70,6 @@ class Server : private NodeObserver {
   absl::Status StartMember(uint64_t seed);
   absl::Status StartLimitsAndAudit();
   absl::Status StartClients();
-  // `security` is for https URLs.
-  absl::Status Listen(Http2Server& server, const std::vector<Url>& urls, const char* flag,
-                      TransportSecurity* security);
   Http2Options FrontEndOptions() const;
 
   void OnRoleChange(const raft::RoleChange& change) override;
@@ -99,6 +96,7 @@ class Server : private NodeObserver {
   }
   void OnMayServe() override;
   void TellReady();
+  void DeleteRemovedCopy();
 
   const ServerConfig& config_;
   const ServerLanes lanes_;
@@ -130,6 +128,7 @@ class Server : private NodeObserver {
   std::atomic<bool> may_serve_ = false;
   bool published_ = false;
   bool removed_ = false;
+  bool removed_copy_deleted_ = false;
 };
 
 }  // namespace conclave::server

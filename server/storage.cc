@@ -9,8 +9,10 @@
 #include <utility>
 
 #include "kvstore/engine/leveldb_home.h"
+#include "raft/base/random.h"
 #include "raft/base/text.h"
 #include "raft/wal/reserve.h"
+#include "server/config/join_flags.h"
 #include "server/net/descriptors.h"
 #include "server/new_cluster.h"
 #include "server/offline_log.h"
@@ -106,32 +108,71 @@ absl::Status OpenStore(FileSystem& fs, const kv::StoreOptions& store, Storage& s
   return status;
 }
 
-// With --force-new-cluster: the log of a cluster without the others takes the place of this one.
-absl::Status LeaveOthers(FileSystem& fs, Executor* lane, Storage& storage) {
+// Replaces the log with that of a cluster without the other members. Returns false if this member
+// is alone already.
+absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_view flag,
+                                 Storage& storage) {
   const Identity& identity = storage.data_dir->identity();
   absl::StatusOr<std::optional<raft::AppendTask>> task =
       TaskOfNewCluster(storage.member.recovered, *storage.member.store, identity.member_id);
   if (!task.ok()) return task.status();
-  if (!task->has_value()) {
-    storage.notes.push_back(
-        "--force-new-cluster: this member is already the only member of its cluster; remove the "
-        "flag, or the next start will remove any members added in the meantime");
-    return absl::OkStatus();
-  }
+  if (!task->has_value()) return false;
   const raft::RecoveredState& log = storage.member.recovered.core;
-  storage.notes.push_back(fmt::format(
-      "--force-new-cluster: the new cluster has only this member's log, which ends at raft index "
-      "{}: if the member lagged behind, acknowledged writes after that index are lost",
-      log.snapshot_index.value() + log.entries.size()));
+  storage.notes.push_back(
+      fmt::format("{}: the new cluster has only this member's log, which ends at raft index "
+                  "{}: if the member lagged behind, acknowledged writes after that index are lost",
+                  flag, log.snapshot_index.value() + log.entries.size()));
   CloseLog(fs, std::move(storage.member.wal));
   absl::Status status = AppendToLog(fs, WalOptionsOf(*storage.data_dir), **task);
   if (status.ok()) status = OpenLog(fs, lane, storage);
   if (status.ok()) status = storage.member.RecoverLog(identity.member_id);
   if (!status.ok()) return status;
-  storage.notes.push_back(
-      "--force-new-cluster: all other members were permanently removed; remove the flag before the "
-      "next start, and never restart the other members with their old data");
+  return true;
+}
+
+absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, Storage& storage) {
+  const absl::StatusOr<bool> left = LeaveOthers(fs, lane, "--force-new-cluster", storage);
+  if (!left.ok()) return left.status();
+  storage.notes.emplace_back(
+      *left ? "--force-new-cluster: all other members were permanently removed; remove the flag "
+              "before the next start, and never restart the other members with their old data"
+            : "--force-new-cluster: this member is already the only member of its cluster; remove "
+              "the flag, or the next start will remove any members added in the meantime");
   return absl::OkStatus();
+}
+
+// The ID changes last, so that the flag still matches after a crash in between.
+absl::Status RecoverCluster(FileSystem& fs, Executor* lane, uint64_t seed, Storage& storage) {
+  absl::Status status = LeaveOthers(fs, lane, "--recover", storage).status();
+  const uint64_t cluster_id = Random(seed).Stream("recovered cluster").Next() | 1;
+  if (status.ok()) status = storage.data_dir->ChangeClusterId(cluster_id);
+  if (!status.ok()) return status;
+  storage.notes.push_back(fmt::format(
+      "--recover: this member now forms the new cluster {}; the other members must start with "
+      "empty data directories, and all clients must be restarted",
+      HexId(cluster_id)));
+  return absl::OkStatus();
+}
+
+// Members that were each started alone would ignore the settings of a common cluster, and serve one
+// cluster each.
+absl::Status CheckNotStartedAlone(const ServerConfig& config, const Storage& storage) {
+  const Identity& identity = storage.data_dir->identity();
+  const MemberStorage& member = storage.member;
+  if (identity.managed || member.recovered.state_lost) return absl::OkStatus();
+  const MembershipHistory history = HistoryOf(member.recovered, *member.store, identity.member_id);
+  const bool joins = config.cluster_size > 1 && history.alone && !history.has_roster;
+  const bool listed = config.initial_cluster.size() > 1 && history.alone && !history.reconfigured;
+  if (!joins && !listed) return absl::OkStatus();
+  return absl::FailedPreconditionError(fmt::format(
+      "--data-dir: {0} holds a cluster of one member, which was started alone, but {1} describes a "
+      "larger cluster; if you do not need its data, remove {0}/member{2} and start again; to keep "
+      "the data of one machine, {3}",
+      config.data_dir, joins ? "--cluster-size" : "--initial-cluster",
+      config.wal_dir.empty() ? "" : " and the files in --wal-dir",
+      joins ? "start it with --cluster-size=1, empty the others, and run conclavectl cluster resize"
+            : "start it without --initial-cluster, empty the others, and add them with conclavectl "
+              "member add"));
 }
 
 // A restore with only --data-dir makes a cluster of one member at a default URL. The member starts
@@ -187,9 +228,11 @@ raft::Configuration InitialConfiguration(const Identity& identity) {
 }
 
 raft::WalOptions WalOptionsOf(const DataDir& data_dir) {
+  const Identity& identity = data_dir.identity();
+  const uint64_t original = identity.original_cluster_id;
   return {.directory = data_dir.wal(),
-          .cluster_id = data_dir.identity().cluster_id,
-          .member = data_dir.identity().member_id};
+          .cluster_id = original != 0 ? original : identity.cluster_id,
+          .member = identity.member_id};
 }
 
 absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
@@ -202,13 +245,26 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   absl::Status status = OpenLog(fs, lane, storage);
   if (status.ok()) status = JoinIfMisled(fs, config, identity, lane, storage);
   if (status.ok()) status = OpenStore(fs, StoreOptionsOf(config, seed), storage);
-  if (status.ok()) status = CheckNotRemoved(config, storage);
+  if (!status.ok()) return status;
+  status = CheckNotRemoved(config, storage);
+  storage.removed = !status.ok() && !config.join.empty();
+  if (storage.removed) return storage;
   if (status.ok()) status = storage.member.RecoverLog(storage.data_dir->identity().member_id);
   if (!status.ok()) return status;
   WarnIfRestoredWithOtherFlags(config, storage);
-  if (config.force_new_cluster) {
-    if (status = LeaveOthers(fs, lane, storage); !status.ok()) return status;
+  const Identity& self = storage.data_dir->identity();
+  if (config.recover == RecoverText(self.cluster_id, self.member_id.value())) {
+    status = RecoverCluster(fs, lane, seed, storage);
+  } else if (config.force_new_cluster) {
+    status = ForceNewCluster(fs, lane, storage);
+  } else {
+    status = CheckNotStartedAlone(config, storage);
+    if (!config.recover.empty()) {
+      storage.notes.push_back(fmt::format("--recover: ignored, because this member is {}",
+                                          RecoverText(self.cluster_id, self.member_id.value())));
+    }
   }
+  if (!status.ok()) return status;
   if (storage.member.recovered.state_lost && !storage.member.engine_home->damaged()) {
     storage.notes.push_back(
         fmt::format("the store in {} is older than the WAL's first entry; fetching a snapshot from "

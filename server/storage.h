@@ -22,6 +22,8 @@ namespace conclave::server {
 struct Storage {
   std::unique_ptr<DataDir> data_dir;
   MemberStorage member;
+  // With --join: the cluster has removed this member, so the rest must not be used.
+  bool removed = false;
   std::vector<std::string> notes;  // worth a log line each
 };
 

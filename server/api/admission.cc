@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
@@ -18,9 +19,20 @@ bool CheckNotFenced(const ApiContext& context, const CallRef& call) {
   return false;
 }
 
+absl::Status ErrForming(Node& node) {
+  return absl::UnavailableError(fmt::format(
+      "conclave: the cluster is still forming: {} of {} voters have joined; start the other nodes",
+      node.core().configuration().voters.size(), std::max(node.store().roster().size, 1u)));
+}
+
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy) {
   if (absl::Status status = context.authentication->CheckCertificate(*call); !status.ok()) {
     call->Finish(status);
+    return false;
+  }
+  const bool diagnostic = policy.learner && policy.fenced;
+  if (!diagnostic && context.node->members().IsForming() && !context.node->fenced()) {
+    call->Finish(ErrForming(*context.node));
     return false;
   }
   if (!policy.learner && context.node->members().IsLearner()) {

@@ -198,10 +198,12 @@ inline Policy PolicyOf(const conclavepb::FeaturesRequest&) {
   return {.access = Access::kAnybody, .learner = true, .fenced = true, .leaderless = true};
 }
 
-// False, with the call ended by ErrNotSupportedForLearner or ErrCorrupt, if this member does not
-// serve such a call.
+// Returns the error for a call to a cluster that has not had all its voters yet.
+absl::Status ErrForming(Node& node);
+
+// False, with the call ended by ErrForming, ErrNotSupportedForLearner or ErrCorrupt, if this member does not serve such a call.
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy);
-// Only the second.
+// Only the last.
 bool CheckNotFenced(const ApiContext& context, const CallRef& call);
 
 // False, with the call ended by ResourceExhausted, if its user, certificate, address or method has

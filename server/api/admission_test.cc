@@ -149,6 +149,8 @@ std::vector<Question> ClusterMethods() {
       Of<etcdserverpb::StatusRequest>("Maintenance/Status", Needs::kUser),
       {"/conclavepb.Flags/Evaluate", Needs::kUser, ""},
       {"/conclavepb.Members/Status", Needs::kUser, ""},
+      {"/conclavepb.Roster/Get", Needs::kUser, ""},
+      {"/conclavepb.Roster/Resize", Needs::kRoot, ""},
       {"/conclavepb.Configuration/Check", Needs::kUser, ""},
       {"/conclavepb.Configuration/Get", Needs::kUser, ""},
       {"/conclavepb.Configuration/History", Needs::kUser, ""},

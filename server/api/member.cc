@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "server/api/roster_service.h"
+
 namespace conclave::server {
 
 namespace {
@@ -33,6 +35,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       members_(options.membership, node_.get(), peers),
       member_statuses_(&options_, node_.get(), peers),
       peer_features_(node_.get(), peers),
+      autopilot_(std::move(options.autopilot), node_.get(), &members_, &peer_features_, peers),
       range_budget_(options_.ranges.budget, node_->lane()),
       config_checks_(kConfigChecks, node_->lane(), options.authentication.background),
       flags_(node_->lane(), options.authentication.background),
@@ -41,6 +44,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
                .leader_guard = &leader_guard_,
                .lease_keeper = &leases_,
                .member_keeper = &members_,
+               .autopilot = &autopilot_,
                .member_statuses = &member_statuses_,
                .range_budget = &range_budget_,
                .authentication = &authentication_,
@@ -65,6 +69,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddHealthService(methods_, context_);
   AddFeaturesService(methods_, context_);
   AddMembersService(methods_, context_);
+  AddRosterService(methods_, context_);
   AddConfigurationService(methods_, context_);
   flags_.AddTo(methods_, context_);
   AddLockService(methods_, context_);

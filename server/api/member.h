@@ -7,6 +7,7 @@
 
 #include "raft/core/core.h"
 #include "server/api/authentication.h"
+#include "server/api/autopilot.h"
 #include "server/api/flag_service.h"
 #include "server/api/leader_guard.h"
 #include "server/api/lease_keeper.h"
@@ -27,6 +28,7 @@ struct MemberOptions {
   NodeOptions node = {};
   ApiOptions api = {};
   MemberKeeperOptions membership = {};
+  AutopilotOptions autopilot = {};
   AuthenticationParts authentication = {};
   // These are optional and not owned.
   RateLimits* rate_limits = nullptr;
@@ -61,6 +63,7 @@ class Member : private NodeObserver {
   MemberKeeper members_;
   MemberStatuses member_statuses_;
   PeerFeatures peer_features_;
+  Autopilot autopilot_;
   RangeBudget range_budget_;
   WorkQueue config_checks_;
   FlagService flags_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kvstore/errors.h"
+#include "kvstore/proto/roster.pb.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 #include "server/bootstrap/identity.h"
@@ -213,7 +214,7 @@ void MemberKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) 
 void MemberKeeper::AnswerGuest(PeerCalls::Answer answer) {
   const bool can_read =
       node_->role().leader != raft::kNoNode && guest_reads_ < options_.guest_reads_max;
-  if (!can_read) return answer(MembersForGuest(/*up_to_date=*/false));
+  if (!can_read) return answer(MembersForGuest(/*up_to_date=*/false).SerializeAsString());
   const uint64_t number = ++last_guest_;
   const TimerId timer =
       node_->lane()->RunAt(node_->lane()->Now() + options_.guest_patience,
@@ -232,17 +233,17 @@ void MemberKeeper::FinishGuest(uint64_t guest, bool up_to_date) {
   auto waiting = guests_.extract(guest);
   if (waiting.empty()) return;
   node_->lane()->CancelTimer(waiting.mapped().timer);
-  waiting.mapped().answer(MembersForGuest(up_to_date));
+  waiting.mapped().answer(MembersForGuest(up_to_date).SerializeAsString());
 }
 
-std::string MemberKeeper::MembersForGuest(bool up_to_date) const {
+peerpb::MembersResponse MemberKeeper::MembersForGuest(bool up_to_date) const {
   peerpb::MembersResponse response;
   response.set_cluster_id(node_->options().cluster_id);
   for (const Member& member : node_->store().Members()) *response.add_members() = member;
   for (const Member& member : options_.initial_members) *response.add_initial_members() = member;
   response.set_up_to_date(up_to_date);
   response.set_has_log(node_->core().Status().last_index > raft::LogIndex(0));
-  return response.SerializeAsString();
+  return response;
 }
 
 void MemberKeeper::AnswerAsLeader(Question question) {
@@ -317,6 +318,30 @@ void MemberKeeper::Propose(Plan plan, Done done) {
       });
 }
 
+void MemberKeeper::Add(const peerpb::JoinRequest& node) {
+  const absl::StatusOr<std::vector<std::string>> urls = CheckedUrls(node.peer_urls());
+  if (!urls.ok()) return;
+  Member member;
+  member.set_id(node.id());
+  member.set_islearner(node.replica());
+  for (const std::string& url : *urls) member.add_peerurls(url);
+  conclavepb::ReplicaMark mark;
+  mark.set_replica(node.replica());
+  Plan plan{
+      .kind = kv::CommandKind::kMemberAdd,
+      .request = member.SerializeAsString() + mark.SerializeAsString(),
+      .changes = {{.kind = raft::MemberChangeKind::kAddLearner, .node = raft::NodeId(node.id())}}};
+  if (!node_->store().CheckMemberChange(plan.kind, plan.request).ok()) return;
+  Propose(std::move(plan), [](const absl::StatusOr<kv::Response>&) {});
+}
+
+void MemberKeeper::Remove(raft::NodeId id) {
+  etcdserverpb::MemberRemoveRequest request;
+  request.set_id(id.value());
+  absl::StatusOr<Plan> plan = JudgeRemove(request);
+  if (plan.ok()) Propose(*std::move(plan), [](const absl::StatusOr<kv::Response>&) {});
+}
+
 // ---- Judging. ----
 
 absl::StatusOr<MemberKeeper::Plan> MemberKeeper::Judge(const MemberChangeRequest& change) const {
@@ -357,7 +382,8 @@ absl::StatusOr<MemberKeeper::Plan> MemberKeeper::JudgeAdd(
   const auto members = node_->store().Members();
   const auto learners = std::count_if(members.begin(), members.end(),
                                       [](const Member& other) { return other.islearner(); });
-  if (learner && static_cast<size_t>(learners) >= options_.learners_max) {
+  const size_t replicas = node_->store().roster().replicas.size();
+  if (learner && static_cast<size_t>(learners) - replicas >= options_.learners_max) {
     return kv::ErrTooManyLearners();
   }
   return plan;
@@ -396,6 +422,10 @@ absl::StatusOr<MemberKeeper::Plan> MemberKeeper::JudgePromote(
   Plan plan = PlanOfVote(request);
   absl::Status fits = node_->store().CheckMemberChange(plan.kind, plan.request);
   if (!fits.ok()) return fits;
+  if (node_->store().roster().replicas.contains(request.id())) {
+    return absl::FailedPreconditionError(
+        "conclave: cannot promote a read replica; remove it, and start it without --replica");
+  }
   const raft::CoreStatus status = node_->core().Status();
   const auto learner = std::find_if(status.peers.begin(), status.peers.end(),
                                     [id](const raft::PeerStatus& peer) { return peer.id == id; });
@@ -466,6 +496,7 @@ void MemberKeeper::LookAround() {
   const bool settled = node_->leading() && node_->members().IsSettled() && !giving_vote_;
   if (settled && !proposing_ && committed_at_last_look_ != raft::LogIndex(0)) {
     for (const Member& member : node_->store().Members()) {
+      if (node_->store().roster().replicas.contains(member.id())) continue;
       const bool wanted = !member.islearner() || (options_.promote_learners && IsStarted(member));
       if (!wanted || VotesInRaft(raft::NodeId(member.id())) || !HasCaughtUp(member)) continue;
       GiveVote(member);

@@ -55,6 +55,21 @@ class MemberKeeper {
   // Waits for a leader, and for earlier changes, up to the request timeout.
   void Change(const peerpb::MemberChangeRequest& change, Done done);
 
+  // Returns the member list for a node that is not in it yet.
+  peerpb::MembersResponse MembersForGuest(bool up_to_date) const;
+
+  // ---- For the autopilot, which decides again later if a change fails. ----
+
+  // Returns true if this member leads and no change is in progress or waiting.
+  bool IsIdle() const {
+    return node_->leading() && !proposing_ && waiting_.empty() && node_->members().IsSettled();
+  }
+  // Returns the error with which a removal of the member would be rejected.
+  absl::Status MayRemove(raft::NodeId id) const;
+  // Propose the change at once. Require IsIdle().
+  void Add(const peerpb::JoinRequest& node);
+  void Remove(raft::NodeId id);
+
  private:
   struct Question {
     peerpb::MemberChangeRequest change;
@@ -90,7 +105,6 @@ class MemberKeeper {
   void AnswerPeer(std::string_view bytes, PeerCalls::Answer answer);
   void AnswerGuest(PeerCalls::Answer answer);
   void FinishGuest(uint64_t guest, bool up_to_date);
-  std::string MembersForGuest(bool up_to_date) const;
 
   absl::StatusOr<Plan> Judge(const peerpb::MemberChangeRequest& change) const;
   absl::StatusOr<Plan> JudgeAdd(const etcdserverpb::MemberAddRequest& request) const;
@@ -98,7 +112,6 @@ class MemberKeeper {
   absl::StatusOr<Plan> JudgePromote(const etcdserverpb::MemberPromoteRequest& request) const;
   static Plan PlanOfVote(const etcdserverpb::MemberPromoteRequest& request);
   absl::StatusOr<Plan> JudgeUpdate(const etcdserverpb::MemberUpdateRequest& request) const;
-  absl::Status MayRemove(raft::NodeId id) const;
   // Of the member list, whether raft counts them already or not.
   std::vector<VoterHealth> Voters() const;
   // An id that no member has or had.

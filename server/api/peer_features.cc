@@ -67,6 +67,7 @@ PeerFeatures::PeerFeatures(Node* node, PeerCalls* peers) : node_(node), peers_(p
     peerpb::FeaturesResponse features;
     features.set_users(true);
     features.set_auth_upgrade(true);
+    features.set_roster(true);
     answer(features.SerializeAsString());
   });
   ScheduleAuthUpgrade();
@@ -80,6 +81,10 @@ PeerFeatures::~PeerFeatures() {
 void PeerFeatures::WhenAllKnowUsers(Done done) {
   if (node_->store().auth().revision() > 1) return done(absl::OkStatus());
   WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::users, std::move(done));
+}
+
+void PeerFeatures::WhenAllKnowRoster(Done done) {
+  WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::roster, std::move(done));
 }
 
 void PeerFeatures::TryAuthUpgrade(absl::AnyInvocable<void()> done) {

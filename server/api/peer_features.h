@@ -25,6 +25,8 @@ class PeerFeatures {
   // be asked any more.
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
   void WhenAllKnowUsers(Done done);
+  // Calls `done` with OK if every member supports kv::CommandKind::kRoster.
+  void WhenAllKnowRoster(Done done);
 
   // Replicates kv::AuthStore::Upgrade if every member supports it, then calls `done` whatever the
   // outcome. The leader also tries this once a second while authentication is enabled.

@@ -10,6 +10,7 @@
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "raft/base/text.h"
+#include "server/api/autopilot.h"
 #include "server/api/http_query.h"
 
 namespace conclave::server {
@@ -56,6 +57,15 @@ void CheckNonLearner(const ApiContext& context, const CheckDone& done) {
   done(context.node->members().IsLearner()
            ? absl::FailedPreconditionError("not supported for learner")
            : absl::OkStatus());
+}
+
+// The member list shows a new voter before Raft counts it. A rolling update that went by the list
+// would stop the next member too early.
+void CheckMembership(const ApiContext& context, const CheckDone& done) {
+  Node& node = *context.node;
+  if (node.members().IsForming()) return done(ErrForming(node));
+  const bool counts = node.members().IsReplica() || node.core().configuration().IsVoter(node.id());
+  done(counts ? absl::OkStatus() : absl::UnavailableError("this member does not vote yet"));
 }
 
 // Runs checks one after the other and answers when all are done.
@@ -123,13 +133,14 @@ HttpRoute RouteOf(const ApiContext& context, const ProbeObserver& observer, std:
 }  // namespace
 
 std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver observer) {
-  const std::vector<Check> checks[] = {
+  std::vector<Check> checks[] = {
       {{"livez", "serializable_read", CheckAnswers}},
       {{"readyz", "data_corruption", CheckDataCorruption},
        {"readyz", "serializable_read", CheckSerializableRead},
        {"readyz", "linearizable_read", CheckLinearizableRead},
        {"readyz", "non_learner", CheckNonLearner}},
   };
+  if (context.autopilot->enabled()) checks[1].push_back({"readyz", "membership", CheckMembership});
   std::vector<HttpRoute> routes;
   for (const std::vector<Check>& of_probe : checks) {
     const std::string path = fmt::format("/{}", of_probe.front().type);

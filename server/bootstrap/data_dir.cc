@@ -17,6 +17,9 @@ namespace {
 // Names of marks. Whoever finds one of the first kind goes on as if there were nothing.
 constexpr std::string_view kCreating = "creating";
 constexpr std::string_view kRestoring = "restoring";
+// Below --data-dir and --wal-dir.
+constexpr const char* kRemovedCopy = "/removed";
+constexpr const char* kRemovedWalCopy = "/.removed";
 
 template <typename... Parts>
 absl::Status Refuse(fmt::format_string<Parts...> format, Parts&&... parts) {
@@ -146,6 +149,17 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(FileSystem& fs, const Ser
 absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
                                                                const ServerConfig& config,
                                                                std::string_view origin) {
+  HostNames names;
+  if (absl::Status s = CheckInitialCluster(config, names); !s.ok()) return s;
+  absl::StatusOr<Identity> identity = InitialIdentity(config);
+  if (!identity.ok()) return identity.status();
+  identity->cluster_id = RestoredClusterId(identity->members, origin);
+  return StartRestore(fs, config, *std::move(identity));
+}
+
+absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
+                                                               const ServerConfig& config,
+                                                               Identity identity) {
   std::unique_ptr<DataDir> opened(new DataDir(fs, config, kRestoring));
   if (fs.Exists(opened->identity_path_) || IsOfEtcd(fs, opened->member_)) {
     return Refuse(
@@ -159,15 +173,71 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::StartRestore(FileSystem& fs,
         "would ignore the restored data; move {1} away and restore with --data-dir={1}",
         opened->root_, *below);
   }
-  HostNames names;
-  if (absl::Status s = CheckInitialCluster(config, names); !s.ok()) return s;
-  absl::StatusOr<Identity> identity = InitialIdentity(config);
-  if (!identity.ok()) return identity.status();
-  identity->cluster_id = RestoredClusterId(identity->members, origin);
   absl::Status status = opened->MakeAndLock();
-  if (status.ok()) status = opened->StartNew(*std::move(identity));
+  if (status.ok()) status = opened->StartNew(std::move(identity));
   if (!status.ok()) return status;
   return opened;
+}
+
+absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Reserve(FileSystem& fs,
+                                                          const ServerConfig& config) {
+  DataDir earlier(fs, config, kRestoring);
+  const bool restore_interrupted = !config.bootstrap_from.empty() && fs.Exists(earlier.mark_path_);
+  if (HasRemovedCopy(fs, config)) {
+    // MoveAside may have been interrupted.
+    absl::Status status = earlier.MakeAndLock();
+    if (status.ok()) status = earlier.MoveWalAside();
+    if (!status.ok()) return status;
+    earlier.lock_.reset();
+  }
+  absl::StatusOr<std::unique_ptr<DataDir>> opened =
+      restore_interrupted ? StartRestore(fs, config, Identity())
+                          : Open(fs, config, [] { return absl::StatusOr<Identity>(Identity()); });
+  if (!opened.ok()) return opened;
+  if (absl::Status status = (*opened)->Abandon(); !status.ok()) return status;
+  return opened;
+}
+
+absl::Status DataDir::MoveAside(FileSystem& fs, const ServerConfig& config) {
+  DataDir directory(fs, config, kCreating);
+  absl::Status status = directory.MakeAndLock();
+  if (!status.ok()) return status;
+  status = DeleteRemovedCopy(fs, config);
+  if (status.ok()) status = fs.Rename(directory.member_, directory.root_ + kRemovedCopy);
+  if (status.ok()) status = fs.SyncDirectory(directory.root_);
+  return status.ok() ? directory.MoveWalAside() : Under("data-dir", status);
+}
+
+// A separate WAL may be on another file system, so its copy stays there.
+absl::Status DataDir::MoveWalAside() {
+  if (!wal_is_apart_ || fs_.Exists(member_)) return absl::OkStatus();
+  const absl::StatusOr<std::vector<std::string>> names = ListIfThere(fs_, wal_);
+  if (!names.ok()) return Under("wal-dir", names.status());
+  const std::string copy = wal_ + kRemovedWalCopy;
+  absl::Status status = fs_.CreateDirectory(copy);
+  for (const std::string& name : *names) {
+    if (!status.ok()) break;
+    status = fs_.Rename(fmt::format("{}/{}", wal_, name), fmt::format("{}/{}", copy, name));
+  }
+  if (status.ok()) status = fs_.SyncDirectory(wal_);
+  return Under("wal-dir", status);
+}
+
+bool DataDir::HasRemovedCopy(FileSystem& fs, const ServerConfig& config) {
+  return fs.Exists(config.data_dir + kRemovedCopy);
+}
+
+absl::Status DataDir::DeleteRemovedCopy(FileSystem& fs, const ServerConfig& config) {
+  if (!config.wal_dir.empty()) {
+    if (absl::Status s = fs.RemoveTree(config.wal_dir + kRemovedWalCopy); !s.ok()) return s;
+  }
+  return fs.RemoveTree(config.data_dir + kRemovedCopy);
+}
+
+absl::Status DataDir::ChangeClusterId(uint64_t cluster_id) {
+  if (identity_.original_cluster_id == 0) identity_.original_cluster_id = identity_.cluster_id;
+  identity_.cluster_id = cluster_id;
+  return Under("data-dir", ReplaceFile(fs_, identity_path_, EncodeIdentity(identity_)));
 }
 
 absl::Status DataDir::MakeAndLock() {

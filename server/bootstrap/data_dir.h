@@ -7,6 +7,7 @@
 //   <data-dir>/member/restoring      likewise while it is made of a backup: no member starts on it
 //   <data-dir>/member/wal/           the raft log, unless --wal-dir says otherwise
 //   <data-dir>/member/db/            the state machine (kvstore/engine/leveldb_home.h)
+//   <data-dir>/removed/              what was member/ when that member was removed, with --join
 #pragma once
 
 #include <memory>
@@ -44,6 +45,23 @@ class DataDir {
   static absl::StatusOr<std::unique_ptr<DataDir>> StartRestore(FileSystem& fs,
                                                                const ServerConfig& config,
                                                                std::string_view origin);
+  // Like the above, for a member whose identity is known already.
+  static absl::StatusOr<std::unique_ptr<DataDir>> StartRestore(FileSystem& fs,
+                                                               const ServerConfig& config,
+                                                               Identity identity);
+  // Checks that Open could create a member here, and locks the directory without creating one. A
+  // node does this before it tells others that it is empty. Errors as of Open.
+  static absl::StatusOr<std::unique_ptr<DataDir>> Reserve(FileSystem& fs,
+                                                          const ServerConfig& config);
+
+  // Moves the data of a member that its cluster has removed aside, in place of any earlier copy.
+  // The directory must not be open, and is empty afterwards.
+  static absl::Status MoveAside(FileSystem& fs, const ServerConfig& config);
+  // Returns true if the directory has such a copy.
+  static bool HasRemovedCopy(FileSystem& fs, const ServerConfig& config);
+  // Deletes the copy, if there is one. Any thread.
+  static absl::Status DeleteRemovedCopy(FileSystem& fs, const ServerConfig& config);
+
   // Whether `config` leads to a member that has been made already.
   static bool HasMember(FileSystem& fs, const ServerConfig& config);
 
@@ -56,6 +74,9 @@ class DataDir {
   // Makes the directory of a member that has never voted nor stored anything that of another, new
   // one. Nothing in it may be open.
   absl::Status StartOver(Identity identity);
+
+  // Gives the member's cluster another ID, so that its former members are rejected as peers.
+  absl::Status ChangeClusterId(uint64_t cluster_id);
 
   const Identity& identity() const { return identity_; }
   // One line each, to be logged.
@@ -74,6 +95,7 @@ class DataDir {
   absl::Status CheckOwner(const ServerConfig& config, const Identity& stored);
   absl::Status StartNew(Identity identity);
   absl::Status RemoveRemains();
+  absl::Status MoveWalAside();
 
   FileSystem& fs_;
   const std::string root_;

@@ -122,8 +122,13 @@ std::optional<Identity> DecodeFields(const Json& json) {
   std::optional<std::vector<InitialMember>> joined =
       DecodeMembers(at_join == json.end() ? Json::array() : *at_join);
   if (!initial || !joined) return std::nullopt;
-  return Identity{*cluster_id, raft::NodeId(*member_id), *std::move(name), *std::move(initial),
-                  *std::move(joined)};
+  const auto managed = json.find("managed");
+  const std::optional<uint64_t> original =
+      json.contains("original_cluster_id") ? IdAt(json, "original_cluster_id") : 0;
+  if (!original || (managed != json.end() && *managed != true)) return std::nullopt;
+  return Identity{
+      *cluster_id,        raft::NodeId(*member_id), *std::move(name), *std::move(initial),
+      *std::move(joined), managed != json.end(),    *original};
 }
 
 }  // namespace
@@ -152,6 +157,7 @@ uint64_t RestoredClusterId(std::span<const InitialMember> members, std::string_v
 }
 
 bool IsRestored(const Identity& identity) {
+  if (identity.managed || identity.original_cluster_id != 0) return false;
   return !identity.joined() && identity.cluster_id != InitialClusterId(identity.members);
 }
 
@@ -183,6 +189,9 @@ std::string EncodeIdentity(const Identity& identity) {
                {"name", identity.name},
                {"initial_members", EncodeMembers(identity.members)}};
   if (identity.joined()) json["members_at_join"] = EncodeMembers(identity.members_at_join);
+  if (identity.managed) json["managed"] = true;
+  if (identity.original_cluster_id != 0)
+    json["original_cluster_id"] = HexId(identity.original_cluster_id);
   return ToText(json);
 }
 

@@ -35,6 +35,10 @@ struct Identity {
   // Of a member that joined: who was in the cluster then, itself included. That is where it looks
   // for its peers until it has caught up with its own addition. Empty for those of the start.
   std::vector<InitialMember> members_at_join = {};
+  // --join created this member, so it serves clients only after its cluster has formed.
+  bool managed = false;
+  // The cluster ID in the WAL's headers, if --recover has since given the cluster a new one.
+  uint64_t original_cluster_id = 0;
 
   bool joined() const { return !members_at_join.empty(); }
 

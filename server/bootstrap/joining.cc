@@ -124,10 +124,14 @@ absl::StatusOr<Identity> JoiningIdentity(const ServerConfig& config, const Membe
   }
   if (absl::Status status = CheckNamesCluster(config, cluster, names); !status.ok()) return status;
   CHECK(self != nullptr);  // --initial-cluster has it, and all of that is in the cluster
+  return IdentityIn(cluster, raft::NodeId(self->id()), config.name);
+}
+
+Identity IdentityIn(const MembersResponse& cluster, raft::NodeId id, std::string name) {
   Identity identity;
   identity.cluster_id = cluster.cluster_id();
-  identity.member_id = raft::NodeId(self->id());
-  identity.name = config.name;
+  identity.member_id = id;
+  identity.name = std::move(name);
   identity.members = InitialMembersOf(cluster.initial_members());
   identity.members_at_join = InitialMembersOf(cluster.members());
   return identity;

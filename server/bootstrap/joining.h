@@ -4,6 +4,8 @@
 // flag.
 #pragma once
 
+#include <string>
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/bootstrap/identity.h"
@@ -18,6 +20,9 @@ namespace conclave::server {
 // the cluster has. InvalidArgument if it does not; what CheckNeverRan says. May ask `names`.
 absl::StatusOr<Identity> JoiningIdentity(const ServerConfig& config,
                                          const peerpb::MembersResponse& cluster, HostNames& names);
+
+// Returns the identity of the new member `id`, which `cluster` lists.
+Identity IdentityIn(const peerpb::MembersResponse& cluster, raft::NodeId id, std::string name);
 
 // What is to be said of a member that was started as one of a new cluster, while those that it
 // names are in another one that runs: how to join that.

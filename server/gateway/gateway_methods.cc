@@ -32,6 +32,8 @@ constexpr std::pair<std::string_view, std::string_view> kMethods[] = {
     {"cluster/member/list", "etcdserverpb.Cluster/MemberList"},
     {"cluster/member/promote", "etcdserverpb.Cluster/MemberPromote"},
     {"cluster/member/status", "conclavepb.Members/Status"},
+    {"cluster/roster", "conclavepb.Roster/Get"},
+    {"cluster/resize", "conclavepb.Roster/Resize"},
     {"config/check", "conclavepb.Configuration/Check"},
     {"config/get", "conclavepb.Configuration/Get"},
     {"config/list", "conclavepb.Configuration/List"},

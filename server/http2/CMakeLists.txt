@@ -2,7 +2,7 @@ conclave_library(conclave_http2
   SOURCES
     chunked_input.cc connection_peer.cc field_rules.cc frame.cc frame_meter.cc grpc_text.cc header_block.cc header_strings.cc http1.cc http1_parser.cc http1_response.cc http_router.cc http_stream.cc
     liveness.cc message_decoder.cc output_queue.cc ping_policy.cc protocol_sniffer.cc request_account.cc request_headers.cc request_memory.cc
-    response_headers.cc server.cc server_connection.cc session.cc session_input.cc session_memory.cc stream_call.cc unfinished_streams.cc
+    response_headers.cc server.cc server_connection.cc session.cc session_input.cc session_memory.cc stream_call.cc unfinished_streams.cc listen_urls.cc
   DEPS conclave_net conclave_rpc PkgConfig::nghttp2 absl::flat_hash_map absl::strings fmt::fmt)
 
 conclave_test(http2_parts_test

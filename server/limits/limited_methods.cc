@@ -12,6 +12,7 @@
 #include "kvstore/proto/health.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/member_status.pb.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace conclave::server {
@@ -29,7 +30,8 @@ struct KnownMethod {
 std::string_view WhyNever(std::string_view service, std::string_view method) {
   if (service == "Lease")
     return "rejecting keepalives would expire leases and delete their keys and locks";
-  if (service == "Cluster") return "membership changes must work during an overload";
+  if (service == "Cluster" || service == "Roster")
+    return "membership changes must work during an overload";
   if (service == "Members") return "it is needed to diagnose an overload";
   if (service == "Health") return "a rejected health probe would take the member out of service";
   if ((service == "Auth" && method == "AuthStatus") ||
@@ -49,6 +51,7 @@ std::vector<KnownMethod> KnownMethods() {
         conclavepb::FeaturesRequest::descriptor()->file(),
         conclavepb::FlagsEvaluateRequest::descriptor()->file(),
         conclavepb::MembersStatusRequest::descriptor()->file(),
+        conclavepb::RosterRequest::descriptor()->file(),
         grpc::health::v1::HealthCheckRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const google::protobuf::ServiceDescriptor& service = *file->service(i);

@@ -24,6 +24,8 @@ PeerNetworkOptions NetworkOptionsOf(const GuestOptions& options, std::string* fa
 
 GuestCall::GuestCall(EventLoop* loop, Executor* background, GuestOptions options, Answered answered)
     : ask_again_(options.ask_again),
+      method_(options.method),
+      request_(std::move(options.request)),
       network_(NetworkOptionsOf(options, &failure_)),
       context_{.loop = loop, .background = background, .options = &network_},
       answered_(std::move(answered)),
@@ -41,7 +43,7 @@ void GuestCall::OnLinkOpen(raft::NodeId) { Ask(); }
 void GuestCall::Ask() {
   CancelTimer();
   if (!link_.open()) return;  // asks when it is again
-  link_.SendCall({.call = ++calls_, .method = PeerMethod::kMembers, .request = {}});
+  link_.SendCall({.call = ++calls_, .method = method_, .request = request_});
 }
 
 void GuestCall::OnAnswer(raft::NodeId, AnswerFrame answer) {

@@ -9,6 +9,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "raft/base/random.h"
+#include "server/peer/peer_calls.h"
 #include "server/peer/peer_link.h"
 #include "server/peer/peer_options.h"
 
@@ -22,11 +23,13 @@ struct GuestOptions {
   Duration ask_again = Seconds(1);  // after an answer
   Duration connect_timeout = Seconds(1);
   TransportSecurity* security = nullptr;  // as of PeerNetworkOptions
+  PeerMethod method = PeerMethod::kMembers;
+  std::string request = {};
 };
 
 class GuestCall : private PeerLinkOwner {
  public:
-  // Runs again and again: with an answer (the bytes of a peerpb.MembersResponse), or with why there
+  // Runs again and again: with an answer (the bytes of the method's response), or with why there
   // is none: Unavailable if no address answers, FailedPrecondition if the asker was removed from
   // the cluster. Not from within the constructor; must not destroy the call.
   using Answered = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
@@ -48,6 +51,8 @@ class GuestCall : private PeerLinkOwner {
   void CancelTimer();
 
   const Duration ask_again_;
+  const PeerMethod method_;
+  const std::string request_;
   PeerNetworkOptions network_;
   const PeerContext context_;
   Answered answered_;

@@ -316,7 +316,8 @@ void PeerNetwork::OnMessages(PeerSession*, std::vector<raft::Message>& messages)
 
 void PeerNetwork::OnCall(PeerSession* session, const CallFrame& call) {
   const auto handler = handlers_.find(call.method);
-  const bool may_ask = !session->guest() || call.method == PeerMethod::kMembers;
+  const bool may_ask =
+      !session->guest() || call.method == PeerMethod::kMembers || call.method == PeerMethod::kJoin;
   if (handler == handlers_.end() || !may_ask) {
     session->SendAnswer(call.call, absl::UnimplementedError("no such call between members here"));
     return;

@@ -83,7 +83,9 @@ absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConf
   if (!image.ok()) return image.status();
   // Members that start from different states must not form a cluster.
   const std::string origin = fmt::format("{}+{}", image->digest, request.bump_revision);
-  absl::StatusOr<std::unique_ptr<DataDir>> data_dir = DataDir::StartRestore(fs, config, origin);
+  absl::StatusOr<std::unique_ptr<DataDir>> data_dir =
+      request.identity ? DataDir::StartRestore(fs, config, *request.identity)
+                       : DataDir::StartRestore(fs, config, origin);
   if (!data_dir.ok()) return data_dir.status();
   absl::StatusOr<kv::RestoredStore> restored =
       Fill(fs, **data_dir, image->reader, request.bump_revision);

@@ -6,11 +6,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "kvstore/backup/restore_store.h"
 #include "raft/base/file_system.h"
+#include "server/bootstrap/identity.h"
 #include "server/config/config.h"
 #include "server/restore/snapshot_image.h"
 
@@ -20,6 +22,7 @@ struct RestoreRequest {
   std::string snapshot;  // path, or "-" for standard input
   DigestCheck digest = DigestCheck::kRequired;
   int64_t bump_revision = 0;  // with it, all revisions of the snapshot count as compacted
+  std::optional<Identity> identity = {};  // of the new member, instead of the one the flags give
 };
 
 // `config` is completed; what counts of it are the names of member, cluster and directories. Errors

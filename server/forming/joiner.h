@@ -1,0 +1,118 @@
+// The decisions of a node that was started with --join and has no data. It asks every known address
+// in rounds until a cluster admits it, or until it may create one (docs/decisions/0029). It does no
+// I/O of its own, so the simulator runs it unchanged. On one executor.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "raft/base/executor.h"
+#include "raft/base/random.h"
+#include "server/bootstrap/identity.h"
+#include "server/proto/peer.pb.h"
+
+namespace conclave::server {
+
+class JoinTransport {
+ public:
+  struct Reply {
+    std::string address;
+    absl::StatusOr<std::string> response;  // a peerpb.JoinResponse
+  };
+  using Done = absl::AnyInvocable<void(std::vector<Reply> replies)>;
+
+  virtual ~JoinTransport() = default;
+
+  // Resolves `url`, and calls PeerMethod::kJoin at each of its addresses. Calls `done` once, from a
+  // later task, with a reply for each address, or with one error if the name has no address.
+  virtual void Ask(const std::string& url, const std::string& request, Done done) = 0;
+};
+
+struct JoinerOptions {
+  std::string name;
+  std::vector<std::string> peer_urls;
+  std::string token;
+  std::vector<std::string> join_urls;
+  size_t cluster_size = 0;
+  std::string bootstrap_member = {};  // a name, "none", or empty for the first of `join_urls`
+  bool replica = false;
+  bool was_member = false;  // the data of a removed member is still in its data directory
+  uint64_t seed = 0;        // of the member ID and the cluster ID, so it must never repeat
+  Duration pause = Milliseconds(300);  // between rounds
+};
+
+struct JoinerEvents {
+  // Reports, once, the identity with which to create the data directory. If it has not joined(),
+  // this node is the founder of a new cluster. Must not destroy the joiner.
+  std::function<void(Identity identity)> decided;
+  // Reports that reason() has changed.
+  std::function<void(const std::string& reason)> waiting = [](const std::string&) {};
+};
+
+class Joiner {
+ public:
+  // Starts the first round. All pointers must outlive the joiner.
+  Joiner(JoinerOptions options, Executor* executor, JoinTransport* transport, JoinerEvents events);
+  ~Joiner();
+  Joiner(const Joiner&) = delete;
+  Joiner& operator=(const Joiner&) = delete;
+
+  // Returns the response to another node's PeerMethod::kJoin, or an error if that node is meant for
+  // another cluster.
+  absl::StatusOr<std::string> Answer(std::string_view request) const;
+
+  // Returns why this node is waiting.
+  const std::string& reason() const { return reason_; }
+
+ private:
+  struct Response {
+    std::string url;
+    std::string address;
+    absl::StatusOr<peerpb::JoinResponse> message;
+  };
+  // The IDs of the empty nodes that responded, by address.
+  using Census = std::map<std::string, uint64_t>;
+
+  void DrawId();
+  void StartRound();
+  void OnReplies(const std::string& url, const std::vector<JoinTransport::Reply>& replies);
+  void OnMemberResponse(const peerpb::JoinResponse& response);
+  void FinishRound();
+  bool IsFounder() const;
+  // Returns the explanation of a member of an existing cluster, or else an empty string.
+  std::string ReasonOfCluster() const;
+  // Returns why no cluster may be created by this node, or else an empty string.
+  std::string ObstacleToFounding() const;
+  std::string ObstacleOf(const Response& response) const;
+  void Found();
+  void Decide(Identity identity);
+
+  const JoinerOptions options_;
+  Executor* const executor_;
+  JoinTransport* const transport_;
+  const JoinerEvents events_;
+  Random random_;
+  uint64_t id_ = 0;
+  bool founder_ = false;
+  bool decided_ = false;
+  std::set<std::string> seen_urls_;      // of the last formed cluster that this node saw
+  std::set<std::string> reported_urls_;  // that the other empty nodes saw
+  size_t pending_ = 0;                   // calls of this round
+  std::vector<Response> responses_;      // of this round
+  Census last_census_;                   // of the previous round, if it showed no obstacle
+  bool last_round_clear_ = false;
+  std::string reason_ = "contacting the nodes of --join";
+  TimerId timer_ = 0;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::server

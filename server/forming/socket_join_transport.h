@@ -1,0 +1,60 @@
+// The JoinTransport of the real server. It resolves a name again for every call, and connects to
+// each of its addresses as a joining member. On the main event loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "raft/base/posix_executor.h"
+#include "server/forming/joiner.h"
+#include "server/net/event_loop.h"
+#include "server/net/transport_security.h"
+#include "server/peer/guest_call.h"
+
+namespace conclave::server {
+
+class SocketJoinTransport : public JoinTransport {
+ public:
+  // Of a name with both IPv4 and IPv6 addresses, only the kind that `ipv6` selects is called,
+  // because a node listens on one kind. All pointers must outlive the transport.
+  SocketJoinTransport(EventLoop* loop, TransportSecurity* security, bool ipv6)
+      : loop_(loop), security_(security), ipv6_(ipv6) {}
+  // Drops the calls in progress. Blocks until the name lookups in progress have returned.
+  ~SocketJoinTransport() override;
+  SocketJoinTransport(const SocketJoinTransport&) = delete;
+  SocketJoinTransport& operator=(const SocketJoinTransport&) = delete;
+
+  void Ask(const std::string& url, const std::string& request, Done done) override;
+
+ private:
+  // The calls to the addresses of one URL.
+  struct Exchange {
+    PosixExecutor* resolver = nullptr;
+    std::string request;
+    Done done;
+    std::vector<Reply> replies = {};
+    std::vector<bool> answered = {};
+    std::vector<std::unique_ptr<GuestCall>> calls = {};
+    TimerId timer = 0;
+  };
+
+  void Call(uint64_t number, const std::string& url,
+            const absl::StatusOr<std::vector<std::string>>& addresses);
+  void OnAnswer(uint64_t number, size_t index, absl::StatusOr<std::string> response);
+  void FinishAt(uint64_t number, Instant when);
+
+  EventLoop* const loop_;
+  TransportSecurity* const security_;
+  const bool ipv6_;
+  // A thread for each concurrent exchange, so that a slow name does not delay the others.
+  std::vector<std::unique_ptr<PosixExecutor>> resolvers_;
+  std::vector<PosixExecutor*> idle_resolvers_;
+  std::map<uint64_t, Exchange> exchanges_;
+  uint64_t last_exchange_ = 0;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::server

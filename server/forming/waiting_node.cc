@@ -1,0 +1,155 @@
+#include "server/forming/waiting_node.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "fmt/format.h"
+#include "nlohmann/json.hpp"
+#include "raft/base/posix_executor.h"
+#include "raft/base/text.h"
+#include "server/bootstrap/data_dir.h"
+#include "server/config/join_flags.h"
+#include "server/forming/bootstrap_from.h"
+#include "server/forming/joiner.h"
+#include "server/forming/socket_join_transport.h"
+#include "server/http2/listen_urls.h"
+#include "server/http2/server.h"
+#include "server/logging/log.h"
+#include "server/net/address.h"
+#include "server/net/this_host.h"
+#include "server/peer/peer_network.h"
+
+namespace conclave::server {
+namespace {
+
+// Any event ends a turn of the loop sooner.
+constexpr Duration kTurnMax = Seconds(1);
+
+HttpRoute FixedRoute(std::string path, std::function<HttpResponse()> make) {
+  return {.method = "GET",
+          .path = std::move(path),
+          .handler = [make = std::move(make)](const HttpRequest&, const HttpRespond& respond) {
+            respond(make());
+          }};
+}
+
+std::vector<HttpRoute> WaitingRoutes(const Joiner* joiner) {
+  const auto reason = [joiner] { return "waiting to join a cluster: " + joiner->reason(); };
+  const auto ready = [reason] {
+    return HttpResponse{.code = 503,
+                        .body = fmt::format("[-]membership failed: {}\n\n", reason()),
+                        .headers = {{"X-Content-Type-Options", "nosniff"}}};
+  };
+  const auto health = [reason] {
+    const nlohmann::json body = {{"health", "false"}, {"reason", reason()}};
+    return HttpResponse{
+        .code = 503,
+        .content_type = "application/json",
+        .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)};
+  };
+  // An empty page of metrics keeps a spare from being reported as a member that is down.
+  return {FixedRoute("/livez", [] { return HttpResponse{.body = "ok\n"}; }),
+          FixedRoute("/readyz", ready), FixedRoute("/health", health),
+          FixedRoute("/metrics", [] { return HttpResponse(); })};
+}
+
+JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64_t seed) {
+  return {.name = config.name,
+          .peer_urls = ToStrings(config.initial_advertise_peer_urls),
+          .token = config.initial_cluster_token,
+          .join_urls = ToStrings(JoinUrlsOf(config).value()),
+          .cluster_size = static_cast<size_t>(config.cluster_size),
+          .bootstrap_member = config.bootstrap_member,
+          .replica = config.replica,
+          .was_member = DataDir::HasRemovedCopy(fs, config),
+          .seed = seed};
+}
+
+// Without a cluster ID, the network accepts only joining members.
+absl::StatusOr<std::unique_ptr<PeerNetwork>> ListenForNodes(const ServerConfig& config,
+                                                            EventLoop* loop, Executor* background,
+                                                            const WaitingOptions& options) {
+  PeerNetworkOptions network;
+  network.id = raft::NodeId(options.seed | 1);
+  network.listen_urls = ToStrings(config.listen_peer_urls);
+  network.security = options.peer_security;
+  network.reuse_port = config.socket_reuse_port;
+  network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
+  auto started = PeerNetwork::Start(loop, background, std::move(network));
+  if (!started.ok()) return CannotListen("--listen-peer-urls", started.status());
+  return started;
+}
+
+bool IsOwnUrl(const Url& url) {
+  const auto addresses = Resolve({.host = url.host, .port = 0, .unix_path = {}});
+  return addresses.ok() && std::ranges::all_of(*addresses, IsOwnAddress);
+}
+
+}  // namespace
+
+absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& fs, EventLoop* loop,
+                                        const WaitingOptions& options) {
+  absl::StatusOr<std::unique_ptr<DataDir>> reserved = DataDir::Reserve(fs, config);
+  if (!reserved.ok()) return reserved.status();
+  loop->RunTurn(Duration::zero());  // updates the loop's time
+  PosixExecutor background("background");
+  SocketJoinTransport transport(
+      loop, options.peer_security,
+      config.listen_peer_urls.front().host.find(':') != std::string::npos);
+  std::optional<Identity> identity;
+  Joiner joiner(JoinerOptionsOf(config, fs, options.seed), loop, &transport,
+                {.decided = [&](Identity decided) { identity = std::move(decided); },
+                 .waiting =
+                     [](const std::string& reason) {
+                       Log(LogLevel::kInfo, "waiting to join a cluster", {{"reason", reason}});
+                     }});
+  const auto peers = ListenForNodes(config, loop, &background, options);
+  if (!peers.ok()) return peers.status();
+  (*peers)->SetHandler(PeerMethod::kJoin, [&](std::string_view request, PeerCalls::Answer answer) {
+    answer(joiner.Answer(request));
+  });
+
+  ServerContext context;
+  context.loop = loop;
+  context.routes = WaitingRoutes(&joiner);
+  context.reuse_port = config.socket_reuse_port;
+  // Without methods the server closes gRPC connections, so clients try another endpoint.
+  Http2Server probes(std::move(context));
+  absl::Status status = ListenOnUrls(probes, "--listen-client-urls",
+                                     ToStrings(config.listen_client_urls), options.client_security);
+  status.Update(ListenOnUrls(probes, "--listen-client-http-urls",
+                             ToStrings(config.listen_client_http_urls), options.client_security));
+  status.Update(ListenOnUrls(probes, "--listen-metrics-urls", ToStrings(config.listen_metrics_urls),
+                             options.metrics_security));
+  if (!status.ok()) return status;
+  Log(LogLevel::kInfo, "this node has no data; looking for its cluster",
+      {{"name", config.name}, {"peer-url", config.initial_advertise_peer_urls.front().ToString()}});
+  options.listening();
+
+  while (!identity && !options.stop_wanted()) loop->RunTurn(kTurnMax);
+  if (!identity) return absl::CancelledError("received a stop signal while waiting for a cluster");
+  Log(LogLevel::kInfo, identity->joined() ? "joining the cluster" : "creating a new cluster",
+      {{"cluster", HexId(identity->cluster_id)}, {"member", HexId(identity->member_id)}});
+  reserved->reset();
+  if (!identity->joined() && !config.bootstrap_from.empty()) {
+    status = BootstrapFrom(config, *identity, fs, loop, options.stop_wanted);
+    if (!status.ok()) return status;
+  }
+  return *std::move(identity);
+}
+
+// A single name may stand for many nodes, although it resolves only to this one at the moment.
+std::string FindOwnHost(const std::vector<Url>& join) {
+  std::string name = HostName();
+  if (join.size() == 1 && !join.front().CanBind()) return name;
+  for (const Url& url : join) {
+    if (url.host == name || url.host.starts_with(name + ".")) return url.host;
+  }
+  std::vector<Url> own = join;
+  std::erase_if(own, [](const Url& url) { return url.IsUnix() || !IsOwnUrl(url); });
+  return own.size() == 1 ? own.front().host : name;
+}
+
+}  // namespace conclave::server

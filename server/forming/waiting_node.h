@@ -1,0 +1,38 @@
+// The process of a node that was started with --join and has no data. It answers the other nodes
+// and the health probes, and runs the Joiner until it has a data directory. Called by main.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "raft/base/file_system.h"
+#include "server/bootstrap/identity.h"
+#include "server/config/config.h"
+#include "server/net/event_loop.h"
+#include "server/net/transport_security.h"
+
+namespace conclave::server {
+
+struct WaitingOptions {
+  uint64_t seed = 0;
+  TransportSecurity* peer_security = nullptr;
+  TransportSecurity* client_security = nullptr;
+  TransportSecurity* metrics_security = nullptr;
+  std::function<void()> listening;    // called once all ports are open
+  std::function<bool()> stop_wanted;  // asked after each turn of the loop
+};
+
+// Runs `loop` until a cluster has admitted this node or this node may create one, however long that
+// takes, and returns its identity. A founder with --bootstrap-from has restored its data directory
+// by then. Returns Cancelled if it was stopped. Other errors are one line for the user.
+absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& fs, EventLoop* loop,
+                                        const WaitingOptions& options);
+
+// Returns the entry of --join that is this machine, or else the host name. Blocks for DNS.
+std::string FindOwnHost(const std::vector<Url>& join);
+
+}  // namespace conclave::server
