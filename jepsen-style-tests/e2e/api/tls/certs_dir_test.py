@@ -18,6 +18,7 @@ from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until
 from cluster.ports import reserve_ports
 from cluster.preload import Preload
 from e2e.support.certs_dir import give_member_folder, run_ctl, tls_of
+from e2e.support.joining import Nodes
 from e2e.support.settings import FAULTS_LIBRARY, SERVER
 from e2e.support.shell import Shell, code_blocks
 
@@ -182,6 +183,24 @@ class CertsTest(unittest.TestCase):
         run_ctl("user", "passwd", "root", "--interactive=false", stdin="found\n", environment=contexts)
         self.assertIn("permission denied", run_ctl("user", "list", "--certs-dir", ada, environment=contexts, check=False).stderr)
         self.ask(member, "user", "list", "--user=root:found", user="ada")
+
+    def test_joined_cluster_names_the_join_hosts_and_recovers_roots_password(self):
+        run_ctl("cert", "init", "--dir", self.certs)
+        nodes = self.enterContext(Nodes(3))
+        nodes[2].peer_address = f"127.0.0.2:{nodes[2].peer_port}"
+        nodes[2].set_flag("--listen-peer-urls", f"https://{nodes[2].peer_address}")
+        for node in nodes:
+            node.client_tls, node.peer_scheme = tls_of(self.certs), "https"
+            node.set_flag("--join-insecure", None)
+            node.set_flag("--join", ",".join(each.peer_address for each in nodes))
+            give_member_folder(self.certs, node)
+        nodes.start(nodes.members)
+        self.assertIn(("IP Address", "127.0.0.2"), served_certificate(nodes[0])["subjectAltName"])
+        self.assertIn("user name is empty", str(post(nodes[0].http_connection(), "/v3/kv/put", KEY)))
+        self.ask(nodes[1], "user", "passwd", "root", "--interactive=false", stdin="first\n")
+        self.ask(nodes[0], "user", "list", "--user=root:first")
+        run_ctl("auth", "reset-root", "--data-dir", nodes[2].data_dir, "--interactive=false", stdin="second\n")
+        self.ask(nodes[0], "user", "list", "--user=root:second")
 
     def test_browser_needs_only_a_password_if_certificates_are_optional(self):
         member, = self.cluster(flags=("--client-cert-auth=false",)).members
