@@ -22,6 +22,7 @@ conclave_test(conclave_kvstore_test
     txn_test.cc
   APART large_values_test.cc range_test.cc range_view_test.cc txn_read_test.cc validate_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN)
+conclave_test(kvstore_usage_test SOURCES usage_test.cc DEPS conclave_kvstore ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
   SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc

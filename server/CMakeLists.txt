@@ -17,6 +17,7 @@ add_subdirectory(logging)
 add_subdirectory(metrics)
 add_subdirectory(pages)
 add_subdirectory(stages)
+add_subdirectory(diagnosis)
 add_subdirectory(api)
 
 # What a member has on disk: opened by the server, made by a restore.

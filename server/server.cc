@@ -179,6 +179,16 @@ std::string AdviceOnDescriptors(const DescriptorPlan& plan) {
       plan.limit);
 }
 
+void AddProcessVitals(const Telemetry* telemetry, const ServerSecurity& security,
+                      conclavepb::MemberVitals& vitals) {
+  if (telemetry != nullptr) telemetry->AddVitals(vitals);
+  for (const auto& [use, expiry] : security.expiry().Times()) {
+    conclavepb::MemberVitals::Certificate& certificate = *vitals.add_certificates();
+    certificate.set_use(use);
+    certificate.set_expiry_seconds(expiry);
+  }
+}
+
 void LogWarning(std::string_view line) { Log(LogLevel::kWarn, line); }
 
 // How long a removed member goes on: for its answer to whoever asked for the removal, and for what
@@ -272,7 +282,11 @@ absl::Status Server::StartMember(uint64_t seed) {
                     .authentication = *std::move(authentication),
                     .rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr,
                     .audit_log = audit_log_.get(),
-                    .observer = this},
+                    .observer = this,
+                    .process_vitals =
+                        [this](conclavepb::MemberVitals& vitals) {
+                          AddProcessVitals(telemetry_.get(), *security_, vitals);
+                        }},
                    lanes_.executors, clock_, &storage_->member, peers_.get(), peers_.get());
   node_ = &member_->node();
   root_reset_ =

@@ -1,5 +1,7 @@
 #include "server/telemetry.h"
 
+#include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -50,8 +52,10 @@ Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, c
   grpc_.WarnOfSlow(&slow_requests_);
   AddProcessMetrics(registry_);
   grpc_.Observe("/etcdserverpb.Maintenance/Defragment", server_.defragment_seconds());
-  storage_->member.wal->SetSyncObserver(
-      [this](Duration elapsed, uint64_t entries) { server_.OnWalSync(elapsed, entries); });
+  storage_->member.wal->SetSyncObserver([this](Duration elapsed, uint64_t entries) {
+    server_.OnWalSync(elapsed, entries);
+    latest_syncs_[syncs_++ % latest_syncs_.size()] = elapsed;
+  });
 }
 
 Telemetry::~Telemetry() {
@@ -66,6 +70,13 @@ HttpRoute Telemetry::MetricsRoute() {
                      .body = registry_.Render(),
                      .headers = {}});
           }};
+}
+
+void Telemetry::AddVitals(conclavepb::MemberVitals& vitals) const {
+  vitals.set_version(std::string(ConclaveVersion()));
+  auto sorted = latest_syncs_;
+  std::ranges::sort(sorted);
+  vitals.set_median_sync_microseconds(sorted[sorted.size() / 2] / std::chrono::microseconds(1));
 }
 
 ServerReading Telemetry::Read() const {

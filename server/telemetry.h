@@ -3,9 +3,11 @@
 // Made by Server; on the raft lane.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <string_view>
 
+#include "kvstore/proto/diagnosis.pb.h"
 #include "raft/base/executor.h"
 #include "server/api/range_budget.h"
 #include "server/api/service.h"
@@ -47,6 +49,8 @@ class Telemetry {
   // Returns the registry, for parts that add their own series.
   MetricRegistry& registry() { return registry_; }
   HttpRoute MetricsRoute();
+  // Adds the version and the recent speed of the WAL, for a diagnosis.
+  void AddVitals(conclavepb::MemberVitals& vitals) const;
 
  private:
   ServerReading Read() const;
@@ -62,6 +66,8 @@ class Telemetry {
   ServerMetrics server_;
   ProbeMetrics probes_{registry_};
   SlowWarnings slow_requests_;
+  std::array<Duration, 15> latest_syncs_ = {};  // a ring
+  size_t syncs_ = 0;
 };
 
 }  // namespace conclave::server

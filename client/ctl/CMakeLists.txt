@@ -36,9 +36,11 @@ conclave_test(ctl_top_test SOURCES errors/error_text_test.cc status/summary_test
 
 # What asks the store for them.
 conclave_library(conclave_ctl_live
-  SOURCES completion/complete.cc completion/look_up.cc local_call.cc top/members.cc
+  SOURCES completion/complete.cc completion/look_up.cc local_call.cc top/members.cc sibling_program.cc
   APART status/status_command.cc  # it uses names that completion also has
   DEPS conclave_client_library conclave_ctl_completion conclave_ctl_top)
+
+add_subdirectory(doctor)
 
 conclave_library(conclave_ctl_batches SOURCES mirror/batched_writer.cc DEPS conclave_client_protos absl::status)
 conclave_test(ctl_batches_test SOURCES mirror/batched_writer_test.cc DEPS conclave_ctl_batches ONE_THREAD)
@@ -90,7 +92,7 @@ conclave_library(conclave_ctl
     config_commands.cc
     flag_command.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
-    conclave_ctl_render conclave_credentials conclave_ctl_reset CLI11::CLI11 absl::strings fmt::fmt
+    conclave_ctl_doctor conclave_ctl_render conclave_credentials conclave_ctl_reset CLI11::CLI11 absl::strings fmt::fmt
   OWN nlohmann_json::nlohmann_json)
 set_source_files_properties(run_tool.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_test(ctl_commands_test SOURCES help/help_test.cc member_names_test.cc DEPS conclave_ctl ONE_THREAD)

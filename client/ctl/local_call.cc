@@ -17,13 +17,15 @@ Co<absl::StatusOr<std::string>> RunLocalCall(core::Core& core, core::CallSpec sp
 
 }  // namespace
 
-absl::StatusOr<std::string> SendLocalCall(const Client& client, std::string_view method) {
+absl::StatusOr<std::string> SendLocalCall(const Client& client, std::string_view method,
+                                          std::string_view request) {
   const auto send = [&](bool anonymous) -> absl::StatusOr<std::string> {
-    const core::CallSpec spec{.method = "/etcdserverpb." + std::string(method),
-                              .message = "",
-                              .needs_leader = false,
-                              .anonymous = anonymous,
-                              .timeout = client.timeout()};
+    const core::CallSpec spec{
+        .method = (method.starts_with('/') ? "" : "/etcdserverpb.") + std::string(method),
+        .message = std::string(request),
+        .needs_leader = false,
+        .anonymous = anonymous,
+        .timeout = client.timeout()};
     const auto call = [spec](core::Core& core) { return RunLocalCall(core, spec); };
     return client.runtime()->Run<std::string>(call).Wait();
   };

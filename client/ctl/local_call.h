@@ -9,10 +9,11 @@
 
 namespace conclave::ctl {
 
-// Calls `method`, such as "Cluster/MemberList", with an empty request, and blocks until the
+// Calls `method`, such as "Cluster/MemberList" or "/conclavepb.Usage/Get", and blocks until the
 // response. Retries without the user if authentication times out, because etcd needs a quorum for
 // it. Returns the error of the first call if both fail.
-absl::StatusOr<std::string> SendLocalCall(const Client& client, std::string_view method);
+absl::StatusOr<std::string> SendLocalCall(const Client& client, std::string_view method,
+                                          std::string_view request = {});
 
 // Returns the parsed response of SendLocalCall.
 template <typename Response>

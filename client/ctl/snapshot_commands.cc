@@ -1,64 +1,17 @@
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
-#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "client/ctl/command.h"
+#include "client/ctl/sibling_program.h"
 
 namespace conclave::ctl {
 namespace {
 
 // Does what a store is needed for, which this tool has not.
 constexpr char kProgram[] = "conclave-snapshot";
-
-// Takes the place of this process. The program is beside the tool, else on the PATH.
-[[noreturn]] void Execute(const std::vector<std::string>& arguments) {
-  std::vector<char*> pointers;
-  pointers.push_back(const_cast<char*>(kProgram));
-  for (const std::string& argument : arguments) {
-    pointers.push_back(const_cast<char*>(argument.c_str()));
-  }
-  pointers.push_back(nullptr);
-  std::error_code error;
-  const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
-  if (!error) execv((self.parent_path() / kProgram).c_str(), pointers.data());
-  execvp(kProgram, pointers.data());
-  fmt::print(
-      stderr,
-      "Error: cannot start {}: {}; it must be installed in the same directory as conclavectl\n",
-      kProgram, std::strerror(errno));
-  std::fflush(stderr);
-  _exit(kError);
-}
-
-// Runs the program to its end. What it says of errors goes where ours would.
-int RunFor(const std::vector<std::string>& arguments, std::string& output) {
-  std::array<int, 2> ends{};
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) throw Failure(kError, std::strerror(errno));
-  const pid_t child = fork();
-  if (child < 0) throw Failure(kError, std::strerror(errno));
-  if (child == 0) {
-    dup2(ends[1], STDOUT_FILENO);
-    Execute(arguments);
-  }
-  close(ends[1]);
-  std::array<char, 4096> part{};
-  for (ssize_t got = 0; (got = read(ends[0], part.data(), part.size())) != 0;) {
-    if (got > 0) output.append(part.data(), static_cast<std::size_t>(got));
-    if (got < 0 && errno != EINTR) break;
-  }
-  close(ends[0]);
-  int status = 0;
-  while (waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
-  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
 
 std::string FileOf(const Words& words, const char* command) {
   const std::vector<std::string> all = words.All();
@@ -83,7 +36,7 @@ class SnapshotStatus : public Command {
     if (skip_hash_check_) arguments.emplace_back("--skip-hash-check");
     Printer& printer = tool.printer();
     std::string output;
-    if (const int status = RunFor(arguments, output); status != kDone) return status;
+    if (const int status = RunSibling(kProgram, arguments, output); status != kDone) return status;
     const nlohmann::json json = nlohmann::json::parse(output);
     printer.Snapshot({.hash = json.at("hash"),
                       .revision = json.at("revision"),
@@ -123,7 +76,7 @@ class SnapshotRestore : public Command {
     if (bump_->count() > 0) arguments.push_back(fmt::format("--bump-revision={}", bump_revision_));
     if (mark_compacted_) arguments.emplace_back("--mark-compacted");
     if (skip_hash_check_) arguments.emplace_back("--skip-hash-check");
-    Execute(arguments);
+    ExecuteSibling(kProgram, arguments);
   }
 
  private:

@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "client/ctl/command.h"
+#include "client/ctl/doctor/commands.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/status/status_command.h"
@@ -136,7 +137,10 @@ class Top : public Command {
 
 std::vector<CommandEntry> TopCommands() {
   return {{"status", "", "Summarizes the health of the cluster", MakeStatusCommand},
-          {"top", "", "Shows the load of each member, continuously", Make<Top>}};
+          {"top", "", "Shows the load of each member, continuously", Make<Top>},
+          {"doctor", "", "Looks for faults in the cluster, and names their remedies",
+           MakeDoctorCommand},
+          {"usage", "", "Shows the number and size of the keys by prefix", MakeUsageCommand}};
 }
 
 }  // namespace conclave::ctl

@@ -98,6 +98,8 @@ add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "
 add("ctl_guard", "e2e ci", "e2e.client.ctl.guard_test", "conclave-guard-player")
 for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
     add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
+add("ctl_doctor", "e2e ci", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
+add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
 add("ctl_migrate", "e2e ci load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
 add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
 add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
@@ -162,7 +164,7 @@ for way in ("subproject", "installed"):
 # ---- tier 3: latency and throughput, with the documented bounds ----
 
 add_variant("preload_timing", "timing", "preload_test")
-for test in ("ctl_guard", "ctl_run", "ctl_token", "ctl_terminal", "ctl_migrate", "services", "auth", "differential", "ctl_differential", "chaos"):
+for test in ("ctl_usage", "ctl_guard", "ctl_run", "ctl_token", "ctl_terminal", "ctl_migrate", "services", "auth", "differential", "ctl_differential", "chaos"):
     add_variant(f"{test}_timing", "e2e timing", test)
 add("chaos_report_browser", "e2e timing", "e2e.tools.chaos.report_browser_test", tools=CHROMIUM, skips=True)
 add_variant("bench_smoke_timing", "e2e timing", "bench_smoke", old_kernel=False)

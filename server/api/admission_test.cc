@@ -148,6 +148,8 @@ std::vector<Question> ClusterMethods() {
       Of<etcdserverpb::MemberPromoteRequest>("Cluster/MemberPromote", Needs::kRoot),
       Of<etcdserverpb::StatusRequest>("Maintenance/Status", Needs::kUser),
       {"/conclavepb.Flags/Evaluate", Needs::kUser, ""},
+      {"/conclavepb.Diagnosis/Get", Needs::kUser, ""},
+      {"/conclavepb.Usage/Get", Needs::kOtherKeys, ""},
       {"/conclavepb.Members/Status", Needs::kUser, ""},
       {"/conclavepb.Roster/Get", Needs::kUser, ""},
       {"/conclavepb.Roster/Resize", Needs::kRoot, ""},
@@ -320,8 +322,8 @@ class AdmissionTest : public testing::Test {
 TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
   const DispatchTable& table = api_.member(0).methods();
   size_t found = 0;
-  for (const char* file : {"rpc", "lock", "election", "health", "features", "member_status",
-                           "config_check", "flag_evaluation"}) {
+  for (const char* file : {"rpc", "diagnosis", "usage", "lock", "election", "health", "features",
+                           "member_status", "config_check", "flag_evaluation"}) {
     const auto* const protos = google::protobuf::DescriptorPool::generated_pool()->FindFileByName(
         "kvstore/proto/" + std::string(file) + ".proto");
     ASSERT_NE(protos, nullptr) << file;

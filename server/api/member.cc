@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/api/roster_service.h"
+#include "server/api/usage_service.h"
 
 namespace conclave::server {
 
@@ -39,6 +40,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       range_budget_(options_.ranges.budget, node_->lane()),
       config_checks_(kConfigChecks, node_->lane(), options.authentication.background),
       flags_(node_->lane(), options.authentication.background),
+      diagnosis_(node_.get(), peers, std::move(options.process_vitals)),
       authentication_(std::move(options.authentication), node_.get()),
       context_{.node = node_.get(),
                .leader_guard = &leader_guard_,
@@ -72,6 +74,8 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddRosterService(methods_, context_);
   AddConfigurationService(methods_, context_);
   flags_.AddTo(methods_, context_);
+  diagnosis_.AddTo(methods_, context_);
+  AddUsageService(methods_, context_);
   AddLockService(methods_, context_);
   AddElectionService(methods_, context_);
   AddDowngrade(methods_, context_);

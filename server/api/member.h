@@ -8,6 +8,7 @@
 #include "raft/core/core.h"
 #include "server/api/authentication.h"
 #include "server/api/autopilot.h"
+#include "server/api/diagnosis_service.h"
 #include "server/api/flag_service.h"
 #include "server/api/leader_guard.h"
 #include "server/api/lease_keeper.h"
@@ -34,6 +35,7 @@ struct MemberOptions {
   RateLimits* rate_limits = nullptr;
   AuditLog* audit_log = nullptr;
   NodeObserver* observer = nullptr;
+  DiagnosisService::ProcessVitals process_vitals = {};
 };
 
 class Member : private NodeObserver {
@@ -67,6 +69,7 @@ class Member : private NodeObserver {
   RangeBudget range_budget_;
   WorkQueue config_checks_;
   FlagService flags_;
+  DiagnosisService diagnosis_;
   Authentication authentication_;
   Queues queues_;
   DispatchTable inner_methods_;

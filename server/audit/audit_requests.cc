@@ -6,6 +6,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "kvstore/mvcc/request_keys.h"
+#include "kvstore/mvcc/usage.h"
 #include "kvstore/proto/config_check.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
@@ -22,6 +23,10 @@ using kv::KeySpan;
 
 void DescribeOne(const etcdserverpb::RangeRequest& request, AuditRecord& record) {
   for (const kv::UsedKeys& keys : kv::KeysOf(request).uses) record.Keys("get", keys.span);
+}
+
+void DescribeOne(const conclavepb::UsageRequest& request, AuditRecord& record) {
+  record.Keys("get", kv::PrefixRange(request.prefix()).span());
 }
 
 void DescribeOne(const etcdserverpb::PutRequest& request, AuditRecord& record) {
@@ -251,9 +256,10 @@ Describers AllDescribers() {
       AuthUserGetRequest, AuthUserDeleteRequest, AuthUserChangePasswordRequest,
       AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, AuthRoleAddRequest, AuthRoleGetRequest,
       AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest,
-      conclavepb::FlagsEvaluateRequest, conclavepb::ConfigurationGetRequest,
-      conclavepb::ConfigurationHistoryRequest, conclavepb::ConfigurationInstancesRequest,
-      conclavepb::ConfigurationListRequest, conclavepb::ConfigurationRollbackRequest>();
+      conclavepb::UsageRequest, conclavepb::FlagsEvaluateRequest,
+      conclavepb::ConfigurationGetRequest, conclavepb::ConfigurationHistoryRequest,
+      conclavepb::ConfigurationInstancesRequest, conclavepb::ConfigurationListRequest,
+      conclavepb::ConfigurationRollbackRequest>();
 }
 
 }  // namespace

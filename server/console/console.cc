@@ -30,16 +30,27 @@ constexpr char kContentPolicy[] =
 
 // What a page may still ask for when the console is read-only.
 constexpr std::string_view kReads[] = {
-    "/conclavepb.Configuration/Check",    "/conclavepb.Configuration/Get",
-    "/conclavepb.Configuration/History",  "/conclavepb.Configuration/Instances",
-    "/conclavepb.Configuration/List",     "/conclavepb.Members/Status",
-    "/etcdserverpb.Auth/AuthStatus",      "/etcdserverpb.Auth/Authenticate",
-    "/etcdserverpb.Auth/RoleGet",         "/etcdserverpb.Auth/RoleList",
-    "/etcdserverpb.Auth/UserGet",         "/etcdserverpb.Auth/UserList",
-    "/etcdserverpb.Cluster/MemberList",   "/etcdserverpb.KV/Range",
-    "/etcdserverpb.Lease/LeaseLeases",    "/etcdserverpb.Lease/LeaseTimeToLive",
-    "/etcdserverpb.Maintenance/Status",   "/etcdserverpb.Watch/Watch",
+    "/conclavepb.Configuration/Check",
+    "/conclavepb.Configuration/Get",
+    "/conclavepb.Configuration/History",
+    "/conclavepb.Configuration/Instances",
+    "/conclavepb.Configuration/List",
+    "/conclavepb.Members/Status",
+    "/etcdserverpb.Auth/AuthStatus",
+    "/etcdserverpb.Auth/Authenticate",
+    "/etcdserverpb.Auth/RoleGet",
+    "/etcdserverpb.Auth/RoleList",
+    "/etcdserverpb.Auth/UserGet",
+    "/etcdserverpb.Auth/UserList",
+    "/etcdserverpb.Cluster/MemberList",
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.Lease/LeaseLeases",
+    "/etcdserverpb.Lease/LeaseTimeToLive",
+    "/etcdserverpb.Maintenance/Status",
+    "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Maintenance/Snapshot",
+    "/conclavepb.Diagnosis/Get",
+    "/conclavepb.Usage/Get",
 };
 
 std::string_view ContentTypeOf(std::string_view name) {

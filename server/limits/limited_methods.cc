@@ -6,6 +6,7 @@
 #include "fmt/ranges.h"
 #include "google/protobuf/descriptor.h"
 #include "kvstore/proto/config_check.pb.h"
+#include "kvstore/proto/diagnosis.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/features.pb.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
@@ -14,6 +15,7 @@
 #include "kvstore/proto/member_status.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/proto/usage.pb.h"
 
 namespace conclave::server {
 namespace {
@@ -32,7 +34,7 @@ std::string_view WhyNever(std::string_view service, std::string_view method) {
     return "rejecting keepalives would expire leases and delete their keys and locks";
   if (service == "Cluster" || service == "Roster")
     return "membership changes must work during an overload";
-  if (service == "Members") return "it is needed to diagnose an overload";
+  if (service == "Members" || service == "Diagnosis") return "it is needed to diagnose an overload";
   if (service == "Health") return "a rejected health probe would take the member out of service";
   if ((service == "Auth" && method == "AuthStatus") ||
       (service == "Maintenance" && (method == "Status" || method == "Alarm"))) {
@@ -48,6 +50,8 @@ std::vector<KnownMethod> KnownMethods() {
         v3lockpb::LockRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file(),
         conclavepb::ConfigurationCheckRequest::descriptor()->file(),
+        conclavepb::DiagnosisRequest::descriptor()->file(),
+        conclavepb::UsageRequest::descriptor()->file(),
         conclavepb::FeaturesRequest::descriptor()->file(),
         conclavepb::FlagsEvaluateRequest::descriptor()->file(),
         conclavepb::MembersStatusRequest::descriptor()->file(),

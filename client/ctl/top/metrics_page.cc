@@ -61,18 +61,22 @@ std::optional<MemberCounts> ParseMetrics(std::string_view page) {
   return counts;
 }
 
-std::optional<MemberCounts> FetchMetrics(const std::string& endpoint, const TlsOptions& tls) {
+std::string FetchPage(const std::string& endpoint, const TlsOptions& tls, const char* path) {
   const std::optional<SocketAddress> address = ParseSocketAddress(endpoint);
-  if (!address) return std::nullopt;
+  if (!address) return "";
   const DirectSocket socket(*address);
-  if (socket.fd() < 0) return std::nullopt;
+  if (socket.fd() < 0) return "";
   BlockSigpipe();
   Tls secure(nullptr, SSL_free);
   if (address->tls) {
     secure = Shake(socket, *address, tls);
-    if (!secure) return std::nullopt;
+    if (!secure) return "";
   }
-  const std::string answer = HttpGet(socket, secure.get(), *address, "/metrics");
+  return HttpGet(socket, secure.get(), *address, path);
+}
+
+std::optional<MemberCounts> FetchMetrics(const std::string& endpoint, const TlsOptions& tls) {
+  const std::string answer = FetchPage(endpoint, tls, "/metrics");
   if (answer.find(" 200 ") != std::string_view("HTTP/1.0").size()) return std::nullopt;
   return ParseMetrics(answer);
 }

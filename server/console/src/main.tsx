@@ -7,6 +7,7 @@ import { Banners } from "./banners";
 import { refreshCluster } from "./cluster";
 import { ClusterScreen } from "./cluster_screen";
 import { ConfigScreen } from "./config_screen";
+import { DoctorScreen } from "./doctor_screen";
 import { SignOutButton, UnsavedEdits } from "./drafts_view";
 import { KeysScreen } from "./keys_screen";
 import { permissions, refreshPermissions } from "./permissions";
@@ -17,6 +18,7 @@ import { isScreenOffered, ScreenAccess } from "./screen_access";
 import { loadSettings, readOnly, settingsKnown } from "./settings";
 import { SignIn } from "./sign_in";
 import { usePolling, useStore } from "./store";
+import { UsageScreen } from "./usage_screen";
 import { UsersScreen } from "./users_screen";
 
 const ASK_EVERY_MS = 2_000;
@@ -25,7 +27,9 @@ const ANSWERS_MS = 150;
 
 const SCREENS: Record<string, { title: string; show: () => JSX.Element }> = {
   cluster: { title: "Cluster", show: () => <ClusterScreen /> },
+  doctor: { title: "Doctor", show: () => <DoctorScreen /> },
   keys: { title: "Keys", show: () => <KeysScreen /> },
+  usage: { title: "Usage", show: () => <UsageScreen /> },
   leases: { title: "Leases", show: () => <LeasesScreen /> },
   queues: { title: "Elections", show: () => <QueuesScreen /> },
   config: { title: "Configuration", show: () => <ConfigScreen /> },

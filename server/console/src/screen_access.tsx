@@ -9,15 +9,15 @@ import { Notice } from "./ui";
 
 /** Returns false if the screen would show nothing but "permission denied". */
 export function isScreenOffered(screen: string, may: Permissions | null): boolean {
-  if (may === null || screen === "cluster" || screen === "users") return true;
+  if (may === null || screen === "cluster" || screen === "doctor" || screen === "users") return true;
   if (screen === "config") return includesConfigs(may.readable);
   return may.readable.length > 0;
 }
 
-/** Shows the screen once the permissions are known, or explains why it is not available. The Cluster screen never waits. */
+/** Shows the screen once the permissions are known, or explains why it is not available. Cluster and Doctor never wait. */
 export function ScreenAccess({ screen, children }: { screen: string; children: JSX.Element }): JSX.Element | null {
   const may = useStore(permissions);
-  if (may === null && screen !== "cluster") return null;
+  if (may === null && screen !== "cluster" && screen !== "doctor") return null;
   if (isScreenOffered(screen, may)) return children;
   return (
     <Notice mood="info" title="Your roles do not allow you to read the keys that this screen shows">

@@ -112,7 +112,7 @@ export async function limitsAUser(browser: Browser): Promise<void> {
   await visit(page, "#/keys");
   await signIn(page, "eve");
   await see(page, "Your roles do not allow you to read the keys that this screen shows");
-  assert.deepEqual(await page.getByRole("navigation").getByRole("link").allTextContents(), ["Cluster", "Users"]);
+  assert.deepEqual(await page.getByRole("navigation").getByRole("link").allTextContents(), ["Cluster", "Doctor", "Users"]);
   await grant("eve", "READ", "team2/", "team20", root);
   await page.getByRole("treeitem", { name: "team2/" }).waitFor();
   await expectNoButtons(page, "New key");

@@ -1,0 +1,87 @@
+#include "client/ctl/doctor/local_checks.h"
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509.h>
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <nlohmann/json.hpp>
+
+#include "client/ctl/go_text.h"
+
+namespace conclave::ctl::doctor {
+namespace {
+
+constexpr int kClientCertificateWarningDays = 21;
+
+void SetOutcome(Check& check, Check::Result result, const std::string& summary) {
+  check.set_result(result);
+  check.set_summary(summary);
+}
+
+void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, std::int64_t now,
+                    std::int64_t age_max, Check& check) {
+  const nlohmann::json* newest = nullptr;
+  for (const nlohmann::json& timeline : timelines) {
+    if (timeline.at("cluster_id") == fmt::format("{:x}", cluster_id)) newest = &timeline;
+  }
+  constexpr const char* kRemedy =
+      "Start `conclavectl backup run --to URL`. If it is running, read its log.";
+  if (newest == nullptr || !newest->at("restorable").get<bool>()) {
+    return AddFinding(check, Check::WARNING, "",
+                      "The archive has no backup of this cluster that can be restored.", kRemedy);
+  }
+  const std::int64_t age =
+      std::max<std::int64_t>(0, now - newest->at("last_time").get<std::int64_t>());
+  const std::string text = fmt::format("The backup is {} old, and ends at revision {}.",
+                                       DurationText(std::chrono::seconds(age)),
+                                       newest->at("last_revision").get<std::int64_t>());
+  if (age > age_max) return AddFinding(check, Check::WARNING, "", text, kRemedy);
+  SetOutcome(check, Check::OK, text);
+}
+
+}  // namespace
+
+void CheckClientCertificate(const std::string& file, Report& report) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> in(BIO_new_file(file.c_str(), "r"), BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+      in ? PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr) : nullptr, X509_free);
+  int days = 0;
+  int seconds = 0;
+  if (!certificate ||
+      ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate.get())) != 1) {
+    return ERR_clear_error();
+  }
+  if (days >= kClientCertificateWarningDays) return;
+  const bool has_expired = days < 0 || seconds < 0;
+  const std::string when = has_expired ? "has expired"
+                           : days == 0
+                               ? "expires within a day"
+                               : fmt::format("expires in {} day{}", days, days == 1 ? "" : "s");
+  AddFinding(report.At("certificates"), has_expired ? Check::CRITICAL : Check::WARNING, "",
+             fmt::format("This client's certificate {} {}.", file, when),
+             "Issue a new one with `conclavectl cert client NAME`, or with your own CA.");
+}
+
+void CheckBackup(const std::optional<std::string>& listing, std::int64_t now, std::int64_t age_max,
+                 Report& report) {
+  Check& check = report.At("backup");
+  if (!listing) {
+    return SetOutcome(check, Check::UNKNOWN,
+                      "The archive cannot be read. `conclavectl backup list URL` shows why.");
+  }
+  if (report.member.empty()) {
+    return SetOutcome(check, Check::UNKNOWN, "The cluster's ID is needed to find its backup.");
+  }
+  try {
+    const nlohmann::json archive = nlohmann::json::parse(*listing);
+    CheckTimelines(archive.at("timelines"), report.cluster_id, now, age_max, check);
+  } catch (const nlohmann::json::exception&) {
+    SetOutcome(check, Check::UNKNOWN, "The output of conclave-backup cannot be parsed.");
+  }
+}
+
+}  // namespace conclave::ctl::doctor

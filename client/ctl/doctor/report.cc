@@ -1,0 +1,168 @@
+#include "client/ctl/doctor/report.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "client/ctl/errors/error_text.h"
+#include "client/ctl/status/summary.h"
+
+namespace conclave::ctl::doctor {
+namespace {
+
+const wire::DiagnosisResponse* DiagnosisOf(const Observations& seen, const MemberSample& sample) {
+  const auto found = seen.diagnoses.find(sample.endpoint);
+  return sample.status && found != seen.diagnoses.end() && found->second.ok() ? &*found->second
+                                                                              : nullptr;
+}
+
+// Prefers the newest leader. In a partition without one, prefers the larger side.
+const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen) {
+  const auto rank = [&seen](const MemberSample& sample) {
+    const bool has_leader = sample.status->leader() != 0;
+    return std::tuple(has_leader, has_leader ? sample.status->raftterm() : 0,
+                      sample.status->leader() == sample.id,
+                      -DiagnosisOf(seen, sample)->silent_members_size());
+  };
+  const MemberSample* best = nullptr;
+  for (const MemberSample& sample : seen.samples) {
+    if (DiagnosisOf(seen, sample) == nullptr) continue;
+    if (best == nullptr ||
+        (sample.status->header().cluster_id() == best->status->header().cluster_id() &&
+         rank(sample) > rank(*best))) {
+      best = &sample;
+    }
+  }
+  return best == nullptr ? nullptr : DiagnosisOf(seen, *best);
+}
+
+void CheckOneCluster(const Observations& seen, Check& check) {
+  constexpr const char* kRemedy =
+      "Name the members of one cluster only in --endpoints. If these nodes should form one "
+      "cluster, stop their clients, because each has different data. Keep one, and empty the "
+      "others' data directories before they join it.";
+  std::map<std::uint64_t, std::vector<std::string>> endpoints_by_cluster;
+  std::map<std::pair<std::uint64_t, std::uint64_t>, const MemberSample*> first_by_member;
+  for (const MemberSample& sample : seen.samples) {
+    if (!sample.status) continue;
+    const std::uint64_t cluster = sample.status->header().cluster_id();
+    endpoints_by_cluster[cluster].push_back(sample.endpoint);
+    const wire::DiagnosisResponse* const diagnosis = DiagnosisOf(seen, sample);
+    if (diagnosis == nullptr) continue;
+    // Members that were each started alone with the default flags have equal IDs.
+    const MemberSample& first =
+        *first_by_member.try_emplace({cluster, diagnosis->header().member_id()}, &sample)
+             .first->second;
+    if (DiagnosisOf(seen, first)->started_milliseconds() != diagnosis->started_milliseconds()) {
+      AddFinding(check, Check::CRITICAL, "",
+                 fmt::format("{} and {} are different processes with the same member ID.",
+                             first.endpoint, sample.endpoint),
+                 kRemedy);
+    }
+  }
+  if (endpoints_by_cluster.size() < 2) return;
+  std::vector<std::string> clusters;
+  clusters.reserve(endpoints_by_cluster.size());
+  for (const auto& [cluster, endpoints] : endpoints_by_cluster) {
+    clusters.push_back(fmt::format("{:x} at {}", cluster, fmt::join(endpoints, ", ")));
+  }
+  AddFinding(check, Check::CRITICAL, "",
+             fmt::format("The endpoints belong to {} different clusters: {}.", clusters.size(),
+                         fmt::join(clusters, "; ")),
+             kRemedy);
+}
+
+void CheckEndpoint(const Observations& seen, const MemberSample& sample,
+                   const wire::DiagnosisResponse* diagnosis, Check& check) {
+  if (sample.endpoint.empty()) return;  // a member that has not started
+  const auto warn = [&](std::string text, std::string remedy) {
+    AddFinding(check, Check::WARNING, sample.name, std::move(text), std::move(remedy));
+  };
+  const bool is_silent =
+      diagnosis != nullptr && std::ranges::count(diagnosis->silent_members(), sample.id) != 0;
+  if (sample.status) {
+    if (!is_silent) return;
+    return warn(fmt::format("{} answers this client, but not {}.", DisplayName(sample),
+                            diagnosis->member()),
+                "It is running. Check the network between the members' peer URLs, and their peer "
+                "certificates.");
+  }
+  if (const auto waiting = seen.waiting.find(sample.endpoint); waiting != seen.waiting.end()) {
+    const std::string& reason = waiting->second;
+    if (diagnosis != nullptr && reason.find("is a spare") != std::string::npos) return;
+    return warn(fmt::format("{} is waiting to join a cluster: {}.", sample.endpoint, reason),
+                "Start all nodes with the same --join and --cluster-size. The node's log has the "
+                "details.");
+  }
+  if (is_silent) return;  // the diagnosis has a finding for it
+  const bool names_it = sample.error.find(sample.endpoint) != std::string::npos;
+  const bool is_vague =
+      sample.advice.empty() || sample.advice.find("conclavectl status") != std::string::npos;
+  warn(fmt::format("{}{}.", names_it ? "" : sample.endpoint + ": ", sample.error),
+       is_vague ? "Check that the member is running, and that this machine can reach it. If "
+                  "authentication is enabled, pass --user, because a member without a quorum "
+                  "answers no other caller."
+                : sample.advice);
+}
+
+std::string WhyNoDiagnosis(const Observations& seen) {
+  if (seen.diagnoses.empty()) return "No member answers, so the cluster was not checked.";
+  const absl::Status& error = seen.diagnoses.begin()->second.status();
+  if (absl::IsUnimplemented(error)) {
+    return "The server is etcd or an earlier release. Run `conclavectl status`.";
+  }
+  return fmt::format("The diagnosis failed: {}.", ExplainError(error).cause);
+}
+
+}  // namespace
+
+Check& Report::At(std::string_view name) {
+  const auto found = std::ranges::find(checks, name, &Check::name);
+  if (found != checks.end()) return *found;
+  checks.emplace_back().set_name(std::string(name));
+  return checks.back();
+}
+
+Check::Result Report::Verdict() const {
+  Check::Result worst = Check::OK;
+  for (const Check& check : checks) worst = std::max(worst, check.result());
+  return member.empty() && worst < Check::CRITICAL ? Check::UNKNOWN : worst;
+}
+
+void AddFinding(Check& check, Check::Result severity, std::string member, std::string text,
+                std::string remedy) {
+  if (check.result() <= Check::OK) check.clear_summary();
+  check.set_result(std::max(check.result(), severity));
+  Check::Finding& finding = *check.add_findings();
+  finding.set_severity(severity);
+  finding.set_member(std::move(member));
+  finding.set_text(std::move(text));
+  finding.set_remedy(std::move(remedy));
+}
+
+Report MakeReport(const Observations& observations) {
+  const wire::DiagnosisResponse* const diagnosis = BestDiagnosis(observations);
+  Report report;
+  Check& endpoints = report.At("endpoints");
+  endpoints.set_result(Check::OK);
+  endpoints.set_summary("All endpoints that answer belong to one cluster.");
+  CheckOneCluster(observations, endpoints);
+  for (const MemberSample& sample : observations.samples) {
+    CheckEndpoint(observations, sample, diagnosis, endpoints);
+  }
+  if (diagnosis == nullptr) {
+    Check& cluster = report.At("cluster");
+    cluster.set_result(Check::UNKNOWN);
+    cluster.set_summary(WhyNoDiagnosis(observations));
+    return report;
+  }
+  report.member = diagnosis->member();
+  report.cluster_id = diagnosis->header().cluster_id();
+  report.checks.insert(report.checks.end(), diagnosis->checks().begin(), diagnosis->checks().end());
+  return report;
+}
+
+}  // namespace conclave::ctl::doctor

@@ -1,0 +1,236 @@
+"""Injects a fault for each finding of `conclavectl doctor`, and expects no finding on a healthy cluster.
+
+    python3 -m e2e ctl_doctor [unittest's arguments]
+
+It needs etcd and openssl.
+"""
+
+import concurrent.futures
+import json
+import tempfile
+import time
+from unittest import mock
+
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Tls, wait_until
+from cluster.ports import reserve_ports
+from e2e.support.ctl import ToolTest, take_identity, tool_environment
+from e2e.support.joining import Nodes
+from e2e.support.settings import SERVER
+
+CLOSED_PORTS = reserve_ports(1)
+CLOSED = f"127.0.0.1:{CLOSED_PORTS[0].number}"
+EXIT_STATUS = {"ok": 0, "unknown": 2, "warning": 7, "critical": 8}
+
+
+def post(member: Member, path: str, request: dict) -> None:
+    connection = member.http_connection()
+    try:
+        connection.request("POST", f"/v3/{path}", json.dumps(request))
+        connection.getresponse().read()
+    finally:
+        connection.close()
+
+
+class DoctorTest(ToolTest):
+    def setUp(self) -> None:
+        # On a busy machine, a real disk can be slow enough for a finding.
+        self.enterContext(mock.patch.object(tempfile, "tempdir", "/dev/shm"))
+        self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="conclave-doctor-"))
+        self.environment = tool_environment() | {"XDG_CONFIG_HOME": self.directory}
+
+    def cluster(self, size: int = 1, server: str = "", **options) -> Cluster:
+        cluster = self.enterContext(Cluster(Binary.of(server or SERVER), size, **options))
+        self.environment["ETCDCTL_ENDPOINTS"] = ",".join(cluster.client_endpoints)
+        return cluster
+
+    def run_all(self, *commands: str) -> None:
+        for command in commands:
+            done = self.ctl(*command.split())
+            self.assertEqual(done.returncode, 0, done.stderr)
+
+    def expect(self, verdict: str, expected: dict[str, str], *options: str) -> dict[str, dict]:
+        """Repeats `doctor` until exactly the expected checks have findings, with these texts. Returns all checks by name."""
+        deadline, limit_s = time.monotonic() + HANG_LIMIT_S, 0.2
+        while True:
+            done = self.ctl("doctor", "-w", "json", f"--command-timeout={limit_s:.3f}s", *options)
+            self.assertTrue(done.stdout, done.stderr)
+            report = json.loads(done.stdout)
+            self.assertEqual(done.returncode, EXIT_STATUS[report["result"]])
+            checks = {check["name"]: check for check in report["checks"]}
+            found = {name: " ".join(f"{each['text']} {each['remedy']}" for each in check["findings"])
+                     for name, check in checks.items() if check["findings"]}
+            if report["result"] == verdict and found.keys() == expected.keys() and all(expected[name] in found[name] for name in found):
+                self.assertTrue(all(each["remedy"] for check in checks.values() for each in check["findings"]))
+                return checks
+            self.assertLess(time.monotonic(), deadline, f"expected {verdict} with {expected}, but got {done.stdout}")
+            time.sleep(0.1)
+            limit_s = min(limit_s * 1.3, 8)
+
+
+class MembersTest(DoctorTest):
+    def test_healthy_cluster_then_lost_members_with_authentication(self) -> None:
+        cluster = self.cluster(3, flags=("--bcrypt-cost=4",))
+        checks = self.expect("ok", {})
+        self.assertEqual(checks["tolerance"]["summary"], "The cluster tolerates 1 failure.")
+        self.assertIn("\nNo findings. Cluster ", self.ctl("doctor").stdout)
+        self.run_all("user add root:secret", "user grant-role root root", "user add ada:secret", "auth enable")
+        self.expect("unknown", {"endpoints": "Pass --user"})
+        self.expect("ok", {}, "--user=ada:secret")
+        cluster.members[2].kill()
+        checks = self.expect("warning", {"members": "m2 does not answer", "tolerance": "tolerates no failure"}, "--user=ada:secret")
+        self.assertEqual((checks["disk"]["result"], checks["disk"]["summary"]), ("unknown", "Not checked on m2."))
+        cluster.members[1].kill()
+        lost = {"quorum": "m0 reaches 1 of 3 voting members", "members": "m1 does not answer m0"}
+        self.assertEqual(self.expect("critical", lost, "--user=ada:secret")["tolerance"]["result"], "unknown")
+        self.expect("unknown", {"endpoints": "pass --user"})
+
+    def test_broken_links(self) -> None:
+        cluster = self.cluster(3, links=True)
+        first, second, third = cluster.members
+        cluster.move_leader(first)
+        cluster.faults.cut_clients(third)
+        self.expect("warning", {"endpoints": cluster.client_endpoints[2]})
+        cluster.faults.heal()
+        cluster.faults.cut(second, third)
+        cluster.faults.reset(third)
+        self.expect("warning", {"network": "m1 and m2 are not connected"})
+        cluster.faults.cut(first, third)
+        cluster.faults.reset(third)
+        # The only endpoint is the isolated member, which alone would report a lost quorum.
+        self.expect("warning", {"endpoints": "m2 answers this client, but not", "members": "m2 does not answer",
+                                "tolerance": "tolerates no failure"}, f"--endpoints={cluster.client_endpoints[2]}")
+
+    def test_learner(self) -> None:
+        cluster = self.cluster(flags=("--auto-promote-learners=false",))
+        ports = reserve_ports(2)
+        for port in ports:
+            self.addCleanup(port.release)
+        learner = Member(cluster.binary, "late", cluster.directory, *(port.number for port in ports))
+        self.run_all(f"member add late --learner --peer-urls={learner.peer_url}")
+        self.expect("warning", {"members": "was added, but has not started"})
+        learner.cluster_flags = [f"--initial-cluster=m0={cluster.members[0].peer_url},late={learner.peer_url}",
+                                 "--initial-cluster-state=existing"]
+        self.addCleanup(learner.kill)
+        learner.start()
+        checks = self.expect("warning", {"members": "late is a learner"})
+        self.assertIn("one voting member", checks["tolerance"]["summary"])
+
+    def test_members_with_different_settings(self) -> None:
+        def differ(member: Member) -> None:
+            if member.name == "m1":
+                member.cluster_flags = [*member.cluster_flags, "--reported-version=3.5.9", "--auto-compaction-retention=1h"]
+        self.cluster(3, prepare=differ)
+        self.expect("warning", {"versions": "API 3.5.9 on m1", "compaction": "is off on m0, m2"})
+
+
+class JoiningTest(DoctorTest):
+    def test_waiting_nodes_spares_and_replicas(self) -> None:
+        nodes = self.enterContext(Nodes(6, size=3))
+        spare, replica, surplus = nodes[3], nodes[4], nodes[5]
+        self.environment["ETCDCTL_ENDPOINTS"] = nodes[0].client_url
+        nodes[0].start()
+        self.expect("unknown", {"endpoints": "is waiting to join a cluster: "})
+        nodes.form()
+        replica.set_flag("--replica")
+        spare.start()
+        replica.start()
+        spare.wait_waiting("is a spare")
+        wait_until(lambda: nodes[0].roster().get("replicas"), HANG_LIMIT_S, "the replica to join")
+        checks = self.expect("ok", {}, f"--endpoints={replica.client_url},{spare.client_url},{nodes[1].client_url}")
+        self.assertEqual(checks["members"]["summary"], "3 voting members and 1 read replica are running.")
+        self.assertEqual(checks["tolerance"]["summary"], "The cluster tolerates 1 failure. Waiting as spares: n3.")
+        surplus.set_flag("--name", "n1")
+        surplus.start()
+        self.expect("warning", {"members": "n1 is waiting to join: "})
+        surplus.kill()
+        nodes[2].kill()
+        self.expect("warning", {"members": "a spare replaces it", "tolerance": "2 of 3 voting members"})
+
+    def test_cluster_below_its_target_size(self) -> None:
+        nodes = self.enterContext(Nodes(1, size=1))
+        nodes.form()
+        self.environment["ETCDCTL_ENDPOINTS"] = nodes[0].client_url
+        post(nodes[0], "cluster/resize", {"size": 3})
+        self.expect("warning", {"tolerance": "its target size is 3"})
+
+    def test_cluster_that_is_still_forming(self) -> None:
+        nodes = self.enterContext(Nodes(3, size=3))
+        # This node reports that it is empty, but never asks to be admitted.
+        nodes[2].set_flag("--join", nodes[2].peer_address)
+        nodes[2].set_flag("--bootstrap-member", "none")
+        for node in nodes:
+            node.start()
+        self.expect("critical", {"quorum": "still forming, and serves no clients: it has 2 of 3", "tolerance": ""},
+                    f"--endpoints={nodes[0].client_url}")
+
+
+class EndpointsTest(DoctorTest):
+    def test_unreachable_endpoints(self) -> None:
+        checks = self.expect("unknown", {"endpoints": "connection refused"}, f"--endpoints={CLOSED}")
+        self.assertEqual(checks["cluster"]["result"], "unknown")
+        member = self.cluster().members[0]
+        self.expect("warning", {"endpoints": CLOSED}, f"--endpoints={CLOSED},{member.client_address}")
+        self.expect("ok", {}, f"--endpoints={member.client_address},localhost:{member.client_port}")
+
+    def test_different_clusters(self) -> None:
+        first, second = self.cluster(), self.cluster()
+        self.expect("critical", {"endpoints": "2 different clusters"}, f"--endpoints={first.endpoints[0]},{second.endpoints[0]}")
+        twin = self.cluster(prepare=lambda member: take_identity(member, first))
+        self.expect("critical", {"endpoints": "the same member ID"}, f"--endpoints={first.endpoints[0]},{twin.endpoints[0]}")
+
+    def test_etcd_is_unknown(self) -> None:
+        self.cluster(server="etcd")
+        self.expect("unknown", {})
+        self.assertIn("The server is etcd", self.ctl("doctor").stdout)
+
+
+class ResourcesTest(DoctorTest):
+    def test_history_quota_and_alarm(self) -> None:
+        self.cluster(flags=("--quota-backend-bytes=1000000",))
+        overwrite = "put key " + "v" * 99_000
+        self.run_all(*[overwrite] * 3)
+        self.expect("warning", {"compaction": "3 revisions for 1 key"})
+        self.run_all(*[overwrite] * 7)
+        self.expect("warning", {"compaction": "10 revisions", "quota": "m0 uses 99%"})
+        self.assertIn("database space exceeded", self.ctl(*overwrite.split()).stderr)
+        self.expect("critical", {"compaction": "", "quota": "", "alarms": "NOSPACE, so the cluster rejects puts. Find large"})
+        self.run_all("compaction 11")
+        self.expect("ok", {})
+
+    def test_corrupt_alarm(self) -> None:
+        post(self.cluster().members[0], "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT"})
+        self.expect("critical", {"alarms": "CORRUPT"})
+
+    def test_slow_and_full_disk(self) -> None:
+        cluster = self.cluster(links=True)
+        cluster.faults.slow_disk(cluster.members[0], 110)
+        self.run_all(*["put key value"] * 8)
+        self.expect("warning", {"disk": "ms to sync its WAL"})
+        cluster.faults.heal()
+        cluster.faults.full_disk(cluster.members[0])
+        self.expect("critical", {"disk": "The disk of m0 is full", "alarms": "Free space on its disk"})
+
+    def test_wrong_clock_and_lag(self) -> None:
+        cluster = self.cluster(3, links=True, steady=True)
+        leader = cluster.leader()
+        follower = next(member for member in cluster.members if member is not leader)
+        cluster.faults.set_clock(leader, -60)
+        self.expect("warning", {"clocks": f"The clock of {leader.name} is 60 s behind"})
+        cluster.faults.heal()
+        cluster.faults.slow_disk(follower, 25_000)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            list(pool.map(lambda _: post(leader, "kv/put", {"key": "aw=="}), range(5200)))
+        self.expect("warning", {"lag": f"{follower.name} is 5"})
+
+    def test_expiring_certificates(self) -> None:
+        authority = Authority(f"{self.directory}/ca")
+        client = authority.issue("", to_days=100)
+
+        def options(cluster: Cluster, pair=client) -> tuple[str, ...]:
+            return (f"--endpoints=https://{cluster.endpoints[0]}", f"--cacert={authority.cert}", f"--cert={pair.cert}", f"--key={pair.key}")
+        lasting = self.cluster(tls=Tls(authority.cert, authority.issue(to_days=100.5), client))
+        self.assertIn("expires in 100 days", self.expect("ok", {}, *options(lasting))["certificates"]["summary"])
+        self.expect("warning", {"certificates": "expires in 3 days"}, *options(lasting, authority.issue("", to_days=3.5)))
+        self.expect("critical", {"certificates": "has expired", "endpoints": ""}, *options(lasting, authority.issue("", from_days=-2, to_days=-1)))
+        expiring = self.cluster(tls=Tls(authority.cert, authority.issue(to_days=10.5), client))
+        self.expect("warning", {"certificates": "The server certificate of m0 expires in 10 days"}, *options(expiring))

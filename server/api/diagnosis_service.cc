@@ -1,0 +1,190 @@
+#include "server/api/diagnosis_service.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "kvstore/proto/diagnosis.pb.h"
+#include "raft/base/text.h"
+#include "server/api/autopilot.h"
+#include "server/api/member_statuses.h"
+#include "server/api/service.h"
+#include "server/diagnosis/checks.h"
+
+namespace conclavepb {
+
+// AddUnary finds it by its argument.
+static conclave::server::Policy PolicyOf(const DiagnosisRequest&) {
+  return {.access = conclave::server::Access::kUser,
+          .learner = true,
+          .fenced = true,
+          .leaderless = true};
+}
+
+}  // namespace conclavepb
+
+namespace conclave::server {
+namespace {
+
+constexpr Duration kVitalsTimeout = Seconds(1);
+
+void AddWaitingNodes(const ApiContext& context, diagnosis::ClusterFacts& facts) {
+  const std::vector<etcdserverpb::Member> members = context.node->members().Known();
+  const conclavepb::RosterResponse roster = context.autopilot->Describe();
+  for (const conclavepb::WaitingNode& waiting : roster.waiting()) {
+    const auto has_its_address = [&waiting](const etcdserverpb::Member& member) {
+      return std::ranges::is_permutation(member.peerurls(), waiting.peer_urls());
+    };
+    // The roster still lists a node for a few seconds after it has joined.
+    if (std::ranges::any_of(members, has_its_address)) continue;
+    if (waiting.spare()) {
+      facts.spares.push_back(waiting.name());
+    } else if (!waiting.reason().empty()) {
+      facts.waiting.emplace_back(waiting.name(), waiting.reason());
+    }
+  }
+}
+
+// Returns the facts that need no other member.
+diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
+  Node& node = *context.node;
+  const kv::Store& store = node.store();
+  diagnosis::ClusterFacts facts{
+      .own_name = node.options().name,
+      .now_seconds = node.clock().WallMilliseconds() / 1000,
+      .keys = store.Stats().keys,
+      .uncompacted_revisions = store.revision() - std::max<int64_t>(store.compact_revision(), 1),
+      .kept_bytes = store.KeptBytes(),
+      .quota_bytes = context.options->quota_bytes,
+      .target_size = store.roster().size,
+      .is_forming = node.members().IsForming()};
+  for (const etcdserverpb::Member& member : node.members().Known()) {
+    facts.members.push_back(
+        {.id = member.id(),
+         .name = member.name().empty() ? HexId(member.id()) : member.name(),
+         .has_started = !member.name().empty(),
+         .votes = node.core().configuration().IsVoter(raft::NodeId(member.id())),
+         .is_replica = store.roster().replicas.contains(member.id())});
+  }
+  std::ranges::stable_sort(facts.members, {}, &diagnosis::MemberFacts::name);
+  for (const etcdserverpb::AlarmMember& alarm : store.Alarms()) {
+    const uint64_t member = alarm.memberid();
+    facts.alarms.push_back({.type = alarm.alarm(),
+                            .member = member,
+                            .is_automatic = alarm.alarm() == etcdserverpb::NOSPACE
+                                                ? store.IsQuotaAlarmOn(member)
+                                                : store.IsDivergenceAlarmOn(member)});
+  }
+  AddWaitingNodes(context, facts);
+  return facts;
+}
+
+// One call, which replies when all members have answered or timed out.
+struct Examination {
+  void OnStatuses(const conclavepb::MembersStatusResponse& statuses) {
+    header = statuses.header();
+    for (const conclavepb::MemberStatus& answer : statuses.members()) {
+      const auto member =
+          std::ranges::find(facts.members, answer.member().id(), &diagnosis::MemberFacts::id);
+      if (member != facts.members.end() && answer.has_status()) member->status = answer.status();
+    }
+    FinishOne();
+  }
+
+  void OnVitals(size_t index, const absl::StatusOr<std::string>& answer) {
+    diagnosis::MemberFacts& member = facts.members[index];
+    member.is_earlier_release = absl::IsUnimplemented(answer.status());
+    conclavepb::MemberVitals vitals;
+    if (answer.ok() && vitals.ParseFromString(*answer)) {
+      // The member read its clock between the request and now, so a slow answer is no offset.
+      const int64_t theirs = vitals.wall_milliseconds();
+      const int64_t now = std::max(asked_ms, clock->WallMilliseconds());
+      member.clock_offset_ms = theirs - std::clamp(theirs, asked_ms, now);
+      member.vitals = std::move(vitals);
+    }
+    FinishOne();
+  }
+
+  void FinishOne() {
+    if (--pending > 0 || !call->open()) return;
+    conclavepb::DiagnosisResponse response = diagnosis::Diagnose(facts);
+    *response.mutable_header() = header;
+    response.set_started_milliseconds(started_ms);
+    call->Reply(response);
+  }
+
+  CallRef call;
+  const Clock* clock = nullptr;
+  int64_t started_ms = 0;
+  int64_t asked_ms = 0;
+  diagnosis::ClusterFacts facts;
+  etcdserverpb::ResponseHeader header;
+  size_t pending = 0;
+};
+
+}  // namespace
+
+DiagnosisService::DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals process_vitals)
+    : node_(node),
+      peers_(peers),
+      process_vitals_(std::move(process_vitals)),
+      started_ms_(node->clock().WallMilliseconds()) {
+  peers_->SetHandler(PeerMethod::kVitals, [this](std::string_view, PeerCalls::Answer answer) {
+    answer(OwnVitals().SerializeAsString());
+  });
+}
+
+DiagnosisService::~DiagnosisService() { peers_->SetHandler(PeerMethod::kVitals, nullptr); }
+
+void DiagnosisService::AddTo(DispatchTable& table, const ApiContext& context) {
+  AddUnary<conclavepb::DiagnosisRequest>(
+      table, "/conclavepb.Diagnosis/Get", context,
+      [this](const ApiContext& its, const CallRef& call, conclavepb::DiagnosisRequest&,
+             std::string_view) { Diagnose(its, call); });
+}
+
+conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
+  conclavepb::MemberVitals vitals;
+  vitals.set_wall_milliseconds(node_->clock().WallMilliseconds());
+  vitals.set_low_disk_space(node_->space().low());
+  vitals.set_kept_bytes(static_cast<int64_t>(node_->store().KeptBytes()));
+  const AutoCompactorOptions& compaction = node_->options().auto_compaction;
+  vitals.set_auto_compaction(compaction.period > Duration::zero() || compaction.revisions > 0);
+  for (const raft::NodeId peer : node_->core().configuration().Members()) {
+    if (peer != node_->id() && peers_->ConnectedSince(peer)) {
+      vitals.add_connected_peers(peer.value());
+    }
+  }
+  if (process_vitals_) process_vitals_(vitals);
+  return vitals;
+}
+
+void DiagnosisService::Diagnose(const ApiContext& context, const CallRef& call) const {
+  const auto examination = std::make_shared<Examination>();
+  examination->call = call;
+  examination->clock = &node_->clock();
+  examination->started_ms = started_ms_;
+  examination->asked_ms = node_->clock().WallMilliseconds();
+  examination->facts = LocalFacts(context);
+  const size_t members = examination->facts.members.size();
+  examination->pending = members + 1;
+  for (size_t i = 0; i < members; ++i) {
+    const raft::NodeId id(examination->facts.members[i].id);
+    if (id == node_->id()) {
+      examination->OnVitals(i, OwnVitals().SerializeAsString());
+      continue;
+    }
+    peers_->CallPeer(id, PeerMethod::kVitals, {}, kVitalsTimeout,
+                     [examination, i](const absl::StatusOr<std::string>& answer) {
+                       examination->OnVitals(i, answer);
+                     });
+  }
+  context.member_statuses->AskAll([examination](const conclavepb::MembersStatusResponse& all) {
+    examination->OnStatuses(all);
+  });
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,51 @@
+// The input of a diagnosis: what one member knows about its cluster, and what the other members
+// have answered it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kvstore/proto/diagnosis.pb.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace conclave::server::diagnosis {
+
+struct MemberFacts {
+  uint64_t id = 0;
+  std::string name = {};  // its ID in hexadecimal if it has not started
+  bool has_started = true;
+  bool votes = true;  // in Raft's configuration, which can differ from the member list
+  bool is_replica = false;
+  std::optional<etcdserverpb::StatusResponse> status = {};  // empty if it did not answer
+  std::optional<conclavepb::MemberVitals> vitals = {};      // also empty for earlier releases
+  bool is_earlier_release = false;  // it answered that it does not know the call for its vitals
+  // The least by which its clock is ahead of the diagnosing member's. Negative if it is behind.
+  int64_t clock_offset_ms = 0;
+};
+
+struct AlarmFacts {
+  etcdserverpb::AlarmType type = etcdserverpb::NONE;
+  uint64_t member = 0;
+  bool is_automatic = false;  // the cluster raised it, and clears it when the cause is gone
+};
+
+struct ClusterFacts {
+  std::string own_name = {};  // of the diagnosing member
+  int64_t now_seconds = 0;    // since the Unix epoch
+  std::vector<MemberFacts> members = {};
+  std::vector<AlarmFacts> alarms = {};
+  int64_t keys = 0;
+  int64_t uncompacted_revisions = 0;
+  uint64_t kept_bytes = 0;
+  int64_t quota_bytes = 0;  // 0 or less if there is none
+  int64_t target_size = 0;  // 0 if the cluster was not started with --join
+  bool is_forming = false;  // it has not had that many voters yet
+  std::vector<std::string> spares = {};
+  // The names of the nodes that cannot join for another reason, and the reasons.
+  std::vector<std::pair<std::string, std::string>> waiting = {};
+};
+
+}  // namespace conclave::server::diagnosis
