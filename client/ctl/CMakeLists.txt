@@ -52,6 +52,8 @@ conclave_library(conclave_ctl_work
   DEPS conclave_client_library conclave_ctl_batches conclave_ctl_errors conclave_ctl_line
   OWN absl::flat_hash_set conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
+add_subdirectory(roster)
+
 conclave_library(conclave_ctl_migrate
   SOURCES
     migrate/change_feed.cc migrate/copied_users.cc migrate/guarded_destination.cc migrate/lease_copies.cc migrate/migration.cc
@@ -93,7 +95,7 @@ conclave_library(conclave_ctl
     flag_command.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
     conclave_ctl_doctor conclave_ctl_render conclave_credentials conclave_ctl_reset CLI11::CLI11 absl::strings fmt::fmt
-  OWN nlohmann_json::nlohmann_json)
+  OWN conclave_ctl_roster nlohmann_json::nlohmann_json)
 set_source_files_properties(run_tool.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_test(ctl_commands_test SOURCES help/help_test.cc member_names_test.cc DEPS conclave_ctl ONE_THREAD)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)

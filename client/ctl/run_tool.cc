@@ -12,6 +12,7 @@
 #include "client/ctl/completion/complete.h"
 #include "client/ctl/help/help.h"
 #include "client/ctl/manual.h"
+#include "client/ctl/roster/roster_commands.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
 
@@ -117,11 +118,11 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
 std::vector<CommandEntry> AllCommands() {
   std::vector<CommandEntry> all;
   for (std::vector<CommandEntry> group :
-       {KeyCommands(), TxnCommands(), WatchCommands(), LeaseCommands(), HoldCommands(),
-        ConfigCommands(), FlagCommands(), ClusterCommands(), MemberCommands(),
-        MaintenanceCommands(), SnapshotCommands(), AuthCommands(), CertCommands(), MirrorCommands(),
-        MigrateCommands(), CheckCommands(), TopCommands(), ContextCommands(),
-        CompletionCommands()}) {
+       {KeyCommands(),    TxnCommands(),    WatchCommands(),       LeaseCommands(),
+        HoldCommands(),   ConfigCommands(), FlagCommands(),        ClusterCommands(),
+        MemberCommands(), RosterCommands(), MaintenanceCommands(), SnapshotCommands(),
+        AuthCommands(),   CertCommands(),   MirrorCommands(),      MigrateCommands(),
+        CheckCommands(),  TopCommands(),    ContextCommands(),     CompletionCommands()}) {
     all.insert(all.end(), group.begin(), group.end());
   }
   all.push_back({"version", "", "Prints the version of this program", Make<Version>});

@@ -1,0 +1,143 @@
+#include "client/ctl/roster/roster_commands.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <utility>
+
+#include "client/ctl/go_text.h"
+#include "client/ctl/local_call.h"
+#include "client/ctl/roster/removal_plan.h"
+#include "client/ctl/terminal_text.h"
+#include "client/proto/member_status.pb.h"
+#include "client/proto/roster.pb.h"
+
+namespace conclave::ctl {
+namespace {
+
+// A member, or a node that waits to become one.
+struct RosterRow {
+  std::string name;
+  std::string id;  // empty for a node that waits
+  std::string role;
+  std::vector<std::string> peer_urls;
+  bool up = true;
+  bool leader = false;
+  std::string reason = {};  // why it is down or waits
+};
+
+std::string RosterRoleOf(const wire::Member& member, const wire::RosterResponse& roster) {
+  if (std::ranges::count(roster.voters(), member.id()) != 0) return "voter";
+  if (std::ranges::count(roster.replicas(), member.id()) != 0) return "replica";
+  return member.islearner() ? "learner" : "joining";
+}
+
+std::vector<RosterRow> RosterRows(const wire::RosterResponse& roster,
+                                  const wire::MembersStatusResponse& statuses) {
+  std::vector<RosterRow> rows;
+  for (const wire::MemberStatus& each : statuses.members()) {
+    const wire::Member& member = each.member();
+    rows.push_back({.name = member.name(),
+                    .id = fmt::format("{:x}", member.id()),
+                    .role = RosterRoleOf(member, roster),
+                    .peer_urls = {member.peerurls().begin(), member.peerurls().end()},
+                    .up = each.has_status(),
+                    .leader = each.status().leader() == member.id(),
+                    .reason = each.error()});
+  }
+  for (const wire::WaitingNode& node : roster.waiting()) {
+    rows.push_back({.name = node.name(),
+                    .id = "",
+                    .role = node.spare() ? "spare" : "waiting",
+                    .peer_urls = {node.peer_urls().begin(), node.peer_urls().end()},
+                    .reason = node.reason()});
+  }
+  std::ranges::stable_sort(rows, NaturalLess, &RosterRow::name);
+  return rows;
+}
+
+std::string RosterJson(const wire::RosterResponse& roster, const std::vector<RosterRow>& rows) {
+  using Json = nlohmann::ordered_json;
+  Json all{{"cluster_id", fmt::format("{:x}", roster.header().cluster_id())},
+           {"size", roster.size() == 0 ? Json() : Json(roster.size())},
+           {"formed", roster.size() == 0 ? Json() : Json(roster.formed())},
+           {"nodes", Json::array()}};
+  for (const RosterRow& row : rows) {
+    all["nodes"].push_back(Json{{"name", row.name},
+                                {"id", row.id.empty() ? Json() : Json(row.id)},
+                                {"role", row.role},
+                                {"peer_urls", row.peer_urls},
+                                {"up", row.up},
+                                {"leader", row.leader},
+                                {"reason", row.reason}});
+  }
+  return all.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+std::string RosterTable(const std::vector<RosterRow>& rows) {
+  Rows cells{{"NAME", "ID", "ROLE", "PEER URL", "STATE"}};
+  for (const RosterRow& row : rows) {
+    std::string state = row.leader ? "leader" : "up";
+    if (!row.up) state = "down: " + row.reason;
+    if (row.role == "waiting") state = row.reason;
+    cells.push_back({Visible(row.name), row.id, row.role,
+                     Visible(fmt::format("{}", fmt::join(row.peer_urls, ","))), Visible(state)});
+  }
+  std::vector<std::size_t> widths(cells[0].size());
+  for (const std::vector<std::string>& line : cells) {
+    for (std::size_t i = 0; i < line.size(); ++i) widths[i] = std::max(widths[i], WidthOf(line[i]));
+  }
+  std::string text;
+  for (const std::vector<std::string>& line : cells) {
+    for (std::size_t i = 0; i + 1 < line.size(); ++i) text += Fitted(line[i], widths[i] + 2);
+    text += line.back() + "\n";
+  }
+  return text;
+}
+
+std::string RosterText(const wire::RosterResponse& roster, const std::vector<RosterRow>& rows) {
+  std::string size = "not managed, until all members run with --join";
+  if (roster.size() != 0) {
+    size = fmt::format("{}\nFormed:   {}", roster.size(), roster.formed() ? "yes" : "no");
+  }
+  return fmt::format("Cluster:  {:x}\nSize:     {}\nVoters:   {}\n\n{}",
+                     roster.header().cluster_id(), size, roster.voters_size(), RosterTable(rows));
+}
+
+class RosterStatusCommand : public Command {
+ public:
+  int Run(Tool& tool, const Words& words) override {
+    if (!words.All().empty()) throw Failure(kBadArguments, "cluster status accepts no arguments");
+    const std::string& format = tool.options().format;
+    if (format != "json" && format != "simple" && format != "table") {
+      throw Failure(kBadFeature,
+                    "cluster status does not support the output format " + Quoted(format),
+                    "Use simple, table or json.");
+    }
+    const auto roster = LocalCall<wire::RosterResponse>(tool.client(), "/conclavepb.Roster/Get");
+    if (!roster.ok()) tool.Fail(roster.status());
+    const auto statuses =
+        LocalCall<wire::MembersStatusResponse>(tool.client(), "/conclavepb.Members/Status");
+    if (!statuses.ok()) tool.Fail(statuses.status());
+    const std::vector<RosterRow> rows = RosterRows(*roster, *statuses);
+    if (format == "json") {
+      PrintJsonText(RosterJson(*roster, rows));
+    } else {
+      Print(RosterText(*roster, rows));
+    }
+    return kDone;
+  }
+};
+
+}  // namespace
+
+std::vector<CommandEntry> RosterCommands() {
+  return {{"cluster status", "", "Lists voters, replicas, spares and waiting nodes",
+           Make<RosterStatusCommand>},
+          {"cluster resize", "<size>", "Changes the number of voters", MakeResizeCommand}};
+}
+
+}  // namespace conclave::ctl
