@@ -3,11 +3,12 @@
     python3 -m e2e --bin ../build/release/bin packaging_prefix packaging_subproject packaging_debian
 
 Ways: `prefix` (cmake --install, then find_package and pkg-config), `subproject` (FetchContent) and `debian` (packages).
-The build folder must hold the target `installable`.
+The build folder must hold the target `installable`. The way `service` needs no build: it runs the package's installation script.
 """
 
 import argparse
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -172,10 +173,39 @@ def way_debian(build: str, folder: str) -> None:
     installed.must_test()
 
 
+def way_service(_build: str, folder: str) -> None:
+    """Runs postinst in a temporary root. A first installation must neither enable nor start the service, and an upgrade restarts it."""
+    root = pathlib.Path(folder)
+    for name in ("stubs", "run/systemd/system", "lib/systemd/system", "etc/systemd/system"):
+        (root / name).mkdir(parents=True)
+    shutil.copy(f"{HERE}/conclave.service.in", root / "lib/systemd/system/conclave.service")
+    calls = root / "calls"
+    for name in ("systemctl", "systemd-sysusers", "deb-systemd-invoke"):
+        (root / "stubs" / name).write_text(f'#!/bin/sh\necho "{name} $*" >> {calls}\n')
+        (root / "stubs" / name).chmod(0o755)
+    environment = {"DPKG_ROOT": folder, "DPKG_MAINTSCRIPT_PACKAGE": "conclave-server", "PATH": f"{root}/stubs:{os.environ['PATH']}"}
+    link = root / "etc/systemd/system/multi-user.target.wants/conclave.service"
+
+    def configure(old_version: str) -> str:
+        calls.write_text("")
+        run("sh", f"{HERE}/debian/postinst", "configure", old_version, environment=environment)
+        return calls.read_text()
+
+    first = configure("")
+    assert "daemon-reload" in first and not re.search(r"start|preset|enable", first) and not link.is_symlink(), first
+    upgrade = configure("0.1.0")
+    assert "deb-systemd-invoke restart conclave.service" in upgrade and "preset" not in upgrade and not link.is_symlink(), upgrade
+    link.parent.mkdir()
+    link.symlink_to("/lib/systemd/system/conclave.service")  # as `systemctl enable` does
+    configure("0.1.0")
+    assert link.is_symlink(), "an upgrade has disabled the service"
+
+
 WAYS: dict[str, Callable[[str, str], None]] = {
     "prefix": way_prefix,
     "subproject": way_subproject,
     "debian": way_debian,
+    "service": way_service,
 }
 
 
