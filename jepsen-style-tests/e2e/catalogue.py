@@ -107,6 +107,9 @@ add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
 add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
+add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
+for topic in ("first_start", "resize"):
+    add(f"forming_{topic}", "e2e ci", f"e2e.forming.{topic}_test", CTL)
 add("tutorial", "e2e ci", "e2e.client.tutorial_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so")
 add("election_guide", "e2e ci", "e2e.client.election_guide_test", "conclave examples/election_snippets")
 add("backup_files", "e2e ci", "e2e.api.backup.files", CTL, "protoc")
@@ -137,6 +140,7 @@ add_scenario("damage", "ci", "damage --alone", "conclave-crash-load")
 add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-load conclave-wal")
 add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
+add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
 add("released_programs", "e2e ci packaging", "packaging/released", "conclave released-52b0e14 released-437198c released-437198c-kit",
     "cmake ninja", arguments="in-tree")
 
@@ -147,6 +151,9 @@ add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
 for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
     add(f"client_{client}", "e2e full", "e2e.compat.clients.smoke", SERVER, tools, arguments=f"--client {client}", skips=True)
+for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", "adopting": CTL}.items():
+    add(f"forming_{topic}", "e2e full", f"e2e.forming.{topic}_test", programs)
+add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
 add("instructions", "e2e full load", "benchmarks.instructions", BENCH, "valgrind")
@@ -169,6 +176,7 @@ for test in ("ctl_usage", "ctl_guard", "ctl_run", "ctl_token", "ctl_terminal", "
 add("chaos_report_browser", "e2e timing", "e2e.tools.chaos.report_browser_test", tools=CHROMIUM, skips=True)
 add_variant("bench_smoke_timing", "e2e timing", "bench_smoke", old_kernel=False)
 add_variant("differential_check_perf", "e2e slow timing", "differential", arguments="--topic check_perf")
+add_variant("forming_load_timing", "e2e timing", "forming_load")
 add_variant("ranges_timing", "e2e timing", "ranges", arguments="")
 add("disk", "e2e timing", "e2e.faults.disk.scenario", "conclave conclave-crash-load", "protoc",
     arguments="--seed 1 --load {bin}/conclave-crash-load")

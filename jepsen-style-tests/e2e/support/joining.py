@@ -72,14 +72,14 @@ class Node(Member):
         header = self.wait(self.roster, "its roster")["header"]
         return int(header["cluster_id"]), int(header["member_id"])
 
-    def wait(self, condition: Callable[[], T], what: str) -> T:
+    def wait(self, condition: Callable[[], T], what: str, every_s: float = 0.05) -> T:
         """Returns the first true result of `condition`. Raises MemberFailed if the process exits, or after the hang limit."""
         def checked() -> T:
             if not self.is_running():
                 raise self.failure(f"exited with status {self.exit_status} before {what}")
             return condition()
         try:
-            return wait_until(checked, HANG_LIMIT_S, what)
+            return wait_until(checked, HANG_LIMIT_S, what, every_s)
         except TimeoutError as error:
             raise self.failure(f"{error}; /readyz says {self.request('/readyz')}") from None
 
@@ -173,6 +173,16 @@ class Nodes:
             ids = sorted(status.member_id if status else "" for status in statuses)
             return all(sorted(node.roster().get("voters", ())) == ids for node in voters)
         wait_until(agreed, HANG_LIMIT_S, f"the voters to be {[node.name for node in voters]}")
+
+    def remove(self, node: Node) -> None:
+        """Removes the node's member through another one. Retries while the cluster rejects that as unhealthy."""
+        member_id = node.ids()[1]
+        other = next(each for each in self.running() if each is not node)
+
+        def removed() -> bool:
+            status, text = other.request("/v3/cluster/member/remove", {"ID": str(member_id)})
+            return status == 200 or "member not found" in text
+        other.wait(removed, f"the removal of {node.name}", every_s=0.25)
 
     def environment(self, via: Sequence[Node] = ()) -> dict[str, str]:
         """Returns an environment in which conclavectl connects to `via`, by default to the running nodes."""

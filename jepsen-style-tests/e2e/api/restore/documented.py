@@ -1,4 +1,4 @@
-"""Runs the commands of production.md, upgrading.md, disaster-recovery.md and backup.md in docs/operations.
+"""Runs the commands of production.md, static-clusters.md, upgrading.md, disaster-recovery.md and backup.md in docs/operations.
 
 The machines are simulated (machines.py), and an upgrade restarts the same program. Run the test as root to check file ownership too.
 
@@ -26,6 +26,10 @@ def production(heading: str) -> str:
 
 def recovery(heading: str) -> str:
     return blocks("disaster-recovery.md", heading)[0]
+
+
+def static(heading: str) -> str:
+    return blocks("static-clusters.md", heading)[0]
 
 
 def header(machine: Machine) -> dict:
@@ -63,13 +67,13 @@ def a_single_member_is_restored(site: Site) -> None:
     with site.machines(1) as (machine,):
         machine.run("systemctl start conclave\nconclavectl put orders/1 paid")
         machine.run(blocks("backup.md", "Save a snapshot")[0] + "conclavectl del orders/1")
-        machine.run(recovery("Restore from a backup") + recovery("A single member"))
+        machine.run(recovery("Restore from a backup") + static("A single member"))
         assert machine.run(ALL_ORDERS) == "orders/1\npaid\n"
         assert f"--peer-urls={machine.peer_url}" in machine.log(), machine.log()
 
 
 def a_restore_one_level_too_high_is_noticed(site: Site) -> None:
-    wrong = recovery("A single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
+    wrong = static("A single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
     with site.machines(1) as (machine,):
         machine.run(wrong)
         expect_exit(machine, "cannot start an empty cluster")
@@ -92,27 +96,28 @@ def the_examples_of_the_settings_file_form_a_cluster(site: Site) -> None:
         assert sorted(member["name"] for member in members) == ["m1", "m2", "m3"], members
 
 
-def three_members_are_deployed(site: Site, machines: list[Machine]) -> None:
+def wait_voting(machines: list[Machine]) -> None:
+    for machine in machines:
+        command = f"curl -fsS http://{machine.address}:2381/readyz"
+        wait_until(lambda: machine.shell(command).returncode == 0, HANG_LIMIT_S, f"{machine.name} to vote", every_s=0.25)  # noqa: B023
+
+
+def three_steps_deploy_a_secure_cluster(site: Site, machines: list[Machine]) -> None:
     first = machines[0]
-    first.run(production("Create the certificates"))
-    for machine in machines:
-        machine.run("systemctl start conclave")  # as the installation does
-        # Only the first member can win the first election. After its restart, a stalled machine causes no election.
-        machine.cluster_flags = [] if machine is first else [LONG_ELECTION_TIMEOUT]
-        own = f"name={machine.name} address={machine.address}"
-        machine.run(production("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
-    for machine in machines:
-        machine.wait_ready()
-    first.cluster_flags = [LONG_ELECTION_TIMEOUT]
-    first.run("systemctl restart conclave")
-    site.exports = production("Connect as the administrator")
-    first.run(production("Enable authentication"), typed="forgotten\nforgotten\n")
+    first.run(production("1. Create the certificates"))
+    for machine in reversed(machines):
+        machine.cluster_flags = [LONG_ELECTION_TIMEOUT]
+        machine.run(production("2. Copy them to each machine") + production("3. Start the members"))
+    wait_voting(machines)
+    site.exports, status = blocks("production.md", "Connect as the administrator")
+    assert re.search(r"Authentication: +enabled", first.run(status))
+    first.run(production("Add a service"))
     accepted, rejected = blocks("production.md", "Verify the deployment")
-    assert re.search(r"Authentication: +enabled", first.run(accepted))
+    first.run(accepted)
     outside_the_role, without_certificate = rejected.splitlines()
     assert "permission denied" in first.shell(outside_the_role).stderr
     assert first.shell(without_certificate).returncode != 0
-    first.run(without_certificate.replace("curl", "curl --cert app.crt --key app.key"))
+    first.run(without_certificate.replace("curl", "curl --cert certs/clients/app/tls.crt --key certs/clients/app/tls.key"))
     first.run(r"printf 'two lines\n\n' | conclavectl put 'orders/2 b'")
     expect_cluster_of_three(machines)
 
@@ -127,7 +132,7 @@ def members_are_upgraded_one_by_one(_: Site, machines: list[Machine]) -> None:
 
 def the_scheduled_backup_replaces_old_ones(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
-    machine.run("cp root.crt root.key /etc/conclave\nmkdir -p /var/backups/conclave\ntouch -d '8 days ago' /var/backups/conclave/old.db.gz")
+    machine.run("cp -r certs/clients/root /etc/conclave\nmkdir -p /var/backups/conclave\ntouch -d '8 days ago' /var/backups/conclave/old.db.gz")
     machine.run(blocks("backup.md", "Schedule backups")[0])
     (saved,) = machine.path("/var/backups/conclave").iterdir()
     machine.run(f"gzip -dc /var/backups/conclave/{saved.name} > backup.db")
@@ -154,11 +159,75 @@ def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
 def a_certificate_resets_the_root_password(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
     machine.run(recovery("The root password is lost"), typed="new\nnew\n")
-    machine.run("conclavectl --cert app.crt --key app.key --user root:new user list")
+    machine.run("conclavectl --certs-dir certs/clients/app --user root:new user list")
+
+
+def a_member_without_its_data_rejoins(_: Site, machines: list[Machine]) -> None:
+    machines[2].run(recovery("One member lost its data"))
+    wait_voting(machines)
+    expect_cluster_of_three(machines)
+
+
+def a_survivor_recovers_the_cluster(_: Site, machines: list[Machine]) -> None:
+    survivor, *lost = machines
+    cluster_id = header(survivor)["cluster_id"]
+    # A leader without peers would wait for the long election timeout before it stops.
+    move_leader(survivor, lost[0])
+    for machine in lost:
+        machine.kill()
+    look_up, restart = blocks("disaster-recovery.md", "The quorum is lost")
+    cluster, member = re.findall(r"^(?:Cluster:|m1) +(\w+)", survivor.run(look_up), re.MULTILINE)
+    survivor.run(restart.replace("CLUSTER_ID", cluster).replace("MEMBER_ID", member))
+    for machine in lost:
+        machine.run(recovery("One member lost its data"))
+    wait_voting(machines)
+    expect_cluster_of_three(machines)
+    assert header(survivor)["cluster_id"] != cluster_id
+
+
+def the_bootstrap_member_restores_a_backup(_: Site, machines: list[Machine]) -> None:
+    first = machines[0]
+    first.run("conclavectl put orders/3 'not in the backup'")
+    before, settings = header(first), first.path("/etc/default/conclave")
+    first.run("echo ETCD_BOOTSTRAP_MEMBER=none >> /etc/default/conclave")
+    original = settings.read_text(encoding="utf-8")
+    move_away, prepare, start, clean_up = blocks("disaster-recovery.md", "Restore from a backup")
+    for machine in machines:
+        machine.kill()
+        machine.run(move_away)
+    first.run(prepare)
+    for machine in machines:
+        machine.run(start)
+    wait_voting(machines)
+    first.run("conclavectl status\n" + clean_up)
+    assert settings.read_text(encoding="utf-8") == original
+    expect_cluster_of_three(machines)
+    after = header(first)
+    assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)
+
+
+def a_static_cluster_is_deployed(site: Site, machines: list[Machine]) -> None:
+    first = machines[0]
+    first.run(static("Create the certificates"))
+    for machine in machines:
+        # Only the first member can win the first election. After its restart, a stalled machine causes no election.
+        machine.cluster_flags = [] if machine is first else [LONG_ELECTION_TIMEOUT]
+        own = f"name={machine.name} address={machine.address}"
+        machine.run(static("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
+    for machine in machines:
+        machine.wait_ready()
+    first.cluster_flags = [LONG_ELECTION_TIMEOUT]
+    first.run("systemctl restart conclave")
+    site.exports, enable = blocks("static-clusters.md", "Enable authentication")
+    first.run(enable, typed="secret\nsecret\n")
+    assert re.search(r"Authentication: +enabled", first.run("conclavectl status"))
+    first.run("conclavectl put orders/1 paid\n" r"printf 'two lines\n\n' | conclavectl put 'orders/2 b'")
+    first.run("conclavectl --endpoints https://10.0.0.1:2379 snapshot save backup.db")
+    expect_cluster_of_three(machines)
 
 
 def a_lost_member_is_replaced(_: Site, machines: list[Machine]) -> None:
-    remove, rejoin = blocks("disaster-recovery.md", "One member lost its data")
+    remove, rejoin = blocks("static-clusters.md", "Replace a member")
     machines[2].terminate()
     shutil.rmtree(machines[2].path(DATA_DIR))
     machines[0].run(remove)
@@ -173,8 +242,8 @@ def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
     move_leader(survivor, lost[0])
     for machine in lost:
         machine.kill()
-    survivor.run(recovery("The quorum is lost"))
-    rejoin = blocks("disaster-recovery.md", "One member lost its data")[1]
+    survivor.run(static("Force a new cluster"))
+    rejoin = blocks("static-clusters.md", "Replace a member")[1]
     for machine in lost:
         machine.run(rejoin.replace("m3", machine.name).replace("10.0.0.3", machine.address))
     # Stopping the survivor costs the quorum unless both others are voters, and only a voter can lead.
@@ -195,12 +264,12 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
     for machine in (first, second):
         machine.run(recovery("Restore from a backup"))
         machine.cluster_flags = []
-    first.run(recovery("A cluster"))
+    first.run(static("A cluster"))
     wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
-    second.run(recovery("A cluster"))
+    second.run(static("A cluster"))
     first.wait_ready()
     old.kill()
-    old.run(recovery("Restore from a backup") + recovery("A cluster"))
+    old.run(recovery("Restore from a backup") + static("A cluster"))
     expect_cluster_of_three(machines)
     after = header(first)
     assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)
@@ -209,10 +278,12 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
 
 
 # Each step continues with the cluster that the previous one has left.
-CLUSTER_STEPS = (
-    three_members_are_deployed, members_are_upgraded_one_by_one, the_scheduled_backup_replaces_old_ones, deleted_keys_are_copied_back,
-    a_certificate_resets_the_root_password, a_lost_member_is_replaced, a_survivor_forms_a_new_cluster,
-    a_cluster_is_restored_and_rejects_an_old_member)
+JOIN_STEPS = (
+    three_steps_deploy_a_secure_cluster, members_are_upgraded_one_by_one, the_scheduled_backup_replaces_old_ones,
+    deleted_keys_are_copied_back, a_certificate_resets_the_root_password, a_member_without_its_data_rejoins,
+    a_survivor_recovers_the_cluster, the_bootstrap_member_restores_a_backup)
+STATIC_STEPS = (
+    a_static_cluster_is_deployed, a_lost_member_is_replaced, a_survivor_forms_a_new_cluster, a_cluster_is_restored_and_rejects_an_old_member)
 
 
 def main() -> None:
@@ -222,7 +293,8 @@ def main() -> None:
         for test in (a_single_member_is_restored, a_restore_one_level_too_high_is_noticed, the_examples_of_the_settings_file_form_a_cluster):
             test(site)
             print(f"ok: {test.__name__}", flush=True)
-        with site.machines(3) as machines:
-            for step in CLUSTER_STEPS:
-                step(site, machines)
-                print(f"ok: {step.__name__}", flush=True)
+        for steps in (JOIN_STEPS, STATIC_STEPS):
+            with site.machines(3) as machines:
+                for step in steps:
+                    step(site, machines)
+                    print(f"ok: {step.__name__}", flush=True)

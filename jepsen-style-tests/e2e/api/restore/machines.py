@@ -28,15 +28,22 @@ CLEAN_ENVIRONMENT = {name: value for name, value in os.environ.items() if not na
 TOOLS = os.path.dirname(os.path.abspath(CTL))
 DOCUMENTED_PORTS = (2379, 2380, 2381, 12379, 12380)
 READY = "ready to serve client requests"
+WAITING = "this node has no data; looking for its cluster"
 # The commands that a machine runs separately from the shell code around them.
-SPECIAL_COMMAND = re.compile(r"^((?:systemctl|apt|conclave|conclavectl member) .*)\n", re.MULTILINE)
+SPECIAL_COMMAND = re.compile(r"^((?:systemctl|apt|scp|conclave|conclavectl member) .*)\n", re.MULTILINE)
 # The settings of a fresh installation, except that the ports are explicit so that they can be replaced.
 FRESH_SETTINGS = """
 ETCD_LISTEN_CLIENT_URLS=http://$address:2379
 ETCD_ADVERTISE_CLIENT_URLS=http://$address:2379
 ETCD_LISTEN_PEER_URLS=http://$address:2380
 ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$address:2380
-ETCD_INITIAL_CLUSTER=host=http://$address:2380
+ETCD_INITIAL_CLUSTER=%H=http://$address:2380
+ETCD_LISTEN_METRICS_URLS=http://$address:2381
+"""
+# With --join a node finds these itself, but here all machines share one address.
+JOIN_DEFAULTS = """
+ETCD_LISTEN_CLIENT_URLS=https://$address:2379
+ETCD_LISTEN_PEER_URLS=https://$address:2380
 ETCD_LISTEN_METRICS_URLS=http://$address:2381
 """
 
@@ -113,12 +120,13 @@ class Machine(Member):
 
     def _localize(self, text: str) -> str:
         """Replaces the paths, addresses and account of the docs and the package with those of this machine."""
-        text = re.sub(r"(\$address|127\.0\.0\.1):", f"{self.address}:", text)
+        text = re.sub(r"(\$address|127\.0\.0\.1|(?<=/)0\.0\.0\.0):", f"{self.address}:", text)
+        text = re.sub(r"(?<=ETCD_JOIN=).*", lambda match: ",".join(f"{host}:2380" for host in match[0].split(",")), text)
         text = re.sub(r"10\.0\.0\.(\d):(\d+)", lambda match: f"{HOST}:{self._site.port(int(match[1]), int(match[2]))}", text)
         text = re.sub(r"10\.0\.0\.(\d+|\$n)", HOST, text)
         user = unit_values("User")[0]
         text = text.replace(f"{user}:{user}", f"{SERVICE_UID}:{SERVICE_GID}").replace(f"-g {user}", f"-g {SERVICE_GID}")
-        return re.sub(r"(?<![\w/])/(etc|var)/", lambda match: f"{self.root}{match[0]}", text.replace("%H", "host"))
+        return re.sub(r"(?<![\w/])/(etc|var)/", lambda match: f"{self.root}{match[0]}", text.replace("%H", self.name))
 
     def http_connection(self, timeout_s: float = HANG_LIMIT_S) -> http.client.HTTPConnection:
         """Connects to the metrics port, which needs no certificate."""
@@ -133,6 +141,8 @@ class Machine(Member):
             os.chown(state, SERVICE_UID, SERVICE_GID)
         settings = self.path(unit_values("EnvironmentFile")[0].lstrip("-")).read_text(encoding="utf-8")
         environment = CLEAN_ENVIRONMENT | variables(self._localize(UNIT_ENVIRONMENT)) | variables(settings)
+        if "ETCD_JOIN" in environment:
+            environment = variables(self._localize(JOIN_DEFAULTS)) | environment
         account = [f"--reuid={SERVICE_UID}", f"--regid={SERVICE_GID}", "--clear-groups"] if IS_ROOT else []
         with open(self.log_path, "wb") as log:
             self._process = subprocess.Popen(
@@ -140,9 +150,16 @@ class Machine(Member):
                 stdout=log, stderr=log, cwd=self.path(unit_values("WorkingDirectory")[0]), env=environment)
 
     def wait_ready(self) -> None:
-        """Blocks until this start would notify systemd. Unlike /health, that includes publishing the member's name."""
+        """Blocks until the member is ready. Unlike /health, that includes publishing the member's name."""
         wait_until(lambda: READY in self.log() or not self.is_running(), HANG_LIMIT_S, f"{self.name} to be ready")
         self.wait_healthy()
+
+    def _start_and_wait(self) -> None:
+        """Starts the service, and blocks until it would notify systemd."""
+        self.start()
+        wait_until(lambda: WAITING in self.log() or READY in self.log() or not self.is_running(), HANG_LIMIT_S, f"{self.name} to start")
+        if WAITING not in self.log():
+            self.wait_ready()
 
     def run(self, commands: str, typed: str = "") -> str:
         """Runs a block of the docs and returns its output. `typed` answers prompts. Raises AssertionError if a command fails."""
@@ -154,13 +171,16 @@ class Machine(Member):
             self._stop()
         elif part == "systemctl start --no-block conclave":
             self.start()
-        elif part == "systemctl start conclave":
-            self.start()
-            self.wait_ready()
+        elif part in ("systemctl start conclave", "systemctl enable --now conclave"):
+            self._start_and_wait()
+        elif part == "systemctl enable conclave":
+            pass
+        elif part.startswith("scp "):
+            # All machines share the working directory, so it stands for the remote home directory.
+            return self._run_until_accepted(re.sub(r"^scp (.*) root@\S+:$", r"cp \1 .", part), typed)
         elif part == "systemctl restart conclave" or part.startswith("apt install --reinstall "):
             self._stop()
-            self.start()
-            self.wait_ready()
+            self._start_and_wait()
         elif part.startswith("conclave "):
             self._foreground = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "--", self.binary.path, *shlex.split(self._localize(part))[1:]],
@@ -184,7 +204,7 @@ class Machine(Member):
 
     def shell(self, script: str, typed: str = "") -> subprocess.CompletedProcess:
         """Runs shell code until a command fails, and returns the result."""
-        assert not re.search(r"\b(systemctl|apt)\b", script), f"this test cannot stand in for: {script}"
+        assert not re.search(r"\b(systemctl|apt|scp)\b", script), f"this test cannot stand in for: {script}"
         environment = {"PATH": f"{TOOLS}:{os.environ['PATH']}", "ETCDCTL_ENDPOINTS": self.client_address, "no_proxy": "*",
                        "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s"}
         return subprocess.run(["bash", "-ec", self._localize(self._site.exports + script)], input=typed, capture_output=True, text=True,

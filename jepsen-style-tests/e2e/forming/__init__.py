@@ -1,0 +1,1 @@
+"""Tests of clusters that form and heal by themselves, with --join."""
