@@ -42,7 +42,8 @@ Quorum QuorumOf(const ClusterFacts& facts) {
 
 Check CheckQuorum(const ClusterFacts& facts, const Quorum& quorum) {
   Check check = Passed("quorum", "");
-  if (facts.is_forming) {
+  // After a crash, a member without a leader may not have applied the end of the forming again.
+  if (facts.is_forming && quorum.works()) {
     AddFinding(check, Check::CRITICAL, "",
                fmt::format("The cluster is still forming, and serves no clients: it has {} of {}.",
                            quorum.voters, Counted(facts.target_size, "voting member")),

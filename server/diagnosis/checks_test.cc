@@ -122,6 +122,15 @@ TEST(DiagnosisTest, AQuarantinedMemberIsAWarningAndAManualAlarmIsCritical) {
   EXPECT_EQ(CheckOf(facts, "alarms").result(), Check::CRITICAL);
 }
 
+TEST(DiagnosisTest, ALostQuorumIsNotMistakenForAClusterThatIsForming) {
+  ClusterFacts facts = Healthy(3);
+  facts.is_forming = true;
+  facts.members[0].status->set_leader(0);
+  Silence(facts.members[1]);
+  Silence(facts.members[2]);
+  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).text(), HasSubstr("reaches 1 of 3"));
+}
+
 TEST(DiagnosisTest, ReportsAClusterBelowItsTargetSize) {
   ClusterFacts facts = Healthy(3);
   facts.target_size = 3;
