@@ -142,6 +142,47 @@ TEST_F(MembershipThesisTest, Thesis_4_2_1_ALearnerIsPromotedByAChange) {
   EXPECT_FALSE(ConfigurationOf(k4).IsLearner(k4));
 }
 
+// A read replica is a permanent learner that serves clients.
+class ReplicaThesisTest : public MembershipThesisTest {
+ protected:
+  ReplicaThesisTest() : MembershipThesisTest(Cluster(3, 1)) {}
+};
+
+TEST_F(ReplicaThesisTest, ALaggingLearnerGetsTheLeadersCommitIndexForARead) {
+  cluster_.Propose(k1, "x");
+  cluster_.FinishWrites(k1);
+  cluster_.Exchange(k1, k2);
+  ASSERT_EQ(CommitOf(k1), LogIndex(2));
+  ASSERT_EQ(CommitOf(k4), LogIndex(1));
+  const ReadId read = cluster_.Read(k4);
+  cluster_.Settle();
+  EXPECT_THAT(cluster_.reads_ready, ElementsAre(ReadReady{read, LogIndex(2)}));
+}
+
+TEST_F(ReplicaThesisTest, ALearnerGetsNoReadIndexFromALeaderWithoutAQuorum) {
+  cluster_.Split({k1, k4});
+  cluster_.Read(k4);
+  cluster_.RunFor(Seconds(10));
+  EXPECT_THAT(cluster_.reads_ready, IsEmpty());
+  EXPECT_FALSE(cluster_.core(k1).leading());
+}
+
+TEST_F(ReplicaThesisTest, ALearnerForwardsProposalsToTheLeader) {
+  cluster_.Propose(k4, "x");
+  cluster_.Settle();
+  EXPECT_THAT(cluster_.proposals_failed, IsEmpty());
+  EXPECT_EQ(CommitOf(k1), LogIndex(2));
+  EXPECT_EQ(cluster_.core(k4).last_index(), LogIndex(2));
+}
+
+TEST_F(ReplicaThesisTest, CommitsDoNotWaitForALearner) {
+  cluster_.Crash(k4);
+  cluster_.Crash(k3);
+  cluster_.Propose(k1, "x");
+  cluster_.Settle();
+  EXPECT_EQ(CommitOf(k1), LogIndex(2)) << "two of three voters";
+}
+
 // ---- 4.2.2 Removing the current leader. ----
 
 TEST_F(MembershipThesisTest, Thesis_4_2_2_ALeaderThatIsRemovedDoesNotCountItself) {

@@ -201,9 +201,9 @@ inline Policy PolicyOf(const conclavepb::FeaturesRequest&) {
 // Returns the error for a call to a cluster that has not had all its voters yet.
 absl::Status ErrForming(Node& node);
 
-// False, with the call ended by ErrForming, ErrNotSupportedForLearner or ErrCorrupt, if this member does not serve such a call.
+// Returns false, after ending the call with the reason, if this member does not serve such a call.
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy);
-// Only the last.
+// Likewise, but checks only whether this member is quarantined.
 bool CheckNotFenced(const ApiContext& context, const CallRef& call);
 
 // False, with the call ended by ResourceExhausted, if its user, certificate, address or method has
