@@ -25,6 +25,7 @@
 #include "server/config/command_line.h"
 #include "server/config/flags.h"
 #include "server/config/same_urls.h"
+#include "server/forming/own_host.h"
 #include "server/forming/waiting_node.h"
 #include "server/join.h"
 #include "server/logging/log.h"
@@ -299,6 +300,7 @@ int Main(const std::vector<std::string>& arguments) {
   if (absl::Status status = TakeDiscoveredMembers(file_system, parsed->config); !status.ok()) {
     return Fail(status);
   }
+  ListenOnIpv6IfNeeded(parsed->config);
   return Serve(parsed->config, environment, signals);
 }
 

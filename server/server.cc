@@ -148,6 +148,8 @@ AutopilotOptions AutopilotOptionsOf(const ServerConfig& config) {
   return {.enabled = !config.join.empty(),
           .cluster_size = static_cast<uint32_t>(config.cluster_size),
           .token = config.initial_cluster_token,
+          .peer_urls = ToStrings(config.initial_advertise_peer_urls),
+          .peer_urls_explicit = config.IsGiven("advertise-host"),
           .enable_auth = !config.certs_dir.empty(),
           .replace_after = config.replace_after,
           .replicas_max = static_cast<size_t>(config.max_replicas),
@@ -432,6 +434,11 @@ void Server::TellReady() {
   if (!published_ || !may_serve_ || node_->members().IsForming()) return;
   DeleteRemovedCopy();
   if (!events_.ready) return;
+  if (!config_.certs_dir.empty() && !storage_->member.store->auth().enabled()) {
+    Log(LogLevel::kWarn,
+        "authentication is disabled, so every client with a certificate has full access; enable it "
+        "with conclavectl auth enable");
+  }
   Log(LogLevel::kInfo, "ready to serve client requests");
   loop_->Post(std::exchange(events_.ready, nullptr));
 }
@@ -441,7 +448,14 @@ void Server::DeleteRemovedCopy() {
   const bool restored =
       node_->members().IsReplica() || node_->core().configuration().IsVoter(node_->id());
   if (config_.join.empty() || !restored || std::exchange(removed_copy_deleted_, true)) return;
-  lanes_.executors.background->Post([fs = storage_->member.file_system, config = &config_] {
+  lanes_.executors.background->Post([fs = storage_->member.file_system, config = &config_,
+                                     cluster = node_->options().cluster_id] {
+    if (DataDir::RemovedCopyIsOfAnotherCluster(*fs, *config, cluster)) {
+      return Log(LogLevel::kWarn,
+                 "keeping the data of a removed member of another cluster; delete it if you do not "
+                 "need it",
+                 {{"path", config->data_dir + "/removed"}});
+    }
     const absl::Status status = DataDir::DeleteRemovedCopy(*fs, *config);
     if (status.ok()) return;
     Log(LogLevel::kWarn, "cannot delete the data of the removed member",
@@ -462,6 +476,8 @@ std::vector<PeerAddress> Server::Peers() const {
   if (storage_->member.recovered.state_lost) {
     for (const InitialMember& member : last_members_.members()) urls[member.id] = member.peer_urls;
   }
+  // The peers dial what this member tells them too, so they find it after it has moved.
+  if (!config_.join.empty()) urls[node_->id()] = ToStrings(config_.initial_advertise_peer_urls);
   std::vector<PeerAddress> peers;
   for (auto& [id, where] : urls) peers.push_back({.id = id, .urls = std::move(where)});
   return peers;

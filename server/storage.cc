@@ -130,7 +130,16 @@ absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_vie
   return true;
 }
 
+// With an unchanged cluster ID, members that run with --join would learn that they were removed,
+// and replace their data with this member's.
 absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, Storage& storage) {
+  const Identity& self = storage.data_dir->identity();
+  if (self.managed ||
+      HistoryOf(storage.member.recovered, *storage.member.store, self.member_id).has_roster) {
+    return absl::FailedPreconditionError(
+        fmt::format("--force-new-cluster: this cluster uses --join: expected --recover={} instead",
+                    RecoverText(self.cluster_id, self.member_id.value())));
+  }
   const absl::StatusOr<bool> left = LeaveOthers(fs, lane, "--force-new-cluster", storage);
   if (!left.ok()) return left.status();
   storage.notes.emplace_back(
@@ -161,6 +170,13 @@ absl::Status CheckNotStartedAlone(const ServerConfig& config, const Storage& sto
   const MemberStorage& member = storage.member;
   if (identity.managed || member.recovered.state_lost) return absl::OkStatus();
   const MembershipHistory history = HistoryOf(member.recovered, *member.store, identity.member_id);
+  if (config.replica && history.alone) {
+    return absl::FailedPreconditionError(
+        fmt::format("--data-dir: {0} holds a cluster of one member, which was started alone, so it "
+                    "cannot become "
+                    "a replica; if you do not need its data, remove {0}/member and start again",
+                    config.data_dir));
+  }
   const bool joins = config.cluster_size > 1 && history.alone && !history.has_roster;
   const bool listed = config.initial_cluster.size() > 1 && history.alone && !history.reconfigured;
   if (!joins && !listed) return absl::OkStatus();

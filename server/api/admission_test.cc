@@ -323,7 +323,7 @@ TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
   const DispatchTable& table = api_.member(0).methods();
   size_t found = 0;
   for (const char* file : {"rpc", "diagnosis", "usage", "lock", "election", "health", "features",
-                           "member_status", "config_check", "flag_evaluation"}) {
+                           "member_status", "roster", "config_check", "flag_evaluation"}) {
     const auto* const protos = google::protobuf::DescriptorPool::generated_pool()->FindFileByName(
         "kvstore/proto/" + std::string(file) + ".proto");
     ASSERT_NE(protos, nullptr) << file;

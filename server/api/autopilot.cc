@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "raft/base/probe.h"
 #include "raft/base/text.h"
@@ -191,6 +192,7 @@ void Autopilot::Tick() {
   });
   MeasureOutages();
   LogAdvice();
+  UpdateOwnUrls(members);
   if (!busy_ && !node_->fenced() && members_->IsIdle()) TakeNextStep();
 }
 
@@ -205,6 +207,12 @@ void Autopilot::MeasureOutages() {
     const auto found = before.find(member.id());
     unreachable_for_[member.id()] =
         found == before.end() ? Duration::zero() : found->second + kAutopilotTick;
+    if (member.name().empty() && unreachable_for_[member.id()] == kCandidateListedFor) {
+      options_.warn(fmt::format(
+          "cannot reach the new member {} at {}; if that address is wrong, restart the node with "
+          "the right --advertise-host",
+          HexId(id), fmt::join(member.peerurls(), ",")));
+    }
   }
 }
 
@@ -223,6 +231,32 @@ void Autopilot::LogAdvice() {
   if (advice.empty()) return;
   next_advice_ = node_->lane()->Now() + kAdviceInterval;
   options_.warn(advice);
+}
+
+void Autopilot::UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members) {
+  if (own_urls_checked_ || !node_->may_serve() || node_->role().leader == raft::kNoNode) return;
+  const auto self = std::ranges::find(members, node_->id().value(), &etcdserverpb::Member::id);
+  if (self == members.end() || options_.peer_urls.empty()) return;
+  own_urls_checked_ = true;
+  if (std::ranges::is_permutation(self->peerurls(), options_.peer_urls)) return;
+  if (!options_.peer_urls_explicit && members.size() > 1) {
+    return options_.warn(
+        fmt::format("the cluster knows this member at {}; if it has moved, set --advertise-host",
+                    fmt::join(self->peerurls(), ",")));
+  }
+  options_.log(
+      fmt::format("changing this member's peer URL to {}", fmt::join(options_.peer_urls, ",")));
+  peerpb::MemberChangeRequest change;
+  change.mutable_update()->set_id(self->id());
+  for (const std::string& url : options_.peer_urls) change.mutable_update()->add_peerurls(url);
+  members_->Change(change, [this, alive = alive_](const absl::StatusOr<kv::Response>& result) {
+    if (!*alive || result.ok()) return;
+    options_.warn(
+        fmt::format("cannot change this member's peer URL: {}", MessageOf(result.status())));
+    node_->lane()->RunAt(node_->lane()->Now() + kAdviceInterval, [this, alive] {
+      if (*alive) own_urls_checked_ = false;
+    });
+  });
 }
 
 ClusterView Autopilot::View() const {

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kvstore/proto/roster.pb.h"
 #include "server/api/autopilot_rules.h"
@@ -23,6 +24,10 @@ struct AutopilotOptions {
   bool enabled = false;       // --join. Otherwise this member admits no node
   uint32_t cluster_size = 0;  // for a cluster that has no roster yet
   std::string token = {};
+  // This member's peer URLs, with which it corrects the member list once. Unless they are
+  // explicitly configured, they may come from a failed DNS lookup, and only a lone member does.
+  std::vector<std::string> peer_urls = {};
+  bool peer_urls_explicit = false;
   bool enable_auth = false;  // before a new cluster serves its first client
   Duration replace_after = Seconds(600);
   size_t replicas_max = 8;
@@ -69,6 +74,7 @@ class Autopilot {
   void Tick();
   void MeasureOutages();
   void LogAdvice();
+  void UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members);
   ClusterView View() const;
   void TakeNextStep();
   void CreateRoster();
@@ -86,6 +92,7 @@ class Autopilot {
   std::map<std::string, Candidate> candidates_;   // by first peer URL
   std::map<uint64_t, Duration> unreachable_for_;  // by member, while this one leads
   bool busy_ = false;                             // a command is being replicated
+  bool own_urls_checked_ = false;
   uint32_t logged_size_ = 0;
   Instant next_advice_;
   TimerId timer_ = 0;

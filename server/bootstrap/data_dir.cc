@@ -227,6 +227,13 @@ bool DataDir::HasRemovedCopy(FileSystem& fs, const ServerConfig& config) {
   return fs.Exists(config.data_dir + kRemovedCopy);
 }
 
+bool DataDir::RemovedCopyIsOfAnotherCluster(FileSystem& fs, const ServerConfig& config,
+                                            uint64_t cluster_id) {
+  const absl::StatusOr<Identity> identity =
+      DecodeIdentity(ReadFile(fs, config.data_dir + kRemovedCopy + "/identity.json").value_or(""));
+  return identity.ok() && identity->cluster_id != cluster_id;
+}
+
 absl::Status DataDir::DeleteRemovedCopy(FileSystem& fs, const ServerConfig& config) {
   if (!config.wal_dir.empty()) {
     if (absl::Status s = fs.RemoveTree(config.wal_dir + kRemovedWalCopy); !s.ok()) return s;

@@ -59,6 +59,9 @@ class DataDir {
   static absl::Status MoveAside(FileSystem& fs, const ServerConfig& config);
   // Returns true if the directory has such a copy.
   static bool HasRemovedCopy(FileSystem& fs, const ServerConfig& config);
+  // Returns true if the copy is from a cluster other than `cluster_id`, as after a restore.
+  static bool RemovedCopyIsOfAnotherCluster(FileSystem& fs, const ServerConfig& config,
+                                            uint64_t cluster_id);
   // Deletes the copy, if there is one. Any thread.
   static absl::Status DeleteRemovedCopy(FileSystem& fs, const ServerConfig& config);
 

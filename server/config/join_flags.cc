@@ -163,6 +163,12 @@ absl::Status CheckWithJoin(const ServerConfig& config) {
       return BadFlag(flag, "expected either this flag or --join, because both list the members");
     }
   }
+  if (config.force_new_cluster) {
+    return BadFlag(
+        "force-new-cluster",
+        "expected --recover instead, because with --join the other members would give up "
+        "their data and join this one");
+  }
   if (config.replica) return absl::OkStatus();
   if (config.cluster_size == 0) {
     return BadFlag("cluster-size", "expected the number of voters, such as 3, because of --join");
@@ -239,11 +245,13 @@ absl::Status CompleteJoinFlags(ServerConfig& config, const OwnHostFinder& own_ho
   const absl::StatusOr<std::vector<Url>> join = JoinUrlsOf(config);
   if (!join.ok()) return join.status();
 
+  // The host can change between starts, and the data must stay where it is.
+  if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
   std::string host = GivenHost(config);
   if (host.empty()) {
-    // The host that is found can change between starts, and the data must stay where it is.
-    if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
     host = own_host ? own_host(*join) : "localhost";
+  } else {
+    config.given.insert("advertise-host");
   }
   const absl::StatusOr<Url> parsed = ParseHost(PeerScheme(config), host);
   if (!parsed.ok() || IsWildcard(parsed->host) ||

@@ -43,6 +43,7 @@ Joiner::Joiner(JoinerOptions options, Executor* executor, JoinTransport* transpo
       executor_(executor),
       transport_(transport),
       events_(std::move(events)),
+      may_found_at_(executor->Now() + options_.listen_first),
       random_(options_.seed) {
   DrawId();
   if (SEEDED_BUG(kMemberIdReused)) id_ = InitialMemberId(options_.peer_urls, "").value();
@@ -74,6 +75,12 @@ absl::StatusOr<std::string> Joiner::Answer(std::string_view request) const {
   node.set_was_member(options_.was_member);
   for (const std::string& url : seen_urls_) node.add_seen_urls(url);
   return response.SerializeAsString();
+}
+
+void Joiner::OnDialled(const std::vector<std::string>& urls) {
+  const size_t known = seen_urls_.size();
+  Learn(urls, seen_urls_);
+  if (seen_urls_.size() != known) last_round_clear_ = false;
 }
 
 void Joiner::StartRound() {
@@ -143,7 +150,8 @@ void Joiner::FinishRound() {
     if (response.message.ok()) census[response.address] = response.message->empty().id();
   }
   const bool clear = reason.empty();
-  if (clear && last_round_clear_ && census == last_census_) return Found();
+  const bool confirmed = clear && last_round_clear_ && census == last_census_;
+  if (confirmed && executor_->Now() >= may_found_at_) return Found();
   last_round_clear_ = clear;
   last_census_ = std::move(census);
   timer_ = executor_->RunAt(executor_->Now() + options_.pause, [this] { StartRound(); });

@@ -48,6 +48,8 @@ struct JoinerOptions {
   bool was_member = false;  // the data of a removed member is still in its data directory
   uint64_t seed = 0;        // of the member ID and the cluster ID, so it must never repeat
   Duration pause = Milliseconds(300);  // between rounds
+  // No cluster is created sooner, so that the members of an existing one have time to dial in.
+  Duration listen_first = {};
 };
 
 struct JoinerEvents {
@@ -69,6 +71,10 @@ class Joiner {
   // Returns the response to another node's PeerMethod::kJoin, or an error if that node is meant for
   // another cluster.
   absl::StatusOr<std::string> Answer(std::string_view request) const;
+
+  // Records that a member of some cluster has dialled this node, and listens at `urls`. That
+  // reveals a cluster that has grown beyond this node's --join.
+  void OnDialled(const std::vector<std::string>& urls);
 
   // Returns why this node is waiting.
   const std::string& reason() const { return reason_; }
@@ -100,6 +106,7 @@ class Joiner {
   Executor* const executor_;
   JoinTransport* const transport_;
   const JoinerEvents events_;
+  const Instant may_found_at_;
   Random random_;
   uint64_t id_ = 0;
   bool founder_ = false;

@@ -17,8 +17,6 @@
 #include "server/http2/listen_urls.h"
 #include "server/http2/server.h"
 #include "server/logging/log.h"
-#include "server/net/address.h"
-#include "server/net/this_host.h"
 #include "server/peer/peer_network.h"
 
 namespace conclave::server {
@@ -26,6 +24,8 @@ namespace {
 
 // Any event ends a turn of the loop sooner.
 constexpr Duration kTurnMax = Seconds(1);
+// Members redial a lost peer at least twice a second.
+constexpr Duration kListenFirst = Milliseconds(1500);
 
 HttpRoute FixedRoute(std::string path, std::function<HttpResponse()> make) {
   return {.method = "GET",
@@ -64,12 +64,14 @@ JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64
           .bootstrap_member = config.bootstrap_member,
           .replica = config.replica,
           .was_member = DataDir::HasRemovedCopy(fs, config),
-          .seed = seed};
+          .seed = seed,
+          .listen_first = kListenFirst};
 }
 
 // Without a cluster ID, the network accepts only joining members.
 absl::StatusOr<std::unique_ptr<PeerNetwork>> ListenForNodes(const ServerConfig& config,
                                                             EventLoop* loop, Executor* background,
+                                                            Joiner* joiner,
                                                             const WaitingOptions& options) {
   PeerNetworkOptions network;
   network.id = raft::NodeId(options.seed | 1);
@@ -77,14 +79,10 @@ absl::StatusOr<std::unique_ptr<PeerNetwork>> ListenForNodes(const ServerConfig& 
   network.security = options.peer_security;
   network.reuse_port = config.socket_reuse_port;
   network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
+  network.foreign_member = [joiner](const auto& urls) { joiner->OnDialled(urls); };
   auto started = PeerNetwork::Start(loop, background, std::move(network));
   if (!started.ok()) return CannotListen("--listen-peer-urls", started.status());
   return started;
-}
-
-bool IsOwnUrl(const Url& url) {
-  const auto addresses = Resolve({.host = url.host, .port = 0, .unix_path = {}});
-  return addresses.ok() && std::ranges::all_of(*addresses, IsOwnAddress);
 }
 
 }  // namespace
@@ -105,7 +103,7 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
                      [](const std::string& reason) {
                        Log(LogLevel::kInfo, "waiting to join a cluster", {{"reason", reason}});
                      }});
-  const auto peers = ListenForNodes(config, loop, &background, options);
+  const auto peers = ListenForNodes(config, loop, &background, &joiner, options);
   if (!peers.ok()) return peers.status();
   (*peers)->SetHandler(PeerMethod::kJoin, [&](std::string_view request, PeerCalls::Answer answer) {
     answer(joiner.Answer(request));
@@ -138,18 +136,6 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
     if (!status.ok()) return status;
   }
   return *std::move(identity);
-}
-
-// A single name may stand for many nodes, although it resolves only to this one at the moment.
-std::string FindOwnHost(const std::vector<Url>& join) {
-  std::string name = HostName();
-  if (join.size() == 1 && !join.front().CanBind()) return name;
-  for (const Url& url : join) {
-    if (url.host == name || url.host.starts_with(name + ".")) return url.host;
-  }
-  std::vector<Url> own = join;
-  std::erase_if(own, [](const Url& url) { return url.IsUnix() || !IsOwnUrl(url); });
-  return own.size() == 1 ? own.front().host : name;
 }
 
 }  // namespace conclave::server

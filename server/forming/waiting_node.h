@@ -4,8 +4,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -31,8 +29,5 @@ struct WaitingOptions {
 // by then. Returns Cancelled if it was stopped. Other errors are one line for the user.
 absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& fs, EventLoop* loop,
                                         const WaitingOptions& options);
-
-// Returns the entry of --join that is this machine, or else the host name. Blocks for DNS.
-std::string FindOwnHost(const std::vector<Url>& join);
 
 }  // namespace conclave::server

@@ -1,5 +1,6 @@
 #include "server/net/this_host.h"
 
+#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -13,6 +14,18 @@ std::string HostName() {
   std::array<char, 256> name{};
   const bool known = gethostname(name.data(), name.size() - 1) == 0 && name[0] != '\0';
   return known ? name.data() : "localhost";
+}
+
+std::string QualifiedHostName() {
+  std::string name = HostName();
+  addrinfo hints{};
+  hints.ai_flags = AI_CANONNAME;
+  addrinfo* found = nullptr;
+  if (getaddrinfo(name.c_str(), nullptr, &hints, &found) != 0) return name;
+  const std::string canonical = found->ai_canonname == nullptr ? "" : found->ai_canonname;
+  freeaddrinfo(found);
+  const bool qualified = canonical.starts_with(name + ".") && !canonical.ends_with(".localdomain");
+  return qualified ? canonical : name;
 }
 
 bool IsOwnAddress(const SocketAddress& address) {

@@ -11,6 +11,9 @@ namespace conclave::server {
 // Returns the host name, or "localhost" if there is none.
 std::string HostName();
 
+// Returns the host name with its domain if the resolver knows one, or else HostName(). Blocks.
+std::string QualifiedHostName();
+
 // Returns true if a socket can be bound to `address`, whose port should be 0.
 bool IsOwnAddress(const SocketAddress& address);
 

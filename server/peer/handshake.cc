@@ -172,7 +172,8 @@ std::string ReasonToRefuse(const Verdict& verdict, const Hello& hello) {
 
 bool SaysRemoved(const Verdict& verdict, const Hello& hello) {
   return verdict.kind == VerdictKind::kRemoved && hello.from != raft::kNoNode &&
-         verdict.version == hello.version && IsFromWanted(verdict, hello);
+         verdict.version == hello.version &&
+         (verdict.cluster_id == hello.cluster_id || hello.cluster_id == 0);
 }
 
 }  // namespace conclave::server

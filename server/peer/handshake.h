@@ -81,7 +81,7 @@ std::string ReasonToRefuse(const Hello& hello, uint64_t cluster_id, raft::NodeId
 // The same for the dialling member, which wanted `hello.to`: first what the other end said, then
 // what it is.
 std::string ReasonToRefuse(const Verdict& verdict, const Hello& hello);
-// Whether the one that was wanted says that `hello.from` was removed. Nobody else is believed.
+// Returns true if a member of the same cluster says that `hello.from` was removed.
 bool SaysRemoved(const Verdict& verdict, const Hello& hello);
 
 }  // namespace conclave::server

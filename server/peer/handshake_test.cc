@@ -146,7 +146,7 @@ TEST(Handshake, GuestIsAcceptedByAnyMemberOfItsCluster) {
   EXPECT_THAT(ReasonToRefuse(knowing, kCluster, kAccepter), HasSubstr("is not a valid peer ID"));
 }
 
-TEST(Handshake, OnlyTheMemberThatWasWantedIsBelievedAboutARemoval) {
+TEST(Handshake, OnlyAMemberOfTheSameClusterCanReportARemoval) {
   const Hello hello = GoodHello();
   Verdict verdict = GoodVerdict();
   verdict.kind = VerdictKind::kRemoved;
@@ -154,7 +154,7 @@ TEST(Handshake, OnlyTheMemberThatWasWantedIsBelievedAboutARemoval) {
   EXPECT_NE(ReasonToRefuse(verdict, hello), "");
 
   verdict.from = raft::NodeId(0xd);
-  EXPECT_FALSE(SaysRemoved(verdict, hello));
+  EXPECT_TRUE(SaysRemoved(verdict, hello)) << "it has replaced the member that was dialled";
   verdict = GoodVerdict();
   verdict.kind = VerdictKind::kRemoved;
   verdict.cluster_id = 0xc2;

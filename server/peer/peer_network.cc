@@ -285,10 +285,15 @@ Verdict PeerNetwork::Judge(const Hello& hello) {
                   .from = options_.id,
                   .kind = VerdictKind::kRefused,
                   .refusal = ReasonToRefuse(hello, options_.cluster_id, options_.id)};
-  if (!verdict.refusal.empty()) return verdict;
-  if (options_.is_removed(hello.from)) {
+  const bool same_cluster = hello.cluster_id == options_.cluster_id;
+  if (!same_cluster && !hello.guest()) options_.foreign_member(UrlsOf(hello));
+  // After a long outage, a removed member may know only members that have been replaced since.
+  const bool of_this_cluster = same_cluster && hello.version == kPeerProtocolVersion;
+  if ((verdict.refusal.empty() || of_this_cluster) && options_.is_removed(hello.from)) {
     verdict.kind = VerdictKind::kRemoved;
     verdict.refusal = fmt::format("{} was removed from the cluster", HexId(hello.from));
+  } else if (!verdict.refusal.empty()) {
+    return verdict;
   } else if (hello.guest() || peers_.contains(hello.from) || Befriend(hello)) {
     verdict.kind = VerdictKind::kAccepted;
   } else {

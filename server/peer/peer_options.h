@@ -61,6 +61,9 @@ struct PeerNetworkOptions {
   absl::AnyInvocable<bool(raft::NodeId id)> is_removed = [](raft::NodeId) { return false; };
   // A peer says that this member itself was removed. Told once, from a task of its own.
   absl::AnyInvocable<void()> removed = [] {};
+  // A member of another cluster, which listens at `urls`, has tried to connect.
+  absl::AnyInvocable<void(const std::vector<std::string>& urls)> foreign_member =
+      [](const std::vector<std::string>&) {};
   // A ping to `peer` came back after `elapsed`, which includes what was queued before it.
   absl::AnyInvocable<void(raft::NodeId peer, Duration elapsed)> round_trip = [](raft::NodeId,
                                                                                 Duration) {};
