@@ -131,6 +131,7 @@ std::string ReasonToRefuse(const Hello& hello, uint64_t cluster_id, raft::NodeId
   }
   const bool any_cluster = hello.guest() && hello.cluster_id == 0;
   if (hello.cluster_id != cluster_id && !any_cluster) {
+    if (cluster_id == 0) return "the node at this address has no data and is waiting to join";
     return fmt::format(
         "wrong cluster: the connecting member has cluster ID {}, but the listening member has {}",
         HexId(hello.cluster_id), HexId(cluster_id));
