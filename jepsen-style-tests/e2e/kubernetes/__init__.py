@@ -1,0 +1,1 @@
+"""Tests of the container image and the Helm chart, on a real control plane with a stand-in for the kubelet."""

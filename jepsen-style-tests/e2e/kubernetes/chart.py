@@ -1,0 +1,306 @@
+"""Installs the Helm chart on a real control plane, and checks what an operator does and what goes wrong. Needs root.
+
+The pods run the rendered commands on the programs under test. Each case has a namespace and a release of its own.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import time
+import traceback
+from collections.abc import Callable
+
+from e2e.kubernetes.container import Image
+from e2e.kubernetes.control_plane import NODES, ControlPlane
+from e2e.kubernetes.kubelet import DNS_DELAY_S, Kubelet
+from e2e.kubernetes.release import CHART, TIMEOUT, Release, wait
+from e2e.kubernetes.sandbox import run, run_in_sandbox
+from e2e.support.settings import BIN
+
+Case = Callable[[Release], None]
+CASES: dict[str, Case] = {}
+OBSERVE_S = 12  # how long a case watches for something that must not happen
+STALE_DNS_S = 10
+ALL_PODS = "app.kubernetes.io/instance=conclave"
+
+
+def case(function: Case) -> Case:
+    CASES[function.__name__] = function
+    return function
+
+
+def error_of(*command: object) -> str:
+    """Returns the output of a command that must fail."""
+    done = subprocess.run([str(word) for word in command], text=True, capture_output=True, check=False)
+    assert done.returncode != 0, f"{command} succeeded:\n{done.stdout}"
+    return done.stdout + done.stderr
+
+
+def expect_waiting(release: Release, *ordinals: int) -> None:
+    """Checks that these pods are alive, and that no pod becomes ready."""
+    for ordinal in ordinals:
+        wait(lambda ordinal=ordinal: release.probe(ordinal, "/livez")[0] == 200, f"pod {ordinal} is alive")
+    wait(lambda: not release.ready(), "no pod is ready")
+    time.sleep(OBSERVE_S)
+    assert not release.ready(), f"{release.ready()} became ready"
+    for ordinal in ordinals:
+        assert release.probe(ordinal, "/readyz")[0] == 503 and release.probe(ordinal, "/livez")[0] == 200
+        assert release.pod(ordinal).restarts == 0
+
+
+def delete_claims(release: Release, *ordinals: int) -> None:
+    release.kubectl("delete", "pvc", *(f"data-conclave-{ordinal}" for ordinal in ordinals))
+
+
+@case
+def rejects_bad_values(release: Release) -> None:
+    run("helm", "lint", "--strict", CHART)
+    run("helm", "lint", "--strict", CHART, "--set=readReplicas.count=2,backup.to=s3://bucket/prod,backup.credentialsSecret=s3,size=9")
+    for setting, expected in {"size=0": "size", "size=10": "size", "replicaCount=3": "replicaCount", "backup.to=/elsewhere": "backup",
+                              "backup.to=/backup": "backup.existingClaim", f"fullnameOverride={'a' * 45}": "longer than 44",
+                              "bootstrap.from=s3://b,bootstrap.allowed=false": "bootstrap.allowed"}.items():
+        assert expected in error_of("helm", "template", CHART, f"--set={setting}"), setting
+    assert "violates PodSecurity" in error_of("kubectl", "-n", release.namespace, "run", "unrestricted", "--image=conclave")
+
+
+@case
+def first_installation(release: Release) -> None:
+    """Without Secrets, the installation fails with commands that make it work."""
+    error = error_of("helm", "-n", release.namespace, "install", "conclave", CHART)
+    commands = re.findall(r"^  ((?:conclavectl|kubectl) .*)$", error, re.MULTILINE)
+    assert len(commands) == 3 and not release.items("services"), error
+    run("sh", "-ec", "\n".join(commands), cwd=release.folder, env=os.environ | {"PATH": f"{BIN}:{os.environ['PATH']}"})
+    release.install()
+    release.expect_healthy()
+    assert len({pod["spec"]["nodeName"] for pod in release.items("pods")}) == 3
+    client, certs = (f"{BIN}/conclavectl", f"--endpoints=https://conclave.{release.namespace}.svc:2379"), release.folder / "certs/clients/root"
+    assert "Authentication Status: true" in run(*client, f"--certs-dir={certs}", "auth", "status")
+    error_of(*client, f"--cacert={certs}/ca.crt", "get", "key")
+    assert not any(pod.restarts for pod in release.pods())
+
+
+@case
+def without_tls_and_with_the_longest_name(release: Release) -> None:
+    release.name = "conclave-".ljust(44, "x")
+    release.install("tls.enabled=false", "readReplicas.count=1")
+    release.upgrade("--wait", "--set=size=2")
+    release.expect_healthy(2)
+
+
+@case
+def rolling_restart_with_stale_dns(release: Release) -> None:
+    release.install()
+    before, old_pods = release.expect_healthy(), set(release.pods())
+    release.kubelet.dns_delay_s = STALE_DNS_S
+    with release.writing():
+        release.upgrade("--wait", "--set=extraArgs={--auto-compaction-retention=1h},bootstrap.allowed=false")
+    assert not old_pods & set(release.pods())
+    assert release.expect_healthy() == before
+
+
+@case
+def node_drain(release: Release) -> None:
+    """A drained member moves to another node. The disruption budget blocks a second drain until it is back."""
+    release.install()
+    before = release.expect_healthy()
+    nodes = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in release.items("pods")}
+    with release.writing():
+        release.kubelet.held.add("conclave-0")
+        release.kubectl("drain", nodes["conclave-0"], TIMEOUT)
+        assert "disruption budget" in error_of("kubectl", "drain", nodes["conclave-1"], "--timeout=6s")
+        release.put()
+        release.kubelet.held.clear()
+        release.kubectl("drain", nodes["conclave-1"], TIMEOUT)
+    assert release.expect_healthy() == before
+
+
+@case
+def replaced_volumes(release: Release) -> None:
+    """Each member, also the founder, rejoins under a new ID."""
+    release.install()
+    cluster_id, voters = release.expect_healthy()
+    with release.writing():
+        for ordinal in range(3):
+            release.replace_volume(ordinal)
+            new_cluster_id, new_voters = release.expect_healthy()
+            assert new_cluster_id == cluster_id
+            assert [name for name in voters if voters[name] != new_voters[name]] == [f"conclave-{ordinal}"]
+            voters = new_voters
+
+
+@case
+def empty_identity_file(release: Release) -> None:
+    """The member names the file and changes nothing. A new volume repairs it."""
+    release.install()
+    before = release.expect_healthy()
+    (release.volume("data-conclave-0") / "data/member/identity.json").write_text("")
+    release.kubectl("delete", "pod", "conclave-0")
+    wait(lambda: release.pod(0).restarts, "the member exits")
+    assert "identity.json" in release.pod(0).log.read_text()
+    release.put()
+    assert release.identity() == before
+    release.replace_volume(0)
+    assert release.expect_healthy()[0] == before[0]
+
+
+@case
+def stopping_never_changes_the_membership(release: Release) -> None:
+    """Scales to one pod and to none behind Helm's back, and reinstalls the release on its volumes."""
+    release.install()
+    before = release.expect_healthy()
+    with release.writing():
+        release.scale(1)
+        expect_waiting(release, 0)
+        release.scale(3)
+        assert release.expect_healthy() == before
+        release.scale(0)
+        release.scale(3)
+        assert release.expect_healthy() == before
+    release.uninstall()
+    release.install()
+    assert release.expect_healthy() == before
+
+
+@case
+def resize(release: Release) -> None:
+    """Grows and shrinks, also onto retained volumes and by a rollback, without restarting the first member."""
+    release.install()
+    (cluster_id, voters), first_pod = release.expect_healthy(), release.pod(0)
+    with release.writing():
+        for size in (5, 3, 5):
+            release.upgrade("--wait", f"--set=size={size}")
+            release.expect_healthy(size)
+        release.helm("rollback", "conclave", "1", "--wait", TIMEOUT)
+        assert release.expect_healthy() == (cluster_id, voters)
+        for size in (1, 3):
+            release.upgrade("--wait", f"--set=size={size}")
+            assert release.expect_healthy(size)[0] == cluster_id
+    assert release.pod(0) is first_pod and first_pod.restarts == 0
+
+
+@case
+def one_volume_survives(release: Release) -> None:
+    """No second cluster forms, whether the survivor is down or up. The operator then accepts the loss."""
+    release.install()
+    cluster_id, _ = release.expect_healthy()
+    release.ctl("endpoint", "health", "--cluster")  # a linearizable read at each member, so the survivor has every write
+    release.scale(0)
+    delete_claims(release, 0, 1)
+    release.kubelet.held.add("conclave-2")
+    release.scale(3)
+    expect_waiting(release, 0, 1)
+    release.kubelet.held.clear()
+    expect_waiting(release, 0, 1, 2)
+    found = wait(lambda: re.search(r"--recover[ =]([0-9a-f]+:[0-9a-f]+)", release.pod(2).log.read_text()), "the survivor logs the remedy")
+    release.upgrade("--no-hooks", f"--set=bootstrap.recover={found[1]}")
+    release.kubectl("delete", "pvc", "--wait=false", "data-conclave-0", "data-conclave-1")
+    release.kubectl("delete", "pod", "-l", ALL_PODS)
+    recovered = release.expect_healthy()
+    assert recovered[0] != cluster_id
+    release.kubectl("delete", "pod", "conclave-2")
+    assert release.expect_healthy() == recovered
+
+
+@case
+def no_volume_survives(release: Release) -> None:
+    """The pods wait while bootstrap.allowed is false, and otherwise form an empty cluster."""
+    release.install()
+    cluster_id, _ = release.expect_healthy()
+    release.upgrade("--wait", "--set=bootstrap.allowed=false")
+    release.scale(0)
+    delete_claims(release, 0, 1, 2)
+    release.scale(3)
+    expect_waiting(release, 0, 1, 2)
+    release.upgrade("--no-hooks", "--set=bootstrap.allowed=true")
+    release.kubectl("delete", "pod", "-l", ALL_PODS)
+    assert release.keys() == set()
+    release.acknowledged.clear()
+    assert release.expect_healthy()[0] != cluster_id
+
+
+@case
+def read_replicas(release: Release) -> None:
+    release.install("readReplicas.count=2")
+    before = release.expect_healthy()
+    assert release.keys("conclave-replica") == release.acknowledged
+    release.kubectl("delete", "pvc", "--wait=false", "data-conclave-replica-0")
+    release.kubectl("delete", "pod", "conclave-replica-0")
+    wait(lambda: release.pod("replica-0").ready, "the replica is ready on a new volume")
+    assert release.put() in release.keys("conclave-replica-0.conclave-replica-peers")
+    release.upgrade("--wait", "--set=readReplicas.count=0")
+    assert release.expect_healthy() == before
+
+
+@case
+def backup_and_restore(release: Release) -> None:
+    """Restores the agent's archive. A remaining old volume blocks the restore, and an old member that returns later is rejected."""
+    release.kubelet.plane.request("POST", f"/api/v1/namespaces/{release.namespace}/persistentvolumeclaims", {
+        "metadata": {"name": "archive"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
+    settings = ("backup.to=/backup/prod", "backup.existingClaim=archive", "backup.extraArgs={--interval=1s}")
+    release.install(*settings)
+    cluster_id, _ = release.expect_healthy()
+    wait(lambda: archived_revision(release) >= current_revision(release), "the archive has every write")
+    release.uninstall()
+    shutil.copytree(release.volume("data-conclave-2") / "data", release.folder / "old")
+    delete_claims(release, 0, 1)
+    release.helm("install", "conclave", CHART, *(f"--set={setting}" for setting in (*settings, "bootstrap.from=/backup/prod")))
+    expect_waiting(release, 0, 1, 2)
+    release.replace_volume(2)
+    restored = release.expect_healthy()
+    assert restored[0] != cluster_id
+
+    release.kubelet.held.add("conclave-2")
+    release.kubectl("delete", "pod", "conclave-2")
+    data = release.volume("data-conclave-2") / "data"
+    shutil.rmtree(data)
+    run("chown", "-R", "10001:10001", shutil.move(release.folder / "old", data))
+    release.kubelet.held.clear()
+    wait(lambda: release.probe(2, "/livez")[0] == 200 or release.pod(2).restarts, "the old member starts")
+    time.sleep(OBSERVE_S)
+    assert release.ready() == {"conclave-0", "conclave-1"} and release.keys() == release.acknowledged
+    release.replace_volume(2)
+    assert release.expect_healthy()[0] == restored[0]
+
+
+def current_revision(release: Release) -> int:
+    return json.loads(release.ctl("get", "key", "-w", "json"))["header"]["revision"]
+
+
+def archived_revision(release: Release) -> int:
+    listed = release.try_ctl("backup", "list", str(release.volume("archive") / "prod"), "-w", "json")
+    timelines = json.loads(listed.stdout)["timelines"] if listed.returncode == 0 else []
+    return max((timeline["last_revision"] for timeline in timelines if timeline["restorable"]), default=0)
+
+
+def run_cases(names: list[str], image: Image, folder: pathlib.Path) -> int:
+    """Runs the cases on one control plane, and returns the exit status."""
+    kubelet = Kubelet(ControlPlane(folder), image, folder)
+    failed = []
+    for name in names:
+        began = time.monotonic()
+        release = Release(kubelet, name.replace("_", "-"))
+        try:
+            CASES[name](release)
+            release.remove()
+            assert not kubelet.complaints, kubelet.complaints
+        except (AssertionError, TimeoutError):
+            traceback.print_exc()
+            release.print_logs()
+            release.remove()
+            failed.append(name)
+        print(f"{name}: {'FAILED' if name in failed else 'ok'} in {time.monotonic() - began:.0f} s", flush=True)
+        kubelet.held, kubelet.complaints, kubelet.dns_delay_s = set(), [], DNS_DELAY_S
+        run("kubectl", "uncordon", *NODES)
+    return 1 if failed else 0
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--case", action="append", choices=CASES, help="run only this case; may be repeated")
+
+
+def main(options: argparse.Namespace) -> int:
+    return run_in_sandbox(lambda folder: run_cases(options.case or list(CASES), Image.of_build(folder / "image"), folder))

@@ -1,0 +1,38 @@
+{{/* The prefix of all names. */}}
+{{- define "conclave.name" -}}
+{{- $name := contains "conclave" .Release.Name | ternary .Release.Name (printf "%s-conclave" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name -}}
+{{- end }}
+
+{{/* The end of the DNS name of every Service. */}}
+{{- define "conclave.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The client URL of the members' Service. */}}
+{{- define "conclave.endpoint" -}}
+{{ .Values.tls.enabled | ternary "https" "http" }}://{{ include "conclave.name" . }}.{{ include "conclave.domain" . }}:2379
+{{- end }}
+
+{{- define "conclave.memberSecret" -}}
+{{ .Values.tls.memberSecret | default (printf "%s-member" (include "conclave.name" .)) }}
+{{- end }}
+
+{{- define "conclave.rootSecret" -}}
+{{ .Values.tls.rootSecret | default (printf "%s-root" (include "conclave.name" .)) }}
+{{- end }}
+
+{{/* The labels that select the pods of one component. Takes (list $ COMPONENT). */}}
+{{- define "conclave.selector" -}}
+app.kubernetes.io/name: conclave
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* The labels of every object. Takes (list $ COMPONENT). */}}
+{{- define "conclave.labels" -}}
+{{- $ := first . -}}
+{{ include "conclave.selector" . }}
+app.kubernetes.io/managed-by: {{ $.Release.Service }}
+helm.sh/chart: {{ $.Chart.Name }}-{{ $.Chart.Version | replace "+" "_" }}
+{{- end }}

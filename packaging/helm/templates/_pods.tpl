@@ -1,0 +1,48 @@
+{{/* The metadata of a pod. It omits the chart's version, which would restart the pods at every upgrade. Takes (list $ COMPONENT). */}}
+{{- define "conclave.podMetadata" -}}
+{{- $ := first . -}}
+labels:
+  {{- include "conclave.selector" . | nindent 2 }}
+  {{- with $.Values.podLabels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+annotations: {{ toJson $.Values.podAnnotations }}
+{{- end }}
+
+{{/* The settings that all pods share. */}}
+{{- define "conclave.pod" -}}
+automountServiceAccountToken: false
+# A Service named conclave or etcd would otherwise set variables that look like settings of the server.
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The settings that all containers share. */}}
+{{- define "conclave.container" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The flags with which conclavectl reaches the members as root. */}}
+{{- define "conclave.clientArgs" -}}
+- --endpoints={{ include "conclave.endpoint" . }}
+{{- if .Values.tls.enabled }}
+- --certs-dir=/etc/conclave/certs
+{{- end }}
+{{- end }}

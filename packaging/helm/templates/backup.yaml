@@ -1,0 +1,58 @@
+{{- if .Values.backup.to }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ include "conclave.name" . }}-backup
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "conclave.labels" (list $ "backup") | nindent 4 }}
+spec:
+  replicas: 1
+  # Two agents are safe, but most volumes attach to only one node.
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {{- include "conclave.selector" (list $ "backup") | nindent 6 }}
+  template:
+    metadata: {{- include "conclave.podMetadata" (list $ "backup") | nindent 6 }}
+    spec:
+      {{- include "conclave.pod" . | nindent 6 }}
+      containers:
+        - name: backup
+          {{- include "conclave.container" . | nindent 10 }}
+          command: [conclavectl, backup, run]
+          args:
+            - {{ printf "--to=%s" .Values.backup.to | quote }}
+            - --temp-dir=/tmp
+            - --listen-metrics=0.0.0.0:2382
+            {{- include "conclave.clientArgs" . | nindent 12 }}
+            {{- range .Values.backup.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          {{- with .Values.backup.credentialsSecret }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
+          ports:
+            - {name: metrics, containerPort: 2382}
+          livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 8}
+          # An agent that exits at once must fail `helm install --wait`.
+          readinessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}
+          resources: {{ toJson .Values.backup.resources }}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            {{- if .Values.tls.enabled }}
+            - {name: certs, mountPath: /etc/conclave/certs, readOnly: true}
+            {{- end }}
+            {{- if .Values.backup.existingClaim }}
+            - {name: backup, mountPath: /backup}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        {{- if .Values.tls.enabled }}
+        - name: certs
+          secret: {secretName: {{ include "conclave.rootSecret" . | quote }}, defaultMode: 288}  # 0440
+        {{- end }}
+        {{- with .Values.backup.existingClaim }}
+        - name: backup
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
+{{- end }}

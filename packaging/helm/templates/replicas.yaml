@@ -1,0 +1,3 @@
+{{- if .Values.readReplicas.count }}
+{{ include "conclave.servers" (list $ "replica") }}
+{{- end }}
