@@ -35,3 +35,4 @@ conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_te
 
 add_subdirectory(examples)
 add_subdirectory(ctl)
+add_subdirectory(backup)

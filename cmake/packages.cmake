@@ -46,9 +46,9 @@ set(CPACK_COMPONENT_TOOLS_DESCRIPTION
 Conclave is a strongly consistent key-value store with transactions, watches
 and leases, served over the gRPC API of etcd v3.
 .
-This package contains conclavectl (command-line client), conclave-snapshot
-(backup restore), conclave-bench (load generator) and conclave-wal (prints a
-member's write-ahead log).")
+This package contains conclavectl (command-line client), conclave-backup
+(continuous backup), conclave-snapshot (snapshot restore), conclave-bench (load
+generator) and conclave-wal (prints a member's write-ahead log).")
 
 if(TARGET conclave-chaos-clients AND CONCLAVE_PYTHON)
   list(APPEND CPACK_COMPONENTS_ALL testing)

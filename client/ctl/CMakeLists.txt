@@ -45,12 +45,14 @@ add_subdirectory(doctor)
 conclave_library(conclave_ctl_batches SOURCES mirror/batched_writer.cc DEPS conclave_client_protos absl::status)
 conclave_test(ctl_batches_test SOURCES mirror/batched_writer_test.cc DEPS conclave_ctl_batches ONE_THREAD)
 
+conclave_library(conclave_ctl_snapshot_file SOURCES snapshot_file.cc DEPS absl::strings fmt::fmt OWN OpenSSL::Crypto ZLIB::ZLIB)
+
 # What single commands need.
 conclave_library(conclave_ctl_work
   SOURCES check/load.cc check/resident_memory.cc mirror/destination.cc mirror/patience.cc mirror/same_cluster.cc
-    snapshot_file.cc watch_stream.cc
-  DEPS conclave_client_library conclave_ctl_batches conclave_ctl_errors conclave_ctl_line
-  OWN absl::flat_hash_set conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
+    watch_stream.cc
+  DEPS conclave_client_library conclave_ctl_batches conclave_ctl_errors conclave_ctl_line conclave_ctl_snapshot_file
+  OWN absl::flat_hash_set conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto)
 
 add_subdirectory(roster)
 
@@ -93,6 +95,7 @@ conclave_library(conclave_ctl
     config/watch.cc
     config_commands.cc
     flag_command.cc
+    backup_commands.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
     conclave_ctl_doctor conclave_ctl_render conclave_credentials conclave_ctl_reset CLI11::CLI11 absl::strings fmt::fmt
   OWN conclave_ctl_roster nlohmann_json::nlohmann_json)

@@ -61,11 +61,11 @@ constexpr std::pair<std::string_view, std::string_view> kKeptAbbreviations[] = {
 
 // What other tools call our commands.
 constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
-    {"set", "put"},         {"delete", "del"},    {"delete", "remove"},  {"delete", "revoke"},
-    {"remove", "del"},      {"remove", "delete"}, {"rm", "del"},         {"rm", "delete"},
-    {"rm", "remove"},       {"ls", "list"},       {"ls", "get"},         {"list", "get"},
-    {"create", "add"},      {"create", "grant"},  {"ttl", "timetolive"}, {"renew", "keep-alive"},
-    {"backup", "snapshot"}, {"info", "status"},   {"health", "status"}};
+    {"set", "put"},     {"delete", "del"},    {"delete", "remove"},  {"delete", "revoke"},
+    {"remove", "del"},  {"remove", "delete"}, {"rm", "del"},         {"rm", "delete"},
+    {"rm", "remove"},   {"ls", "list"},       {"ls", "get"},         {"list", "get"},
+    {"create", "add"},  {"create", "grant"},  {"ttl", "timetolive"}, {"renew", "keep-alive"},
+    {"info", "status"}, {"health", "status"}};
 
 // Returns the commands that an unknown word may mean. `group` is empty for the first word.
 std::vector<std::string> Guesses(const std::vector<CommandEntry>& commands,

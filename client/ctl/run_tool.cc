@@ -7,12 +7,14 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "client/ctl/backup_flags.h"
 #include "client/ctl/cert_commands.h"
 #include "client/ctl/choose_command.h"
 #include "client/ctl/completion/complete.h"
 #include "client/ctl/help/help.h"
 #include "client/ctl/manual.h"
 #include "client/ctl/roster/roster_commands.h"
+#include "client/ctl/sibling_program.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
 
@@ -82,6 +84,13 @@ bool IsOffline(std::string_view name) {
   return group == "context" || group == "completion" || group == "version" || group == "options";
 }
 
+[[noreturn]] void StartBackupProgram(const Chosen& chosen) {
+  const std::string_view name = chosen.command->name;
+  std::vector<std::string> arguments = chosen.arguments;
+  arguments.emplace(arguments.begin(), name.substr(name.find(' ') + 1));
+  ExecuteSibling("conclave-backup", arguments);
+}
+
 int RunCommandLine(const std::vector<std::string>& arguments) {
   const std::vector<CommandEntry> commands = AllCommands();
   if (!arguments.empty() && arguments[0] == "__complete") {
@@ -104,6 +113,7 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
   try {
     const Words words = ParseFlags(app, chosen.arguments);
     WarnOfUnknownVariables(app);
+    if (GroupOf(chosen.command->name) == "backup") StartBackupProgram(chosen);
     if (!IsOffline(chosen.command->name)) UseContext(app, options);
     Tool tool(std::move(options));
     return command->Run(tool, words);
@@ -118,11 +128,12 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
 std::vector<CommandEntry> AllCommands() {
   std::vector<CommandEntry> all;
   for (std::vector<CommandEntry> group :
-       {KeyCommands(),    TxnCommands(),    WatchCommands(),       LeaseCommands(),
-        HoldCommands(),   ConfigCommands(), FlagCommands(),        ClusterCommands(),
-        MemberCommands(), RosterCommands(), MaintenanceCommands(), SnapshotCommands(),
-        AuthCommands(),   CertCommands(),   MirrorCommands(),      MigrateCommands(),
-        CheckCommands(),  TopCommands(),    ContextCommands(),     CompletionCommands()}) {
+       {KeyCommands(),       TxnCommands(),    WatchCommands(),       LeaseCommands(),
+        HoldCommands(),      ConfigCommands(), FlagCommands(),        ClusterCommands(),
+        MemberCommands(),    RosterCommands(), MaintenanceCommands(), SnapshotCommands(),
+        BackupCommands(),    AuthCommands(),   CertCommands(),        MirrorCommands(),
+        MigrateCommands(),   CheckCommands(),  TopCommands(),         ContextCommands(),
+        CompletionCommands()}) {
     all.insert(all.end(), group.begin(), group.end());
   }
   all.push_back({"version", "", "Prints the version of this program", Make<Version>});

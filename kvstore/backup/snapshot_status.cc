@@ -22,6 +22,7 @@ class LivingKeys {
       return absl::DataLossError("the snapshot is corrupt: expected a revision and its change");
     }
     last_ = revision->revision.main;
+    if (value.empty()) return absl::OkStatus();  // it only raises the revision
     const uint64_t key = Hash64(change_.key());
     if (revision->is_delete) {
       keys_.erase(key);

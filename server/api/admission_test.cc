@@ -147,6 +147,7 @@ std::vector<Question> ClusterMethods() {
       Of<etcdserverpb::MemberUpdateRequest>("Cluster/MemberUpdate", Needs::kRoot),
       Of<etcdserverpb::MemberPromoteRequest>("Cluster/MemberPromote", Needs::kRoot),
       Of<etcdserverpb::StatusRequest>("Maintenance/Status", Needs::kUser),
+      {"/conclavepb.Backup/Checkpoint", Needs::kRoot, ""},
       {"/conclavepb.Flags/Evaluate", Needs::kUser, ""},
       {"/conclavepb.Diagnosis/Get", Needs::kUser, ""},
       {"/conclavepb.Usage/Get", Needs::kOtherKeys, ""},
@@ -322,8 +323,9 @@ class AdmissionTest : public testing::Test {
 TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
   const DispatchTable& table = api_.member(0).methods();
   size_t found = 0;
-  for (const char* file : {"rpc", "diagnosis", "usage", "lock", "election", "health", "features",
-                           "member_status", "roster", "config_check", "flag_evaluation"}) {
+  for (const char* file :
+       {"rpc", "diagnosis", "usage", "lock", "election", "health", "features", "member_status",
+        "roster", "config_check", "flag_evaluation", "backup"}) {
     const auto* const protos = google::protobuf::DescriptorPool::generated_pool()->FindFileByName(
         "kvstore/proto/" + std::string(file) + ".proto");
     ASSERT_NE(protos, nullptr) << file;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/api/backup_service.h"
 #include "server/api/roster_service.h"
 #include "server/api/usage_service.h"
 
@@ -67,6 +68,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddClusterService(methods_, context_);
   AddMaintenanceService(methods_, context_);
   AddSnapshotService(methods_, context_);
+  AddBackupService(methods_, context_);
   AddAuthService(methods_, context_);
   AddHealthService(methods_, context_);
   AddFeaturesService(methods_, context_);

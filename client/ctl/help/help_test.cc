@@ -78,14 +78,15 @@ TEST(HelpTest, SectionsListEveryCommandOnce) {
 }
 
 TEST(HelpTest, SuggestsTheCommandForATypo) {
-  const std::pair<std::string, std::string> cases[] = {{"wacth a", "watch"},
-                                                       {"GET a", "get"},
-                                                       {"members", "member"},
-                                                       {"lease grnat 5", "grant"},
-                                                       {"member rm a", "remove"},
-                                                       {"delete a", "del"},
-                                                       {"restore", "snapshot restore"},
-                                                       {"config re", "render\" or \"resume"}};
+  const std::pair<std::string, std::string> cases[] = {
+      {"wacth a", "watch"},
+      {"GET a", "get"},
+      {"members", "member"},
+      {"lease grnat 5", "grant"},
+      {"member rm a", "remove"},
+      {"delete a", "del"},
+      {"restore", "snapshot restore\" or \"backup restore"},
+      {"config re", "render\" or \"resume"}};
   for (const auto& [typed, meant] : cases) {
     EXPECT_TRUE(ChosenName(typed).ends_with("\nDid you mean \"" + meant + "\"?"))
         << ChosenName(typed);

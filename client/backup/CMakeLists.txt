@@ -1,0 +1,16 @@
+# conclave-backup is a client that also links the store's code (docs/decisions/0030-continuous-backup.md).
+conclave_protos(conclave_archive_protos FILES client/backup/archive.proto DEPS conclave_protos)
+
+conclave_library(conclave_backup_archive
+  SOURCES
+    archive.cc catalog.cc folder_store.cc s3_settings.cc s3_store.cc workspace.cc
+    recorder.cc replay.cc restore_point.cc snapshot_content.cc snapshotter.cc verify.cc
+  DEPS conclave_archive_protos conclave_kv_backup conclave_restore OpenSSL::Crypto absl::strings absl::time fmt::fmt
+  OWN CURL::libcurl pugixml::pugixml ZLIB::ZLIB)
+conclave_test(backup_test SOURCES agent_test.cc s3_settings_test.cc DEPS conclave_backup_archive SLOW_UNDER_TSAN)
+
+conclave_library(conclave_backup_commands
+  SOURCES archive_commands.cc cluster_source.cc invocation.cc metrics.cc run_command.cc
+  DEPS conclave_backup_archive conclave_client_library conclave_ctl_errors conclave_ctl_line conclave_ctl_snapshot_file absl::cleanup
+  OWN nlohmann_json::nlohmann_json)
+conclave_program(conclave-backup SOURCES backup_main.cc DEPS conclave_backup_commands conclave_net)

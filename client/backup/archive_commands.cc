@@ -1,0 +1,236 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <system_error>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/time/time.h"
+#include "client/backup/commands.h"
+#include "client/backup/restore_point.h"
+#include "client/backup/verify.h"
+#include "client/ctl/go_text.h"
+#include "client/ctl/snapshot_file.h"
+#include "raft/base/text.h"
+#include "server/bootstrap/data_dir.h"
+#include "server/config/command_line.h"
+#include "server/restore/restore_member.h"
+
+namespace conclave::backup {
+namespace {
+
+// Returns all timelines, or the one that the command line names.
+std::vector<Timeline> NamedTimelines(ObjectStore& store, const Invocation& invocation) {
+  std::vector<Timeline> all = Require(ListTimelines(store));
+  if (invocation.flags.timeline.empty()) return all;
+  return {*Require(ChooseTimeline(all, invocation.flags.timeline))};
+}
+
+nlohmann::ordered_json JsonOf(const Timeline& timeline) {
+  nlohmann::ordered_json ranges = nlohmann::ordered_json::array();
+  for (const RevisionRange& range : timeline.Restorable()) {
+    ranges.push_back({{"first", range.first}, {"last", range.last}});
+  }
+  nlohmann::ordered_json snapshots = nlohmann::ordered_json::array();
+  for (const Name& snapshot : timeline.snapshots) {
+    snapshots.push_back({{"revision", snapshot.last},
+                         {"time", TimeText(snapshot.to_ms)},
+                         {"verified", timeline.IsVerified(snapshot)}});
+  }
+  return {{"name", timeline.name()},
+          {"cluster_id", HexId(timeline.cluster_id)},
+          {"last_revision", timeline.LastRevision()},
+          {"last_time", timeline.LastTime() / 1000},
+          {"verified_time", timeline.verified.empty() ? 0 : timeline.verified.back().to_ms / 1000},
+          {"restorable", timeline.CanRestore(timeline.LastRevision())},
+          {"revisions", ranges},
+          {"snapshots", snapshots},
+          {"segments", timeline.segments.size()},
+          {"bytes", timeline.bytes}};
+}
+
+void PrintTimeline(const Timeline& timeline) {
+  fmt::print("{} ({} segments, {})\n", timeline.name(), timeline.segments.size(),
+             ctl::SizeText(timeline.bytes));
+  fmt::print("  revisions  {}\n", RangesText(timeline.Restorable()));
+  if (timeline.snapshots.empty()) return;
+  fmt::print("  times      {} to {}\n", TimeText(timeline.snapshots[0].to_ms),
+             TimeText(timeline.LastTime()));
+  for (const Name& snapshot : timeline.snapshots) {
+    fmt::print("  snapshot   {}, revision {}, {}\n", TimeText(snapshot.to_ms), snapshot.last,
+               timeline.IsVerified(snapshot) ? "verified" : "not verified");
+  }
+  if (!timeline.CanRestore(timeline.LastRevision())) {
+    fmt::print("  warning    no snapshot leads to the newest revision, {}\n",
+               timeline.LastRevision());
+  }
+}
+
+std::optional<int64_t> RevisionFlag(std::string_view flag, const std::string& text, int64_t least) {
+  if (text.empty()) return std::nullopt;
+  int64_t number = 0;
+  if (!absl::SimpleAtoi(text, &number) || number < least || number > kv::kRestoredRevisionMax) {
+    throw ctl::Failure(ctl::kBadArguments, fmt::format("{}: expected a number from {} to {}", flag,
+                                                       least, kv::kRestoredRevisionMax));
+  }
+  return number;
+}
+
+std::optional<int64_t> TimeFlag(std::string text) {
+  if (text.empty()) return std::nullopt;
+  constexpr size_t kDateBytes = 10;
+  if (text.size() > kDateBytes && text[kDateBytes] == 'T') text[kDateBytes] = ' ';
+  for (const char* format :
+       {"%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%E*S", "%Y-%m-%d %H:%M %Ez", "%Y-%m-%d %H:%M:%E*S %Ez"}) {
+    absl::Time time;
+    if (absl::ParseTime(format, text, absl::LocalTimeZone(), &time, nullptr) &&
+        time > absl::UnixEpoch() && time < absl::FromUnixSeconds(int64_t{1} << 40)) {
+      return absl::ToUnixMillis(time);
+    }
+  }
+  throw ctl::Failure(ctl::kBadArguments,
+                     "--time: expected a local time such as \"2026-12-24 17:00\", or one with a "
+                     "zone such as 2026-12-24T17:00:30Z");
+}
+
+// Returns the settings of the member to restore, or nothing with --output.
+std::optional<server::ServerConfig> MemberToRestore(const ctl::BackupFlags& flags, FileSystem& fs) {
+  std::vector<std::string> arguments;
+  for (size_t i = 0; i < flags.member.size(); ++i) {
+    if (flags.member[i].empty()) continue;
+    arguments.push_back(
+        fmt::format("{}={}", ctl::BackupFlags::kMemberFlags[i][0], flags.member[i]));
+  }
+  if (flags.output.empty() ? flags.member[0].empty() : !arguments.empty()) {
+    throw ctl::Failure(ctl::kBadArguments,
+                       "expected either --data-dir with the member's flags, or --output alone");
+  }
+  if (arguments.empty()) return std::nullopt;
+  server::ServerConfig config = Require(server::ParseCommandLine(arguments, {}, nullptr)).config;
+  // Rejects a directory that is in use before the download, which may take long.
+  Require(Require(server::DataDir::StartRestore(fs, config, ""))->Abandon());
+  return config;
+}
+
+// Returns the nearest existing folder above `path`, whose disk is meant for data of this size.
+std::string FolderNear(const std::string& path) {
+  if (path == "-" || path.starts_with("/dev/")) return "";
+  std::error_code ignored;
+  std::filesystem::path folder = std::filesystem::absolute(path, ignored);
+  while (!std::filesystem::is_directory(folder, ignored) && folder.has_relative_path()) {
+    folder = folder.parent_path();
+  }
+  return folder.string();
+}
+
+// Writes the snapshot file of the restore point, and returns a description of its content.
+std::string RestoreToFile(const Invocation& invocation, const Workspace& workspace,
+                          const RestoreTarget& target, std::optional<int64_t> bump,
+                          const std::string& path) {
+  const auto store = invocation.OpenStore(/*create=*/false, /*cancellable=*/true);
+  const std::vector<Timeline> timelines = Require(ListTimelines(*store));
+  const Timeline& timeline = *Require(ChooseTimeline(timelines, invocation.flags.timeline));
+  const RestorePoint point = Require(FindRestorePoint(*store, timeline, target));
+  if (bump.value_or(0) > kv::kRestoredRevisionMax - point.revision) {
+    throw ctl::Failure(ctl::kBadArguments, "--bump-revision: the revision would be too large");
+  }
+  const int64_t final_revision = bump ? point.revision + *bump : BumpedRevision(timelines);
+  ctl::SnapshotFile file(path);
+  auto replay = Replay::Open(*store, timeline, workspace, point.snapshot);
+  const absl::Status status =
+      replay.ok() ? (*replay)->Advance(point.revision, point.time_limit_ms) : replay.status();
+  if (absl::IsDataLoss(status)) {
+    throw ctl::Failure(
+        ctl::kError,
+        fmt::format("cannot restore revision {} from {}: {}; nothing was restored", point.revision,
+                    timeline.KeyOf(point.snapshot), MessageOf(status)),
+        "Choose another target, or move the corrupt segment or that snapshot out of the archive. "
+        "`conclavectl backup list` then shows what the rest can restore.");
+  }
+  Require(status);
+  for (const std::string& line : (*replay)->warnings()) {
+    PrintLine(fmt::format("Warning: {}, but this restore does not need it", line));
+  }
+  const auto write = [&file](std::string_view bytes) {
+    file.Write(bytes);
+    return absl::OkStatus();
+  };
+  const RestoredCounts counts = Require((*replay)->Write(final_revision, write));
+  file.Finish();
+  if (counts.users > 0) {
+    PrintLine("Warning: users have the passwords and permissions that they had at that revision");
+  }
+  return fmt::format(
+      "revision {} of {}{}: {} keys, {} leases, {} users; the store continues at revision {}",
+      point.revision, timeline.name(),
+      point.marked_ms == 0 ? "" : fmt::format(" as of {}", TimeText(point.marked_ms)), counts.keys,
+      counts.leases, counts.users, final_revision);
+}
+
+}  // namespace
+
+int ListArchive(const Invocation& invocation) {
+  const auto store = invocation.OpenStore(/*create=*/false, /*cancellable=*/true);
+  const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
+  if (invocation.options.format == "json") {
+    nlohmann::ordered_json list = nlohmann::ordered_json::array();
+    for (const Timeline& timeline : timelines) list.push_back(JsonOf(timeline));
+    fmt::print("{}\n", nlohmann::ordered_json{{"timelines", list}}.dump());
+    return ctl::kDone;
+  }
+  if (timelines.empty()) fmt::print("The archive contains no backup\n");
+  std::ranges::for_each(timelines, PrintTimeline);
+  return ctl::kDone;
+}
+
+int VerifyArchive(const Invocation& invocation) {
+  const auto store = invocation.OpenStore(/*create=*/false, /*cancellable=*/true);
+  const Workspace workspace = invocation.MakeWorkspace(PrintLine);
+  const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
+  if (timelines.empty()) throw ctl::Failure(ctl::kError, "the archive contains no backup");
+  bool passed = true;
+  for (const Timeline& timeline : timelines) {
+    const Verification result = Require(VerifyTimeline(*store, timeline, workspace));
+    for (const std::string& problem : result.problems) fmt::print("{}\n", problem);
+    fmt::print("{}: {}: {} snapshots ({} equal to a replay), {} segments, revisions {}\n",
+               timeline.name(), result.problems.empty() ? "OK" : "FAILED",
+               timeline.snapshots.size(), result.comparisons, timeline.segments.size(),
+               RangesText(timeline.Restorable()));
+    passed = passed && result.problems.empty();
+  }
+  if (!passed) throw ctl::Failure(ctl::kError, "the archive has failed verification");
+  return ctl::kDone;
+}
+
+int RestoreArchive(const Invocation& invocation) {
+  const ctl::BackupFlags& flags = invocation.flags;
+  const RestoreTarget target{.revision = RevisionFlag("--revision", flags.revision, 1),
+                             .time_ms = TimeFlag(flags.time)};
+  if (target.revision && target.time_ms) {
+    throw ctl::Failure(ctl::kBadArguments, "--revision and --time exclude each other");
+  }
+  const std::optional<int64_t> bump = RevisionFlag("--bump-revision", flags.bump_revision, 0);
+  PosixFileSystem fs;
+  const std::optional<server::ServerConfig> member = MemberToRestore(flags, fs);
+  const Workspace workspace =
+      invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output));
+  if (!member) {
+    const std::string content = RestoreToFile(invocation, workspace, target, bump, flags.output);
+    fmt::print("Wrote {} with {}\n", flags.output, content);
+    return ctl::kDone;
+  }
+  const auto folder = Require(ScratchFolder::Create(workspace.temporary_directory));
+  const std::string path = folder->PathOf("restored.db");
+  const std::string content = RestoreToFile(invocation, workspace, target, bump, path);
+  Require(workspace.progress("creating the data directory", 0, 0));
+  const kv::RestoredStore restored =
+      Require(server::RestoreMember(fs, *member, {.snapshot = path}));
+  std::ranges::for_each(restored.notes, PrintLine);
+  fmt::print("Restored member {} in {} with {}\n", member->name, member->data_dir, content);
+  return ctl::kDone;
+}
+
+}  // namespace conclave::backup

@@ -1,0 +1,100 @@
+// conclave-backup: the program behind `conclavectl backup run|list|verify|restore`. It takes the
+// same arguments, and links the store's code and libcurl, which conclavectl does not (decision 30).
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <string>
+#include <vector>
+
+#include "client/backup/catalog.h"
+#include "client/backup/commands.h"
+#include "client/ctl/use_context.h"
+#include "client/transport/grpc_tls.h"
+#include "server/net/descriptors.h"
+
+namespace conclave::backup {
+namespace {
+
+std::atomic<bool> stop_requested = false;
+
+// The first signal stops the command in order, and the second one ends the process.
+void HandleSignals() {
+  struct sigaction action {};
+  action.sa_handler = [](int signal) {
+    if (stop_requested.exchange(true)) std::_Exit(128 + signal);
+  };
+  action.sa_flags = SA_RESTART;
+  sigaction(SIGINT, &action, nullptr);
+  sigaction(SIGTERM, &action, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+}
+
+// Takes the archive's URL from the command line, and a timeline's name from its end.
+void TakeUrl(const std::string& command, const std::vector<std::string>& words, Invocation& to) {
+  if (command == "run" ? !words.empty() || to.flags.to.empty() : words.size() != 1) {
+    throw ctl::Failure(ctl::kBadArguments,
+                       fmt::format("backup {} expects {}: a folder or s3://BUCKET/PREFIX", command,
+                                   command == "run" ? "only --to URL" : "one argument"));
+  }
+  to.url = command == "run" ? to.flags.to : words[0];
+  const std::string path = to.url.substr(0, to.url.find_last_not_of('/') + 1);
+  const size_t last = path.rfind('/') + 1;
+  if (!Timeline::Parse(path.substr(last))) return;
+  if (command == "run" || !to.flags.timeline.empty()) {
+    throw ctl::Failure(ctl::kBadArguments, "expected the URL of the archive, not of a timeline");
+  }
+  to.flags.timeline = path.substr(last);
+  to.url = last == 0 ? "." : path.substr(0, last);
+}
+
+int RunCommand(const std::string& command, const std::vector<std::string>& arguments) {
+  if (command != "run" && command != "list" && command != "verify" && command != "restore") {
+    throw ctl::Failure(ctl::kBadArguments,
+                       "expected run, list, verify or restore; see conclavectl backup --help");
+  }
+  Invocation invocation{.flags = {}, .options = {}, .url = {}, .stopping = stop_requested};
+  CLI::App app("", fmt::format("conclavectl backup {}", command));
+  app.set_help_flag();
+  ctl::Flags flags(app);
+  invocation.flags.Add(command, flags);
+  ctl::AddGlobalFlags(app, invocation.options);
+  const ctl::Words words = ctl::ParseFlags(app, arguments);
+  // A script's unset variable must not silently select the newest revision.
+  for (const char* name : {"--revision", "--time", "--timeline", "--bump-revision"}) {
+    const CLI::Option* const option = app.get_option_no_throw(name);
+    if (option != nullptr && option->count() > 0 && option->results().back().empty()) {
+      throw ctl::Failure(ctl::kBadArguments, fmt::format("{}: the value is empty", name));
+    }
+  }
+  TakeUrl(command, words.All(), invocation);
+  const std::string& format = invocation.options.format;
+  if (format != "simple" && (command != "list" || format != "json")) {
+    PrintLine(fmt::format("Warning: backup {} has no output format {}", command, format));
+  }
+  HandleSignals();
+  server::RaiseDescriptorLimit();
+  if (command == "list") return ListArchive(invocation);
+  if (command == "verify") return VerifyArchive(invocation);
+  if (command == "restore") return RestoreArchive(invocation);
+  ctl::UseContext(app, invocation.options);
+  return RunAgent(invocation);
+}
+
+}  // namespace
+}  // namespace conclave::backup
+
+int main(int argc, char** argv) {
+  conclave::core::CaptureGrpcLog();
+  try {
+    return conclave::backup::RunCommand(argc > 1 ? argv[1] : "",
+                                        {argv + std::min(argc, 2), argv + argc});
+  } catch (const conclave::ctl::Failure& failure) {
+    std::fflush(stdout);
+    conclave::backup::PrintLine(fmt::format("Error: {}", failure.what()));
+    if (!failure.advice().empty()) conclave::backup::PrintLine(failure.advice());
+    return failure.status();
+  }
+}

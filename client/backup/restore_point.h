@@ -1,0 +1,43 @@
+// Chooses the timeline, the revision and the snapshot of a restore, or explains why the archive
+// cannot restore the requested point. Blocks, because it may read segments.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/backup/archive.h"
+#include "client/backup/replay.h"
+
+namespace conclave::backup {
+
+// Returns the timeline that `choice` names: by its name or number, or as "latest". An empty choice
+// means the only one. Fails with FailedPrecondition, which lists the timelines.
+absl::StatusOr<const Timeline*> ChooseTimeline(const std::vector<Timeline>& timelines,
+                                               std::string_view choice);
+
+// At most one is set. Neither means the newest revision.
+struct RestoreTarget {
+  std::optional<int64_t> revision = {};
+  std::optional<int64_t> time_ms = {};
+};
+
+struct RestorePoint {
+  Name snapshot;
+  int64_t revision = 0;
+  int64_t time_limit_ms = kAnyTime;  // for Replay::Advance
+  int64_t marked_ms = 0;             // when the cluster was seen at the revision; 0 if unknown
+};
+
+// Fails with FailedPrecondition, which names the nearest valid targets and the missing object if
+// there is one, or with the errors of ReadObject.
+absl::StatusOr<RestorePoint> FindRestorePoint(ObjectStore& store, const Timeline& timeline,
+                                              const RestoreTarget& target);
+
+// Returns a revision that is at least a billion above every revision in the archive. It is a round
+// number, so restores on several machines agree on it while the archive grows.
+int64_t BumpedRevision(const std::vector<Timeline>& timelines);
+
+}  // namespace conclave::backup

@@ -1,0 +1,189 @@
+#include "client/backup/snapshotter.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/backup/verify.h"
+#include "server/restore/snapshot_image.h"
+
+namespace conclave::backup {
+namespace {
+
+constexpr int64_t kBackoffMinMs = 1'000;
+constexpr int64_t kBackoffMaxMs = 300'000;
+constexpr int64_t kListEveryMs = 600'000;
+// After a failed verification, the next snapshot comes this soon.
+constexpr int64_t kReplaceFailedMs = 3'600'000;
+
+}  // namespace
+
+absl::Status Snapshotter::Step() {
+  const AgentStatus status = agent_.status();
+  const bool is_due = status.session != session_ || agent_.HasPassed(paused_ms_, pause_ms_) ||
+                      (awaited_revision_ && status.archived_revision >= *awaited_revision_);
+  if (status.session == 0 || !is_due) return absl::OkStatus();
+  session_ = status.session;
+  pause_ms_ = 0;
+  awaited_revision_.reset();
+  absl::Status result = Maintain(status);
+  backoff_ms_ = result.ok() ? 0 : std::clamp(2 * backoff_ms_, kBackoffMinMs, kBackoffMaxMs);
+  if (!result.ok()) {
+    pause_ms_ = backoff_ms_;
+    agent_.Update([](AgentStatus& s) { ++s.snapshot_failures; });
+  }
+  paused_ms_ = agent_.now_ms();
+  return result;
+}
+
+absl::Status Snapshotter::Maintain(const AgentStatus& status) {
+  absl::StatusOr<std::vector<Timeline>> timelines = ListTimelines(store_);
+  if (!timelines.ok()) return timelines.status();
+  Timeline timeline = *Timeline::Parse(status.timeline);
+  uint64_t bytes = 0;
+  for (Timeline& listed : *timelines) {
+    bytes += listed.bytes;
+    if (listed.name() == status.timeline) timeline = std::move(listed);
+  }
+  const Name newest = timeline.snapshots.empty() ? Name() : timeline.snapshots.back();
+  const bool is_covered =
+      newest.last >= status.archived_revision || timeline.CanRestore(status.archived_revision);
+  agent_.Update([&](AgentStatus& s) {
+    s.covered_session = is_covered ? status.session : 0;
+    s.snapshot_ms = newest.to_ms;
+    s.verified_ms = timeline.verified.empty() ? 0 : timeline.verified.back().to_ms;
+    s.archive_bytes = bytes;
+  });
+  // Verification comes first. Otherwise it would never run if snapshots take longer than their
+  // interval.
+  absl::Status result;
+  if (!timeline.snapshots.empty() && !timeline.IsVerified(newest) && failed_ != newest) {
+    if (status.archived_revision < newest.last) {
+      awaited_revision_ = newest.last;
+      pause_ms_ = kListEveryMs;
+      return absl::OkStatus();
+    }
+    result = Verify(timeline);
+    if (result.ok()) return result;
+  }
+  const int64_t every_ms =
+      std::min(agent_.options.snapshot_every_ms,
+               failed_ == newest ? kReplaceFailedMs : agent_.options.snapshot_every_ms);
+  const int64_t left_ms = newest.to_ms + every_ms - agent_.now_ms();
+  // An error in verifying or pruning must not prevent snapshots.
+  result.Update(Prune(timeline));
+  if (!is_covered || left_ms <= 0) {
+    result.Update(Save(timeline, status.archived_revision));
+  } else {
+    pause_ms_ = std::min(left_ms, kListEveryMs);
+  }
+  return result;
+}
+
+absl::Status Snapshotter::Save(const Timeline& timeline, int64_t archived_revision) {
+  Name name{.kind = Kind::kSnapshot, .from_ms = agent_.now_ms(), .id = agent_.random()};
+  const absl::StatusOr<Checkpoint> before = source_.Check({});
+  if (!before.ok()) return before.status();
+  // The member is not kept waiting for the uploads, and the revision is known before the first.
+  const auto folder = ScratchFolder::Create(workspace_.temporary_directory);
+  if (!folder.ok()) return folder.status();
+  const std::string path = (*folder)->PathOf("snapshot");
+  const auto file = (*folder)->fs().Open(path, OpenMode::kMustNotExist);
+  if (!file.ok()) return file.status();
+  uint64_t size = 0;
+  const auto append = [&](std::string_view bytes) {
+    if (absl::Status s = (*file)->WriteAt(size, bytes); !s.ok()) return s;
+    size += bytes.size();
+    return workspace_.progress("saving a snapshot, MiB", size >> 20, 0);
+  };
+  if (absl::Status s = source_.Snapshot(append); !s.ok()) return s;
+  const absl::StatusOr<Checkpoint> after = source_.Check({});
+  if (!after.ok()) return after.status();
+  name.to_ms = agent_.now_ms();
+
+  auto image = server::OpenSnapshotImage((*folder)->fs(), path, server::DigestCheck::kRequired,
+                                         (*folder)->PathOf("."));
+  if (!image.ok()) return image.status();
+  const absl::StatusOr<int64_t> revision = ReadRevision(image->reader);
+  if (!revision.ok()) return revision.status();
+  const absl::StatusOr<conclavepb::BackupAuth> auth = ReadAuth(image->reader);
+  if (!auth.ok()) return auth.status();
+  if (before->cluster_id() != timeline.cluster_id || after->cluster_id() != timeline.cluster_id ||
+      before->revision() < archived_revision || *revision > after->revision()) {
+    return absl::UnavailableError("cannot save a snapshot: the cluster was replaced or restored");
+  }
+  if (*revision < before->revision() || VersionOf(*auth) < before->auth_version()) {
+    return absl::UnavailableError("cannot save a snapshot: the member lags behind the cluster");
+  }
+  name.first = name.last = *revision;
+  if (absl::Status s = Upload(timeline, name, **file); !s.ok()) return s;
+  agent_.log(fmt::format("saved a snapshot of revision {}: {} bytes", name.last, size));
+  return absl::OkStatus();
+}
+
+absl::Status Snapshotter::Upload(const Timeline& timeline, const Name& name, File& file) {
+  const absl::StatusOr<uint64_t> size = file.Size();
+  if (!size.ok()) return size.status();
+  Manifest manifest;
+  Name part = name.As(Kind::kPart);
+  for (uint64_t offset = 0; offset < *size; offset += agent_.options.part_bytes, ++part.id) {
+    const absl::StatusOr<std::string> bytes = file.ReadAt(offset, agent_.options.part_bytes);
+    if (!bytes.ok()) return bytes.status();
+    absl::Status status = workspace_.progress("uploading a snapshot", offset, *size);
+    if (status.ok()) status = WriteObject(store_, timeline.KeyOf(part), *bytes);
+    if (!status.ok()) return status;
+    manifest.add_parts(part.Text());
+  }
+  return WriteObject(store_, timeline.KeyOf(name), manifest.SerializeAsString());
+}
+
+absl::Status Snapshotter::Verify(const Timeline& timeline) {
+  const Name& newest = timeline.snapshots.back();
+  const size_t first = std::max<size_t>(timeline.snapshots.size(), 2) - 2;
+  const absl::StatusOr<Verification> result = VerifyTimeline(store_, timeline, workspace_, first);
+  if (!result.ok()) return result.status();
+  for (const std::string& problem : result->problems) {
+    agent_.log(fmt::format("verification failed: {}", problem));
+  }
+  if (!result->problems.empty()) {
+    failed_ = newest;
+    agent_.Update([](AgentStatus& s) { ++s.verification_failures; });
+    return absl::OkStatus();
+  }
+  absl::Status status = WriteObject(store_, timeline.KeyOf(newest.As(Kind::kVerified)), "");
+  if (status.ok()) agent_.log(fmt::format("verified the snapshot of revision {}", newest.last));
+  return status;
+}
+
+absl::Status Snapshotter::Prune(const Timeline& timeline) {
+  const int64_t window_ms = agent_.now_ms() - agent_.options.keep_ms;
+  std::optional<Name> oldest = timeline.oldest;
+  for (const Name& snapshot : timeline.snapshots) {
+    if (snapshot.to_ms <= window_ms && timeline.IsVerified(snapshot)) oldest = snapshot;
+  }
+  if (!oldest) return absl::OkStatus();
+  // The marker comes first, so that an interrupted prune does not look like lost objects.
+  if (oldest != timeline.oldest) {
+    absl::Status status = WriteObject(store_, timeline.KeyOf(oldest->As(Kind::kOldest)), "");
+    if (!status.ok()) return status;
+  }
+  uint64_t removed = 0;
+  for (const std::vector<Name>* names :
+       {&timeline.snapshots, &timeline.verified, &timeline.segments, &timeline.others}) {
+    for (const Name& name : *names) {
+      if (!name.Precedes(*oldest)) continue;
+      if (absl::Status s = store_.Remove(timeline.KeyOf(name)); !s.ok()) return s;
+      if (absl::Status s = workspace_.progress("pruning objects", ++removed, 0); !s.ok()) return s;
+    }
+  }
+  if (removed > 0) {
+    agent_.log(fmt::format("pruned {} objects before revision {}", removed, oldest->last));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace conclave::backup

@@ -1,0 +1,49 @@
+// Saves snapshots to the timeline that the Recorder writes, verifies them, and prunes what is older
+// than the retention. It decides from a listing of the archive, so a restarted agent or a second
+// one does not repeat work, and a lost segment is healed by a new snapshot. One thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "client/backup/agent.h"
+#include "client/backup/archive.h"
+#include "client/backup/source.h"
+#include "client/backup/workspace.h"
+
+namespace conclave::backup {
+
+class Snapshotter {
+ public:
+  // The arguments must outlive the snapshotter.
+  Snapshotter(Agent& agent, Source& source, ObjectStore& store, const Workspace& workspace)
+      : agent_(agent), source_(source), store_(store), workspace_(workspace) {}
+
+  // Does the next task that is due, which may take long, or returns at once. Call it several times
+  // a second. After an error it waits longer each time, from a second to five minutes.
+  absl::Status Step();
+
+ private:
+  absl::Status Maintain(const AgentStatus& status);
+  absl::Status Save(const Timeline& timeline, int64_t archived_revision);
+  absl::Status Upload(const Timeline& timeline, const Name& name, File& file);
+  absl::Status Verify(const Timeline& timeline);
+  absl::Status Prune(const Timeline& timeline);
+
+  Agent& agent_;
+  Source& source_;
+  ObjectStore& store_;
+  const Workspace& workspace_;
+
+  // The next step has work if the session changes, `pause_ms_` passes, or the Recorder archives
+  // `awaited_revision_`.
+  uint64_t session_ = 0;
+  int64_t paused_ms_ = 0;
+  int64_t pause_ms_ = 0;
+  std::optional<int64_t> awaited_revision_;
+  int64_t backoff_ms_ = 0;
+  std::optional<Name> failed_;  // a snapshot whose verification has found a problem
+};
+
+}  // namespace conclave::backup
