@@ -156,7 +156,7 @@ add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
 for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
     add(f"client_{client}", "e2e full", "e2e.compat.clients.smoke", SERVER, tools, arguments=f"--client {client}", skips=True)
-for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", "adopting": CTL}.items():
+for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", "adopting": CTL, "changed_settings": CTL}.items():
     add(f"forming_{topic}", "e2e full", f"e2e.forming.{topic}_test", programs)
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)

@@ -35,7 +35,7 @@ class LossTest(unittest.TestCase):
             *lost, survivor = voters = nodes.form()
             nodes.ctl("put", "k", "v", via=[survivor])
             cluster_id, member_id = survivor.ids()
-            survivor.kill()
+            self.assertEqual(survivor.terminate(), 0)
             for node in lost:
                 node.wipe()
             for node in lost:
@@ -63,6 +63,22 @@ class LossTest(unittest.TestCase):
                 self.assertEqual(node.terminate(), 0)
             nodes.form()
             self.assertEqual([node.ids() for node in voters], ids)
+            self.assertEqual(nodes.ctl("get", "k", via=[lost[0]]), "k\nv\n")
+
+    def test_a_killed_survivor_of_a_young_cluster_advises_recovery_and_keeps_its_writes(self):
+        with Nodes(3) as nodes:
+            *lost, survivor = nodes.form()
+            nodes.ctl("put", "k", "v", via=[survivor])
+            survivor.kill()  # its store has not been flushed yet
+            for node in lost:
+                node.wipe()
+            for node in nodes:
+                node.start()
+            flag = survivor.wait(lambda: re.search(r"--recover=(\w+:\w+)", survivor.log()), "the advice")[1]
+            self.assertNotIn("empty their data directories", survivor.log())
+            self.assertEqual(survivor.terminate(), 0)
+            survivor.set_flag("--recover", flag)
+            nodes.form()
             self.assertEqual(nodes.ctl("get", "k", via=[lost[0]]), "k\nv\n")
 
     def test_the_loss_of_all_data_gives_an_empty_cluster_unless_the_bootstrap_member_is_none(self):
@@ -95,7 +111,7 @@ class RestoreTest(unittest.TestCase):
             nodes.ctl("snapshot", "save", snapshot, via=[founder])
             nodes.ctl("put", "k", "lost", via=[old])
             old_ids, old_revision = old.ids(), revision(nodes)
-            old.kill()
+            self.assertEqual(old.terminate(), 0)
             shutil.copytree(old.data_dir, old_data)
             wipe_all(nodes)
             set_everywhere(nodes, "--bootstrap-from", snapshot)

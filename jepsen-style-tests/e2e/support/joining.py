@@ -174,9 +174,11 @@ class Nodes:
             return all(sorted(node.roster().get("voters", ())) == ids for node in voters)
         wait_until(agreed, HANG_LIMIT_S, f"the voters to be {[node.name for node in voters]}")
 
-    def remove(self, node: Node) -> None:
-        """Removes the node's member through another one. Retries while the cluster rejects that as unhealthy."""
+    def remove(self, node: Node, stop: bool = False) -> None:
+        """Removes the node's member through another one, and retries while that is rejected. `stop` kills the node first."""
         member_id = node.ids()[1]
+        if stop:
+            node.kill()
         other = next(each for each in self.running() if each is not node)
 
         def removed() -> bool:
