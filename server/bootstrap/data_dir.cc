@@ -388,7 +388,12 @@ absl::Status DataDir::RemoveRemains() {
 absl::Status DataDir::Abandon() {
   CHECK(is_new_);
   if (absl::Status s = RemoveRemains(); !s.ok()) return s;
-  return Under("data-dir", fs_.Remove(mark_path_));
+  // A file that outlives the mark would make every later start fail, so the mark goes last.
+  const std::string unfinished = identity_path_ + ".tmp";
+  absl::Status status = fs_.Exists(unfinished) ? fs_.Remove(unfinished) : absl::OkStatus();
+  if (status.ok() && fs_.Exists(wal_)) status = fs_.SyncDirectory(wal_);
+  if (status.ok()) status = fs_.SyncDirectory(member_);
+  return Under("data-dir", status.ok() ? fs_.Remove(mark_path_) : status);
 }
 
 absl::Status DataDir::Commit() {
