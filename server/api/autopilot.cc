@@ -167,7 +167,9 @@ std::string Autopilot::AdviceOnLostQuorum() const {
   }
   const size_t voters = configuration.voters.size();
   if (lost == 0 || voters - lost > voters / 2) return "";
-  if (node_->members().IsForming()) {
+  // After a restart without a quorum, the entry that ends the forming may be in the log only.
+  const raft::CoreStatus status = node_->core().Status();
+  if (node_->members().IsForming() && status.applied == status.last_index) {
     return "a voter lost its data before the cluster had formed, so no write was acknowledged; "
            "stop all nodes, empty their data directories and start them again";
   }
