@@ -13,6 +13,25 @@ namespace {
 
 constexpr const char* kInputOutputError = ": input/output error";
 
+// Renames the path `from`, and all below it, in a map or set of paths.
+template <typename Paths>
+void MoveTree(Paths& paths, const std::string& from, const std::string& to) {
+  Paths moved;
+  while (!paths.empty()) {
+    auto node = paths.extract(paths.begin());
+    std::string* path = nullptr;
+    if constexpr (requires { node.key(); }) {
+      path = &node.key();
+    } else {
+      path = &node.value();
+    }
+    if (*path == to) continue;
+    if (*path == from || path->starts_with(from + "/")) path->replace(0, from.size(), to);
+    moved.insert(std::move(node));
+  }
+  paths = std::move(moved);
+}
+
 }  // namespace
 
 struct MemoryFileSystem::Change {
@@ -214,10 +233,19 @@ absl::Status MemoryFileSystem::SyncDirectory(const std::string& directory) {
 absl::Status MemoryFileSystem::Rename(const std::string& from, const std::string& to) {
   const Access access{Operation::kRename, from, 0, {}, to};
   if (absl::Status status = Before(access); !status.ok()) return status;
-  const auto it = names_.find(from);
-  if (it == names_.end()) return absl::NotFoundError(from + ": no such file");
-  CHECK_MSG(DirectoryOf(from) == DirectoryOf(to), "renames stay within a directory");
-  Record({from, to, it->second});
+  if (!Exists(from) || !directories_.contains(DirectoryOf(to))) {
+    return absl::NotFoundError(from + ": no such file");
+  }
+  if (directories_.contains(to)) return absl::AlreadyExistsError(to + ": is a directory");
+  if (names_.contains(from) && DirectoryOf(from) == DirectoryOf(to)) {
+    Record({from, to, names_[from]});
+  } else {
+    // Moving a directory, or a file into another directory, makes all names durable at once.
+    changes_.clear();
+    MoveTree(names_, from, to);
+    MoveTree(directories_, from, to);
+    durable_names_ = names_;
+  }
   After(access);
   return absl::OkStatus();
 }

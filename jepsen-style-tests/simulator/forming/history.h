@@ -1,0 +1,83 @@
+// The record of one run of the forming world, as plain values. The world writes it and check.h
+// reads it. Cluster and member IDs are never 0.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "raft/base/time.h"
+
+namespace conclave::sim::forming {
+
+struct History {
+  // A machine gets a new disk whenever it is wiped.
+  struct Disk {
+    size_t machine = 0;
+    bool replica = false;
+    std::set<uint64_t> clusters = {};  // of which it has received committed entries
+    Instant wiped = kNever;
+  };
+  struct Start {
+    size_t disk = 0;
+    uint64_t cluster = 0;
+    uint64_t member = 0;
+  };
+  // An acknowledged put. Each has its own key.
+  struct Write {
+    Instant acknowledged;
+    uint64_t cluster = 0;
+    uint64_t key = 0;
+    bool anonymous = false;
+    int64_t revision = 0;
+  };
+  // A successful linearizable read of all keys.
+  struct Read {
+    Instant invoked;
+    uint64_t cluster = 0;
+    uint64_t member = 0;
+    std::set<uint64_t> keys = {};
+  };
+  // A committed set of Raft voters, when the first member applied it.
+  struct Voters {
+    Instant at;
+    uint64_t cluster = 0;
+    uint64_t index = 0;
+    std::set<uint64_t> ids = {};
+  };
+  struct Period {
+    size_t machine = 0;
+    Instant from;
+    Instant to = kNever;
+  };
+  // A machine at the end of the run.
+  struct Node {
+    bool replica = false;
+    bool has_removed_copy = false;
+    uint64_t cluster = 0;  // 0 if it has no data, and then the rest is empty
+    uint64_t member = 0;
+    uint64_t last_index = 0;
+    std::set<uint64_t> voters = {};  // according to its log, committed or not
+    size_t size = 0;                 // of its roster
+    int64_t revision = 0;
+  };
+
+  size_t size_min = 0;  // the smallest cluster size that the operator has asked for
+  Duration replace_after{};
+  bool auth = false;
+  std::vector<Disk> disks = {};
+  std::vector<Start> starts = {};
+  std::vector<Write> writes = {};
+  std::vector<Read> reads = {};
+  std::vector<Voters> voters = {};
+  std::set<uint64_t> removals_requested = {};  // by the operator
+  std::vector<Period> outages = {};            // down, paused, or with a cut link
+  std::vector<Period> waits = {};              // running without data, and not as a replica
+  std::vector<std::string> failures = {};      // failed CHECKs and refused starts
+  Instant faults_ended = kNever;
+  std::vector<Node> nodes = {};
+};
+
+}  // namespace conclave::sim::forming

@@ -1,0 +1,192 @@
+#include "jepsen-style-tests/simulator/forming/links.h"
+
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "fmt/format.h"
+#include "jepsen-style-tests/simulator/forming/forming_world.h"
+#include "kvstore/errors.h"
+
+namespace conclave::sim::forming {
+namespace {
+
+constexpr Duration kJoinTimeout = Seconds(4);
+constexpr Duration kLinkTick = Milliseconds(200);
+constexpr Duration kPeerTimeout = Seconds(1);
+
+struct JoinExchange {
+  void Finish() {
+    if (done) std::exchange(done, nullptr)(replies);
+  }
+  void OnResponse(size_t index, const absl::StatusOr<std::string>& response) {
+    if (pending.erase(index) == 0) return;
+    replies[index].response = response;
+    if (pending.empty()) Finish();
+  }
+
+  server::JoinTransport::Done done;
+  std::vector<server::JoinTransport::Reply> replies;
+  std::set<size_t> pending;
+};
+
+}  // namespace
+
+void JoinCalls::Ask(const std::string& url, const std::string& request, Done done) {
+  if (lane_->silent()) return;
+  const auto exchange = std::make_shared<JoinExchange>();
+  exchange->done = std::move(done);
+  const uint64_t run = world_->machine(machine_).run();
+  for (const size_t to : world_->Resolve(url)) {
+    const size_t index = exchange->replies.size();
+    exchange->replies.push_back({PeerUrlOf(to), absl::UnavailableError("no response")});
+    exchange->pending.insert(index);
+    if (to >= world_->machines()) continue;
+    const auto respond = [world = world_, from = machine_, run, to, exchange,
+                          index](const absl::StatusOr<std::string>& response) {
+      world->SendToProcess(to, from, run, Carriage::kDatagram,
+                           [exchange, index, response] { exchange->OnResponse(index, response); });
+    };
+    world_->network().Send(
+        machine_, to, Carriage::kDatagram,
+        [world = world_, to, request, respond] { world->machine(to).OnJoin(request, respond); });
+  }
+  const bool unknown = exchange->replies.empty();
+  if (unknown) exchange->replies.push_back({url, absl::NotFoundError("the name has no address")});
+  lane_->RunAt(lane_->Now() + (unknown ? Duration::zero() : kJoinTimeout),
+               [exchange] { exchange->Finish(); });
+}
+
+Links::Links(FormingWorld* world, size_t machine, MemberLane* lane, LinksOptions options)
+    : world_(world), machine_(machine), lane_(lane), options_(std::move(options)) {
+  lane_->Post([this] { Tick(); });
+}
+
+void Links::SetPeers(const std::map<raft::NodeId, size_t>& machines) {
+  for (auto& [id, peer] : peers_) {
+    const bool stays = peer.unlisted && !options_.is_removed(id);
+    if (!stays && peer.leaves == kNever) peer.leaves = lane_->Now() + kPeerTimeout;
+  }
+  for (const auto& [id, machine] : machines) {
+    if (id == options_.id) continue;
+    Peer& peer = peers_[id];
+    peer.machine = machine;
+    peer.unlisted = false;
+    peer.leaves = kNever;
+  }
+}
+
+void Links::Tick() {
+  const Instant now = lane_->Now();
+  lane_->RunAt(now + kLinkTick, [this] { Tick(); });
+  for (auto& [id, peer] : peers_) {
+    if (peer.leaves <= now) {
+      Close(id, peer);
+    } else if (!Responds(peer)) {
+      if (now - peer.heard >= kPeerTimeout) Close(id, peer);
+    } else {
+      peer.heard = now;
+      const Machine& other = world_->machine(peer.machine);
+      const Links* remote = other.run() == peer.run ? other.links() : nullptr;
+      if (remote == nullptr || !remote->peers_.contains(options_.id)) Close(id, peer);
+      if (!peer.open_since) Dial(id, peer);
+    }
+  }
+  std::erase_if(peers_, [now](const auto& entry) { return entry.second.leaves <= now; });
+}
+
+bool Links::Responds(const Peer& peer) const {
+  return !world_->machine(peer.machine).paused() &&
+         !world_->network().IsCut(machine_, peer.machine) &&
+         !world_->network().IsCut(peer.machine, machine_);
+}
+
+void Links::Dial(raft::NodeId id, Peer& peer) {
+  Machine& other = world_->machine(peer.machine);
+  Links* const remote = other.links();
+  if (remote == nullptr) return other.OnDialled(machine_);
+  if (remote->options_.cluster != options_.cluster) return;
+  if (remote->options_.is_removed(options_.id)) return options_.removed();
+  if (remote->options_.id != id) return;
+  remote->peers_.try_emplace(options_.id, Peer{.machine = machine_, .unlisted = true});
+  peer.open_since = peer.heard = lane_->Now();
+  peer.run = other.run();
+}
+
+void Links::Close(raft::NodeId id, Peer& peer) {
+  if (!std::exchange(peer.open_since, std::nullopt)) return;
+  if (receiver_.unreachable) receiver_.unreachable(id);
+  std::vector<uint64_t> lost;
+  for (const auto& [number, call] : calls_) {
+    if (call.peer == id) lost.push_back(number);
+  }
+  for (const uint64_t number : lost) FinishCall(number, kv::ErrNoLeader());
+}
+
+const Links::Peer* Links::OpenLink(raft::NodeId id) {
+  const auto found = peers_.find(id);
+  if (found == peers_.end() || lane_->silent()) return nullptr;
+  Peer& peer = found->second;
+  if (!peer.open_since && Responds(peer)) Dial(id, peer);
+  return peer.open_since ? &peer : nullptr;
+}
+
+std::optional<Instant> Links::ConnectedSince(raft::NodeId peer) const {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? std::nullopt : found->second.open_since;
+}
+
+void Links::Send(std::vector<raft::Message> messages) {
+  for (raft::Message& message : messages) {
+    const Peer* const peer = OpenLink(message.to);
+    if (peer == nullptr) continue;
+    const bool once = std::holds_alternative<raft::ProposeRequest>(message.body);
+    world_->SendToProcess(machine_, peer->machine, peer->run,
+                          once ? Carriage::kOnce : Carriage::kDatagram,
+                          [other = &world_->machine(peer->machine), message = std::move(message)] {
+                            Links& remote = *other->links();
+                            if (!remote.peers_.contains(message.from)) return;
+                            std::vector<raft::Message> received = {message};
+                            remote.receiver_.received(received);
+                          });
+  }
+}
+
+void Links::Refuse(raft::NodeId peer, std::string_view why) {
+  world_->OnFailure(machine_, fmt::format("rejects a message of {:x}: {}", peer.value(), why));
+}
+
+void Links::CallPeer(raft::NodeId peer, server::PeerMethod method, std::string request,
+                     Duration timeout, Answer answer) {
+  const uint64_t call = ++last_call_;
+  calls_.emplace(call, Call{peer, std::move(answer)});
+  const Peer* const link = OpenLink(peer);
+  if (link == nullptr) return lane_->Post([this, call] { FinishCall(call, kv::ErrNoLeader()); });
+  lane_->RunAt(lane_->Now() + timeout, [this, call] { FinishCall(call, kv::ErrTimeout()); });
+  // `this` is used only within the caller's process, which may have exited by then.
+  const auto respond =
+      [this, world = world_, from = machine_, to = link->machine, call,
+       run = world_->machine(machine_).run()](const absl::StatusOr<std::string>& response) {
+        if (world->machine(to).links() == nullptr) return;
+        world->SendToProcess(to, from, run, Carriage::kOnce,
+                             [this, call, response] { FinishCall(call, response); });
+      };
+  world_->SendToProcess(
+      machine_, link->machine, link->run, Carriage::kOnce,
+      [other = &world_->machine(link->machine), method, request = std::move(request), respond] {
+        other->links()->OnCall(method, request, respond);
+      });
+}
+
+void Links::OnCall(server::PeerMethod method, const std::string& request, Answer answer) {
+  Handler& handler = handlers_[method];
+  if (!handler) return answer(absl::UnimplementedError("no such call"));
+  handler(request, std::move(answer));
+}
+
+void Links::FinishCall(uint64_t call, absl::StatusOr<std::string> response) {
+  auto node = calls_.extract(call);
+  if (!node.empty()) node.mapped().answer(std::move(response));
+}
+
+}  // namespace conclave::sim::forming
