@@ -28,3 +28,4 @@ conclave_test(api_seeded_bugs_test
   SOURCES fenced_seeded_bugs_test.cc membership_seeded_bugs_test.cc range_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc
   DEPS conclave_api_testing_sim
   ONE_THREAD)
+conclave_test(autopilot_rules_test SOURCES autopilot_rules_test.cc DEPS conclave_api ONE_THREAD)

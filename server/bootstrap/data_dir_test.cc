@@ -381,5 +381,95 @@ TEST_F(DataDirTest, AWalDirectoryApartMustBeEmptyAtFirst) {
   EXPECT_FALSE(fs_.Exists("/w/1"));
 }
 
+TEST_F(DataDirTest, ReserveLocksTheDirectoryAndCreatesNoMember) {
+  {
+    const auto reserved = DataDir::Reserve(fs_, Member("m1"));
+    ASSERT_TRUE(reserved.ok()) << reserved.status();
+    EXPECT_THAT(Error(Member("m1")), HasSubstr("in use by another process"));
+  }
+  EXPECT_FALSE(DataDir::HasMember(fs_, Member("m1")));
+  EXPECT_TRUE(MustOpen(Member("m1"))->is_new());
+}
+
+TEST_F(DataDirTest, ReserveRejectsFilesWithoutAnIdentity) {
+  Make(Member("m1"));
+  ASSERT_TRUE(fs_.Remove("/d/member/identity.json").ok());
+  EXPECT_THAT(DataDir::Reserve(fs_, Member("m1")).status().ToString(),
+              HasSubstr("has files but no identity.json"));
+  EXPECT_EQ(fs_.Contents("/d/member/wal/1"), "log");
+}
+
+TEST_F(DataDirTest, ANewClusterIdKeepsTheFirstOneForTheWal) {
+  Make(Member("m1"));
+  const uint64_t first = InitialIdentity(Member("m1"))->cluster_id;
+  for (const uint64_t id : {5u, 6u}) {
+    ASSERT_TRUE(MustOpen(Member("m1"))->ChangeClusterId(id).ok());
+    fs_.CrashAndLose();
+    const Identity identity = MustOpen(Member("m1"))->identity();
+    EXPECT_EQ(identity.cluster_id, id);
+    EXPECT_EQ(identity.original_cluster_id, first);
+  }
+}
+
+class MoveAsideTest : public DataDirTest, public ::testing::WithParamInterface<bool> {
+ protected:
+  // Loses power after `operations` changes of the disk. Returns true if `work` was complete.
+  bool CrashAfter(int operations, absl::FunctionRef<void()> work) {
+    fs_.SetFault([&](MemoryFileSystem::Operation operation, const std::string&) {
+      if (MemoryFileSystem::Mutates(operation) && operations-- == 0) fs_.Freeze();
+      return absl::OkStatus();
+    });
+    work();
+    fs_.SetFault(nullptr);
+    fs_.CrashAndKeepSome(random_);
+    return operations >= 0;
+  }
+
+  const ServerConfig config_ = GetParam() ? Member("m1", {"--wal-dir=/w"}) : Member("m1");
+  const std::string wal_ = GetParam() ? "/w" : "/d/member/wal";
+  const std::string wal_copy_ = GetParam() ? "/w/.removed" : "/d/removed/wal";
+  Random random_{1};
+};
+
+INSTANTIATE_TEST_SUITE_P(WalDir, MoveAsideTest, ::testing::Bool());
+
+// Each round also replaces the copy of the round before.
+TEST_P(MoveAsideTest, ACrashLeavesTheWholeMemberOrTheWholeCopy) {
+  bool complete = false;
+  for (int operations = 0; !complete; ++operations) {
+    SCOPED_TRACE(operations);
+    const std::string log = "log " + std::to_string(operations);
+    Make(config_);
+    ASSERT_TRUE(ReplaceFile(fs_, wal_ + "/2", log).ok());
+    complete = CrashAfter(operations, [&] {
+      EXPECT_TRUE(DataDir::MoveAside(fs_, config_).ok());
+      EXPECT_TRUE(DataDir::Reserve(fs_, config_).ok());
+    });
+    if (DataDir::HasMember(fs_, config_)) {
+      EXPECT_EQ(fs_.Contents(wal_ + "/2"), log);
+      ASSERT_TRUE(DataDir::MoveAside(fs_, config_).ok());
+    }
+    ASSERT_EQ(DataDir::Reserve(fs_, config_).status(), absl::OkStatus());
+    EXPECT_TRUE(DataDir::HasRemovedCopy(fs_, config_));
+    EXPECT_EQ(fs_.Contents("/d/removed/db/1"), "store");
+    EXPECT_EQ(fs_.Contents(wal_copy_ + "/1"), "log");
+    EXPECT_EQ(fs_.Contents(wal_copy_ + "/2"), log);
+  }
+}
+
+TEST_P(MoveAsideTest, DeletingTheCopyKeepsTheNewMember) {
+  Make(config_);
+  ASSERT_TRUE(DataDir::MoveAside(fs_, config_).ok());
+  Make(config_);
+  const uint64_t cluster = InitialIdentity(config_)->cluster_id;
+  EXPECT_FALSE(DataDir::RemovedCopyIsOfAnotherCluster(fs_, config_, cluster));
+  EXPECT_TRUE(DataDir::RemovedCopyIsOfAnotherCluster(fs_, config_, cluster + 1));
+  ASSERT_TRUE(DataDir::DeleteRemovedCopy(fs_, config_).ok());
+  EXPECT_FALSE(DataDir::HasRemovedCopy(fs_, config_));
+  EXPECT_FALSE(fs_.Exists(wal_copy_));
+  EXPECT_FALSE(MustOpen(config_)->is_new());
+  EXPECT_EQ(fs_.Contents(wal_ + "/1"), "log");
+}
+
 }  // namespace
 }  // namespace conclave::server

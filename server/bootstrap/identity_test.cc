@@ -105,5 +105,22 @@ TEST(IdentityTest, DamagedTextsAreDataLoss) {
   }
 }
 
+TEST(IdentityTest, TheFieldsOfJoinAndRecoverAreStoredOnlyIfSet) {
+  Identity identity = *InitialIdentity(ThreeMembers("m1"));
+  EXPECT_THAT(EncodeIdentity(identity),
+              ::testing::Not(::testing::AnyOf(HasSubstr("managed"), HasSubstr("original"))));
+  identity.original_cluster_id = identity.cluster_id++;
+  EXPECT_EQ(*DecodeIdentity(EncodeIdentity(identity)), identity);
+  EXPECT_FALSE(IsRestored(identity));
+  identity.original_cluster_id = 0;
+  identity.managed = true;
+  EXPECT_EQ(*DecodeIdentity(EncodeIdentity(identity)), identity);
+  EXPECT_FALSE(IsRestored(identity));
+  for (const char* field : {R"("managed": "yes",)", R"("original_cluster_id": 7,)"}) {
+    const std::string text = EncodeIdentity(*InitialIdentity(ThreeMembers("m1"))).insert(1, field);
+    EXPECT_TRUE(absl::IsDataLoss(DecodeIdentity(text).status())) << text;
+  }
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -10,6 +10,6 @@ set_source_files_properties(version.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_V
 conclave_test(config_test
   SOURCES
     check_auth_test.cc command_line_test.cc config_file_test.cc duration_test.cc flags_test.cc same_urls_test.cc url_test.cc
-  APART check_tls_test.cc validate_test.cc
+  APART check_tls_test.cc join_flags_test.cc validate_test.cc
   DEPS conclave_config
   ONE_THREAD)
