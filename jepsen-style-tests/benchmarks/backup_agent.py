@@ -36,9 +36,15 @@ def p99_of_puts(options: argparse.Namespace, cluster: Cluster) -> float:
 
 def wait_for_usage(process: "subprocess.Popen[bytes]") -> str:
     """Blocks until the process has exited with status 0, and returns its peak memory and CPU time."""
-    _, status, usage = os.wait4(process.pid, 0)
+    peak_kib, ended = 0, 0
+    while not ended:
+        # ru_maxrss would include the memory of this script, from before the exec.
+        with open(f"/proc/{process.pid}/status", encoding="ascii") as file:
+            peak_kib = next((int(line.split()[1]) for line in file if line.startswith("VmHWM")), peak_kib)
+        time.sleep(0.02)
+        ended, status, usage = os.wait4(process.pid, os.WNOHANG)
     assert status == 0, f"the process ended with wait status {status}"
-    return f"{usage.ru_maxrss >> 10} MiB of memory and {usage.ru_utime + usage.ru_stime:.1f} s of CPU"
+    return f"{peak_kib >> 10} MiB of memory and {usage.ru_utime + usage.ru_stime:.1f} s of CPU"
 
 
 def p99_with_agent(options: argparse.Namespace, cluster: Cluster, archive: str) -> tuple[float, str]:
