@@ -153,6 +153,10 @@ TEST_P(AdoptTest, EverythingIsReadAnew) {
     EXPECT_EQ(follower_->compact_revision(), leader_->compact_revision());
     EXPECT_EQ(follower_->compacted_physically(), leader_->compacted_physically());
     EXPECT_EQ(follower_->Members().size(), leader_->Members().size());
+    EXPECT_NE(follower_->roster().size, 0u);
+    EXPECT_EQ(follower_->roster().size, leader_->roster().size);
+    EXPECT_EQ(follower_->roster().formed, leader_->roster().formed);
+    EXPECT_EQ(follower_->roster().replicas, leader_->roster().replicas);
     EXPECT_EQ(follower_->lessor().List(), leader_->lessor().List());
     EXPECT_EQ(CountAll(*follower_), CountAll(*leader_));
     EXPECT_EQ(follower_->Hash(), leader_->Hash());

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "kvstore/errors.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/test_store.h"
 #include "raft/base/random.h"
 #include "raft/base/test_scale.h"
@@ -176,6 +177,44 @@ TEST_P(MembersTest, MembershipIsPartOfTheHash) {
   ASSERT_TRUE(Remove(9).ok());
   hashes.insert(store_->Hash());
   EXPECT_EQ(hashes.size(), 4u);
+}
+
+TEST_P(MembersTest, TheRosterChangesOnlyInTheFieldsThatAreGiven) {
+  const auto change = [this](uint32_t size, bool formed, bool if_unset) {
+    conclavepb::RosterChange request;
+    request.set_size(size);
+    request.set_formed(formed);
+    request.set_if_unset(if_unset);
+    EXPECT_TRUE(store_.Run(CommandKind::kRoster, request).status.ok());
+    store_.Restart();
+    return std::to_string(store_->roster().size) + (store_->roster().formed ? " formed" : "");
+  };
+  EXPECT_EQ(store_->roster().size, 0u);
+  EXPECT_EQ(change(3, false, /*if_unset=*/true), "3");
+  EXPECT_EQ(change(5, true, /*if_unset=*/true), "3");
+  EXPECT_EQ(change(0, true, false), "3 formed");
+  const uint32_t hash = store_->Hash();
+  EXPECT_EQ(change(5, false, false), "5 formed");
+  EXPECT_NE(store_->Hash(), hash);
+  EXPECT_EQ(store_->revision(), 1);
+}
+
+TEST_P(MembersTest, AReplicaMarkLastsWhileItsMemberIsALearner) {
+  conclavepb::ReplicaMark mark;
+  mark.set_replica(true);
+  for (const uint64_t id : {7, 8, 9, 10, 11}) {
+    Member member = MemberOf(id, {"http://m" + std::to_string(id)}, /*learner=*/id != 8);
+    ASSERT_TRUE(member.MergeFromString(mark.SerializeAsString()));
+    EXPECT_EQ(Add(member).ok(), id != 7);
+  }
+  store_.Restart();
+  EXPECT_THAT(store_->roster().replicas, ElementsAre(9, 10, 11));
+  ASSERT_TRUE(Remove(9).ok());
+  store_.Restart();
+  EXPECT_THAT(store_->roster().replicas, ElementsAre(10, 11));
+  ASSERT_TRUE(Promote(10).ok());
+  store_.Restart();
+  EXPECT_THAT(store_->roster().replicas, ElementsAre(11));
 }
 
 // ---- Against an oracle. ----

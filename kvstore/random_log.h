@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kvstore/command.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/store.h"
 #include "raft/base/bytes.h"
@@ -107,6 +108,9 @@ class RandomLog {
         member.set_id(id);
         member.add_peerurls("http://m" + std::to_string(random_.Between(1, 40)));
         member.set_islearner(random_.OneIn(2));
+        conclavepb::ReplicaMark mark;
+        mark.set_replica(id % 2 == 0);
+        CHECK(member.MergeFromString(mark.SerializeAsString()));
         entry.command = Encode(CommandKind::kMemberAdd, member);
         break;
       }
@@ -130,7 +134,11 @@ class RandomLog {
         break;
       }
       default:
-        break;
+        if (id % 2 == 0) break;
+        conclavepb::RosterChange change;
+        change.set_size(static_cast<uint32_t>(id % 7));
+        change.set_formed(id > 20);
+        return AppendCommand(CommandKind::kRoster, change);
     }
     Add(std::move(entry));
   }

@@ -12,6 +12,7 @@
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/command_check.h"
 #include "kvstore/engine/memory_engine.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/store.h"
 #include "raft/base/check.h"
 
@@ -22,7 +23,8 @@ using kv::CommandKind;
 
 constexpr int kCommandsMax = 32;
 constexpr uint8_t kWithRequestId = 128;
-constexpr std::pair<CommandKind, const google::protobuf::Descriptor* (*)()> kKinds[] = {
+using Kind = std::pair<CommandKind, const google::protobuf::Descriptor* (*)()>;
+constexpr Kind kKinds[] = {
     {CommandKind::kPut, etcdserverpb::PutRequest::descriptor},
     {CommandKind::kLeaseGrant, etcdserverpb::LeaseGrantRequest::descriptor},
     {CommandKind::kDeleteRange, etcdserverpb::DeleteRangeRequest::descriptor},
@@ -39,10 +41,14 @@ constexpr std::pair<CommandKind, const google::protobuf::Descriptor* (*)()> kKin
     {CommandKind::kMemberPromote, etcdserverpb::MemberPromoteRequest::descriptor},
     {CommandKind::kMemberUpdate, etcdserverpb::MemberUpdateRequest::descriptor},
     {CommandKind::kAuth, conclavepb::AuthChange::descriptor}};
+// A longer table would change the meaning of the saved corpus, so this kind has one byte value.
+constexpr uint8_t kRosterChoice = 127;
+constexpr Kind kRosterKind = {CommandKind::kRoster, conclavepb::RosterChange::descriptor};
 
 Bytes TakeCommand(std::string_view* input) {
   const uint8_t choice = TakeByte(input);
-  const auto& [kind, type] = kKinds[choice % std::size(kKinds)];
+  const auto& [kind, type] =
+      choice == kRosterChoice ? kRosterKind : kKinds[choice % std::size(kKinds)];
   const std::string request = TakeMessage(input, *type());
   kv::RequestIdentity identity;
   if ((choice & kWithRequestId) && kv::TakesIdentity(kind)) {

@@ -190,6 +190,17 @@ TYPED_TEST(FileSystemTest, BackgroundWorkRunsInOrderAndItsResultComesToTheLane) 
   EXPECT_EQ(result.message(), "so it ended");
 }
 
+TYPED_TEST(FileSystemTest, ADirectoryIsRenamedWithItsContents) {
+  auto& fs = this->fs_;
+  ASSERT_TRUE(fs.CreateDirectory(this->Path("d/e")).ok());
+  ASSERT_TRUE(this->Open("d2")->WriteAt(0, "was d2").ok());
+  ASSERT_TRUE(fs.Rename(this->Path("d2"), this->Path("d/e/f")).ok());
+  this->Open("d3");
+  ASSERT_TRUE(fs.Rename(this->Path("d"), this->Path("g")).ok());
+  EXPECT_THAT(*fs.List(this->root_), ElementsAre("d3", "g"));
+  EXPECT_EQ(*ReadFile(fs, this->Path("g/e/f")), "was d2");
+}
+
 TYPED_TEST(FileSystemTest, NamesAreListedSortedRenamedAndRemoved) {
   auto& fs = this->fs_;
   for (const char* name : {"b", "a", "c"}) this->Open(name);

@@ -50,6 +50,50 @@ TEST_F(MemoryFileSystemTest, NamesAreDurableOnceTheirDirectoryIs) {
   EXPECT_THAT(*fs_.List("d"), ElementsAre("renamed"));
 }
 
+TEST_F(MemoryFileSystemTest, AMovedDirectoryIsDurableAtOnceButItsUnsyncedWritesAreNot) {
+  ASSERT_TRUE(file_->WriteAt(0, "bbb").ok());
+  ASSERT_TRUE(fs_.Rename("d", "e").ok());
+  fs_.CrashAndLose();
+  EXPECT_FALSE(fs_.Exists("d"));
+  EXPECT_THAT(*fs_.List("e"), ElementsAre("file"));
+  EXPECT_EQ(fs_.Contents("e/file"), std::string(2048, 'a'));
+}
+
+TEST_F(MemoryFileSystemTest, AFileThatMovesToAnotherDirectoryReplacesItsNamesake) {
+  ASSERT_TRUE(fs_.CreateDirectory("e").ok());
+  ASSERT_TRUE(ReplaceFile(fs_, "e/file", "old").ok());
+  ASSERT_TRUE(fs_.Rename("d/file", "e/file").ok());
+  fs_.CrashAndLose();
+  EXPECT_FALSE(fs_.Exists("d/file"));
+  EXPECT_EQ(fs_.Contents("e/file"), std::string(2048, 'a'));
+}
+
+TEST_F(MemoryFileSystemTest, AnOpenFileFollowsItsMovedDirectory) {
+  ASSERT_TRUE(fs_.Rename("d", "e").ok());
+  ASSERT_TRUE(file_->WriteAt(0, "bbb").ok());
+  ASSERT_TRUE(file_->Sync().ok());
+  fs_.CrashAndLose();
+  EXPECT_EQ(fs_.Contents("e/file").substr(0, 4), "bbba");
+}
+
+TEST_F(MemoryFileSystemTest, AMoveAfterTheFreezeIsUndone) {
+  fs_.Freeze();
+  ASSERT_TRUE(fs_.Rename("d", "e").ok());
+  EXPECT_TRUE(fs_.Exists("e/file"));
+  fs_.CrashAndLose();
+  EXPECT_FALSE(fs_.Exists("e"));
+  EXPECT_THAT(*fs_.List("d"), ElementsAre("file"));
+}
+
+TEST_F(MemoryFileSystemTest, AMoveNeedsAParentAndReplacesNoDirectory) {
+  ASSERT_TRUE(fs_.CreateDirectory("e").ok());
+  EXPECT_TRUE(absl::IsNotFound(fs_.Rename("d", "none/d")));
+  EXPECT_TRUE(absl::IsNotFound(fs_.Rename("d/file", "none/file")));
+  EXPECT_TRUE(absl::IsAlreadyExists(fs_.Rename("d", "e")));
+  EXPECT_TRUE(absl::IsAlreadyExists(fs_.Rename("d/file", "e")));
+  EXPECT_THAT(*fs_.List("d"), ElementsAre("file"));
+}
+
 TEST_F(MemoryFileSystemTest, AKilledProcessLeavesAllItWroteStillUnsynced) {
   ASSERT_TRUE(file_->WriteAt(0, "bbb").ok());
   Open("d/created");

@@ -39,6 +39,9 @@ std::string DefaultsOf(const std::string& line) {
 
 TEST(JoinFlagsTest, TheNameAndUrlsDefaultToTheOwnHost) {
   const std::string join = std::string(kInsecure) + "--join=a.example,b.example:7000 ";
+  EXPECT_EQ(
+      DefaultsOf(join + "--max-replicas=1"),
+      "b http://b.example:7000 http://0.0.0.0:7000 http://b.example:2379 http://0.0.0.0:2379");
   EXPECT_EQ(DefaultsOf(join + "--advertise-host=10.0.0.7 --name=n"),
             "n http://10.0.0.7:2380 http://0.0.0.0:2380 http://10.0.0.7:2379 http://0.0.0.0:2379");
   EXPECT_EQ(
