@@ -180,7 +180,7 @@ add("container_image", "e2e slow full load packaging", "e2e.kubernetes.image", C
 # ---- tier 3: latency and throughput, with the documented bounds ----
 
 add_variant("preload_timing", "timing", "preload_test")
-for test in ("ctl_usage", "ctl_guard", "ctl_run", "ctl_token", "ctl_terminal", "ctl_migrate", "services", "auth", "differential", "ctl_differential", "chaos"):
+for test in ("ctl_doctor", "ctl_usage", "ctl_guard", "ctl_run", "ctl_token", "ctl_terminal", "ctl_migrate", "services", "auth", "differential", "ctl_differential", "chaos"):
     add_variant(f"{test}_timing", "e2e timing", test)
 add("chaos_report_browser", "e2e timing", "e2e.tools.chaos.report_browser_test", tools=CHROMIUM, skips=True)
 add_variant("bench_smoke_timing", "e2e timing", "bench_smoke", old_kernel=False)

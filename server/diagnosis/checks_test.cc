@@ -93,6 +93,15 @@ TEST(DiagnosisTest, ReportsAnElectionAndAMemberWithoutTheLeader) {
   EXPECT_THAT(Found(facts), ElementsAre("quorum"));
 }
 
+TEST(DiagnosisTest, ReportsAMemberThatIsMoreThan5000EntriesBehind) {
+  ClusterFacts facts = Healthy(3);
+  facts.members[0].status->set_raftindex(6000);
+  for (MemberFacts& member : facts.members) member.status->set_raftappliedindex(1000);
+  EXPECT_THAT(Found(facts), IsEmpty());
+  facts.members[2].status->set_raftappliedindex(999);
+  EXPECT_THAT(Found(facts), ElementsAre("lag"));
+}
+
 TEST(DiagnosisTest, AnEarlierReleaseIsVersionSkewAndLeavesChecksUnknown) {
   ClusterFacts facts = Healthy(3);
   facts.members[2].vitals.reset();
