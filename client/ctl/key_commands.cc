@@ -1,3 +1,7 @@
+#include <cstdint>
+
+#include "client/core/read_at_least.h"
+#include "client/core/runtime.h"
 #include "client/ctl/command.h"
 #include "client/ctl/key_requests.h"
 
@@ -6,7 +10,15 @@ namespace {
 
 class Get : public Command {
  public:
-  void AddFlags(Flags& flags) override { get_.AddFlags(flags); }
+  void AddFlags(Flags& flags) override {
+    get_.AddFlags(flags);
+    min_revision_flag_ = flags.Number(
+        "--min-revision", min_revision_,
+        "read this revision or a later one; needs a quorum only if the member is behind");
+    for (const char* other : {"--consistency", "--rev", "--stream"}) {
+      min_revision_flag_->excludes(other);
+    }
+  }
 
   int Run(Tool& tool, const Words& words) override {
     const wire::RangeRequest request = get_.Request(words.All());
@@ -14,8 +26,7 @@ class Get : public Command {
     Printer& printer = tool.printer();
     // The simple format shows a part as it shows the whole, so any number of keys fits.
     const bool in_parts = get_.stream() && printer.format() == "simple" && !get_.count_only();
-    const auto answer = get_.stream() ? ReadStream(tool, request, in_parts)
-                                      : tool.Call<wire::RangeResponse>("KV/Range", request);
+    const auto answer = get_.stream() ? ReadStream(tool, request, in_parts) : Read(tool, request);
     if (get_.count_only() && printer.format() != "fields") {
       throw Failure(kBadArguments, "--count-only is only for `--write-out=fields`");
     }
@@ -27,6 +38,19 @@ class Get : public Command {
   }
 
  private:
+  wire::RangeResponse Read(Tool& tool, const wire::RangeRequest& request) const {
+    if (min_revision_flag_->count() == 0)
+      return tool.Call<wire::RangeResponse>("KV/Range", request);
+    const Client& client = tool.client();
+    const auto read = [request, at_least = min_revision_,
+                       timeout = client.timeout()](core::Core& core) {
+      return core::ReadAtLeast(core, request, at_least, timeout);
+    };
+    auto response = client.runtime()->Run<wire::RangeResponse>(read).Wait();
+    if (!response.ok()) tool.Fail(response.status());
+    return *std::move(response);
+  }
+
   // All parts as one answer; if they are printed one by one, the last.
   static wire::RangeResponse ReadStream(Tool& tool, const wire::RangeRequest& request,
                                         bool print_each) {
@@ -49,6 +73,8 @@ class Get : public Command {
   }
 
   GetWords get_;
+  std::int64_t min_revision_ = 0;
+  CLI::Option* min_revision_flag_ = nullptr;
 };
 
 class Put : public Command {

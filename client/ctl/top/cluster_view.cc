@@ -37,7 +37,9 @@ void AddRates(const MemberSample& before, MemberView& view) {
   }
 }
 
-std::string RoleOf(const wire::StatusResponse& status) {
+std::string RoleOf(const MemberSample& member) {
+  if (member.counts && member.counts->is_replica != 0) return "replica";
+  const wire::StatusResponse& status = *member.status;
   if (status.islearner()) return "learner";
   const bool leads = status.leader() != 0 && status.leader() == status.header().member_id();
   return leads ? "leader" : "follower";
@@ -147,7 +149,7 @@ ClusterView Compare(const std::vector<MemberSample>& before, const std::vector<M
   for (const MemberSample& member : now) {
     MemberView row{.sample = member, .role = "no answer"};
     if (member.status) {
-      row.role = RoleOf(*member.status);
+      row.role = RoleOf(member);
       row.lag = newest - std::min(newest, member.status->raftappliedindex());
       if (const MemberSample* const earlier = SameIn(before, member)) AddRates(*earlier, row);
     }

@@ -31,6 +31,7 @@ Tls Shake(const DirectSocket& socket, const SocketAddress& address, const TlsOpt
 
 std::optional<MemberCounts> ParseMetrics(std::string_view page) {
   static const std::map<std::string_view, double MemberCounts::*> kSeries{
+      {"conclave_server_is_replica", &MemberCounts::is_replica},
       {"etcd_mvcc_range_total", &MemberCounts::reads},
       {"etcd_mvcc_put_total", &MemberCounts::writes},
       {"etcd_mvcc_delete_total", &MemberCounts::writes},

@@ -19,6 +19,7 @@ struct MemberCounts {
   double watchers = 0;
   double store_bytes = 0;  // that count against the quota
   double quota_bytes = 0;
+  double is_replica = 0;
   std::string conclave_version = "";  // empty for etcd
 };
 

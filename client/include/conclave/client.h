@@ -164,6 +164,12 @@ class Client {
   Future<std::optional<KeyValue>> Get(std::string_view key, ReadOptions options = {}) const;
   // Returns the pairs of a range in one response. OutOfRange as for Get.
   Future<Listing> List(Keys keys, ListOptions options = {}) const;
+  // Like Get and List, but they read the state at `min_revision` or later, which may be stale. Pass
+  // the highest revision that you have seen to read your own writes from any member. They need a
+  // quorum only if the member is behind. OutOfRange: the cluster has not reached `min_revision`.
+  // InvalidArgument: `options.revision` is set. `options.serializable` has no effect.
+  Future<std::optional<KeyValue>> GetAtLeast(std::string_view key, std::int64_t min_revision) const;
+  Future<Listing> ListAtLeast(Keys keys, std::int64_t min_revision, ListOptions options = {}) const;
   // Returns a reader for a range that is too large for one response. `options.limit` is the number
   // of keys in a page. With 0 the client adapts it to the size of the values and the speed of the
   // link. Next fails with InvalidArgument unless the order is by key.
@@ -204,8 +210,8 @@ class Client {
   // Returns the responses of a streaming method. The call starts with the first Next.
   MessageStream Stream(std::string_view method, std::string_view message) const;
 
-  // Makes all copies use every member of the cluster at its --advertise-client-urls, including
-  // members that join later. Does not block or fail.
+  // Makes all copies also use every voting member at its --advertise-client-urls, including members
+  // that join later. Read replicas are used only if they are endpoints. Does not block or fail.
   void FollowMembers() const;
 
   // Cancels all operations of all copies and revokes their sessions. Blocks for a second at most,
