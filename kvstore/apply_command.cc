@@ -293,7 +293,12 @@ ApplyResult MvccStore::ApplyMemberAttributes(std::string_view request) {
 ApplyResult MvccStore::ApplyAlarm(std::string_view request, AlarmCause cause) {
   ApplyResult result;
   auto& response = result.response.emplace<etcdserverpb::AlarmResponse>();
-  alarms_.Apply(Parse<etcdserverpb::AlarmRequest>(request), cause, keys_->drain.batch(), &response);
+  const auto alarm = Parse<etcdserverpb::AlarmRequest>(request);
+  // A replica that has no state yet does not know that it is one, so it may ask for NOSPACE.
+  const bool ignored = cause == AlarmCause::kQuota &&
+                       roster().replicas.contains(alarm.memberid()) &&
+                       !SEEDED_BUG(kReplicaRaisesNoSpace);
+  if (!ignored) alarms_.Apply(alarm, cause, keys_->drain.batch(), &response);
   response.mutable_header()->set_revision(keys_->revision);
   return result;
 }

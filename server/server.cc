@@ -530,6 +530,10 @@ void Server::EndRemoved(std::string_view who_says) {
 void Server::OnSpaceNews(SpaceNews news) {
   switch (news) {
     case SpaceNews::kDiskShort:
+      if (node_->members().IsReplica()) {
+        return Log(LogLevel::kWarn,
+                   "the disk is nearly full: this read replica is not ready until space is freed");
+      }
       return Log(LogLevel::kWarn,
                  "the disk is nearly full: writes that add data are rejected until space is freed");
     case SpaceNews::kDiskHasRoom:

@@ -89,6 +89,7 @@ ServerReading Telemetry::Read() const {
   reading.has_leader = node_->role().leader != raft::kNoNode;
   reading.is_leader = node_->leading();
   reading.is_learner = node_->members().IsLearner();
+  reading.is_replica = node_->members().IsReplica();
   reading.leader_changes = stats.leader_changes;
   reading.term = raft.term.value();
   reading.commit_index = raft.commit.value();

@@ -132,6 +132,7 @@ add("differential_random_users", "e2e ci", "e2e.compat.differential.random_users
 add("cluster_faults", "e2e ci", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
 add("chaos_link_faults", "e2e ci", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
 add("chaos_security", "e2e ci load", "e2e.tools.chaos.security_test", CHAOS, "openssl")
+add("replicas", "e2e ci load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
 add("bench_smoke", "e2e ci load", "benchmarks.smoke", BENCH, old_kernel=True)
 add("chaos", "e2e ci load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
 add("chaos_service", "e2e ci", "e2e.tools.chaos.service_test", CHAOS)

@@ -35,7 +35,8 @@ bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& p
     call->Finish(ErrForming(*context.node));
     return false;
   }
-  if (!policy.learner && context.node->members().IsLearner()) {
+  const MemberList& members = context.node->members();
+  if (!policy.learner && members.IsLearner() && !members.IsReplica()) {
     call->Finish(kv::ErrNotSupportedForLearner());
     return false;
   }

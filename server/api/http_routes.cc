@@ -72,6 +72,9 @@ void Health(const ApiContext& context, const HttpRequest& request, const HttpRes
   if (context.node->role().leader == raft::kNoNode) return RespondHealth(respond, "RAFT NO LEADER");
   if (!context.node->may_serve()) return RespondHealth(respond, "CATCHING UP WITH THE CLUSTER");
   if (context.node->members().IsForming()) return RespondHealth(respond, "CLUSTER IS FORMING");
+  if (context.node->members().IsReplica() && context.node->space().low()) {
+    return RespondHealth(respond, "DISK IS NEARLY FULL");
+  }
   context.node->Read([respond](const absl::Status& status) {
     RespondHealth(respond, status.ok() ? "" : "RANGE ERROR:" + std::string(MessageOf(status)));
   });

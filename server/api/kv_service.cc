@@ -108,6 +108,9 @@ void ReplyReadOnlyTxn(const ApiContext& context, const CallRef& call, const TxnR
 template <typename Request>
 void ReadThenReply(const ApiContext& context, const CallRef& call, Request& request,
                    bool serializable, Reply<Request> reply) {
+  if (SEEDED_BUG(kReplicaSkipsReadIndex) && context.node->members().IsReplica()) {
+    serializable = true;
+  }
   if (serializable) return reply(context, call, request, Waits::kNo);
   context.node->Read(
       [context, call, reply, request = std::move(request)](const absl::Status& status) {

@@ -76,6 +76,9 @@ etcdserverpb::StatusResponse MemberStatuses::Own() const {
   if (node_->role().leader == raft::kNoNode) {
     response.add_errors(std::string(kv::ErrNoLeader().message()));
   }
+  if (node_->members().IsReplica() && node_->space().low()) {
+    response.add_errors("conclave: the disk of this read replica is nearly full");
+  }
   for (const etcdserverpb::AlarmMember& alarm : store.Alarms()) {
     response.add_errors(AlarmText(alarm));
   }

@@ -50,7 +50,10 @@ void WhenAllSupport(Node& node, PeerCalls& peers, PeerFeature feature, PeerFeatu
   survey->done = std::move(done);
   survey->open = 1;  // this member, which is the last to answer
   for (const etcdserverpb::Member& member : node.members().Known()) {
-    if (member.id() == node.id().value()) continue;
+    // Every release with read replicas has all current features, so a replica that is down need not
+    // block them. A newer feature must ask the replicas too.
+    const bool is_replica = node.store().roster().replicas.contains(member.id());
+    if (is_replica || member.id() == node.id().value()) continue;
     ++survey->open;
     peers.CallPeer(raft::NodeId(member.id()), PeerMethod::kFeatures, {}, kPatience,
                    [survey, member, feature](const absl::StatusOr<std::string>& answer) {

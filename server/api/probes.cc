@@ -54,7 +54,8 @@ void CheckLinearizableRead(const ApiContext& context, const CheckDone& done) {
 }
 
 void CheckNonLearner(const ApiContext& context, const CheckDone& done) {
-  done(context.node->members().IsLearner()
+  const MemberList& members = context.node->members();
+  done(members.IsLearner() && !members.IsReplica()
            ? absl::FailedPreconditionError("not supported for learner")
            : absl::OkStatus());
 }
@@ -66,6 +67,13 @@ void CheckMembership(const ApiContext& context, const CheckDone& done) {
   if (node.members().IsForming()) return done(ErrForming(node));
   const bool counts = node.members().IsReplica() || node.core().configuration().IsVoter(node.id());
   done(counts ? absl::OkStatus() : absl::UnavailableError("this member does not vote yet"));
+}
+
+// A voter with a full disk stays ready, because clients must reach it to delete keys.
+void CheckDiskSpace(const ApiContext& context, const CheckDone& done) {
+  done(context.node->members().IsReplica() && context.node->space().low()
+           ? absl::ResourceExhaustedError("the disk of this read replica is nearly full")
+           : absl::OkStatus());
 }
 
 // Runs checks one after the other and answers when all are done.
@@ -140,7 +148,10 @@ std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver obse
        {"readyz", "linearizable_read", CheckLinearizableRead},
        {"readyz", "non_learner", CheckNonLearner}},
   };
-  if (context.autopilot->enabled()) checks[1].push_back({"readyz", "membership", CheckMembership});
+  if (context.autopilot->enabled()) {
+    checks[1].push_back({"readyz", "membership", CheckMembership});
+    checks[1].push_back({"readyz", "disk_space", CheckDiskSpace});
+  }
   std::vector<HttpRoute> routes;
   for (const std::vector<Check>& of_probe : checks) {
     const std::string path = fmt::format("/{}", of_probe.front().type);

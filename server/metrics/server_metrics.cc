@@ -72,6 +72,7 @@ void ServerMetrics::AddRaftSeries() {
   AddGaugeOf("etcd_server_has_leader", "1 if this member has a leader.", &R::has_leader);
   AddGaugeOf("etcd_server_is_leader", "1 if this member is the leader.", &R::is_leader);
   AddGaugeOf("etcd_server_is_learner", "1 if this member is a learner.", &R::is_learner);
+  AddGaugeOf("conclave_server_is_replica", "1 if this member is a read replica.", &R::is_replica);
   AddCounterOf("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
                &R::leader_changes);
   AddGaugeOf("etcd_server_proposals_committed_total", "Index of the last committed log entry.",

@@ -32,6 +32,7 @@ struct ServerReading {
   bool has_leader = false;
   bool is_leader = false;
   bool is_learner = false;
+  bool is_replica = false;
   uint64_t leader_changes = 0;
   uint64_t term = 0;
   uint64_t commit_index = 0;

@@ -19,6 +19,15 @@ constexpr Duration kBetweenTicks = Seconds(1);
 constexpr uint64_t kNanoseconds = 1'000'000'000;  // of a second
 constexpr size_t kMarksMax = 256;                 // in held_back_bytes_max, evenly
 
+// While a voter fetches a snapshot, a read replica gets one chunk per pause. That keeps its session
+// alive and leaves the bandwidth to the voter.
+constexpr Duration kReplicaChunkPause = Milliseconds(500);
+constexpr Duration kFetchingFor = Seconds(1);  // after a request
+
+bool IsReadReplica(const kv::Store& store, raft::NodeId member) {
+  return store.roster().replicas.contains(member.value());
+}
+
 absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
 
 // What a peer is known to hold of what is committed, which no leader can take back; nothing if this
@@ -96,7 +105,13 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   const auto reads = [](const auto& session) { return session.second.view != nullptr; };
   if (std::cmp_greater_equal(std::count_if(sessions_.begin(), sessions_.end(), reads),
                              options_.sessions_max)) {
-    return absl::ResourceExhaustedError("too many concurrent snapshot transfers");
+    const auto replica = std::ranges::find_if(sessions_, [&](const auto& other) {
+      return reads(other) && IsReadReplica(*store_, other.first);
+    });
+    if (replica == sessions_.end() || IsReadReplica(*store_, request.member)) {
+      return absl::ResourceExhaustedError("too many concurrent snapshot transfers");
+    }
+    End(replica, "a voter needs a snapshot, and has priority over read replicas");
   }
   Session& session = sessions_[request.member];
   session.id = ++stats_.begun;
@@ -147,7 +162,14 @@ Instant SnapshotSource::ReserveRate() {
 void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   session.reading = true;
   const bool hurries = HeldBackBytes(session) > options_.held_back_bytes_max / 2;
-  const Instant at = hurries ? lane_->Now() : ReserveRate();
+  const Instant now = lane_->Now();
+  const auto is_fetching_voter = [&](const auto& other) {
+    return other.second.view != nullptr && now - other.second.used < kFetchingFor &&
+           !IsReadReplica(*store_, other.first);
+  };
+  const bool yields =
+      IsReadReplica(*store_, member) && std::ranges::any_of(sessions_, is_fetching_voter);
+  const Instant at = yields ? now + kReplicaChunkPause : hurries ? now : ReserveRate();
   if (at <= lane_->Now()) return StartRead(member, session.id);
   SIM_REACHED("snapshot.source.rate_limited");
   lane_->RunAt(at, [this, alive = alive_, member, id = session.id] {

@@ -26,6 +26,11 @@ bool IsShort(FileSystem& file_system, const SpaceWatchOptions& options, uint64_t
                      });
 }
 
+// The alarm stops the writes of the whole cluster, which does not depend on a read replica.
+bool MayRaiseAlarm(const kv::Store& store, raft::NodeId member) {
+  return !store.roster().replicas.contains(member.value()) || SEEDED_BUG(kReplicaRaisesNoSpace);
+}
+
 }  // namespace
 
 SpaceWatch::SpaceWatch(SpaceWatchOptions options, raft::NodeId member, Executor* lane,
@@ -106,7 +111,7 @@ void SpaceWatch::Judge() {
 bool SpaceWatch::HasRoomFor(uint64_t bytes) {
   if (options_.quota_bytes == 0 || SEEDED_BUG(kQuotaIgnored)) return true;
   if (store_->KeptBytes() + bytes < options_.quota_bytes) return true;
-  if (IsNearlyFull()) {
+  if (IsNearlyFull() && MayRaiseAlarm(*store_, member_)) {
     if (!proposing_ && !AlarmIsOn()) observer_(SpaceNews::kQuotaReached);
     RaiseAlarm();
   }
@@ -145,7 +150,7 @@ bool SpaceWatch::AlarmIsOn() const {
 }
 
 void SpaceWatch::RaiseAlarm() {
-  if (AlarmIsOn() || SEEDED_BUG(kFullDiskUntold)) return;
+  if (!MayRaiseAlarm(*store_, member_) || AlarmIsOn() || SEEDED_BUG(kFullDiskUntold)) return;
   SIM_REACHED("stages.space.alarm_raised");
   ProposeAlarm(AlarmRequest::ACTIVATE, member_.value());
 }

@@ -105,9 +105,10 @@ class Nodes:
 
     A context manager: leaving kills the nodes and removes their directory."""
 
-    def __init__(self, count: int, size: int = 3, flags: Sequence[str] = ()):
+    def __init__(self, count: int, size: int = 3, flags: Sequence[str] = (), server: Binary | None = None):
         self.members: list[Node] = []
         self.directory = ""
+        self._server = server or Binary.of(SERVER)
         self._count = count
         self._size = size
         self._flags = flags
@@ -119,7 +120,7 @@ class Nodes:
         self.directory = tempfile.mkdtemp(prefix="conclave-test-join-")
         self._guard = Guard(self.directory)
         numbers = [port.number for port in self._ports]
-        self.members = [Node(Binary.of(SERVER), f"n{i}", self.directory, *numbers[2 * i:2 * i + 2]) for i in range(self._count)]
+        self.members = [Node(self._server, f"n{i}", self.directory, *numbers[2 * i:2 * i + 2]) for i in range(self._count)]
         join = ",".join(node.peer_address for node in self.members[:self._size])
         for node in self.members:
             node.cluster_flags = [f"--join={join}", f"--cluster-size={self._size}", "--join-insecure", *self._flags]

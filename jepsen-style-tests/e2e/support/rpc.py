@@ -118,9 +118,9 @@ class Connection:
         return self._callable(self._channel.unary_unary, name).future(
             request or request_of(name, **fields), timeout=timeout_s, wait_for_ready=True)
 
-    def stream(self, name: str, requests, timeout_s: float = HANG_LIMIT_S):
+    def stream(self, name: str, requests, timeout_s: float = HANG_LIMIT_S, metadata=None):
         """A bidirectional call over an iterator of requests; returns the iterator of responses, a grpc.Call too."""
-        return self._callable(self._channel.stream_stream, name)(requests, timeout=timeout_s)
+        return self._callable(self._channel.stream_stream, name)(requests, timeout=timeout_s, metadata=metadata)
 
     def chunks(self, name: str, request=None, timeout_s: float = 600, **fields):
         """A call that is answered by a stream; returns the iterator of responses, a grpc.Call too."""
