@@ -1,5 +1,5 @@
 // Reads that see at least a given revision. They need no quorum if the member has reached that
-// revision. Only etcd's Range call is used, so they also work with etcd. On the client's I/O thread.
+// revision. They use only the Range call, so they also work with etcd. On the client's I/O thread.
 #pragma once
 
 #include <cstdint>
