@@ -79,7 +79,7 @@ Co<void> LeaseUnderLeaders::MoveLeader(Session& session) {
   const Member* const leader = world().leader();
   if (leader == nullptr) co_return;
   const size_t leads = leader->position();
-  const std::vector<size_t> members = world().Serving();
+  const std::vector<size_t> members = world().Voters();
   const size_t target = members[session.random().Below(members.size())];
   session.GoTo(leads);
   co_await session.MoveLeader(

@@ -392,7 +392,7 @@ constexpr Story kStories[] = {
     {kReplicaSkipsReadIndex, "a replica serves a linearizable read without asking the leader",
      "linearizability"},
     {kReplicaRaisesNoSpace, "a replica with a full disk stops the writes of the whole cluster",
-     "liveness"},
+     "space: replica alarm"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

@@ -1,7 +1,7 @@
 # The simulator: swarm options, nemesis, the life of a run, and the program.
 conclave_library(conclave_sim_runner SIMULATION
   SOURCES jobs.cc mutants.cc nemesis.cc partition.cc result_json.cc run.cc swarm.cc swarm_options.cc
-  APART divergence.cc space.cc
+  APART divergence.cc replicas.cc space.cc
   DEPS conclave_sim_world conclave_workload fmt::fmt nlohmann_json::nlohmann_json)
 
 include(tests.cmake)
@@ -16,11 +16,12 @@ conclave_add_test(sim_fixed LABELS sim load COMMAND ${simulate} --seeds 100)
 conclave_add_test(sim_regressions LABELS sim load COMMAND ${simulate} --seed-file "${CMAKE_CURRENT_SOURCE_DIR}/regression_seeds.txt")
 conclave_add_test(sim_same_trace LABELS sim load ci COMMAND ${simulate} --seeds 50 --twice)
 # A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
-# watches; the last three need what few runs have: a conflict under a snapshot, damage, two changes of membership at once.
+# watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.
 conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --seeds 200 --kills 1
   --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
   --mutant event-lost-on-sync --mutant compares-answered-locally
-  --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early)
+  --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
+  --mutant replica-skips-read-index --mutant replica-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants)
 set_tests_properties(sim_mutants PROPERTIES TIMEOUT 7200)

@@ -11,6 +11,7 @@
 
 #include "jepsen-style-tests/simulator/runner/divergence.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
+#include "jepsen-style-tests/simulator/runner/replicas.h"
 #include "jepsen-style-tests/simulator/runner/space.h"
 #include "jepsen-style-tests/simulator/runner/swarm_options.h"
 #include "jepsen-style-tests/simulator/world/world.h"
@@ -86,9 +87,8 @@ class Run {
 
   // All phases, one after the other; ends early when something is wrong.
   void Live() {
-    if (!Faults() || !HealedCore() || !Calm() || !FullDisk() || !FullStore() || !WrongState()) {
-      return;
-    }
+    if (!Faults() || !HealedCore() || !Calm()) return;
+    if (!FullDisk() || !FullReplica() || !FullStore() || !WrongState()) return;
     if (!FinalReads() || !PreferredLeads()) return;
     leaders_.End();
     facts_.healthy = leaders_.intervals();
@@ -99,6 +99,10 @@ class Run {
 
   bool Faults() {
     nemesis_.StartMembers(Seconds(1), swarm_.late_start);
+    if (swarm_.replicas > 0 &&
+        !RunDrill(AddReplicas(world_, session_, swarm_.replicas), "replicas never join")) {
+      return false;
+    }
     for (const auto& workload : workloads_) workload->Start();
     RunFor(Seconds(1));
     nemesis_.Begin();
@@ -195,7 +199,7 @@ class Run {
       return std::nullopt;
     }
     std::optional<size_t> spare;
-    for (const size_t position : world_.Serving()) {
+    for (const size_t position : world_.Voters()) {
       if (position != leader->position()) spare = position;
     }
     return spare;
@@ -204,9 +208,9 @@ class Run {
   // Three or more, in one configuration: a quorum is left without any one of them.
   bool AllVotersServe() {
     const std::vector<size_t> serving = world_.Serving();
+    const size_t voters = world_.Voters().size();
     const raft::Configuration& configuration = world_.configuration();
-    return !configuration.joint() && serving.size() >= 3 &&
-           serving.size() >= configuration.voters.size() &&
+    return !configuration.joint() && voters >= 3 && voters >= configuration.voters.size() &&
            std::all_of(serving.begin(), serving.end(),
                        [this](size_t position) { return world_.member(position).running(); });
   }
@@ -311,7 +315,7 @@ class Run {
 
   // In a healthy cluster one member's disk fills up, and has space again.
   bool FullDisk() {
-    if (!swarm_.nemesis.disk_full || world_.Serving().size() < 3) return true;
+    if (!swarm_.nemesis.disk_full || world_.Voters().size() < 3) return true;
     lifter_.reset();  // an alarm that is lifted too early would let puts through for a moment
     SpaceDrill drill(&world_, &nemesis_, &history_, random_.Stream("space"));
     if (!RunUntil([&] { return drill.done(); }, kDrillMax)) {
@@ -319,6 +323,23 @@ class Run {
       return false;
     }
     return Sound();
+  }
+
+  // In a healthy cluster a read replica's disk fills up, and writes continue.
+  bool FullReplica() {
+    if (swarm_.replicas == 0) return true;
+    if (!RunUntil([&] { return world_.MembersSettled(); }, kSettleMax)) return Sound();
+    const std::vector<size_t> replicas = world_.Replicas();
+    return replicas.empty() ||
+           RunDrill(FillReplicaDisk(world_, nemesis_, session_, replicas.front()),
+                    "writes do not continue with a full replica");
+  }
+
+  bool RunDrill(Co<void> drill, std::string_view failure) {
+    drill.Start();
+    if (RunUntil([&] { return drill.done(); }, kDrillMax)) return Sound();
+    if (Sound()) world_.Report(fmt::format("liveness: {}", failure));
+    return false;
   }
 
   // In a healthy cluster the store reaches its quota, and gets below it again.

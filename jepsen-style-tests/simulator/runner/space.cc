@@ -64,7 +64,7 @@ SpaceDrill::SpaceDrill(World* world, Nemesis* nemesis, History* history, Random 
     : world_(world),
       nemesis_(nemesis),
       session_(world, history, PatientSession(), random.Stream("session")),
-      position_(AnyOf(world->Serving(), random)),
+      position_(AnyOf(world->Voters(), random)),
       work_(Work()) {
   work_.Start();
 }
@@ -116,7 +116,7 @@ bool SpaceDrill::AlarmIsKnown() const {
 }
 
 Co<void> SpaceDrill::TryWithoutSpace() {
-  const std::vector<size_t> serving = world_->Serving();
+  const std::vector<size_t> serving = world_->Voters();
   const auto other = std::find_if(serving.begin(), serving.end(),
                                   [this](size_t position) { return position != position_; });
   session_.GoTo(other != serving.end() ? *other : position_);

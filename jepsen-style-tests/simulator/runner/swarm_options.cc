@@ -278,6 +278,8 @@ SwarmOptions DrawSwarmOptions(Random random) {
   options.fault_phase = Between(random, Seconds(10), Seconds(50));
   if (Chance(random, 15)) options.late_start = options.fault_phase;
   options.divergence = Chance(random, 20);
+  Random replicas = random.Stream("replicas");
+  if (Chance(replicas, 20)) options.replicas = replicas.Between(1, 3);
   return options;
 }
 
@@ -343,6 +345,7 @@ std::string SwarmOptions::Describe() const {
                   ToSeconds(member.node.log_watchdog.stall_max));
   text += fmt::format("faults    {} for {:.1f} s{}\n", Faults(nemesis), ToSeconds(fault_phase),
                       late_start > Duration::zero() ? ", some members start late" : "");
+  if (replicas > 0) text += fmt::format("replicas  {}\n", replicas);
   if (divergence) text += "states    one goes wrong\n";
   return text;
 }

@@ -45,6 +45,7 @@ struct SwarmOptions {
   // others; zero is none.
   Duration late_start{};
   bool divergence = false;  // a member's state goes wrong, in a healthy cluster (divergence.h)
+  size_t replicas = 0;      // read replicas that join before the workloads start
 
   // One line per topic, for people.
   std::string Describe() const;

@@ -53,14 +53,33 @@ std::vector<size_t> World::Members() {
 
 bool World::Serves(size_t position) {
   const Member& member = *members_[position];
+  if (member.gone()) return false;
+  if (replicas_.contains(member.id())) return configuration_.Contains(member.id());
   const auto& voters = configuration_.voters;
-  return !member.gone() && std::find(voters.begin(), voters.end(), member.id()) != voters.end();
+  return std::find(voters.begin(), voters.end(), member.id()) != voters.end();
 }
 
 std::vector<size_t> World::Serving() {
   std::vector<size_t> positions = Members();
   std::erase_if(positions, [this](size_t position) { return !Serves(position); });
   return positions;
+}
+
+std::vector<size_t> World::Voters() {
+  std::vector<size_t> positions = Serving();
+  std::erase_if(positions, [this](size_t at) { return replicas_.contains(members_[at]->id()); });
+  return positions;
+}
+
+std::vector<size_t> World::Replicas() {
+  std::vector<size_t> positions = Serving();
+  std::erase_if(positions, [this](size_t at) { return !replicas_.contains(members_[at]->id()); });
+  return positions;
+}
+
+size_t World::AddReplica(raft::NodeId id) {
+  replicas_.insert(id);
+  return AddMachine(id);
 }
 
 size_t World::AddMachine(raft::NodeId id) {
@@ -166,7 +185,8 @@ bool World::VotesArePending() {
   const std::vector<etcdserverpb::Member> members = newest->store().Members();
   return std::any_of(members.begin(), members.end(), [this](const etcdserverpb::Member& member) {
     const bool wanted = !member.islearner() || options_.member.membership.promote_learners;
-    return wanted && !configuration_.IsVoter(raft::NodeId(member.id()));
+    const raft::NodeId id(member.id());
+    return wanted && !replicas_.contains(id) && !configuration_.IsVoter(id);
   });
 }
 

@@ -91,11 +91,16 @@ class World : public StoreObserver, public Site {
   const raft::Configuration& configuration() const { return configuration_; }
   // Positions of its voters and learners that are not gone for good.
   std::vector<size_t> Members();
-  // Of its voters alone: they serve clients.
+  // Of its voters and read replicas: they serve clients.
   std::vector<size_t> Serving() override;
   bool Serves(size_t position);
+  // Return the positions in Serving() of the voters, and of the read replicas.
+  std::vector<size_t> Voters();
+  std::vector<size_t> Replicas();
   // A machine for `id`, which the cluster has been told of. It does not run yet.
   size_t AddMachine(raft::NodeId id);
+  // Like AddMachine, for a member that was added as a read replica.
+  size_t AddReplica(raft::NodeId id);
   // What was committed when a machine started for the first time: 0 if it has not.
   int64_t RevisionAtFirstStart(size_t position) const;
   // A machine's disk is lost, for good.
@@ -244,6 +249,7 @@ class World : public StoreObserver, public Site {
   std::map<raft::NodeId, size_t> positions_;
   std::set<std::pair<size_t, int64_t>> told_;  // positions and starts of those that know
   raft::Configuration configuration_;
+  std::set<raft::NodeId> replicas_;
   std::map<size_t, int64_t> first_starts_;   // the revision at each
   std::set<size_t> damaged_;                 // and not known to be whole again
   std::map<size_t, DamagedLog> unread_;      // damage that no run has come across yet
