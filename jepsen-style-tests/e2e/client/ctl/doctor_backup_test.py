@@ -1,0 +1,25 @@
+"""Tests `conclavectl doctor --backup` with a real agent.
+
+    python3 -m e2e ctl_doctor_backup [unittest's arguments]
+"""
+
+import os
+
+from e2e.client.ctl.doctor_test import DoctorTest
+from e2e.support.backup_agent import Agent
+
+
+class BackupTest(DoctorTest):
+    def test_missing_current_and_old_backup(self) -> None:
+        cluster = self.cluster()
+        archive = f"{self.directory}/archive"
+        option = f"--backup={archive}"
+        self.assertEqual(self.expect("ok", {})["backup"]["result"], "skipped")
+        self.assertEqual(self.expect("unknown", {}, "--backup=ftp://127.0.0.1/archive")["backup"]["result"], "unknown")
+        os.mkdir(archive)
+        self.expect("warning", {"backup": "no backup of this cluster"}, option)
+        with Agent(archive, cluster.endpoints):
+            self.assertEqual(self.expect("ok", {}, option)["backup"]["result"], "ok")
+        self.expect("warning", {"backup": "old, and ends at revision 1"}, option, "--backup-max-age=1s")
+        self.cluster()
+        self.expect("warning", {"backup": "no backup of this cluster"}, option)
