@@ -25,7 +25,6 @@ Case = Callable[[Release], None]
 CASES: dict[str, Case] = {}
 OBSERVE_S = 12  # how long a case watches for something that must not happen
 STALE_DNS_S = 10
-ALL_PODS = "app.kubernetes.io/instance=conclave"
 
 
 def case(function: Case) -> Case:
@@ -138,7 +137,7 @@ def empty_identity_file(release: Release) -> None:
     release.install()
     before = release.expect_healthy()
     (release.volume("data-conclave-0") / "data/member/identity.json").write_text("")
-    release.kubectl("delete", "pod", "conclave-0")
+    release.delete_pods(0)
     wait(lambda: release.pod(0).restarts, "the member exits")
     assert "identity.json" in release.pod(0).log.read_text()
     release.put()
@@ -198,10 +197,10 @@ def one_volume_survives(release: Release) -> None:
     found = wait(lambda: re.search(r"--recover[ =]([0-9a-f]+:[0-9a-f]+)", release.pod(2).log.read_text()), "the survivor logs the remedy")
     release.upgrade("--no-hooks", f"--set=bootstrap.recover={found[1]}")
     release.kubectl("delete", "pvc", "--wait=false", "data-conclave-0", "data-conclave-1")
-    release.kubectl("delete", "pod", "-l", ALL_PODS)
+    release.delete_pods(0, 1, 2)
     recovered = release.expect_healthy()
     assert recovered[0] != cluster_id
-    release.kubectl("delete", "pod", "conclave-2")
+    release.delete_pods(2)
     assert release.expect_healthy() == recovered
 
 
@@ -216,7 +215,7 @@ def no_volume_survives(release: Release) -> None:
     release.scale(3)
     expect_waiting(release, 0, 1, 2)
     release.upgrade("--no-hooks", "--set=bootstrap.allowed=true")
-    release.kubectl("delete", "pod", "-l", ALL_PODS)
+    release.delete_pods(0, 1, 2)
     assert release.keys() == set()
     release.acknowledged.clear()
     assert release.expect_healthy()[0] != cluster_id
@@ -228,7 +227,7 @@ def read_replicas(release: Release) -> None:
     before = release.expect_healthy()
     assert release.keys("conclave-replica") == release.acknowledged
     release.kubectl("delete", "pvc", "--wait=false", "data-conclave-replica-0")
-    release.kubectl("delete", "pod", "conclave-replica-0")
+    release.delete_pods("replica-0")
     wait(lambda: release.pod("replica-0").ready, "the replica is ready on a new volume")
     assert release.put() in release.keys("conclave-replica-0.conclave-replica-peers")
     release.upgrade("--wait", "--set=readReplicas.count=0")
@@ -254,7 +253,7 @@ def backup_and_restore(release: Release) -> None:
     assert restored[0] != cluster_id
 
     release.kubelet.held.add("conclave-2")
-    release.kubectl("delete", "pod", "conclave-2")
+    release.delete_pods(2)
     data = release.volume("data-conclave-2") / "data"
     shutil.rmtree(data)
     run("chown", "-R", "10001:10001", shutil.move(release.folder / "old", data))

@@ -73,7 +73,13 @@ class Release:
     def replace_volume(self, *ordinals: int) -> None:
         """Deletes the claims and pods of these members."""
         self.kubectl("delete", "pvc", "--wait=false", *(f"data-{self.name}-{ordinal}" for ordinal in ordinals))
-        self.kubectl("delete", "pod", *(f"{self.name}-{ordinal}" for ordinal in ordinals))
+        self.delete_pods(*ordinals)
+
+    def delete_pods(self, *suffixes: object) -> None:
+        """Waits until the pods have stopped. kubectl's own wait can hang when a new pod takes the name at once."""
+        pods = [self.pod(suffix) for suffix in suffixes]
+        self.kubectl("delete", "pod", "--wait=false", *(pod.name for pod in pods))
+        wait(lambda: not any(pod.is_alive() for pod in pods), "the pods have stopped")
 
     def volume(self, claim_name: str) -> pathlib.Path:
         (claim,) = [claim for claim in self.items("persistentvolumeclaims") if claim["metadata"]["name"] == claim_name]
