@@ -96,6 +96,10 @@ TEST_F(HasLeaderTest, EveryUnaryMethodFailsAtOnceWithoutALeader) {
   for (const Method* method : api_.member(alone_).methods().All()) {
     if (method->kind != MethodKind::kUnary) continue;
     if (method->path == "/conclavepb.Features/Get") continue;  // is about the program alone
+    if (method->path == "/conclavepb.Diagnosis/Get") {         // explains the missing leader
+      EXPECT_NE(Start(method->path.c_str(), "true")->status(), kv::ErrNoLeader());
+      continue;
+    }
     EXPECT_EQ(Start(method->path.c_str(), "true")->status(), kv::ErrNoLeader()) << method->path;
   }
 }
