@@ -176,8 +176,8 @@ for way in ("subproject", "installed"):
     add(f"released_programs_{way}", "e2e slow full packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
 # These two look for helm and Kubernetes' programs themselves, also in build/kubernetes.
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
-add("helm_chart", "e2e slow full load packaging", "e2e.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
-add("container_image", "e2e slow full load packaging", "e2e.kubernetes.image", CTL, f"{PODS} cpack buildah mmdebstrap")
+add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
+add("container_image", "e2e slow full load packaging", "e2e.compat.kubernetes.image", CTL, f"{PODS} cpack buildah mmdebstrap")
 
 # ---- tier 3: latency and throughput, with the documented bounds ----
 

@@ -8,9 +8,9 @@ import json
 import pathlib
 
 from e2e import REPOSITORY
-from e2e.kubernetes.chart import run_cases
-from e2e.kubernetes.container import Image
-from e2e.kubernetes.sandbox import run, run_in_sandbox
+from e2e.compat.kubernetes.chart import run_cases
+from e2e.compat.kubernetes.container import Image
+from e2e.compat.kubernetes.sandbox import run, run_in_sandbox
 from e2e.support.settings import BUILD
 
 # Between them, these run every program of the chart.

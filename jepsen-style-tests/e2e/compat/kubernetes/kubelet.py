@@ -16,9 +16,9 @@ import threading
 import time
 import traceback
 
-from e2e.kubernetes.container import Container, Image
-from e2e.kubernetes.control_plane import ApiError, ControlPlane
-from e2e.kubernetes.sandbox import BRIDGE, GATEWAY, run
+from e2e.compat.kubernetes.container import Container, Image
+from e2e.compat.kubernetes.control_plane import ApiError, ControlPlane
+from e2e.compat.kubernetes.sandbox import BRIDGE, GATEWAY, run
 
 TICK_S = 0.25
 RESTART_DELAY_S = 2

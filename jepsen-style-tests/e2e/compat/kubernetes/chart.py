@@ -14,11 +14,11 @@ import time
 import traceback
 from collections.abc import Callable
 
-from e2e.kubernetes.container import Image
-from e2e.kubernetes.control_plane import NODES, ControlPlane
-from e2e.kubernetes.kubelet import DNS_DELAY_S, Kubelet
-from e2e.kubernetes.release import CHART, TIMEOUT, Release, wait
-from e2e.kubernetes.sandbox import run, run_in_sandbox
+from e2e.compat.kubernetes.container import Image
+from e2e.compat.kubernetes.control_plane import NODES, ControlPlane
+from e2e.compat.kubernetes.kubelet import DNS_DELAY_S, Kubelet
+from e2e.compat.kubernetes.release import CHART, TIMEOUT, Release, wait
+from e2e.compat.kubernetes.sandbox import run, run_in_sandbox
 from e2e.support.settings import BIN
 
 Case = Callable[[Release], None]

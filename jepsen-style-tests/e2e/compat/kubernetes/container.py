@@ -10,8 +10,8 @@ import re
 import subprocess
 import tempfile
 
-from e2e.kubernetes.control_plane import ControlPlane
-from e2e.kubernetes.sandbox import resolver_settings
+from e2e.compat.kubernetes.control_plane import ControlPlane
+from e2e.compat.kubernetes.sandbox import resolver_settings
 from e2e.support.settings import BIN
 
 PROGRAMS = ("conclave", "conclavectl", "conclave-snapshot", "conclave-backup")
