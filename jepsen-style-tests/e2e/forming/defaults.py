@@ -11,7 +11,7 @@ import tempfile
 
 from cluster import HANG_LIMIT_S
 from e2e import SKIPPED
-from e2e.api.restore.machines import CLEAN_ENVIRONMENT, blocks
+from e2e.support.manual import CLEAN_ENVIRONMENT, blocks
 from e2e.support.settings import BIN
 
 # All processes end with the PID namespace.

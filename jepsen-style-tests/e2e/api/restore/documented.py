@@ -14,7 +14,8 @@ from pathlib import Path
 from cluster import HANG_LIMIT_S, wait_until
 from cluster.steady import LONG_ELECTION_TIMEOUT
 from e2e import REPOSITORY
-from e2e.api.restore.machines import DATA_DIR, SERVICE_UID, STATE_DIR, Machine, Site, blocks
+from e2e.api.restore.machines import DATA_DIR, SERVICE_UID, STATE_DIR, Machine, Site
+from e2e.support.manual import blocks
 
 ALL_ORDERS = "conclavectl get orders/ --prefix"
 ORDERS = "orders/1\npaid\norders/2 b\ntwo lines\n\n\n"

@@ -11,7 +11,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import textwrap
 from pathlib import Path
 from typing import Iterator
 
@@ -19,12 +18,12 @@ from cluster import HANG_LIMIT_S, Binary, Member, wait_until
 from cluster.member import HOST
 from cluster.ports import reserve_ports
 from e2e import REPOSITORY
+from e2e.support.manual import CLEAN_ENVIRONMENT
 from e2e.support.settings import CTL, SERVER
 
 UNIT = (REPOSITORY / "packaging/conclave.service.in").read_text(encoding="utf-8")
 IS_ROOT = os.getuid() == 0
 SERVICE_UID, SERVICE_GID = (65534, 65534) if IS_ROOT else (os.getuid(), os.getgid())
-CLEAN_ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "CONCLAVE"))}
 TOOLS = os.path.dirname(os.path.abspath(CTL))
 DOCUMENTED_PORTS = (2379, 2380, 2381, 12379, 12380)
 READY = "ready to serve client requests"
@@ -60,13 +59,6 @@ def variables(text: str) -> dict[str, str]:
 UNIT_ENVIRONMENT = "\n".join(unit_values("Environment"))
 DATA_DIR = variables(UNIT_ENVIRONMENT)["ETCD_DATA_DIR"]
 STATE_DIR = "/var/lib/" + unit_values("StateDirectory")[0]
-
-
-def blocks(page: str, heading: str) -> list[str]:
-    """Returns the shell blocks between a heading of a page in docs/operations and the next heading."""
-    text = (REPOSITORY / "docs/operations" / page).read_text(encoding="utf-8")
-    section = text.split(f"# {heading}\n", 1)[1].split("\n##", 1)[0]
-    return [textwrap.dedent(block) for block in re.findall(r"```sh\n(.*?) *```", section, re.DOTALL)]
 
 
 class Site:
