@@ -7,7 +7,7 @@ conclave_library(conclave_backup_archive
     recorder.cc replay.cc restore_point.cc snapshot_content.cc snapshotter.cc verify.cc
   DEPS conclave_archive_protos conclave_kv_backup conclave_restore OpenSSL::Crypto absl::strings absl::time fmt::fmt
   OWN CURL::libcurl pugixml::pugixml ZLIB::ZLIB)
-conclave_test(backup_test SOURCES agent_test.cc s3_settings_test.cc DEPS conclave_backup_archive SLOW_UNDER_TSAN)
+conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings_test.cc DEPS conclave_backup_archive SLOW_UNDER_TSAN)
 
 conclave_library(conclave_backup_commands
   SOURCES archive_commands.cc cluster_source.cc invocation.cc metrics.cc run_command.cc

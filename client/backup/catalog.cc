@@ -18,7 +18,6 @@ namespace {
 // In the order of Kind.
 constexpr std::array<std::string_view, 5> kKindFolders = {"segments", "snapshots", "parts",
                                                           "verified", "oldest"};
-constexpr std::string_view kUnfinishedSuffix = ".tmp";
 
 // Removes a number and its separator from `text`. The callers detect malformed text by comparing it
 // with their own formatting.

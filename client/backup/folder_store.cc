@@ -17,7 +17,17 @@ class FolderStore : public ObjectStore {
   absl::Status Put(const std::string& key, std::string_view bytes) override {
     const std::string path = PathOf(key);
     if (absl::Status s = fs_.CreateDirectory(DirectoryOf(path)); !s.ok()) return s;
-    return ReplaceFile(fs_, path, bytes);
+    // Two agents can write the same marker at once, and then share the temporary file. Their bytes
+    // are equal, so this is safe unless one truncates the file, as ReplaceFile would.
+    const std::string temporary = path + std::string(kUnfinishedSuffix);
+    const auto file = fs_.Open(temporary, OpenMode::kCreateOrKeep);
+    if (!file.ok()) return file.status();
+    absl::Status status = (*file)->WriteAt(0, bytes);
+    if (status.ok()) status = (*file)->Truncate(bytes.size());
+    if (status.ok()) status = (*file)->Sync();
+    if (status.ok()) status = fs_.Rename(temporary, path);
+    if (absl::IsNotFound(status) && fs_.Exists(path)) status = absl::OkStatus();
+    return status.ok() ? fs_.SyncDirectory(DirectoryOf(path)) : status;
   }
 
   absl::StatusOr<std::string> Get(const std::string& key) override {

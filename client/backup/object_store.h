@@ -18,6 +18,8 @@ namespace conclave::backup {
 inline constexpr size_t kObjectBytesMax = 256 << 20;
 // Every key begins with this, so an archive can share its folder with other files.
 inline constexpr std::string_view kTimelinePrefix = "timeline-";
+// Ends the name of a file in a folder store until it is complete.
+inline constexpr std::string_view kUnfinishedSuffix = ".tmp";
 
 class ObjectStore {
  public:

@@ -13,6 +13,8 @@
 #include <cerrno>
 #include <latch>
 #include <memory>
+#include <thread>
+#include <vector>
 
 #include "raft/base/memory_file_system.h"
 #include "raft/base/posix_executor.h"
@@ -269,6 +271,24 @@ TEST(PosixFileSystemTest, DirectoriesAndFilesAreTheOwnersAlone) {
   EXPECT_EQ(stat.st_mode & 0777, 0600u);
   EXPECT_FALSE(fs.CreateDirectory(root + "/inner/file").ok());
   ASSERT_TRUE(fs.RemoveTree(root).ok());
+}
+
+TEST(PosixFileSystemTest, ConcurrentCreationsOfOneDirectoryAllSucceed) {
+  const std::string root = ::testing::TempDir() + "/conclave_racing_" + std::to_string(getpid());
+  constexpr int kThreads = 4;
+  std::latch ready(kThreads);
+  std::vector<std::thread> threads(kThreads);
+  for (std::thread& thread : threads) {
+    thread = std::thread([&] {
+      PosixFileSystem fs({.sync = false});
+      ready.arrive_and_wait();
+      for (int i = 0; i < 1000; ++i) {
+        ASSERT_EQ(fs.CreateDirectory(root + "/" + std::to_string(i) + "/inner"), absl::OkStatus());
+      }
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+  EXPECT_TRUE(PosixFileSystem().RemoveTree(root).ok());
 }
 
 // /dev/null cannot be synced and says so, which shows whether the system was asked at all.

@@ -250,13 +250,20 @@ absl::StatusOr<std::vector<std::string>> PosixFileSystem::List(const std::string
 }
 
 absl::Status PosixFileSystem::CreateDirectory(const std::string& directory) {
-  struct stat stat;
-  if (::stat(directory.c_str(), &stat) == 0 && S_ISDIR(stat.st_mode)) return absl::OkStatus();
+  const auto is_directory = [&] {
+    struct stat stat;
+    return ::stat(directory.c_str(), &stat) == 0 && S_ISDIR(stat.st_mode);
+  };
+  if (is_directory()) return absl::OkStatus();
   const std::string parent = DirectoryOf(directory);
   if (parent != directory && !Exists(parent)) {
     if (absl::Status status = CreateDirectory(parent); !status.ok()) return status;
   }
-  if (::mkdir(directory.c_str(), 0700) != 0) return ErrnoStatus(errno, "mkdir", directory);
+  if (::mkdir(directory.c_str(), 0700) != 0) {
+    // Another thread or process may have created it since the check above.
+    const int error = errno;
+    if (error != EEXIST || !is_directory()) return ErrnoStatus(error, "mkdir", directory);
+  }
   return SyncDirectory(parent);
 }
 
