@@ -105,11 +105,15 @@ def check_min_revision_arguments(scene: Scene) -> None:
 
 def check_paused(scene: Scene) -> None:
     """Writes more than the leader queues for a peer or keeps of its log, so the replicas need snapshots."""
+    installed = "conclave_snapshots_installed_total"
+    before = {replica: replica.metric(installed) for replica in scene.replicas}
     for replica in scene.replicas:
         scene.faults.pause(replica)
     scene.write_mebibytes(40, b"paused")
     scene.faults.heal()
     scene.check_caught_up(b"paused")
+    for replica in scene.replicas:
+        assert replica.metric(installed) > before[replica], f"{replica.name} caught up without a snapshot"
 
 
 def check_full(scene: Scene) -> None:

@@ -65,6 +65,8 @@ class FirstStartTest(unittest.TestCase):
             self.assertEqual(second.terminate(), 0)
             second.start()
             second.wait_waiting("still forming")
+            # It must have caught up with the founder before the founder loses its data.
+            second.wait_waiting("[+]linearizable_read ok")
 
             founder.wipe()
             founder.start()

@@ -67,7 +67,8 @@ class ResizeTest(unittest.TestCase):
                 self.assertEqual(node.terminate(), 0)
             kept[0].kill()
             nodes.ctl("put", "k", "v")
-            self.assertEqual([node["name"] for node in cluster_status(nodes)["nodes"] if not node["up"]], [kept[0].name])
+            kept[1].wait(lambda: [node["name"] for node in cluster_status(nodes)["nodes"] if not node["up"]] == [kept[0].name],
+                         f"only {kept[0].name} to be down")
             nodes.ctl("cluster", "resize", "1")
             nodes.wait_voters([kept[1]])
             self.assertEqual(nodes.ctl("get", "k", via=[kept[1]]), "k\nv\n")

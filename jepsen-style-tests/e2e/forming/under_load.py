@@ -32,7 +32,9 @@ def wipe(nodes: Nodes, voters: list[Node], node: Node) -> None:
 
 def resize(nodes: Nodes, voters: list[Node]) -> None:
     began = time.monotonic()
-    nodes.ctl("cluster", "resize", str(len(voters)), "--wait")
+    # Without --remove, a member that stalls for a second counts as down, and is removed first.
+    others = ",".join(node.name for node in nodes if node not in voters)
+    nodes.ctl("cluster", "resize", str(len(voters)), "--wait", "--remove", others)
     nodes.wait_voters(voters)
     print(f"resized to {len(voters)} voters in {time.monotonic() - began:.1f} s", flush=True)
 

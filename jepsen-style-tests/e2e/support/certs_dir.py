@@ -3,21 +3,8 @@
 import dataclasses
 import pathlib
 import shutil
-import subprocess
-from collections.abc import Mapping
 
-from cluster import HANG_LIMIT_S, Member, Pair, Tls
-from e2e.support.ctl import tool_environment
-from e2e.support.settings import CTL
-
-
-def run_ctl(*arguments: object, stdin: str = "", environment: Mapping[str, str] | None = None,
-            check: bool = True) -> "subprocess.CompletedProcess[str]":
-    """Runs conclavectl without the user's contexts. With `check`, it must succeed."""
-    done = subprocess.run([CTL, *map(str, arguments)], input=stdin, text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False,
-                          env={**tool_environment(), "XDG_CONFIG_HOME": "/nonexistent", **(environment or {})})
-    assert not check or done.returncode == 0, f"{arguments}: {done.stderr}"
-    return done
+from cluster import Member, Pair, Tls
 
 
 @dataclasses.dataclass(frozen=True)

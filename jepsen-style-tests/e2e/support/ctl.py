@@ -6,6 +6,7 @@ import signal
 import subprocess
 import tempfile
 import unittest
+from collections.abc import Mapping
 
 from cluster import HANG_LIMIT_S, Cluster, Member, wait_until
 from e2e.support.settings import CTL
@@ -18,6 +19,15 @@ def tool_environment() -> dict[str, str]:
     """Returns an environment without the user's settings, in which conclavectl times out only after the hang limit."""
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "CONCLAVE_"))}
     return inherited | {"ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s"}
+
+
+def run_ctl(*arguments: object, stdin: str = "", environment: Mapping[str, str] | None = None,
+            check: bool = True) -> "subprocess.CompletedProcess[str]":
+    """Runs conclavectl without the user's contexts. With `check`, it must succeed."""
+    done = subprocess.run([CTL, *map(str, arguments)], input=stdin, text=True, capture_output=True, timeout=HANG_LIMIT_S, check=False,
+                          env={**tool_environment(), "XDG_CONFIG_HOME": "/nonexistent", **(environment or {})})
+    assert not check or done.returncode == 0, f"{arguments}: {done.stderr}"
+    return done
 
 
 def pause(process: subprocess.Popen) -> None:

@@ -23,6 +23,7 @@ from cluster.member import POLL_TIMEOUT_S
 from cluster.ports import ReservedPort, reserve_ports
 from cluster.status import leader_among, status_of
 from e2e.support.ctl import tool_environment
+from e2e.support.http_json import exchange
 from e2e.support.settings import CTL, SERVER
 
 T = TypeVar("T")
@@ -52,15 +53,10 @@ class Node(Member):
 
     def request(self, path: str, body: dict[str, Any] | None = None) -> tuple[int, str]:
         """Sends a GET, or a POST with `body`. Returns the status and the text, or (0, "") if there is no response."""
-        connection = self.http_connection(POLL_TIMEOUT_S)
         try:
-            connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body))
-            response = connection.getresponse()
-            return response.status, response.read().decode()
+            return exchange(self.http_connection(POLL_TIMEOUT_S), path, body)
         except (OSError, http.client.HTTPException):
             return 0, ""
-        finally:
-            connection.close()
 
     def roster(self) -> dict[str, Any]:
         """Returns this member's conclavepb.RosterResponse as JSON, or an empty dictionary if it gives none."""

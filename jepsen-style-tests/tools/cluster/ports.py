@@ -21,6 +21,8 @@ ATTEMPTS_MAX = 10_000
 # They are part of the data of released versions (released/data.py): nobody gets them by chance.
 RELEASED_PORTS = range(12_780, 12_800)
 RELEASED_PORTS_WITHIN_S = 120
+# Computed at import, so that a test that changes tempfile.tempdir still shares the locks with all others.
+LOCK_DIRECTORY = os.path.join(tempfile.gettempdir(), f"conclave-test-ports-{os.getuid()}")
 
 
 class ReservedPort:
@@ -36,12 +38,6 @@ class ReservedPort:
             self._lock = -1
 
 
-def _lock_directory() -> str:
-    path = os.path.join(tempfile.gettempdir(), f"conclave-test-ports-{os.getuid()}")
-    os.makedirs(path, mode=0o700, exist_ok=True)
-    return path
-
-
 def _is_bindable(number: int) -> bool:
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
         # As servers do: connections that ended a moment ago are no reason to refuse.
@@ -54,7 +50,8 @@ def _is_bindable(number: int) -> bool:
 
 
 def _try_reserve(number: int) -> ReservedPort | None:
-    lock = os.open(os.path.join(_lock_directory(), str(number)), os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
+    os.makedirs(LOCK_DIRECTORY, mode=0o700, exist_ok=True)
+    lock = os.open(os.path.join(LOCK_DIRECTORY, str(number)), os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

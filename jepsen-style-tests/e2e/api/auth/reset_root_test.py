@@ -8,7 +8,7 @@ import time
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
-from e2e.support.certs_dir import run_ctl
+from e2e.support.ctl import run_ctl
 from e2e.support.settings import SERVER
 
 HASH = "$2b$04$" + "C" * 53

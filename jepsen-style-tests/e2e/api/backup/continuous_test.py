@@ -17,7 +17,8 @@ from e2e import REPOSITORY
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member, timelines
 from e2e.support.caller import add_users, password_of
-from e2e.support.certs_dir import give_member_folder, run_ctl, tls_of
+from e2e.support.certs_dir import give_member_folder, tls_of
+from e2e.support.ctl import run_ctl
 from e2e.support.joining import Nodes
 from e2e.support.settings import SERVER
 

@@ -14,13 +14,12 @@ from collections.abc import Iterator
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from cluster.ports import reserve_ports
-from e2e import REPOSITORY
+from e2e import REPOSITORY, SKIPPED
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, backup_environment, restore_member, timelines
 from e2e.support.settings import SERVER
 
 URL = "s3://bucket/prod é+1=2&(x)"
-SKIPPED = 77
 
 
 def put_with_curl(settings: dict[str, str], path: str) -> bool:

@@ -17,7 +17,9 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until
 from cluster.ports import reserve_ports
 from cluster.preload import Preload
-from e2e.support.certs_dir import give_member_folder, run_ctl, tls_of
+from e2e.support.certs_dir import give_member_folder, tls_of
+from e2e.support.ctl import run_ctl
+from e2e.support.http_json import exchange
 from e2e.support.joining import Nodes
 from e2e.support.settings import FAULTS_LIBRARY, SERVER
 from e2e.support.shell import Shell, code_blocks
@@ -46,18 +48,9 @@ def days_left(member):
 
 
 def days_in_metric(member):
-    with contextlib.closing(member.http_connection()) as connection:
-        connection.request("GET", "/metrics")
-        page = connection.getresponse().read().decode()
+    _, page = exchange(member.http_connection(), "/metrics")
     series = re.findall(r'^conclave_tls_certificate_expiry_timestamp_seconds\{use="(.*)"\} (.*)$', page, re.MULTILINE)
     return {use: round((float(value) - time.time()) / DAY) for use, value in series}
-
-
-def post(connection, path, body, headers=None):
-    with contextlib.closing(connection):
-        connection.request("POST", path, json.dumps(body), headers or {})
-        response = connection.getresponse()
-        return response.status, json.loads(response.read())
 
 
 class CertsTest(unittest.TestCase):
@@ -196,7 +189,7 @@ class CertsTest(unittest.TestCase):
             give_member_folder(self.certs, node)
         nodes.start(nodes.members)
         self.assertIn(("IP Address", "127.0.0.2"), served_certificate(nodes[0])["subjectAltName"])
-        self.assertIn("user name is empty", str(post(nodes[0].http_connection(), "/v3/kv/put", KEY)))
+        self.assertIn("user name is empty", str(exchange(nodes[0].http_connection(), "/v3/kv/put", KEY)))
         self.ask(nodes[1], "user", "passwd", "root", "--interactive=false", stdin="first\n")
         self.ask(nodes[0], "user", "list", "--user=root:first")
         run_ctl("auth", "reset-root", "--data-dir", nodes[2].data_dir, "--interactive=false", stdin="second\n")
@@ -208,15 +201,13 @@ class CertsTest(unittest.TestCase):
         def browser():
             return http.client.HTTPSConnection("127.0.0.1", member.client_port, timeout=HANG_LIMIT_S, context=self.context())
         for path in ("/v3/kv/put", "/v3/kv/range", "/v3/auth/user/add", "/v3/maintenance/snapshot"):
-            self.assertIn("certificate is required while authentication is disabled", str(post(browser(), path, KEY)))
+            self.assertIn("certificate is required while authentication is disabled", str(exchange(browser(), path, KEY)))
         for command in ("user add root:secret", "auth enable"):
             self.ask(member, *command.split())
-        self.assertIn("user name is empty", str(post(browser(), "/v3/kv/put", KEY)))
-        _, login = post(browser(), "/v3/auth/authenticate", {"name": "root", "password": "secret"})
-        self.assertEqual(post(browser(), "/v3/kv/put", KEY, {"Authorization": login["token"]})[0], 200)
-        with contextlib.closing(browser()) as page:
-            page.request("GET", "/console/")
-            self.assertEqual(page.getresponse().status, 200)
+        self.assertIn("user name is empty", str(exchange(browser(), "/v3/kv/put", KEY)))
+        _, login = exchange(browser(), "/v3/auth/authenticate", {"name": "root", "password": "secret"})
+        self.assertEqual(exchange(browser(), "/v3/kv/put", KEY, {"Authorization": json.loads(login)["token"]})[0], 200)
+        self.assertEqual(exchange(browser(), "/console/")[0], 200)
         self.ask(member, "user", "list")
         self.assert_rejected(member.client_port, self.context(*self.signed_by_member_ca()), "UNKNOWN_CA")
 
@@ -229,7 +220,7 @@ class CertsTest(unittest.TestCase):
 
         def load(member):  # Each put makes a new connection, and a TLS error ends the test.
             while running:
-                statuses.append(post(member.http_connection(), "/v3/kv/put", KEY)[0])
+                statuses.append(exchange(member.http_connection(), "/v3/kv/put", KEY)[0])
         with ThreadPoolExecutor() as pool:
             loads = [pool.submit(load, member) for member in members]
             try:

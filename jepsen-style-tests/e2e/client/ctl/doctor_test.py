@@ -7,6 +7,8 @@ It needs etcd and openssl.
 
 import concurrent.futures
 import json
+import os
+import shutil
 import tempfile
 import time
 from unittest import mock
@@ -14,27 +16,21 @@ from unittest import mock
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Tls, wait_until
 from cluster.ports import reserve_ports
 from e2e.support.ctl import ToolTest, take_identity, tool_environment
+from e2e.support.http_json import post
 from e2e.support.joining import Nodes
 from e2e.support.settings import SERVER
 
 CLOSED_PORTS = reserve_ports(1)
 CLOSED = f"127.0.0.1:{CLOSED_PORTS[0].number}"
 EXIT_STATUS = {"ok": 0, "unknown": 2, "warning": 7, "critical": 8}
-
-
-def post(member: Member, path: str, request: dict) -> None:
-    connection = member.http_connection()
-    try:
-        connection.request("POST", f"/v3/{path}", json.dumps(request))
-        connection.getresponse().read()
-    finally:
-        connection.close()
+MEMORY = "/dev/shm"
 
 
 class DoctorTest(ToolTest):
     def setUp(self) -> None:
         # On a busy machine, a real disk can be slow enough for a finding.
-        self.enterContext(mock.patch.object(tempfile, "tempdir", "/dev/shm"))
+        if os.access(MEMORY, os.W_OK) and shutil.disk_usage(MEMORY).free >= 1 << 30:
+            self.enterContext(mock.patch.object(tempfile, "tempdir", MEMORY))
         self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="conclave-doctor-"))
         self.environment = tool_environment() | {"XDG_CONFIG_HOME": self.directory}
 
@@ -48,8 +44,10 @@ class DoctorTest(ToolTest):
             done = self.ctl(*command.split())
             self.assertEqual(done.returncode, 0, done.stderr)
 
-    def expect(self, verdict: str, expected: dict[str, str], *options: str) -> dict[str, dict]:
-        """Repeats `doctor` until exactly the expected checks have findings, with these texts. Returns all checks by name."""
+    def expect(self, verdict: str, expected: dict[str, str], *options: str, **summaries: str) -> dict[str, dict]:
+        """Repeats `doctor` until exactly the expected checks have findings with these texts, and the named checks have these summaries.
+
+        Returns all checks by name."""
         deadline, limit_s = time.monotonic() + HANG_LIMIT_S, 0.2
         while True:
             done = self.ctl("doctor", "-w", "json", f"--command-timeout={limit_s:.3f}s", *options)
@@ -59,10 +57,11 @@ class DoctorTest(ToolTest):
             checks = {check["name"]: check for check in report["checks"]}
             found = {name: " ".join(f"{each['text']} {each['remedy']}" for each in check["findings"])
                      for name, check in checks.items() if check["findings"]}
-            if report["result"] == verdict and found.keys() == expected.keys() and all(expected[name] in found[name] for name in found):
+            if (report["result"] == verdict and found.keys() == expected.keys() and all(expected[name] in found[name] for name in found)
+                    and all(checks.get(name, {}).get("summary") == text for name, text in summaries.items())):
                 self.assertTrue(all(each["remedy"] for check in checks.values() for each in check["findings"]))
                 return checks
-            self.assertLess(time.monotonic(), deadline, f"expected {verdict} with {expected}, but got {done.stdout}")
+            self.assertLess(time.monotonic(), deadline, f"expected {verdict} with {expected} and {summaries}, but got {done.stdout}")
             time.sleep(0.1)
             limit_s = min(limit_s * 1.3, 8)
 
@@ -70,15 +69,15 @@ class DoctorTest(ToolTest):
 class MembersTest(DoctorTest):
     def test_healthy_cluster_then_lost_members_with_authentication(self) -> None:
         cluster = self.cluster(3, flags=("--bcrypt-cost=4",))
-        checks = self.expect("ok", {})
-        self.assertEqual(checks["tolerance"]["summary"], "The cluster tolerates 1 failure.")
+        self.expect("ok", {}, tolerance="The cluster tolerates 1 failure.")
         self.assertIn("\nNo findings. Cluster ", self.ctl("doctor").stdout)
         self.run_all("user add root:secret", "user grant-role root root", "user add ada:secret", "auth enable")
         self.expect("unknown", {"endpoints": "Pass --user"})
         self.expect("ok", {}, "--user=ada:secret")
         cluster.members[2].kill()
-        checks = self.expect("warning", {"members": "m2 does not answer", "tolerance": "tolerates no failure"}, "--user=ada:secret")
-        self.assertEqual((checks["disk"]["result"], checks["disk"]["summary"]), ("unknown", "Not checked on m2."))
+        checks = self.expect("warning", {"members": "m2 does not answer", "tolerance": "tolerates no failure"}, "--user=ada:secret",
+                             disk="Not checked on m2.")
+        self.assertEqual(checks["disk"]["result"], "unknown")
         cluster.members[1].kill()
         lost = {"quorum": "m0 reaches 1 of 3 voting members", "members": "m1 does not answer m0"}
         self.assertEqual(self.expect("critical", lost, "--user=ada:secret")["tolerance"]["result"], "unknown")
@@ -136,9 +135,9 @@ class JoiningTest(DoctorTest):
         replica.start()
         spare.wait_waiting("is a spare")
         wait_until(lambda: nodes[0].roster().get("replicas"), HANG_LIMIT_S, "the replica to join")
-        checks = self.expect("ok", {}, f"--endpoints={replica.client_url},{spare.client_url},{nodes[1].client_url}")
-        self.assertEqual(checks["members"]["summary"], "3 voting members and 1 read replica are running.")
-        self.assertEqual(checks["tolerance"]["summary"], "The cluster tolerates 1 failure. Waiting as spares: n3.")
+        self.expect("ok", {}, f"--endpoints={replica.client_url},{spare.client_url},{nodes[1].client_url}",
+                    members="3 voting members and 1 read replica are running.",
+                    tolerance="The cluster tolerates 1 failure. Waiting as spares: n3.")
         surplus.set_flag("--name", "n1")
         surplus.start()
         self.expect("warning", {"members": "n1 is waiting to join: "})

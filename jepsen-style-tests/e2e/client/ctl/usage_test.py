@@ -11,6 +11,7 @@ import time
 
 from cluster import Binary, Cluster
 from e2e.support.ctl import ToolTest, tool_environment
+from e2e.support.http_json import post
 from e2e.support.settings import SERVER
 
 
@@ -24,19 +25,8 @@ class UsageTest(ToolTest):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
-    def post(self, path: str, request: dict) -> dict:
-        connection = self.servers.members[0].http_connection()
-        try:
-            connection.request("POST", f"/v3/{path}", json.dumps(request))
-            response = connection.getresponse()
-            body = response.read()
-            self.assertEqual(response.status, 200, body)
-            return json.loads(body)
-        finally:
-            connection.close()
-
     def put(self, pairs: dict[bytes, bytes]) -> None:
-        self.post("kv/txn", {"success": [
+        post(self.servers.members[0], "kv/txn", {"success": [
             {"request_put": {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}}
             for key, value in pairs.items()]})
 
@@ -104,7 +94,7 @@ class UsageTest(ToolTest):
         delays = []
         while usage.poll() is None:
             asked = time.monotonic()
-            self.post("maintenance/status", {})
+            post(self.servers.members[0], "maintenance/status", {})
             delays.append(time.monotonic() - asked)
             time.sleep(0.002)
         took = time.monotonic() - began
