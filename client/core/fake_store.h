@@ -18,6 +18,8 @@ namespace conclave::core {
 
 class FakeStore {
  public:
+  static constexpr int64_t kRevision = 2;
+
   FakeStore() {
     grpc::ServerBuilder builder;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
@@ -31,8 +33,6 @@ class FakeStore {
   std::string endpoint() const { return "127.0.0.1:" + std::to_string(port_); }
 
  private:
-  static constexpr int64_t kRevision = 2;
-
   static std::string AnswerTo(const std::string& method, const std::string& message) {
     if (method.ends_with("LeaseGrant")) {
       wire::LeaseGrantRequest request;
@@ -60,6 +60,11 @@ class FakeStore {
       response.set_canceled(request.has_cancel_request());
       response.set_watch_id(request.has_create_request() ? request.create_request().watch_id()
                                                          : request.cancel_request().watch_id());
+      return response.SerializeAsString();
+    }
+    if (method.ends_with("/Range")) {
+      wire::RangeResponse response;
+      response.mutable_header()->set_revision(kRevision);
       return response.SerializeAsString();
     }
     if (!method.ends_with("Txn")) return {};

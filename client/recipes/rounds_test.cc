@@ -166,6 +166,16 @@ TEST(RoundsTest, EndpointsMayHaveBlanksAroundThem) {
   EXPECT_TRUE(client.WithTimeout(kHangs).Put("key", "value").Wait().ok());
 }
 
+TEST(RoundsTest, AReadAtLeastARevisionSucceedsUpToTheCurrentOne) {
+  const FakeStore store;
+  const Client client = PatientClient(store);
+  const int64_t revision = FakeStore::kRevision;
+  EXPECT_FALSE(client.GetAtLeast("absent", revision).Wait().value().has_value());
+  EXPECT_EQ(client.ListAtLeast(Keys::Prefix("keys/"), revision).Wait().value().revision, revision);
+  EXPECT_TRUE(absl::IsOutOfRange(client.GetAtLeast("keys/a", revision + 1).Wait().status()));
+  EXPECT_TRUE(absl::IsInvalidArgument(client.GetAtLeast("keys/a", -1).Wait().status()));
+}
+
 TEST(RoundsTest, AForkedChildGetsErrorsAndLeavesItsParentAlone) {
   const FakeStore store;
   std::optional<Client> client = PatientClient(store);

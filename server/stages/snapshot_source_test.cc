@@ -12,6 +12,7 @@
 #include "kvstore/command.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/snapshot.h"
+#include "kvstore/proto/roster.pb.h"
 #include "raft/base/check.h"
 #include "raft/base/manual_executor.h"
 
@@ -56,16 +57,29 @@ class SnapshotSourceTest : public ::testing::Test {
                                  .log = [](std::string_view) {}});
   }
 
-  void Put() {
+  void Apply(kv::CommandKind kind, const std::string& request) {
     const uint64_t index = store_->applied_index() + 1;
-    etcdserverpb::PutRequest put;
-    put.set_key("key" + std::to_string(index));
-    put.set_value(std::string(50, 'v'));
-    store_->Apply(
-        index, kTerm,
-        kv::EncodeCommand({kv::CommandKind::kPut, 1, index}, put.SerializeAsString()).view(),
-        false);
+    store_->Apply(index, kTerm, kv::EncodeCommand({kind, 1, index}, request).view(), false);
     store_->Commit();
+  }
+
+  void Put() {
+    etcdserverpb::PutRequest put;
+    put.set_key("key" + std::to_string(store_->applied_index() + 1));
+    put.set_value(std::string(50, 'v'));
+    Apply(kv::CommandKind::kPut, put.SerializeAsString());
+  }
+
+  NodeId AddReplica(uint64_t id) {
+    etcdserverpb::Member member;
+    member.set_id(id);
+    member.add_peerurls("http://replica" + std::to_string(id));
+    member.set_islearner(true);
+    conclavepb::ReplicaMark mark;
+    mark.set_replica(true);
+    Apply(kv::CommandKind::kMemberAdd, member.SerializeAsString() + mark.SerializeAsString());
+    CHECK(store_->roster().replicas.contains(id));
+    return NodeId(id);
   }
 
   Received Ask(const SnapshotChunkRequest& request) {
@@ -215,6 +229,26 @@ TEST_F(SnapshotSourceTest, OneSessionAMemberAndSoManyMembers) {
   EXPECT_FALSE(Lives(first));
   EXPECT_TRUE(Lives(second));
   EXPECT_EQ(source_->stats().sessions, 4u);
+}
+
+TEST_F(SnapshotSourceTest, AVoterTakesTheSessionOfAReplicaWhenAllAreInUse) {
+  for (uint64_t id = 11; id <= 14; ++id) Begin(AddReplica(id));
+  EXPECT_TRUE(absl::IsResourceExhausted(AskNow({.member = AddReplica(15)}).status()));
+  EXPECT_TRUE(Lives(Begin(kMember)));
+  EXPECT_EQ(source_->stats().sessions, 4u);
+}
+
+TEST_F(SnapshotSourceTest, AReplicaIsSlowedDownOnlyWhileAVoterFetches) {
+  const NodeId replica = AddReplica(11);
+  const uint64_t session = Begin(replica);
+  Begin(kMember);
+  const Received received = Ask({.member = replica, .session = session, .after_key = "k"});
+  Advance(Milliseconds(400));
+  EXPECT_FALSE(received->has_value());
+  Advance(Milliseconds(700));
+  ASSERT_TRUE(received->has_value());
+  EXPECT_TRUE((*received)->ok());
+  EXPECT_TRUE(Lives(session, replica));
 }
 
 // Its member did not wait for so long; the answer to the first question would reach nobody.
