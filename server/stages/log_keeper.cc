@@ -31,9 +31,9 @@ void LogKeeper::OnApplied(raft::LogIndex index, size_t bytes) {
   StartFlush(index);
 }
 
-void LogKeeper::OnRemoved() {
+void LogKeeper::FlushSoon() {
   if (applied_ == raft::LogIndex(0)) return;
-  removed_ = true;
+  flush_wanted_ = true;
   if (!flushing_) StartFlush(applied_);
 }
 
@@ -51,7 +51,7 @@ void LogKeeper::Hold(std::optional<raft::LogIndex> index) {
 
 void LogKeeper::StartFlush(raft::LogIndex index) {
   flushing_ = true;
-  removed_ = false;
+  flush_wanted_ = false;
   flushing_bytes_ = std::exchange(bytes_, 0);
   flushed_ = index;
   // The background lane must not touch this object: it may be gone by then.
@@ -62,7 +62,7 @@ void LogKeeper::StartFlush(raft::LogIndex index) {
       if (!*alive) return;
       flushing_ = false;
       OnDurable(index);
-      if (removed_) StartFlush(applied_);
+      if (flush_wanted_) StartFlush(applied_);
     });
   });
 }

@@ -32,9 +32,9 @@ class LogKeeper {
   LogKeeper& operator=(const LogKeeper&) = delete;
 
   void OnApplied(raft::LogIndex index, size_t bytes);
-  // Much was deleted. Only a flush of that brings the space back, and once nobody writes any more
-  // there would be none for it.
-  void OnRemoved();
+  // Flushes all applied entries without waiting for the limits, after the flush under way if any.
+  // Only a flush frees the space of deleted data, and an idle cluster never reaches the limits.
+  void FlushSoon();
   // The engine is another one, which is durable as of `index`.
   void OnInstalled(raft::LogIndex index);
 
@@ -62,7 +62,7 @@ class LogKeeper {
   size_t bytes_ = 0;
   size_t flushing_bytes_ = 0;
   bool flushing_ = false;
-  bool removed_ = false;  // since the flush under way began
+  bool flush_wanted_ = false;  // since the flush under way began
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

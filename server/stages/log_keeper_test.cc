@@ -53,15 +53,15 @@ TEST_F(LogKeeperTest, KeepsWhatIsHeldAndLetsItGoAfterwards) {
 }
 
 TEST_F(LogKeeperTest, FlushesWhatWasRemoved) {
-  keeper_.OnRemoved();
+  keeper_.FlushSoon();
   lane_.RunPosted();
   EXPECT_TRUE(compacted_.empty()) << "nothing was applied in this run";
   Apply(1);
-  keeper_.OnRemoved();
+  keeper_.FlushSoon();
   EXPECT_TRUE(keeper_.flushing());
   // Deletes that came too late for the flush under way have one of their own.
   keeper_.OnApplied(LogIndex(2), 100);
-  keeper_.OnRemoved();
+  keeper_.FlushSoon();
   lane_.RunPosted();
   EXPECT_EQ(compacted_, (std::vector<LogIndex>{LogIndex(1), LogIndex(2)}));
   EXPECT_FALSE(keeper_.flushing());

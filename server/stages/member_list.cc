@@ -17,12 +17,13 @@ namespace conclave::server {
 
 namespace {
 
-// Ignores the names and client URLs that members publish, because no observer needs them.
-bool ChangesMembers(const raft::Entry& entry) {
+// The names and client URLs that members publish count only if `with_attributes` is set.
+bool ChangesMembers(const raft::Entry& entry, bool with_attributes) {
   if (entry.kind == raft::EntryKind::kConfiguration) return true;
   if (entry.kind != raft::EntryKind::kCommand || entry.payload.size() == 0) return false;
   const kv::CommandKind kind = kv::KindOf(entry.payload.view());
-  return kind == kv::CommandKind::kMemberUpdate || kind == kv::CommandKind::kRoster;
+  return kind == kv::CommandKind::kMemberUpdate || kind == kv::CommandKind::kRoster ||
+         (with_attributes && kind == kv::CommandKind::kMemberAttributes);
 }
 
 }  // namespace
@@ -67,7 +68,8 @@ void MemberList::OnAppend(const raft::AppendTask& task) {
 }
 
 void MemberList::OnCommitted(const std::vector<raft::Entry>& entries) {
-  change_pending_ |= std::ranges::any_of(entries, ChangesMembers);
+  change_pending_ |= std::ranges::any_of(
+      entries, [this](const raft::Entry& entry) { return ChangesMembers(entry, parts_.managed); });
 }
 
 void MemberList::OnApplied(raft::LogIndex index, raft::Term term) {
@@ -75,10 +77,11 @@ void MemberList::OnApplied(raft::LogIndex index, raft::Term term) {
   applied_term_ = term;
 }
 
-void MemberList::RefreshIfChanged(bool more_to_apply) {
-  if (!change_pending_) return;
+bool MemberList::RefreshIfChanged(bool more_to_apply) {
+  if (!change_pending_) return false;
   change_pending_ = more_to_apply;
   Refresh();
+  return !more_to_apply;
 }
 
 void MemberList::Refresh() {

@@ -67,8 +67,8 @@ class MemberList {
   void OnCommitted(const std::vector<raft::Entry>& entries);
   void OnApplied(raft::LogIndex index, raft::Term term);
   // Calls Refresh if a committed entry may have changed the list. `more_to_apply` keeps the change
-  // pending, because that entry may not be applied yet.
-  void RefreshIfChanged(bool more_to_apply);
+  // pending, because that entry may not be applied yet. Returns true once a change is complete.
+  bool RefreshIfChanged(bool more_to_apply);
   // Reads the list from the store again, and notifies the observers.
   void Refresh();
   // Replicates this member's name and client URLs, unless that is done or there is no leader.

@@ -101,7 +101,7 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                   [this](Duration elapsed) {
                     observers_.Notify(&NodeObserver::OnStoreCommit, elapsed);
                   },
-              .removed = [this] { log_keeper_.OnRemoved(); }}),
+              .removed = [this] { log_keeper_.FlushSoon(); }}),
       leases_(LeaseOptions(options), lane_, &store().lessor(), &proposer_),
       compactor_(options.auto_compaction, lane_, &store(), &proposer_),
       log_keeper_(options.log_keeper, lane_, executors.background, &storage->engine,
@@ -299,7 +299,11 @@ void Node::OnApplied(const raft::Entry& last, size_t bytes) {
   integrity_.OnApplied();
   raft_.Applied(last.index);
   long_reads_.OnApplied();
-  members_.RefreshIfChanged(apply_.behind());
+  // After a crash, a member without a quorum has only its flushed state to tell the operator who
+  // the members are, and whether the cluster had formed.
+  if (members_.RefreshIfChanged(apply_.behind()) && store().roster().size != 0) {
+    log_keeper_.FlushSoon();
+  }
 }
 
 void Node::OnFetchSnapshot(const raft::SnapshotWanted& wanted) { snapshot_fetcher_.Fetch(wanted); }

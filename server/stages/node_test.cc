@@ -11,6 +11,7 @@
 #include <string>
 
 #include "kvstore/errors.h"
+#include "kvstore/proto/roster.pb.h"
 #include "raft/core/configuration.h"
 #include "server/stages/test_cluster.h"
 
@@ -306,6 +307,27 @@ TEST(NodeTest, ARemovedMemberStaysUntilTheJointConfigurationHasEnded) {
   ASSERT_TRUE(removal.configuration().has_value());
   EXPECT_FALSE(removal.configuration()->joint());
   EXPECT_FALSE(removal.configuration()->Contains(leader.id()));
+}
+
+TEST(NodeTest, AMemberWithoutAQuorumStillKnowsItsRosterAfterACrash) {
+  TestCluster cluster(3, 8, {.managed = true});
+  ASSERT_TRUE(cluster.RunUntilLeader());
+  conclavepb::RosterChange change;
+  change.set_size(3);
+  change.set_formed(true);
+  cluster.node(0).Propose(
+      kv::CommandKind::kRoster, change.SerializeAsString(),
+      [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()) << result.status; }, {},
+      kv::Principal::Member());
+  cluster.Run(Seconds(1));
+  for (size_t member = 0; member < 3; ++member) cluster.Crash(member);
+  for (size_t member = 0; member < 3; ++member) {
+    cluster.Isolate(member);
+    cluster.Restart(member);
+    cluster.Run(Seconds(10));
+    EXPECT_FALSE(cluster.node(member).members().IsForming());
+    EXPECT_TRUE(cluster.node(member).may_serve());
+  }
 }
 
 // Writes through crashes, cuts and losses; then everything acknowledged is everywhere.
