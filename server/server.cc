@@ -294,6 +294,13 @@ absl::Status Server::StartMember(uint64_t seed) {
   root_reset_ =
       std::make_unique<RootReset>(config_.data_dir + "/member", storage_->member.file_system,
                                   lanes_.executors.background, node_, audit_log_.get());
+  if (!config_.join.empty()) {
+    member_finder_ = std::make_unique<MemberFinder>(
+        config_, loop_, security_->peers(),
+        MemberFinder::Parts{.cluster_id = node_->options().cluster_id,
+                            .is_needed = [this] { return node_->role().leader == raft::kNoNode; },
+                            .changed = [this] { peers_->SetPeers(Peers()); }});
+  }
   OnMembersChanged();
   return absl::OkStatus();
 }
@@ -439,6 +446,12 @@ void Server::TellReady() {
         "authentication is disabled, so every client with a certificate has full access; enable it "
         "with conclavectl auth enable");
   }
+  if (config_.replica != node_->members().IsReplica()) {
+    Log(LogLevel::kWarn,
+        "--replica does not match this member's role, which is fixed when it joins; to change the "
+        "role, remove the member with conclavectl member remove",
+        {{"role", config_.replica ? "voter" : "replica"}});
+  }
   Log(LogLevel::kInfo, "ready to serve client requests");
   loop_->Post(std::exchange(events_.ready, nullptr));
 }
@@ -476,6 +489,7 @@ std::vector<PeerAddress> Server::Peers() const {
   if (storage_->member.recovered.state_lost) {
     for (const InitialMember& member : last_members_.members()) urls[member.id] = member.peer_urls;
   }
+  if (member_finder_ != nullptr) member_finder_->AddFoundUrls(urls);
   // The peers dial what this member tells them too, so they find it after it has moved.
   if (!config_.join.empty()) urls[node_->id()] = ToStrings(config_.initial_advertise_peer_urls);
   std::vector<PeerAddress> peers;

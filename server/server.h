@@ -16,6 +16,7 @@
 #include "server/audit/audit_log.h"
 #include "server/bootstrap/last_members.h"
 #include "server/config/config.h"
+#include "server/forming/member_finder.h"
 #include "server/http2/server.h"
 #include "server/lanes/io_lanes.h"
 #include "server/limits/limits_file.h"
@@ -118,6 +119,7 @@ class Server : private NodeObserver {
   std::unique_ptr<Member> member_;
   Node* node_ = nullptr;  // the member's
   std::unique_ptr<RootReset> root_reset_;
+  std::unique_ptr<MemberFinder> member_finder_;  // with --join
   std::unique_ptr<RequestMemory> request_memory_;
   std::unique_ptr<Telemetry> telemetry_;
   std::unique_ptr<Http2Server> clients_;  // with I/O lanes, it only listens

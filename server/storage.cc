@@ -27,11 +27,17 @@ absl::Status OpenLog(FileSystem& fs, Executor* lane, Storage& storage) {
   const raft::WalOptions options = WalOptionsOf(*storage.data_dir);
   if (storage.data_dir->is_new()) {
     const raft::Configuration initial = InitialConfiguration(storage.data_dir->identity());
-    absl::Status status = raft::Wal::Create(fs, options, initial);
-    if (!status.ok()) return status;
-    if (status = storage.data_dir->Commit(); !status.ok()) return status;
+    if (absl::Status s = raft::Wal::Create(fs, options, initial); !s.ok()) return s;
+    if (absl::Status s = storage.data_dir->Commit(); !s.ok()) return s;
   }
-  if (absl::Status status = storage.member.OpenWal(options, &fs, lane); !status.ok()) return status;
+  absl::Status status = storage.member.OpenWal(options, &fs, lane);
+  if (absl::IsNotFound(status)) {
+    return absl::NotFoundError(fmt::format(
+        "cannot open the WAL: {}; check --wal-dir, or if the WAL is lost, move the data directory "
+        "away and replace this member",
+        MessageOf(status)));
+  }
+  if (!status.ok()) return status;
   if (storage.member.log.torn_tail) {
     storage.notes.push_back("truncated an unfinished write at the end of the WAL");
   }

@@ -25,6 +25,7 @@ constexpr Duration kForwardTimeout = Seconds(1);
 constexpr Duration kAdviceInterval = Seconds(30);
 
 bool IsWellFormed(const peerpb::JoinRequest& request) {
+  if (request.locate()) return true;
   const auto is_url = [](const std::string& url) { return ParseUrl(url).ok(); };
   return request.id() != 0 && !request.name().empty() && !request.peer_urls().empty() &&
          std::ranges::all_of(request.peer_urls(), is_url);
@@ -33,6 +34,10 @@ bool IsWellFormed(const peerpb::JoinRequest& request) {
 bool Lists(const peerpb::JoinResponse& response, uint64_t id) {
   const auto& members = response.cluster().members();
   return std::ranges::find(members, id, &etcdserverpb::Member::id) != members.end();
+}
+
+uint64_t LastTermOf(const raft::Core& core) {
+  return core.LogStartAt(core.last_index()).value_or(raft::LogStart()).term.value();
 }
 
 }  // namespace
@@ -86,6 +91,7 @@ void Autopilot::OnJoin(std::string_view bytes, PeerCalls::Answer answer) {
   if (!kv::ParseNested(bytes, kv::kNestedMax, request) || !IsWellFormed(request)) {
     return answer(absl::InvalidArgumentError("malformed join request"));
   }
+  if (request.locate()) return answer(NewResponse(request).SerializeAsString());
   if (node_->fenced()) return answer(absl::UnavailableError("this member is quarantined"));
   peerpb::JoinResponse response = NewResponse(request);
   const std::string& name = node_->options().name;
@@ -134,6 +140,10 @@ peerpb::JoinResponse Autopilot::NewResponse(const peerpb::JoinRequest& request) 
   *response.mutable_cluster() = members_->MembersForGuest(/*up_to_date=*/false);
   response.set_formed(!node_->members().IsForming());
   response.set_id_removed(node_->store().IsRemoved(request.id()));
+  response.set_member_id(node_->id().value());
+  for (const std::string& url : options_.peer_urls) response.add_peer_urls(url);
+  response.set_last_term(LastTermOf(node_->core()));
+  response.set_last_index(node_->core().last_index().value());
   return response;
 }
 
@@ -175,10 +185,13 @@ std::string Autopilot::AdviceOnLostQuorum() const {
   }
   return fmt::format(
       "the quorum is lost, because {} of {} voters have lost their data; to continue with the data "
-      "of member {}, and lose any writes that it lacks, stop the other members that have data and "
-      "restart it with --recover={}",
-      lost, voters, node_->options().name,
-      RecoverText(node_->options().cluster_id, node_->id().value()));
+      "of member {}, whose log ends at term {} and index {}, and lose any writes that it lacks, "
+      "stop the other members that have data and restart it with --recover={}{}",
+      lost, voters, node_->options().name, LastTermOf(node_->core()), status.last_index.value(),
+      RecoverText(node_->options().cluster_id, node_->id().value()),
+      voters - lost > 1 ? " (first start all members that have data, and take the flag from an "
+                          "empty node, which names the member with the latest log)"
+                        : "");
 }
 
 // ---- Deciding. ----

@@ -3,5 +3,5 @@ conclave_library(conclave_joiner
   DEPS conclave_base conclave_bootstrap conclave_peer_protos fmt::fmt)
 
 conclave_library(conclave_forming
-  SOURCES bootstrap_from.cc socket_join_transport.cc waiting_node.cc own_host.cc
+  SOURCES bootstrap_from.cc socket_join_transport.cc waiting_node.cc own_host.cc member_finder.cc
   DEPS conclave_http2 conclave_joiner conclave_logging conclave_net conclave_peer conclave_restore nlohmann_json::nlohmann_json)

@@ -73,6 +73,7 @@ absl::StatusOr<std::string> Joiner::Answer(std::string_view request) const {
   node.set_replica(options_.replica);
   node.set_founder(founder_);
   node.set_was_member(options_.was_member);
+  node.set_has_backup(options_.has_backup);
   for (const std::string& url : seen_urls_) node.add_seen_urls(url);
   return response.SerializeAsString();
 }
@@ -171,11 +172,15 @@ bool Joiner::IsFounder() const {
   return first;
 }
 
+// Without a leader, the member with the latest log is the one to recover the cluster from.
 std::string Joiner::ReasonOfCluster() const {
+  const auto rank = [](const peerpb::JoinResponse& response) {
+    return std::tuple(response.cluster().up_to_date(), response.last_term(), response.last_index());
+  };
   const peerpb::JoinResponse* best = nullptr;
   for (const Response& response : responses_) {
     if (!response.message.ok() || !response.message->has_cluster()) continue;
-    if (best == nullptr || response.message->cluster().up_to_date()) best = &*response.message;
+    if (best == nullptr || rank(*response.message) > rank(*best)) best = &*response.message;
   }
   if (best == nullptr) return "";
   return fmt::format("cluster {}: {}", HexId(best->cluster().cluster_id()),
@@ -201,6 +206,12 @@ std::string Joiner::ObstacleOf(const Response& response) const {
         "node {} also regards itself as the bootstrap member; give all nodes the "
         "same --join and --bootstrap-member",
         node.name());
+  }
+  if (founder_ && node.has_backup() && !options_.has_backup) {
+    return fmt::format(
+        "node {} has --bootstrap-from, but only the bootstrap member {} restores a backup; set "
+        "that flag there, or remove it to create an empty cluster",
+        node.name(), options_.name);
   }
   return "";
 }

@@ -46,6 +46,7 @@ struct JoinerOptions {
   std::string bootstrap_member = {};  // a name, "none", or empty for the first of `join_urls`
   bool replica = false;
   bool was_member = false;  // the data of a removed member is still in its data directory
+  bool has_backup = false;  // --bootstrap-from
   uint64_t seed = 0;        // of the member ID and the cluster ID, so it must never repeat
   Duration pause = Milliseconds(300);  // between rounds
   // No cluster is created sooner, so that the members of an existing one have time to dial in.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "raft/base/posix_executor.h"
+#include "server/config/config.h"
 #include "server/forming/joiner.h"
 #include "server/net/event_loop.h"
 #include "server/net/transport_security.h"
@@ -18,10 +19,12 @@ namespace conclave::server {
 
 class SocketJoinTransport : public JoinTransport {
  public:
-  // Of a name with both IPv4 and IPv6 addresses, only the kind that `ipv6` selects is called,
-  // because a node listens on one kind. All pointers must outlive the transport.
-  SocketJoinTransport(EventLoop* loop, TransportSecurity* security, bool ipv6)
-      : loop_(loop), security_(security), ipv6_(ipv6) {}
+  // Of a name with both IPv4 and IPv6 addresses, only the kind on which this node listens is
+  // called. All pointers must outlive the transport.
+  SocketJoinTransport(EventLoop* loop, TransportSecurity* security, const ServerConfig& config)
+      : loop_(loop),
+        security_(security),
+        ipv6_(config.listen_peer_urls.front().host.find(':') != std::string::npos) {}
   // Drops the calls in progress. Blocks until the name lookups in progress have returned.
   ~SocketJoinTransport() override;
   SocketJoinTransport(const SocketJoinTransport&) = delete;

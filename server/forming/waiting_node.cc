@@ -64,6 +64,7 @@ JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64
           .bootstrap_member = config.bootstrap_member,
           .replica = config.replica,
           .was_member = DataDir::HasRemovedCopy(fs, config),
+          .has_backup = !config.bootstrap_from.empty(),
           .seed = seed,
           .listen_first = kListenFirst};
 }
@@ -93,9 +94,7 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
   if (!reserved.ok()) return reserved.status();
   loop->RunTurn(Duration::zero());  // updates the loop's time
   PosixExecutor background("background");
-  SocketJoinTransport transport(
-      loop, options.peer_security,
-      config.listen_peer_urls.front().host.find(':') != std::string::npos);
+  SocketJoinTransport transport(loop, options.peer_security, config);
   std::optional<Identity> identity;
   Joiner joiner(JoinerOptionsOf(config, fs, options.seed), loop, &transport,
                 {.decided = [&](Identity decided) { identity = std::move(decided); },

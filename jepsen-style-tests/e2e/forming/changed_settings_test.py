@@ -4,6 +4,7 @@
 """
 
 import json
+import shutil
 import unittest
 
 from cluster.member import HOST
@@ -30,6 +31,13 @@ class ChangedSettingsTest(unittest.TestCase):
             nodes.form()
             self.assertEqual(node.ids(), ids)
 
+    def test_a_member_without_its_wal_names_the_remedy(self):
+        with Nodes(1, size=1) as nodes:
+            (node,) = nodes.form()
+            node.kill()
+            shutil.rmtree(f"{node.data_dir}/member/wal")
+            self.expect_exit(node, "replace this member")
+
     def test_a_lone_member_cannot_become_a_replica(self):
         with Nodes(1, size=1) as nodes:
             node = nodes[0]
@@ -39,6 +47,15 @@ class ChangedSettingsTest(unittest.TestCase):
             node.cluster_flags = flags
             node.set_flag("--replica")
             self.expect_exit(node, "cannot become a replica")
+
+    def test_a_voter_that_restarts_with_replica_warns_that_it_still_votes(self):
+        with Nodes(1, size=1) as nodes:
+            (node,) = nodes.form()
+            self.assertEqual(node.terminate(), 0)
+            self.assertNotIn("--replica", node.log())
+            node.set_flag("--replica")
+            node.start()
+            node.wait(lambda: "--replica does not match this member's role" in node.log(), "the warning")
 
     def test_a_wiped_founder_rejoins_although_its_flags_describe_a_cluster_of_one(self):
         with Nodes(3, size=1) as nodes:
@@ -68,6 +85,25 @@ class ChangedSettingsTest(unittest.TestCase):
                 return [member["peerURLs"] for member in members if member["ID"] == ids[1]]
             moved.wait(lambda: listed() == [[moved.peer_url]], "the new peer URL in the member list")
             self.assertEqual(moved.ids(), ids)
+
+    def test_all_members_move_at_once(self):
+        ports = reserve_ports(3)
+        for port in ports:
+            self.addCleanup(port.release)
+        with Nodes(3) as nodes:
+            nodes.form()
+            nodes.ctl("put", "k", "v")
+            for node, port in zip(nodes, ports, strict=True):
+                node.kill()
+                node.listen_peer_port, node.peer_address = port.number, f"{HOST}:{port.number}"
+            for node in nodes:
+                node.set_flag("--join", ",".join(each.peer_address for each in nodes))
+            nodes.form()
+            self.assertEqual(nodes.ctl("get", "k"), "k\nv\n")
+
+            def listed():
+                return {url for member in json.loads(nodes.ctl("member", "list", "-w", "json"))["members"] for url in member["peerURLs"]}
+            nodes[0].wait(lambda: listed() == {node.peer_url for node in nodes}, "the new peer URLs in the member list")
 
     def test_a_member_learns_of_its_removal_after_all_its_peers_were_replaced(self):
         with Nodes(4, flags=["--replace-after=0"]) as nodes:

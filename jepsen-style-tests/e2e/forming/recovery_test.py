@@ -69,7 +69,7 @@ class LossTest(unittest.TestCase):
         with Nodes(3) as nodes:
             *lost, survivor = nodes.form()
             nodes.ctl("put", "k", "v", via=[survivor])
-            survivor.kill()  # its store has not been flushed yet
+            survivor.kill()  # the write is only in its log
             for node in lost:
                 node.wipe()
             for node in nodes:
@@ -80,6 +80,24 @@ class LossTest(unittest.TestCase):
             survivor.set_flag("--recover", flag)
             nodes.form()
             self.assertEqual(nodes.ctl("get", "k", via=[lost[0]]), "k\nv\n")
+
+    def test_the_empty_nodes_name_the_survivor_with_the_latest_log(self):
+        for stale_at in (0, 1):
+            with self.subTest(stale_at=stale_at), Nodes(5, size=5) as nodes:
+                voters = nodes.form()
+                stale, latest, lost = voters[stale_at], voters[1 - stale_at], voters[2:]
+                flag = "--recover={:x}:{:x}".format(*latest.ids())
+                self.assertEqual(stale.terminate(), 0)
+                nodes.ctl("put", "k", "v", via=[latest])
+                for node in nodes:
+                    node.kill()
+                for node in lost:
+                    node.wipe()
+                for node in nodes:
+                    node.start()
+                stale.wait(lambda: "take the flag from an empty node" in stale.log(), "the advice")  # noqa: B023
+                for node in lost:
+                    node.wait_waiting(flag)
 
     def test_the_loss_of_all_data_gives_an_empty_cluster_unless_the_bootstrap_member_is_none(self):
         with Nodes(3) as nodes:
@@ -134,6 +152,14 @@ class RestoreTest(unittest.TestCase):
             self.assertEqual(old.ids(), old_ids)
             self.assertEqual(old.request("/readyz")[0], 503)
             self.assertEqual(nodes.ctl("get", "k", via=[founder]), "k\nnew\n")
+
+    def test_a_snapshot_on_another_node_than_the_bootstrap_member_creates_no_empty_cluster(self):
+        with Nodes(3) as nodes:
+            nodes[1].set_flag("--bootstrap-from", f"{nodes.directory}/backup.db")
+            for node in nodes:
+                node.start()
+            nodes[0].wait_waiting("node n1 has --bootstrap-from")
+            self.assertFalse(any(node.has_data() for node in nodes))
 
     def test_a_missing_or_damaged_snapshot_creates_no_cluster(self):
         with Nodes(1, size=1) as nodes:
