@@ -13,8 +13,6 @@
 #include <cerrno>
 #include <latch>
 #include <memory>
-#include <thread>
-#include <vector>
 
 #include "raft/base/memory_file_system.h"
 #include "raft/base/posix_executor.h"
@@ -274,20 +272,24 @@ TEST(PosixFileSystemTest, DirectoriesAndFilesAreTheOwnersAlone) {
 }
 
 TEST(PosixFileSystemTest, ConcurrentCreationsOfOneDirectoryAllSucceed) {
-  const std::string root = ::testing::TempDir() + "/conclave_racing_" + std::to_string(getpid());
+  const std::string root = ::testing::TempDir() + "/conclave_racing";
+  ASSERT_TRUE(PosixFileSystem().RemoveTree(root).ok());
   constexpr int kThreads = 4;
   std::latch ready(kThreads);
-  std::vector<std::thread> threads(kThreads);
-  for (std::thread& thread : threads) {
-    thread = std::thread([&] {
+  std::latch done(kThreads);
+  std::unique_ptr<PosixExecutor> threads[kThreads];
+  for (std::unique_ptr<PosixExecutor>& thread : threads) {
+    thread = std::make_unique<PosixExecutor>("creator");
+    thread->Post([&] {
       PosixFileSystem fs({.sync = false});
       ready.arrive_and_wait();
       for (int i = 0; i < 1000; ++i) {
-        ASSERT_EQ(fs.CreateDirectory(root + "/" + std::to_string(i) + "/inner"), absl::OkStatus());
+        EXPECT_EQ(fs.CreateDirectory(root + "/" + std::to_string(i) + "/inner"), absl::OkStatus());
       }
+      done.count_down();
     });
   }
-  for (std::thread& thread : threads) thread.join();
+  done.wait();
   EXPECT_TRUE(PosixFileSystem().RemoveTree(root).ok());
 }
 

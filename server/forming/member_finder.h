@@ -1,5 +1,5 @@
 // Finds members that have restarted at other addresses. A member that moves alone dials the others
-// and tells them its address. If all move at once, only --join leads to them. On the main event loop.
+// and tells them its address. If all move at once, only --join leads to them. On the main loop.
 #pragma once
 
 #include <functional>
