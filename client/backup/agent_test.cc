@@ -43,7 +43,7 @@ class AgentTest : public ::testing::Test {
       agent.options = test.options_;
       agent.now_ms = [&test] { return test.now_ms_; };
       agent.random = [&test] { return test.random_(); };
-      agent.log = [](const std::string&) {};
+      agent.log = [&test](const std::string& line) { test.log_.push_back(line); };
     }
 
     Agent agent;
@@ -126,6 +126,10 @@ class AgentTest : public ::testing::Test {
     return std::string(MessageOf(Restore(target).status()));
   }
 
+  std::string WarningAt(int64_t time_ms) {
+    return FindRestorePoint(store_, Timelines().back(), {.time_ms = time_ms})->warning;
+  }
+
   void ExpectRestores(int64_t first, int64_t last) {
     for (int64_t revision = first; revision <= last; ++revision) {
       const absl::StatusOr<Restored> restored = Restore({.revision = revision});
@@ -145,6 +149,7 @@ class AgentTest : public ::testing::Test {
   std::mt19937_64 random_{1};
   ModelCluster cluster_;
   MemoryStore store_;
+  std::vector<std::string> log_;
   std::vector<std::unique_ptr<Process>> processes_;
 };
 
@@ -162,6 +167,7 @@ TEST_F(AgentTest, RestoresEveryRevisionDespiteFailuresKillsAndASecondAgent) {
   const auto result = VerifyTimeline(store_, Timelines()[0], workspace_);
   EXPECT_THAT(result->problems, IsEmpty());
   EXPECT_GE(result->comparisons, 2U);
+  EXPECT_THAT(log_, ::testing::Not(Contains(HasSubstr("verification failed"))));
 }
 
 TEST_F(AgentTest, UploadsTheLastWritesWhenItStopsOrLosesTheCluster) {
@@ -234,6 +240,10 @@ TEST_F(AgentTest, CompactionLeavesAGapThatARestoreRejects) {
   EXPECT_THAT(Refusal({.revision = 6}), HasSubstr("compacted"));
   EXPECT_THAT(Refusal({.revision = 6}), HasSubstr("1 to 4, 9 to 11"));
   EXPECT_THAT(Refusal({.time_ms = in_gap_ms}), HasSubstr("compacted"));
+  const std::vector<TimeRange> times = RestorableTimes(Timelines()[0]);
+  ASSERT_EQ(times.size(), 2U);
+  EXPECT_EQ(Restore({.time_ms = times[0].to_ms})->records, cluster_.At(4));
+  EXPECT_EQ(Restore({.time_ms = times[1].from_ms})->records, cluster_.At(9));
   ExpectRestores(4, 4);
   ExpectRestores(9, 11);
   EXPECT_THAT(Problems(), IsEmpty());
@@ -259,6 +269,87 @@ TEST_F(AgentTest, AnotherClusterOrHistoryStartsATimeline) {
   const std::vector<Timeline> all = Timelines();
   EXPECT_EQ((*ChooseTimeline(all, "latest"))->name(), "timeline-4-c2");
   EXPECT_EQ((*ChooseTimeline(all, "1"))->name(), "timeline-1-c1");
+}
+
+TEST_F(AgentTest, ARollbackThatEndsWithTheSameWritesStartsATimeline) {
+  Pass(1'000);
+  size_t timelines = 1;
+  for (const bool compacts : {false, true}) {
+    Work(20);
+    Pass(10'000);
+    if (compacts) cluster_.compacted = cluster_.revision() - 17;
+    Restart();
+    Pass(10'000);
+    ASSERT_EQ(Timelines().size(), timelines);
+    ASSERT_EQ(status().session, 1U);
+    EXPECT_EQ(status().gaps, 0U);
+    cluster_.history[cluster_.revision() - 15][0].mutable_kv()->set_key("other");
+    Restart();
+    Pass(10'000);
+    ASSERT_EQ(Timelines().size(), ++timelines);
+    ExpectRestores(cluster_.revision(), cluster_.revision());
+  }
+}
+
+TEST_F(AgentTest, NamesTheRevisionsWithoutTimesInAnOutageOfTheAgent) {
+  Pass(4'000);
+  ASSERT_TRUE(processes_[0]->recorder.Finish().ok());
+  const int64_t stopped_ms = now_ms_;
+  EXPECT_THAT(WarningAt(stopped_ms + 5'000), HasSubstr("lacks any writes"));
+  Restart(0);
+  Work(40);
+  Restart();
+  Work(10);
+  EXPECT_EQ(WarningAt(stopped_ms + 500), "");
+  EXPECT_THAT(WarningAt(stopped_ms + 5'000), HasSubstr("have no times: 2 to 42"));
+  EXPECT_THAT(Refusal({.time_ms = stopped_ms + 35'000}), HasSubstr("have no times: 2 to 42"));
+  EXPECT_EQ(RestorableTimes(Timelines()[0]).size(), 2U);
+}
+
+TEST_F(AgentTest, KeepsTimesDuringAnOutageOfTheStore) {
+  Pass(4'000);
+  store_.fails = [] { return true; };
+  Work(40);
+  Pass(1'000);
+  const int64_t time_ms = now_ms_ - 1;
+  Work(5);
+  store_.fails = [] { return false; };
+  Pass(15'000);
+  const absl::StatusOr<Restored> restored = Restore({.time_ms = time_ms});
+  ASSERT_TRUE(restored.ok()) << restored.status();
+  EXPECT_EQ(restored->records, cluster_.At(41));
+  EXPECT_EQ(RestorableTimes(Timelines()[0]).size(), 1U);
+}
+
+TEST_F(AgentTest, KeepsTheSnapshotScheduleAfterTheClockWasAhead) {
+  constexpr int64_t kMonthMs = kMinuteMs * 60 * 24 * 30;
+  now_ms_ += kMonthMs;
+  Pass(1'000);
+  now_ms_ -= kMonthMs;
+  Pass(45'000);  // the cluster is idle, so the first snapshot stays the last in a listing
+  EXPECT_EQ(Timelines()[0].snapshots.size(), 3U);
+  EXPECT_EQ(Timelines()[0].verified.size(), 3U);
+  EXPECT_LE(status().verified_ms, now_ms_);
+  now_ms_ -= kMinuteMs;  // as for a second agent
+  Restart();
+  Pass(5'000);
+  EXPECT_EQ(Timelines()[0].snapshots.size(), 3U);
+}
+
+TEST_F(AgentTest, ACorruptSnapshotIsNotRestorableAndIsReplaced) {
+  options_.snapshot_every_ms = 600 * kMinuteMs;
+  Restart();
+  for (int i = 0; i < 100; ++i) {
+    Pass(100);
+    for (auto& [key, bytes] : store_.objects) {
+      if (key.find("/parts/") != std::string::npos) bytes = "corrupt";
+    }
+  }
+  EXPECT_EQ(Timelines()[0].snapshots.size(), 2U);
+  EXPECT_EQ(status().restorable_ms, 0);
+  Pass(5 * kMinuteMs);
+  EXPECT_GT(status().restorable_ms, now_ms_ - 5'000);
+  ExpectRestores(1, 1);
 }
 
 TEST_F(AgentTest, ReconnectsAStalledWatch) {
@@ -348,6 +439,14 @@ TEST_F(AgentTest, RejectsOverlappingSegmentsThatDisagree) {
   EXPECT_THAT(Refusal({}), HasSubstr("other events at revision 2"));
 }
 
+TEST_F(AgentTest, CountsAnEmptiedArchiveAsAFailedVerification) {
+  Pass(4'000);
+  store_.objects.clear();
+  Pass(kMinuteMs);
+  EXPECT_EQ(status().verification_failures, 1U);
+  ExpectRestores(1, 1);
+}
+
 TEST_F(AgentTest, ANewSnapshotHealsALostSegment) {
   options_.snapshot_every_ms = 600 * kMinuteMs;
   Restart();
@@ -358,6 +457,7 @@ TEST_F(AgentTest, ANewSnapshotHealsALostSegment) {
   }
   ASSERT_FALSE(Restore({}).ok());
   Pass(11 * kMinuteMs);
+  EXPECT_THAT(log_, Contains(HasSubstr("are missing, so no snapshot leads to revision 11")));
   ExpectRestores(cluster_.revision(), cluster_.revision());
 }
 

@@ -8,9 +8,11 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
+#include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "client/backup/commands.h"
 #include "client/backup/restore_point.h"
+#include "client/backup/restore_time.h"
 #include "client/backup/verify.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/snapshot_file.h"
@@ -57,8 +59,9 @@ void PrintTimeline(const Timeline& timeline) {
              ctl::SizeText(timeline.bytes));
   fmt::print("  revisions  {}\n", RangesText(timeline.Restorable()));
   if (timeline.snapshots.empty()) return;
-  fmt::print("  times      {} to {}\n", TimeText(timeline.snapshots[0].to_ms),
-             TimeText(timeline.LastTime()));
+  for (const TimeRange& range : RestorableTimes(timeline)) {
+    fmt::print("  times      {} to {}\n", TimeText(range.from_ms), TimeText(range.to_ms));
+  }
   for (const Name& snapshot : timeline.snapshots) {
     fmt::print("  snapshot   {}, revision {}, {}\n", TimeText(snapshot.to_ms), snapshot.last,
                timeline.IsVerified(snapshot) ? "verified" : "not verified");
@@ -79,21 +82,22 @@ std::optional<int64_t> RevisionFlag(std::string_view flag, const std::string& te
   return number;
 }
 
-std::optional<int64_t> TimeFlag(std::string text) {
+std::optional<int64_t> TimeFlag(const std::string& text) {
   if (text.empty()) return std::nullopt;
-  constexpr size_t kDateBytes = 10;
-  if (text.size() > kDateBytes && text[kDateBytes] == 'T') text[kDateBytes] = ' ';
-  for (const char* format :
-       {"%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%E*S", "%Y-%m-%d %H:%M %Ez", "%Y-%m-%d %H:%M:%E*S %Ez"}) {
-    absl::Time time;
-    if (absl::ParseTime(format, text, absl::LocalTimeZone(), &time, nullptr) &&
-        time > absl::UnixEpoch() && time < absl::FromUnixSeconds(int64_t{1} << 40)) {
-      return absl::ToUnixMillis(time);
-    }
-  }
-  throw ctl::Failure(ctl::kBadArguments,
-                     "--time: expected a local time such as \"2026-12-24 17:00\", or one with a "
-                     "zone such as 2026-12-24T17:00:30Z");
+  const absl::StatusOr<int64_t> time_ms =
+      ParseRestoreTime(text, absl::Now(), absl::LocalTimeZone());
+  if (time_ms.ok()) return *time_ms;
+  throw ctl::Failure(ctl::kBadArguments, fmt::format("--time: {}", MessageOf(time_ms.status())));
+}
+
+// Rejects an output file that has content, because it may be another backup.
+void RequireNewOutput(const std::string& path) {
+  std::error_code error;
+  const uintmax_t size = std::filesystem::file_size(path, error);  // fails for pipes and devices
+  if (path == "-" || error || size == 0) return;
+  throw ctl::Failure(
+      ctl::kError,
+      fmt::format("cannot write {}: the file exists; remove it, or choose another --output", path));
 }
 
 // Returns the settings of the member to restore, or nothing with --output.
@@ -130,7 +134,7 @@ std::string FolderNear(const std::string& path) {
 std::string RestoreToFile(const Invocation& invocation, const Workspace& workspace,
                           const RestoreTarget& target, std::optional<int64_t> bump,
                           const std::string& path) {
-  const auto store = invocation.OpenStore(/*create=*/false, /*cancellable=*/true);
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const std::vector<Timeline> timelines = Require(ListTimelines(*store));
   const Timeline& timeline = *Require(ChooseTimeline(timelines, invocation.flags.timeline));
   const RestorePoint point = Require(FindRestorePoint(*store, timeline, target));
@@ -160,6 +164,7 @@ std::string RestoreToFile(const Invocation& invocation, const Workspace& workspa
   };
   const RestoredCounts counts = Require((*replay)->Write(final_revision, write));
   file.Finish();
+  if (!point.warning.empty()) PrintLine(fmt::format("Warning: {}", point.warning));
   if (counts.users > 0) {
     PrintLine("Warning: users have the passwords and permissions that they had at that revision");
   }
@@ -173,7 +178,7 @@ std::string RestoreToFile(const Invocation& invocation, const Workspace& workspa
 }  // namespace
 
 int ListArchive(const Invocation& invocation) {
-  const auto store = invocation.OpenStore(/*create=*/false, /*cancellable=*/true);
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
   if (invocation.options.format == "json") {
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
@@ -187,7 +192,7 @@ int ListArchive(const Invocation& invocation) {
 }
 
 int VerifyArchive(const Invocation& invocation) {
-  const auto store = invocation.OpenStore(/*create=*/false, /*cancellable=*/true);
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const Workspace workspace = invocation.MakeWorkspace(PrintLine);
   const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
   if (timelines.empty()) throw ctl::Failure(ctl::kError, "the archive contains no backup");
@@ -218,6 +223,7 @@ int RestoreArchive(const Invocation& invocation) {
   const Workspace workspace =
       invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output));
   if (!member) {
+    RequireNewOutput(flags.output);
     const std::string content = RestoreToFile(invocation, workspace, target, bump, flags.output);
     fmt::print("Wrote {} with {}\n", flags.output, content);
     return ctl::kDone;

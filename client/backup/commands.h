@@ -23,8 +23,8 @@ struct Invocation {
   std::string url;              // without a timeline
   std::atomic<bool>& stopping;  // set by SIGINT and SIGTERM
 
-  // Opens the archive. With `cancellable`, requests to S3 end once `stopping` is set.
-  std::unique_ptr<ObjectStore> OpenStore(bool create, bool cancellable) const;
+  // Opens the archive. Requests to S3 end once `cancelled` is set, which must outlive the store.
+  std::unique_ptr<ObjectStore> OpenStore(bool create, const std::atomic<bool>& cancelled) const;
   // Returns a workspace in --temp-dir, else in `fallback`, else in $TMPDIR or /var/tmp. It passes
   // a line of progress to `print` every five seconds, and ends operations once `stopping` is set.
   Workspace MakeWorkspace(std::function<void(const std::string&)> print,

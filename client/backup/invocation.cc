@@ -30,14 +30,15 @@ void PrintLine(const std::string& text) {
   std::fputs(ctl::VisibleLines(text).append("\n").c_str(), stderr);
 }
 
-std::unique_ptr<ObjectStore> Invocation::OpenStore(bool create, bool cancellable) const {
+std::unique_ptr<ObjectStore> Invocation::OpenStore(bool create,
+                                                   const std::atomic<bool>& cancelled) const {
   const S3Flags s3{.endpoint = flags.s3_endpoint,
                    .region = flags.s3_region,
                    .credentials_file = flags.s3_credentials_file,
                    .ca_file = flags.s3_ca_file};
   if (url.starts_with("s3://")) {
     const S3Settings settings = Require(FindS3Settings(url.substr(5), s3, VariableOrEmpty));
-    return Require(OpenS3Store(settings, cancellable ? &stopping : nullptr));
+    return Require(OpenS3Store(settings, &cancelled));
   }
   const std::string folder = url.starts_with("file:///") ? url.substr(7) : url;
   if (folder.empty() || folder.starts_with("s3:") || folder.find("://") != std::string::npos) {

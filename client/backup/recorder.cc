@@ -17,6 +17,10 @@ constexpr int64_t kFinishMs = 5'000;
 constexpr size_t kWaitingMarksMax = 4096;  // beyond this, no mark is taken
 constexpr int kLeasesPerRequest = 4096;
 constexpr int64_t kLeaseGone = -1;
+// The comparison with the archive on a resume ends at the first of these limits.
+constexpr int64_t kComparedRevisionsMax = 1'000;
+constexpr int kComparedSegmentsMax = 32;
+constexpr size_t kComparedBytesMax = 8 << 20;
 
 }  // namespace
 
@@ -27,6 +31,9 @@ absl::Status Recorder::Step() {
     if (!status.ok()) Disconnect();
     // If the cluster is lost, these are its last writes.
     status.Update(Upload());
+  } else if (connected_ && !TakeMarkIfDue().ok()) {
+    // The events can be read after the store's outage, but their times cannot.
+    Disconnect();
   }
   if (!status.ok()) agent_.Update([](AgentStatus& s) { ++s.record_failures; });
   return status;
@@ -61,6 +68,7 @@ absl::Status Recorder::Connect() {
                .cluster_id = now->cluster_id()};
   revision_ = now->revision();
   digest_ = 0;
+  archived_digests_.clear();
   previous_.clear();
   leases_.clear();
   if (newest != nullptr && newest->name() != diverged_ && newest->LastRevision() <= revision_) {
@@ -71,7 +79,7 @@ absl::Status Recorder::Connect() {
   progress_ms_ = agent_.now_ms();
   comparing_ = digest_ != 0;
   if (!comparing_) StartSession();
-  source_.Watch(revision_);
+  source_.Watch(comparing_ ? archived_digests_.begin()->first : revision_);
   connected_ = true;
   return TakeMark();
 }
@@ -100,6 +108,35 @@ absl::Status Recorder::Resume(const Timeline& timeline, const Checkpoint& checkp
     revision_ = timeline.LastRevision();
   }
   timeline_.number = timeline.number;
+  return digest_ == 0 ? absl::OkStatus() : LoadDigests(timeline);
+}
+
+// The last revision alone is not enough: a job that runs again after a rollback of the cluster
+// often ends with the same write.
+absl::Status Recorder::LoadDigests(const Timeline& timeline) {
+  archived_digests_[revision_] = digest_;
+  const int64_t after = revision_ - kComparedRevisionsMax;
+  int segments = 0;
+  size_t bytes = 0;
+  for (auto name = timeline.segments.rbegin(); name != timeline.segments.rend(); ++name) {
+    const bool adds_revisions = name->first <= name->last && name->last > after &&
+                                name->first < archived_digests_.begin()->first;
+    if (!adds_revisions) continue;
+    if (++segments > kComparedSegmentsMax || bytes >= kComparedBytesMax) break;
+    std::map<int64_t, uint64_t> digests;
+    const auto take = [&](const mvccpb::Event& event) {
+      uint64_t& digest = digests[event.kv().mod_revision()];
+      digest = ExtendDigest(digest, event);
+      bytes += event.ByteSizeLong();
+      return absl::OkStatus();
+    };
+    Segment segment;
+    absl::Status status = ReadMessage(store_, timeline.KeyOf(*name), segment);
+    if (status.ok()) status = ReadEvents(store_, timeline, segment, after, take);
+    if (absl::IsDataLoss(status)) continue;  // verification reports it
+    if (!status.ok()) return status;
+    archived_digests_.merge(digests);
+  }
   return absl::OkStatus();
 }
 
@@ -123,9 +160,7 @@ void Recorder::Disconnect() {
 }
 
 absl::Status Recorder::Follow() {
-  if (agent_.HasPassed(marked_ms_, std::min(kMarkEveryMs, agent_.options.interval_ms))) {
-    if (absl::Status s = TakeMark(); !s.ok()) return s;
-  }
+  if (absl::Status s = TakeMarkIfDue(); !s.ok()) return s;
   auto response = source_.Next(std::chrono::milliseconds(50));
   if (!response.ok()) return response.status();
   if (response->has_value()) {
@@ -142,6 +177,11 @@ absl::Status Recorder::Follow() {
     CloseSegment();
   }
   return absl::OkStatus();
+}
+
+absl::Status Recorder::TakeMarkIfDue() {
+  const int64_t every_ms = std::min(kMarkEveryMs, agent_.options.interval_ms);
+  return agent_.HasPassed(marked_ms_, every_ms) ? TakeMark() : absl::OkStatus();
 }
 
 absl::Status Recorder::TakeMark() {
@@ -191,7 +231,13 @@ absl::Status Recorder::TakeResponse(etcdserverpb::WatchResponse& response) {
   if (response.header().cluster_id() != timeline_.cluster_id) {
     return absl::UnavailableError("the watch has reached another cluster");
   }
-  if (response.compact_revision() > 0) return SkipGap(response.compact_revision());
+  if (const int64_t compacted = response.compact_revision(); compacted > 0) {
+    if (!comparing_ || compacted > revision_) return SkipGap(compacted);
+    // Only archived revisions are gone, so the comparison continues with the rest.
+    open_ = {};
+    source_.Watch(std::min(compacted + 1, revision_));
+    return absl::OkStatus();
+  }
   if (response.canceled()) {
     return absl::UnavailableError(
         fmt::format("the member has cancelled the watch: {}", response.cancel_reason()));
@@ -229,11 +275,13 @@ absl::Status Recorder::TakeEvent(mvccpb::Event& event) {
   if (number != open_.number) {
     if (absl::Status s = CompleteRevision(); !s.ok()) return s;
     // Every revision has an event, except those that a restore has skipped.
-    if (number != revision_ && (comparing_ || number != revision_ + 1)) return Diverge();
+    const bool is_expected =
+        comparing_ ? number <= revision_ : number == revision_ || number == revision_ + 1;
+    if (!is_expected) return Diverge(revision_);
     open_.number = number;
   }
   open_.digest = ExtendDigest(open_.digest, event);
-  if (number == revision_) return absl::OkStatus();  // archived already
+  if (number <= revision_) return absl::OkStatus();  // archived already
   if (event.kv().lease() != 0) open_.leases.push_back(event.kv().lease());
   open_.bytes += sizeof(mvccpb::Event) + sizeof(mvccpb::KeyValue) + event.ByteSizeLong();
   open_.content.add_events()->Swap(&event);
@@ -259,8 +307,14 @@ absl::Status Recorder::TakeEvent(mvccpb::Event& event) {
 absl::Status Recorder::CompleteRevision() {
   OpenRevision complete = std::exchange(open_, {});
   if (complete.number == 0) return absl::OkStatus();
-  if (comparing_ && complete.digest != digest_) return Diverge();
-  if (comparing_) StartSession();
+  if (comparing_) {
+    const auto archived = archived_digests_.find(complete.number);
+    if (archived != archived_digests_.end() && archived->second != complete.digest) {
+      return Diverge(complete.number);
+    }
+    if (complete.number < revision_) return absl::OkStatus();
+    StartSession();
+  }
   revision_ = complete.number;
   digest_ = complete.digest;
   for (const std::string& part : complete.content.parts()) segment_.add_parts(part);
@@ -277,11 +331,11 @@ absl::Status Recorder::CompleteRevision() {
   return absl::OkStatus();
 }
 
-absl::Status Recorder::Diverge() {
+absl::Status Recorder::Diverge(int64_t revision) {
   diverged_ = timeline_.name();
   return absl::UnavailableError(
       fmt::format("the cluster's history differs from {} at revision {}, so a new timeline begins",
-                  diverged_, revision_));
+                  diverged_, revision));
 }
 
 void Recorder::CloseSegment() {

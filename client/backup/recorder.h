@@ -1,6 +1,6 @@
 // Follows a cluster's changes and uploads them as segments of whole revisions. It holds about two
-// segments in memory, and reads nothing more while an upload fails. After an error of the cluster
-// it resumes from the archive, exactly as a new agent does. One thread.
+// segments in memory, and reads no more events while an upload fails. After an error of the
+// cluster it resumes from the archive, exactly as a new agent does. One thread.
 #pragma once
 
 #include <cstddef>
@@ -43,16 +43,18 @@ class Recorder {
 
   absl::Status Connect();
   absl::Status Resume(const Timeline& timeline, const Checkpoint& checkpoint);
+  absl::Status LoadDigests(const Timeline& timeline);
   void StartSession();
   void Disconnect();
   absl::Status Follow();
+  absl::Status TakeMarkIfDue();
   absl::Status TakeMark();
   absl::Status ResolveLeases();
   absl::Status SkipGap(int64_t compacted);
   absl::Status TakeResponse(etcdserverpb::WatchResponse& response);
   absl::Status TakeEvent(mvccpb::Event& event);
   absl::Status CompleteRevision();
-  absl::Status Diverge();
+  absl::Status Diverge(int64_t revision);
   void CloseSegment();
   absl::Status Upload();
 
@@ -65,7 +67,8 @@ class Recorder {
   std::string diverged_;    // a timeline that the cluster's history does not continue
   int64_t revision_ = 0;    // the last complete one
   uint64_t digest_ = 0;     // of its events; 0 if unknown
-  bool comparing_ = false;  // the cluster has yet to show the same events at `revision_`
+  bool comparing_ = false;  // the cluster has yet to show the same events up to `revision_`
+  std::map<int64_t, uint64_t> archived_digests_;  // by revision, while comparing
   OpenRevision open_;
 
   Segment segment_;

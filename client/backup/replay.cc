@@ -272,9 +272,11 @@ absl::Status Replay::Compare(const Replay& other) const {
     if (!in_both || ours->value() != theirs->value()) {
       const bool is_ours = ours->Valid() && (!theirs->Valid() || ours->key() < theirs->key());
       const std::string_view key = (is_ours ? ours : theirs)->key().substr(kKeyRows.size(), 200);
-      return absl::DataLossError(fmt::format("the replay from {} differs from {} at key \"{}\"",
-                                             timeline_.KeyOf(base_), timeline_.KeyOf(other.base_),
-                                             absl::CHexEscape(ToAbsl(key))));
+      return absl::DataLossError(fmt::format(
+          "the replay from {} differs from {} at key \"{}\": the cluster was rolled back, or a "
+          "member has diverged; do not restore a point between these snapshots, and check the "
+          "members with `conclavectl doctor`",
+          timeline_.KeyOf(base_), timeline_.KeyOf(other.base_), absl::CHexEscape(ToAbsl(key))));
     }
     if (absl::Status s = workspace_.progress("comparing keys", 0, 0); !s.ok()) return s;
   }

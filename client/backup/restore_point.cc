@@ -13,6 +13,8 @@ namespace {
 // A restore by time fails if the last mark is older than this, because it would silently lose the
 // writes in between.
 constexpr int64_t kMarkAgeMaxMs = 30'000;
+// Above this age the agent has missed a mark, and the restore warns.
+constexpr int64_t kMarkAgeUsualMs = 2'000;
 
 // Returns why the revisions after `revision` are not in the archive.
 std::string CauseOfGap(ObjectStore& store, const Timeline& timeline, int64_t revision) {
@@ -63,18 +65,22 @@ struct TimeNeighbours {
   const Name* segment = nullptr;  // has the last mark at or before the time
   int64_t next_ms = kAnyTime;     // of the first segment or snapshot after the time
   int64_t next_revision = 0;      // at which that one begins
+  const Name* next = nullptr;     // has the first mark after the time, or is that snapshot
 };
 
 TimeNeighbours NeighboursOf(const Timeline& timeline, int64_t time_ms) {
   TimeNeighbours found;
-  const auto consider_next = [&](int64_t at_ms, int64_t revision) {
+  const auto consider_next = [&](const Name& name, int64_t at_ms, int64_t revision) {
     if (at_ms <= time_ms || at_ms >= found.next_ms) return;
+    found.next = &name;
     found.next_ms = at_ms;
     found.next_revision = revision;
   };
-  for (const Name& snapshot : timeline.snapshots) consider_next(snapshot.to_ms, snapshot.last);
+  for (const Name& snapshot : timeline.snapshots) {
+    consider_next(snapshot, snapshot.to_ms, snapshot.last);
+  }
   for (const Name& name : timeline.segments) {
-    consider_next(name.from_ms, name.first - 1);
+    consider_next(name, name.from_ms, name.first - 1);
     if (name.from_ms == 0 || name.from_ms > time_ms) continue;
     if (found.segment == nullptr ||
         std::min(name.to_ms, time_ms) >= std::min(found.segment->to_ms, time_ms)) {
@@ -82,6 +88,28 @@ TimeNeighbours NeighboursOf(const Timeline& timeline, int64_t time_ms) {
     }
   }
   return found;
+}
+
+// Returns the highest revision that the cluster may have had at `time_ms`. `next` is as in
+// TimeNeighbours.
+int64_t RevisionLimitAt(ObjectStore& store, const Timeline& timeline, const Name* next,
+                        int64_t time_ms) {
+  if (next == nullptr) return timeline.LastRevision();
+  Segment segment;
+  // The restore may not need this segment, so its name is enough if it is unreadable.
+  if (next->kind == Kind::kSegment && ReadMessage(store, timeline.KeyOf(*next), segment).ok()) {
+    for (const Mark& mark : segment.marks()) {
+      if (mark.time_ms() > time_ms) return mark.revision();
+    }
+  }
+  return next->last;
+}
+
+// Returns the advice for the revisions after `revision` up to `limit`, or "" if there are none.
+std::string UntimedAdvice(int64_t revision, int64_t limit) {
+  if (limit <= revision) return "";
+  return fmt::format("; choose with --revision among the revisions that have no times: {}",
+                     RangesText({{.first = revision + 1, .last = limit}}));
 }
 
 absl::StatusOr<RestorePoint> FindByTime(ObjectStore& store, const Timeline& timeline,
@@ -110,7 +138,9 @@ absl::StatusOr<RestorePoint> FindByTime(ObjectStore& store, const Timeline& time
     }
     for (const Mark& mark : segment.marks()) {
       consider(mark.time_ms(), mark.revision());
-      if (mark.time_ms() > time_ms) near.next_ms = std::min(near.next_ms, mark.time_ms());
+      if (mark.time_ms() <= time_ms || mark.time_ms() >= near.next_ms) continue;
+      near.next_ms = mark.time_ms();
+      near.next = near.segment;
     }
     recorded = std::max(recorded, near.segment->last);
   }
@@ -118,12 +148,22 @@ absl::StatusOr<RestorePoint> FindByTime(ObjectStore& store, const Timeline& time
   const bool in_segment = near.segment != nullptr && time_ms <= near.segment->to_ms;
   const int64_t reach = timeline.Reach(recorded);
   const bool in_gap = !in_segment && time_ms > point.marked_ms && reach < near.next_revision;
+  const bool is_stale = time_ms - point.marked_ms > kMarkAgeUsualMs;
+  const int64_t limit =
+      is_stale && !in_gap ? RevisionLimitAt(store, timeline, near.next, time_ms) : 0;
+  const std::string advice = UntimedAdvice(point.revision, limit);
   if (point.revision != 0 && (in_gap || time_ms - point.marked_ms > kMarkAgeMaxMs)) {
     return refuse(fmt::format(
-        "{}; the nearest restorable time is {} (revision {}){}",
+        "{}; the nearest restorable time is {} (revision {}){}{}",
         in_gap ? CauseOfGap(store, timeline, reach) : "the agent recorded nothing at that time",
         TimeText(point.marked_ms), point.revision,
-        near.next_ms == kAnyTime ? "" : fmt::format(", or {}", TimeText(near.next_ms))));
+        near.next_ms == kAnyTime ? "" : fmt::format(", or {}", TimeText(near.next_ms)), advice));
+  }
+  if (is_stale && (near.next == nullptr || !advice.empty())) {
+    point.warning = fmt::format(
+        "the agent recorded no time from {} to {}, so this restore lacks any writes "
+        "in between{}",
+        TimeText(point.marked_ms), TimeText(time_ms), advice);
   }
   if (absl::Status s = AddSnapshot(store, timeline, point); !s.ok()) return s;
   return point;
@@ -157,6 +197,32 @@ absl::StatusOr<RestorePoint> FindRestorePoint(ObjectStore& store, const Timeline
   if (!target.revision) point.marked_ms = timeline.LastTime();
   if (absl::Status s = AddSnapshot(store, timeline, point); !s.ok()) return s;
   return point;
+}
+
+std::vector<TimeRange> RestorableTimes(const Timeline& timeline) {
+  std::vector<TimeRange> times;
+  for (const RevisionRange& range : timeline.Restorable()) {
+    const auto is_inside = [&range](const Name& name) {
+      return range.first <= name.last && name.last <= range.last;
+    };
+    std::vector<TimeRange> spans;
+    for (const Name& name : timeline.snapshots) {
+      if (is_inside(name)) spans.push_back({.from_ms = name.to_ms, .to_ms = name.to_ms});
+    }
+    // Every range begins with a snapshot.
+    const int64_t earliest_ms = std::ranges::min(spans, {}, &TimeRange::from_ms).from_ms;
+    for (const Name& name : timeline.segments) {
+      if (!is_inside(name) || name.from_ms == 0 || name.to_ms < earliest_ms) continue;
+      spans.push_back({.from_ms = std::max(name.from_ms, earliest_ms), .to_ms = name.to_ms});
+    }
+    std::ranges::sort(spans, {}, &TimeRange::from_ms);
+    times.push_back(spans[0]);
+    for (const TimeRange& span : spans) {
+      if (span.from_ms - times.back().to_ms > kMarkAgeMaxMs) times.push_back(span);
+      times.back().to_ms = std::max(times.back().to_ms, span.to_ms);
+    }
+  }
+  return times;
 }
 
 int64_t BumpedRevision(const std::vector<Timeline>& timelines) {

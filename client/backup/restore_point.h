@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -29,12 +30,23 @@ struct RestorePoint {
   int64_t revision = 0;
   int64_t time_limit_ms = kAnyTime;  // for Replay::Advance
   int64_t marked_ms = 0;             // when the cluster was seen at the revision; 0 if unknown
+  std::string warning = {};          // says which writes before the target time may be missing
 };
 
 // Fails with FailedPrecondition, which names the nearest valid targets and the missing object if
 // there is one, or with the errors of ReadObject.
 absl::StatusOr<RestorePoint> FindRestorePoint(ObjectStore& store, const Timeline& timeline,
                                               const RestoreTarget& target);
+
+// Unix milliseconds, with both ends.
+struct TimeRange {
+  int64_t from_ms = 0;
+  int64_t to_ms = 0;
+};
+
+// Returns the times that can be restored, as far as a listing shows them. Gaps and long outages of
+// the agent separate the ranges.
+std::vector<TimeRange> RestorableTimes(const Timeline& timeline);
 
 // Returns a revision that is at least a billion above every revision in the archive. It is a round
 // number, so restores on several machines agree on it while the archive grows.

@@ -20,6 +20,9 @@
 namespace conclave::backup {
 namespace {
 
+// After a signal, requests to S3 are cancelled this much later.
+constexpr int kStopSeconds = 10;
+
 // Parses a duration such as "90s" or "7d", and checks it against its limits.
 int64_t DurationFlag(std::string_view flag, const std::string& text, std::string_view least,
                      std::string_view most) {
@@ -53,7 +56,7 @@ void Record(Agent& agent, Recorder& recorder, const std::atomic<bool>& stopping)
   int64_t logged_ms = 0;
   while (!stopping) {
     const absl::Status status = recorder.Step();
-    if (status.ok()) continue;
+    if (status.ok() || stopping) continue;
     // Wrong settings end the agent at its start. Later, everything is retried.
     if (agent.status().segments == 0 && !absl::IsUnavailable(status)) Require(status);
     if (status != logged || agent.HasPassed(logged_ms, kRepeatErrorMs)) {
@@ -63,7 +66,14 @@ void Record(Agent& agent, Recorder& recorder, const std::atomic<bool>& stopping)
     }
     PauseUnlessStopping(10, stopping);
   }
-  Require(recorder.Finish());
+  const absl::Status finished = recorder.Finish();
+  if (absl::IsCancelled(finished)) {
+    throw ctl::Failure(ctl::kError,
+                       fmt::format("cannot upload the changes after revision {} within {} seconds; "
+                                   "the next agent reads them from the cluster",
+                                   agent.status().archived_revision, kStopSeconds));
+  }
+  Require(finished);
   agent.log(fmt::format("stopped at revision {}", agent.status().archived_revision));
 }
 
@@ -88,8 +98,9 @@ int RunAgent(const Invocation& invocation) {
   const Workspace workspace = invocation.MakeWorkspace(agent.log);
   Require(ScratchFolder::Create(workspace.temporary_directory).status());
   // The last segment is uploaded after the signal.
-  const auto segment_store = invocation.OpenStore(/*create=*/true, /*cancellable=*/false);
-  const auto snapshot_store = invocation.OpenStore(/*create=*/true, /*cancellable=*/true);
+  std::atomic<bool> recording_ended = false;
+  const auto segment_store = invocation.OpenStore(/*create=*/true, recording_ended);
+  const auto snapshot_store = invocation.OpenStore(/*create=*/true, stopping);
   const ClientOptions connection = ctl::ClientOptionsOf(invocation.options);
   ctl::AllowProbes(connection.endpoints);
   // A snapshot on the watch's connection would delay its events.
@@ -107,8 +118,14 @@ int RunAgent(const Invocation& invocation) {
       if (!status.ok() && !stopping) agent.log(fmt::format("retrying: {}", MessageOf(status)));
       PauseUnlessStopping(1, stopping);
     }
+    PauseUnlessStopping(10, recording_ended);
+    if (!recording_ended)
+      agent.log("stopping after the last upload; a second signal exits at once");
+    PauseUnlessStopping(10 * (kStopSeconds - 1), recording_ended);
+    recording_ended = true;
   });
   const absl::Cleanup join = [&] {
+    recording_ended = true;
     stopping = true;
     snapshots.join();
   };

@@ -208,6 +208,8 @@ class S3Store : public ObjectStore {
     curl_easy_setopt(curl, CURLOPT_PASSWORD, credentials->secret.c_str());
     if (!settings_.ca_file.empty()) {
       curl_easy_setopt(curl, CURLOPT_CAINFO, settings_.ca_file.c_str());
+      // Otherwise libcurl also trusts the system's folder of CAs.
+      curl_easy_setopt(curl, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
     }
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);

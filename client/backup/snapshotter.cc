@@ -19,6 +19,19 @@ constexpr int64_t kBackoffMaxMs = 300'000;
 constexpr int64_t kListEveryMs = 600'000;
 // After a failed verification, the next snapshot comes this soon.
 constexpr int64_t kReplaceFailedMs = 3'600'000;
+// A snapshot that cannot be restored is replaced at once. Each repetition waits this much longer.
+constexpr int64_t kReplaceAgainMs = 300'000;
+// A second agent's clock may be this far ahead.
+constexpr int64_t kClockSlackMs = 600'000;
+
+// Returns the last name that is not dated in the future, or an empty one. A snapshot from a clock
+// that was ahead must not postpone the next one.
+Name NewestUntil(const std::vector<Name>& names, int64_t now_ms) {
+  const auto found = std::find_if(names.rbegin(), names.rend(), [now_ms](const Name& name) {
+    return name.to_ms <= now_ms + kClockSlackMs;
+  });
+  return found == names.rend() ? Name() : *found;
+}
 
 }  // namespace
 
@@ -49,31 +62,37 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
     bytes += listed.bytes;
     if (listed.name() == status.timeline) timeline = std::move(listed);
   }
-  const Name newest = timeline.snapshots.empty() ? Name() : timeline.snapshots.back();
+  const Name newest = NewestUntil(timeline.snapshots, agent_.now_ms());
+  const int64_t verified_ms = NewestUntil(timeline.verified, agent_.now_ms()).to_ms;
+  if (timeline.IsVerified(newest)) unrestorable_ = 0;
   const bool is_covered =
       newest.last >= status.archived_revision || timeline.CanRestore(status.archived_revision);
+  const bool has_lost_objects = !is_covered && status.covered_session == status.session;
+  if (has_lost_objects) {
+    agent_.log(fmt::format(
+        "verification failed: objects of {} are missing, so no snapshot leads to revision {}",
+        status.timeline, status.archived_revision));
+  }
   agent_.Update([&](AgentStatus& s) {
-    s.covered_session = is_covered ? status.session : 0;
+    if (has_lost_objects) ++s.verification_failures;
+    s.covered_session = is_covered && unrestorable_ == 0 ? status.session : 0;
     s.snapshot_ms = newest.to_ms;
-    s.verified_ms = timeline.verified.empty() ? 0 : timeline.verified.back().to_ms;
+    s.verified_ms = verified_ms;
     s.archive_bytes = bytes;
   });
   // Verification comes first. Otherwise it would never run if snapshots take longer than their
   // interval.
   absl::Status result;
-  if (!timeline.snapshots.empty() && !timeline.IsVerified(newest) && failed_ != newest) {
+  if (newest != Name() && !timeline.IsVerified(newest) && failed_ != newest) {
     if (status.archived_revision < newest.last) {
       awaited_revision_ = newest.last;
       pause_ms_ = kListEveryMs;
       return absl::OkStatus();
     }
-    result = Verify(timeline);
+    result = Verify(timeline, newest);
     if (result.ok()) return result;
   }
-  const int64_t every_ms =
-      std::min(agent_.options.snapshot_every_ms,
-               failed_ == newest ? kReplaceFailedMs : agent_.options.snapshot_every_ms);
-  const int64_t left_ms = newest.to_ms + every_ms - agent_.now_ms();
+  const int64_t left_ms = TimeUntilSnapshotMs(newest);
   // An error in verifying or pruning must not prevent snapshots.
   result.Update(Prune(timeline));
   if (!is_covered || left_ms <= 0) {
@@ -82,6 +101,17 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
     pause_ms_ = std::min(left_ms, kListEveryMs);
   }
   return result;
+}
+
+int64_t Snapshotter::TimeUntilSnapshotMs(const Name& newest) const {
+  int64_t every_ms = agent_.options.snapshot_every_ms;
+  if (failed_ == newest) {
+    every_ms = std::min(every_ms, kReplaceFailedMs);
+    if (unrestorable_ > 0) every_ms = std::min(every_ms, (unrestorable_ - 1) * kReplaceAgainMs);
+  }
+  // A listing omits the last snapshot if a marker from a clock that was ahead counts it as pruned.
+  const int64_t now_ms = agent_.now_ms();
+  return std::max(newest.to_ms, saved_ms_ <= now_ms ? saved_ms_ : 0) + every_ms - now_ms;
 }
 
 absl::Status Snapshotter::Save(const Timeline& timeline, int64_t archived_revision) {
@@ -121,6 +151,7 @@ absl::Status Snapshotter::Save(const Timeline& timeline, int64_t archived_revisi
   }
   name.first = name.last = *revision;
   if (absl::Status s = Upload(timeline, name, **file); !s.ok()) return s;
+  saved_ms_ = name.to_ms;
   agent_.log(fmt::format("saved a snapshot of revision {}: {} bytes", name.last, size));
   return absl::OkStatus();
 }
@@ -141,11 +172,13 @@ absl::Status Snapshotter::Upload(const Timeline& timeline, const Name& name, Fil
   return WriteObject(store_, timeline.KeyOf(name), manifest.SerializeAsString());
 }
 
-absl::Status Snapshotter::Verify(const Timeline& timeline) {
-  const Name& newest = timeline.snapshots.back();
-  const size_t first = std::max<size_t>(timeline.snapshots.size(), 2) - 2;
+absl::Status Snapshotter::Verify(const Timeline& timeline, const Name& newest) {
+  const auto index = static_cast<size_t>(std::ranges::find(timeline.snapshots, newest) -
+                                         timeline.snapshots.begin());
+  const size_t first = std::max<size_t>(index, 1) - 1;
   const absl::StatusOr<Verification> result = VerifyTimeline(store_, timeline, workspace_, first);
   if (!result.ok()) return result.status();
+  unrestorable_ = result->restores_newest ? 0 : unrestorable_ + 1;
   for (const std::string& problem : result->problems) {
     agent_.log(fmt::format("verification failed: {}", problem));
   }

@@ -26,9 +26,10 @@ class Snapshotter {
 
  private:
   absl::Status Maintain(const AgentStatus& status);
+  int64_t TimeUntilSnapshotMs(const Name& newest) const;
   absl::Status Save(const Timeline& timeline, int64_t archived_revision);
   absl::Status Upload(const Timeline& timeline, const Name& name, File& file);
-  absl::Status Verify(const Timeline& timeline);
+  absl::Status Verify(const Timeline& timeline, const Name& newest);
   absl::Status Prune(const Timeline& timeline);
 
   Agent& agent_;
@@ -44,6 +45,8 @@ class Snapshotter {
   std::optional<int64_t> awaited_revision_;
   int64_t backoff_ms_ = 0;
   std::optional<Name> failed_;  // a snapshot whose verification has found a problem
+  int64_t unrestorable_ = 0;    // consecutive verifications that could not replay to the end
+  int64_t saved_ms_ = 0;        // when this agent last saved a snapshot
 };
 
 }  // namespace conclave::backup

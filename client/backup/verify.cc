@@ -83,12 +83,13 @@ class Verifier {
         ++result_.comparisons;
       }
       replayed = nullptr;
+      result_.restores_newest = false;
       if (!loaded.ok()) continue;
       const int64_t reach = timeline_.Reach(snapshots[i].last);
       const bool reaches_next = i + 1 < snapshots.size() && snapshots[i + 1].last <= reach;
-      if (Note((*loaded)->Advance(reaches_next ? snapshots[i + 1].last : reach)) && reaches_next) {
-        replayed = *std::move(loaded);
-      }
+      result_.restores_newest =
+          Note((*loaded)->Advance(reaches_next ? snapshots[i + 1].last : reach));
+      if (result_.restores_newest && reaches_next) replayed = *std::move(loaded);
     }
   }
 

@@ -16,6 +16,7 @@ namespace conclave::backup {
 struct Verification {
   std::vector<std::string> problems;  // each names an object; at most 100
   size_t comparisons = 0;             // snapshots that equal the replay from the one before
+  bool restores_newest = false;       // the last snapshot and its segments could be replayed
 };
 
 // Checks all objects, or only those that restores from the snapshot at index `first_snapshot` and

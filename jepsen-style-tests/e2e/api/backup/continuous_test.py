@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import time
 import unittest
@@ -73,6 +74,34 @@ class ContinuousBackupTest(unittest.TestCase):
         self.assertIn(earliest, backup("list", self.archive))
         self.assertIn("the nearest restorable time", self.refusal("--time=2999-01-01T00:00:00Z"))
         self.assertIn("Wrote", backup("restore", self.archive, f"--time={earliest}", f"--output={self.output}"))
+        self.assertIn("the file exists", backup("restore", self.archive, f"--output={self.output}", status=1))
+        pathlib.Path(self.output).write_bytes(b"")  # as from mktemp
+        after_the_end = timelines(self.archive)[0]["last_time"] + 10
+        self.assertIn("Warning: the agent recorded no time", backup("restore", self.archive, f"--time={after_the_end}", f"--output={self.output}"))
+
+    def test_a_rollback_that_ends_with_the_same_write_starts_a_timeline(self):
+        older = f"{self.cluster.directory}/older"
+        self.member.terminate(HANG_LIMIT_S)
+        shutil.copytree(self.member.data_dir, older)
+        self.member.start()
+        self.member.wait_healthy()
+        self.record("first run", "done")
+        self.member.kill()
+        shutil.rmtree(self.member.data_dir)
+        os.rename(older, self.member.data_dir)
+        self.member.start()
+        self.member.wait_healthy()
+        self.put("second run")
+        self.put("done")
+        self.record()
+        self.assertEqual([timeline["revisions"] for timeline in timelines(self.archive)], [[{"first": 1, "last": 3}], [{"first": 3, "last": 3}]])
+
+    def test_resumes_after_a_compaction_of_archived_revisions(self):
+        self.record("2", "3", "4", "5")
+        self.call("KV.Compact", revision=3)
+        self.put("6")
+        self.record()
+        self.assertEqual([(each["revisions"], len(each["snapshots"])) for each in timelines(self.archive)], [([{"first": 1, "last": 6}], 1)])
 
     def test_sigterm_uploads_the_last_writes(self):
         with self.agent("--interval=1h") as agent:
@@ -129,7 +158,7 @@ class ContinuousBackupTest(unittest.TestCase):
         self.record("2")
         self.call("KV.Compact", revision=[self.put(value) for value in "345"][-1])
         self.record("6")
-        self.assertIn("revisions  1 to 2, 5 to 6", backup("list", self.archive))
+        self.assertRegex(backup("list", self.archive), "revisions  1 to 2, 5 to 6\n  times .*\n  times ")
         self.assertRegex(self.refusal("--revision=4"), "compacted.*1 to 2, 5 to 6")
         restore_member(self.member, self.archive)
         self.assertEqual(self.value(), "6")

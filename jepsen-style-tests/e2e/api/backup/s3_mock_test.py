@@ -9,7 +9,7 @@ import unittest
 import urllib.parse
 from xml.sax.saxutils import escape
 
-from cluster import Authority, Binary, Cluster
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member, timelines
 from e2e.support.settings import SERVER
@@ -120,6 +120,22 @@ class S3ErrorsTest(unittest.TestCase):
             self.assertIn(f"{part.partition('/')[2]} is missing", backup("verify", URL, status=1, environment=environment))
             self.mock.fault = lambda request: error(403, "AccessDenied") if request.command == "PUT" else None
             self.assertIn("AccessDenied", backup("run", f"--to={URL}", f"--endpoints={cluster.endpoints[0]}", status=1, environment=environment))
+
+    def test_sigterm_stops_the_agent_while_the_server_hangs(self):
+        hanging, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+
+        def hang(_):
+            hanging.set()
+            released.wait()
+
+        with Cluster(Binary.of(SERVER)) as cluster, Agent(URL, cluster.endpoints, environment=self.mock.environment) as agent:
+            agent.wait_above("verified_timestamp_seconds")
+            self.mock.fault = hang
+            self.assertTrue(hanging.wait(HANG_LIMIT_S))
+            agent.process.terminate()
+            self.assertEqual(agent.process.wait(HANG_LIMIT_S), 1)
+            self.assertRegex(agent.log(), "stopping after the last upload.*\n.*cannot upload the changes after revision 1")
 
     def test_reports_lasting_errors(self):
         for response, requests, message in (

@@ -1,0 +1,17 @@
+// Parses the value of `backup restore --time`. The caller passes the current time and the local
+// zone, so any thread may call it, and tests need no clock.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+
+namespace conclave::backup {
+
+// Returns the Unix milliseconds of a date with a time, of Unix seconds, or of "DURATION ago". Fails
+// with InvalidArgument, also if daylight saving time skips or repeats a time without a zone.
+absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now, absl::TimeZone local);
+
+}  // namespace conclave::backup
