@@ -274,6 +274,7 @@ int Serve(const ServerConfig& config, const Environment& environment, StopOnSign
 }
 
 int Main(const std::vector<std::string>& arguments) {
+  ExitOnSignalAsInit();  // parsing the flags can wait for DNS
   const Environment environment = ReadEnvironment();
   PosixFileSystem file_system;
   absl::StatusOr<ParseOutcome> parsed = ParseCommandLine(

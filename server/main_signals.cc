@@ -1,5 +1,7 @@
 #include "server/main_signals.h"
 
+#include <unistd.h>
+
 #include <csignal>
 #include <cstdlib>
 #include <mutex>
@@ -7,6 +9,13 @@
 #include <utility>
 
 namespace conclave::server {
+
+void ExitOnSignalAsInit() {
+  if (getpid() != 1) return;
+  for (const int signal : {SIGTERM, SIGINT}) {
+    std::signal(signal, [](int number) { std::_Exit(128 + number); });
+  }
+}
 
 struct StopOnSignal::Shared {
   void Wait() {

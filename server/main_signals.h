@@ -8,6 +8,10 @@
 
 namespace conclave::server {
 
+// Makes the signals end the first process of a container, for which the kernel would discard them,
+// until a StopOnSignal takes over.
+void ExitOnSignalAsInit();
+
 class StopOnSignal {
  public:
   // Blocks the signals in this thread and in all that it starts later, so create it first.

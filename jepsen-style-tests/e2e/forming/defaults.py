@@ -34,6 +34,14 @@ for n in 1 2 3; do
   until curl -fs http://10.0.0.$n:2381/readyz; do sleep 0.25; done
 done
 """
+# The pipe keeps the first process of a PID namespace from getting past its flags.
+STOPPED_WHILE_STARTING = """
+mkfifo settings
+unshare --pid --fork conclave --config-file settings &
+until server=$(cat /proc/$!/task/$!/children) && [ -n "$server" ]; do sleep 0.05; done
+while kill -TERM $server; do sleep 0.05; done
+wait $! || echo "status $?"
+"""
 
 
 def run_isolated(script: str) -> str:
@@ -59,4 +67,5 @@ def main() -> int:
     output = run_isolated(blocks("forming.md", "Clusters that form and heal by themselves")[1])
     assert re.findall(r"^(\S+) +\w+ +voter", output, re.MULTILINE) == [f"127.0.0.1{n}" for n in (1, 2, 3)], output
     print(output, end="")
+    assert run_isolated(STOPPED_WHILE_STARTING) == "status 143\n"
     return 0
