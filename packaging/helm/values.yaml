@@ -7,7 +7,7 @@ resizeJob: true
 
 # Build the image from packaging/Containerfile, and push it to your registry.
 image:
-  repository: conclave
+  repository: conclave  # or NAME@sha256:DIGEST, without a tag
   tag: ""  # default: the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: []  # names of Secrets
@@ -24,20 +24,22 @@ tls:
   rootSecret: ""
   # Set this to false if the Secrets are created after the release, for example by a controller.
   checkSecrets: true
-  # More names and addresses for the members' certificates, such as that of a load balancer.
+  # More host names and IPv4 addresses for the members' certificates, such as that of a load balancer. No ports or wildcards.
   extraHosts: []
 
 bootstrap:
   # Whether the first pod may create a cluster when all volumes are empty. Set this to false after the installation
   # if an outage is better than an empty store.
   allowed: true
-  # Creates the cluster from this backup instead of empty: a URL, or a path below /backup with backup.existingClaim.
+  # Creates the cluster from this backup instead of empty: s3://BUCKET/PREFIX, a path below /backup with backup.existingClaim,
+  # or a path in extraVolumeMounts. Append the timeline if the archive has several. Clear this value after the restore.
   from: ""
   # CLUSTER_ID:MEMBER_ID from the log of a survivor, after the permanent loss of a quorum. This can lose acknowledged writes.
   recover: ""
 
 # More flags for members and read replicas, such as --auto-compaction-retention=1h.
 extraArgs: []
+# More variables and volumes for members, read replicas and the backup agent, such as the CA of an S3 server.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
@@ -49,6 +51,7 @@ storage:
 resources:
   requests: {cpu: 500m, memory: 2Gi}
 
+# The members' Service.
 service:
   type: ClusterIP
   annotations: {}
@@ -73,17 +76,21 @@ podSecurityContext:
 # Read replicas have a Service of their own, NAME-replica, and volumes like those of the members.
 readReplicas:
   count: 0
+  service:
+    type: ClusterIP
+    annotations: {}
   resources:
     requests: {cpu: 500m, memory: 2Gi}
 
 backup:
   # s3://BUCKET/PREFIX, or a path below /backup with existingClaim. Empty: no backups.
   to: ""
-  # A Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  # A Secret whose keys become environment variables, for the agent and for a restore: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+  # AWS_REGION, and AWS_ENDPOINT_URL unless the server is Amazon S3.
   credentialsSecret: ""
   # A PersistentVolumeClaim to mount at /backup.
   existingClaim: ""
-  # More flags for `conclavectl backup run`, such as --keep=30d.
+  # More flags for `conclavectl backup run`, such as --keep=30d. The --s3-* flags are rejected, because a restore would not use them.
   extraArgs: []
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -30,13 +30,19 @@ imagePullSecrets:
 
 {{/* The settings that all containers share. */}}
 {{- define "conclave.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $image := .Values.image.repository -}}
+image: {{ contains "@" $image | ternary $image (printf "%s:%s" $image (.Values.image.tag | default .Chart.AppVersion)) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* Not empty if bootstrap.from is a path on backup.existingClaim. */}}
+{{- define "conclave.restoresFromClaim" -}}
+{{- if and .Values.backup.existingClaim (regexMatch "^/backup(/|$)" (default "" .Values.bootstrap.from)) }}true{{ end }}
 {{- end }}
 
 {{/* The flags with which conclavectl reaches the members as root. */}}

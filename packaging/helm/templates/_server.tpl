@@ -7,16 +7,17 @@
 {{- $domain := include "conclave.domain" $ -}}
 {{- $namespace := $.Release.Namespace -}}
 {{- $restores := and $.Values.bootstrap.from (not $isReplica) -}}
-{{- $mountsBackup := and $restores (hasPrefix "/backup" $.Values.bootstrap.from) $.Values.backup.existingClaim -}}
+{{- $mountsBackup := and $restores (include "conclave.restoresFromClaim" $) -}}
+{{- $service := $isReplica | ternary $.Values.readReplicas.service $.Values.service -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
   namespace: {{ quote $namespace }}
   labels: {{- include "conclave.labels" . | nindent 4 }}
-  annotations: {{ toJson $.Values.service.annotations }}
+  annotations: {{ toJson $service.annotations }}
 spec:
-  type: {{ $.Values.service.type }}
+  type: {{ $service.type }}
   selector: {{- include "conclave.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}
@@ -96,7 +97,7 @@ spec:
             {{- end }}
             # The server also puts these names into its certificate.
             {{- $hosts := list $name (printf "%s.%s" $name $namespace) (printf "%s.%s.svc" $name $namespace) (printf "%s.%s" $name $domain) }}
-            - {{ concat $hosts $.Values.tls.extraHosts | join "," | printf "--console-hosts=%s" | quote }}
+            - {{ concat $hosts (default list $.Values.tls.extraHosts) | join "," | printf "--console-hosts=%s" | quote }}
             {{- range $.Values.extraArgs }}
             - {{ quote . }}
             {{- end }}

@@ -21,11 +21,16 @@ spec:
           command: [conclavectl, backup, run]
           args:
             - {{ printf "--to=%s" .Values.backup.to | quote }}
-            - --temp-dir=/tmp
             - --listen-metrics=0.0.0.0:2382
             {{- include "conclave.clientArgs" . | nindent 12 }}
             {{- range .Values.backup.extraArgs }}
             - {{ quote . }}
+            {{- end }}
+          env:
+            # Unlike --temp-dir, this also applies to `kubectl exec ... conclavectl backup verify`.
+            - {name: TMPDIR, value: /var/lib/conclave}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
             {{- end }}
           {{- with .Values.backup.credentialsSecret }}
           envFrom:
@@ -38,15 +43,19 @@ spec:
           readinessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}
           resources: {{ toJson .Values.backup.resources }}
           volumeMounts:
-            - {name: tmp, mountPath: /tmp}
+            - {name: data, mountPath: /var/lib/conclave}
             {{- if .Values.tls.enabled }}
             - {name: certs, mountPath: /etc/conclave/certs, readOnly: true}
             {{- end }}
             {{- if .Values.backup.existingClaim }}
             - {name: backup, mountPath: /backup}
             {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
-        - {name: tmp, emptyDir: {}}
+        # It has the name and path of the members' volume, so that extraVolumes and extraVolumeMounts fit both pods.
+        - {name: data, emptyDir: {}}
         {{- if .Values.tls.enabled }}
         - name: certs
           secret: {secretName: {{ include "conclave.rootSecret" . | quote }}, defaultMode: 288}  # 0440
@@ -54,5 +63,8 @@ spec:
         {{- with .Values.backup.existingClaim }}
         - name: backup
           persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
         {{- end }}
 {{- end }}

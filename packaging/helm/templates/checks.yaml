@@ -3,8 +3,56 @@
 {{- if gt (len $name) 44 }}
 {{- fail (printf "the name %s is longer than 44 characters; choose a shorter release name, or set fullnameOverride" $name) }}
 {{- end }}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" $name) }}
+{{- fail (printf "%s is not a valid name for a Service; choose a release name or a fullnameOverride that starts with a letter and has only a-z, 0-9 and -" $name) }}
+{{- end }}
 
-{{- if and (hasPrefix "/" .Values.backup.to) (not .Values.backup.existingClaim) }}
+{{- if contains "@" .Values.image.repository }}
+{{- if .Values.image.tag }}
+{{- fail "image.tag has no effect, because image.repository has a digest; remove one of them" }}
+{{- end }}
+{{- else if regexMatch ":[^/]*$" .Values.image.repository }}
+{{- fail "image.repository ends in a tag; move the tag to image.tag" }}
+{{- end }}
+
+{{- range $label, $_ := include "conclave.selector" (list $ "member") | fromYaml }}
+{{- if hasKey (default dict $.Values.podLabels) $label }}
+{{- fail (printf "podLabels cannot set %s, because the chart selects its pods by that label" $label) }}
+{{- end }}
+{{- end }}
+
+{{- range .Values.tls.extraHosts }}
+{{- if regexMatch "[:/*, ]" . }}
+{{- fail (printf "tls.extraHosts: expected a host name or IPv4 address without scheme, port or wildcard, not %q" .) }}
+{{- end }}
+{{- end }}
+
+{{- $valueOfFlag := dict "--console-hosts" "tls.extraHosts" "--certs-dir" "tls.memberSecret" "--join-insecure" "tls.enabled"
+      "--cluster-size" "size" "--replica" "readReplicas.count" "--bootstrap-member" "bootstrap.allowed"
+      "--bootstrap-from" "bootstrap.from" "--recover" "bootstrap.recover" }}
+{{- range .Values.extraArgs }}
+{{- $flag := splitList "=" . | first }}
+{{- with get $valueOfFlag $flag }}
+{{- fail (printf "extraArgs cannot contain %s, because the chart manages that setting; set %s instead" $flag .) }}
+{{- end }}
+{{- end }}
+
+{{- range .Values.backup.extraArgs }}
+{{- if hasPrefix "--s3-" . }}
+{{- fail (printf "backup.extraArgs cannot contain %s, because a restore would not use it; put AWS_ENDPOINT_URL, AWS_REGION, AWS_CA_BUNDLE and the credentials into the Secret backup.credentialsSecret" (splitList "=" . | first)) }}
+{{- end }}
+{{- end }}
+
+{{- $from := default "" .Values.bootstrap.from }}
+{{- $isMounted := include "conclave.restoresFromClaim" . }}
+{{- range .Values.extraVolumeMounts }}
+{{- $isMounted = or $isMounted (hasPrefix (printf "%s/" (trimSuffix "/" .mountPath)) (printf "%s/" $from)) }}
+{{- end }}
+{{- if and (hasPrefix "/" $from) (not $isMounted) }}
+{{- fail "bootstrap.from is on no volume; use a path below /backup and set backup.existingClaim, or mount it with extraVolumeMounts" }}
+{{- end }}
+
+{{- if and (hasPrefix "/" (default "" .Values.backup.to)) (not .Values.backup.existingClaim) }}
 {{- fail "backup.to is a folder, so set backup.existingClaim to the PersistentVolumeClaim that holds it" }}
 {{- end }}
 

@@ -24,6 +24,8 @@ spec:
           {{- include "conclave.container" . | nindent 10 }}
           command: [conclavectl, cluster, resize, {{ quote $size }}]
           args:
+            # All three attempts must end before activeDeadlineSeconds, which deletes a running pod with its log.
+            - --timeout=50s
             {{- include "conclave.clientArgs" . | nindent 12 }}
             {{- /* A rollback runs the Job of an old revision, which cannot know the current size. So it names every higher pod. */}}
             {{- $surplus := list }}

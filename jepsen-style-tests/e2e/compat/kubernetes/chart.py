@@ -9,34 +9,28 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import time
 import traceback
 from collections.abc import Callable
 
+from e2e.compat.kubernetes import values
 from e2e.compat.kubernetes.container import Image
 from e2e.compat.kubernetes.control_plane import NODES, ControlPlane
 from e2e.compat.kubernetes.kubelet import DNS_DELAY_S, Kubelet
-from e2e.compat.kubernetes.release import CHART, TIMEOUT, Release, wait
-from e2e.compat.kubernetes.sandbox import run, run_in_sandbox
+from e2e.compat.kubernetes.release import CHART, TIMEOUT, Release, repeating, wait
+from e2e.compat.kubernetes.sandbox import error_of, run, run_in_sandbox
 from e2e.support.settings import BIN
 
 Case = Callable[[Release], None]
 CASES: dict[str, Case] = {}
 OBSERVE_S = 12  # how long a case watches for something that must not happen
 STALE_DNS_S = 10
+BACKUP = "backup.to=/backup/prod,backup.existingClaim=archive,backup.extraArgs={--interval=1s}"
 
 
 def case(function: Case) -> Case:
     CASES[function.__name__] = function
     return function
-
-
-def error_of(*command: object) -> str:
-    """Returns the output of a command that must fail."""
-    done = subprocess.run([str(word) for word in command], text=True, capture_output=True, check=False)
-    assert done.returncode != 0, f"{command} succeeded:\n{done.stdout}"
-    return done.stdout + done.stderr
 
 
 def expect_waiting(release: Release, *ordinals: int) -> None:
@@ -55,15 +49,8 @@ def delete_claims(release: Release, *ordinals: int) -> None:
     release.kubectl("delete", "pvc", *(f"data-conclave-{ordinal}" for ordinal in ordinals))
 
 
-@case
-def rejects_bad_values(release: Release) -> None:
-    run("helm", "lint", "--strict", CHART)
-    run("helm", "lint", "--strict", CHART, "--set=readReplicas.count=2,backup.to=s3://bucket/prod,backup.credentialsSecret=s3,size=9")
-    for setting, expected in {"size=0": "size", "size=10": "size", "replicaCount=3": "replicaCount", "backup.to=/elsewhere": "backup",
-                              "backup.to=/backup": "backup.existingClaim", f"fullnameOverride={'a' * 45}": "longer than 44",
-                              "bootstrap.from=s3://b,bootstrap.allowed=false": "bootstrap.allowed"}.items():
-        assert expected in error_of("helm", "template", CHART, f"--set={setting}"), setting
-    assert "violates PodSecurity" in error_of("kubectl", "-n", release.namespace, "run", "unrestricted", "--image=conclave")
+case(values.rejects_bad_values)
+case(values.renders_values)
 
 
 @case
@@ -95,8 +82,12 @@ def rolling_restart_with_stale_dns(release: Release) -> None:
     release.install()
     before, old_pods = release.expect_healthy(), set(release.pods())
     release.kubelet.dns_delay_s = STALE_DNS_S
-    with release.writing():
+    ready_counts = set()
+    with release.writing() as successes, repeating(lambda: ready_counts.add(len(release.ready())), 0.05):
         release.upgrade("--wait", "--set=extraArgs={--auto-compaction-retention=1h},bootstrap.allowed=false")
+    assert min(ready_counts) == 2, ready_counts
+    for pod in old_pods:
+        assert any(pod.name not in ready for ready in successes), f"no write succeeded while {pod.name} restarted"
     assert not old_pods & set(release.pods())
     assert release.expect_healthy() == before
 
@@ -195,9 +186,9 @@ def one_volume_survives(release: Release) -> None:
     release.kubelet.held.clear()
     expect_waiting(release, 0, 1, 2)
     found = wait(lambda: re.search(r"--recover[ =]([0-9a-f]+:[0-9a-f]+)", release.pod(2).log.read_text()), "the survivor logs the remedy")
-    release.upgrade("--no-hooks", f"--set=bootstrap.recover={found[1]}")
-    release.kubectl("delete", "pvc", "--wait=false", "data-conclave-0", "data-conclave-1")
-    release.delete_pods(0, 1, 2)
+    release.delete_stateful_sets()
+    delete_claims(release, 0, 1)
+    release.upgrade("--no-hooks", "--wait", f"--set=bootstrap.recover={found[1]}")
     recovered = release.expect_healthy()
     assert recovered[0] != cluster_id
     release.delete_pods(2)
@@ -214,8 +205,8 @@ def no_volume_survives(release: Release) -> None:
     delete_claims(release, 0, 1, 2)
     release.scale(3)
     expect_waiting(release, 0, 1, 2)
-    release.upgrade("--no-hooks", "--set=bootstrap.allowed=true")
-    release.delete_pods(0, 1, 2)
+    release.delete_stateful_sets()
+    release.upgrade("--no-hooks", "--wait", "--set=bootstrap.allowed=true")
     assert release.keys() == set()
     release.acknowledged.clear()
     assert release.expect_healthy()[0] != cluster_id
@@ -237,16 +228,11 @@ def read_replicas(release: Release) -> None:
 @case
 def backup_and_restore(release: Release) -> None:
     """Restores the agent's archive. A remaining old volume blocks the restore, and an old member that returns later is rejected."""
-    release.kubelet.plane.request("POST", f"/api/v1/namespaces/{release.namespace}/persistentvolumeclaims", {
-        "metadata": {"name": "archive"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
-    settings = ("backup.to=/backup/prod", "backup.existingClaim=archive", "backup.extraArgs={--interval=1s}")
-    release.install(*settings)
-    cluster_id, _ = release.expect_healthy()
-    wait(lambda: archived_revision(release) >= current_revision(release), "the archive has every write")
+    cluster_id = install_with_backup(release)
     release.uninstall()
     shutil.copytree(release.volume("data-conclave-2") / "data", release.folder / "old")
     delete_claims(release, 0, 1)
-    release.helm("install", "conclave", CHART, *(f"--set={setting}" for setting in (*settings, "bootstrap.from=/backup/prod")))
+    release.helm("install", "conclave", CHART, f"--set={BACKUP},bootstrap.from=/backup/prod")
     expect_waiting(release, 0, 1, 2)
     release.replace_volume(2)
     restored = release.expect_healthy()
@@ -265,14 +251,43 @@ def backup_and_restore(release: Release) -> None:
     assert release.expect_healthy()[0] == restored[0]
 
 
-def current_revision(release: Release) -> int:
-    return json.loads(release.ctl("get", "key", "-w", "json"))["header"]["revision"]
+@case
+def restore_of_an_earlier_timeline(release: Release) -> None:
+    """After the loss of all volumes, the agent archives the empty cluster as a second timeline. The operator restores the first."""
+    install_with_backup(release)
+    (first,) = timelines(release)
+    release.scale(0)
+    delete_claims(release, 0, 1, 2)
+    release.scale(3)
+    wait(lambda: len(timelines(release)) == 2, "the agent starts a second timeline")
+    assert release.keys() == set()
+
+    saved = release.folder / "values.yaml"
+    saved.write_text(release.helm("get", "values", "conclave", "-o", "yaml"))
+    release.uninstall()
+    release.kubectl("delete", "pvc", "--selector=app.kubernetes.io/instance=conclave")
+    release.helm("install", "conclave", CHART, "-f", saved, f"--set=bootstrap.allowed=true,bootstrap.from=/backup/prod/{first['name']}", "--wait", TIMEOUT)
+    restored = release.expect_healthy()
+    release.upgrade("--wait", "--set=bootstrap.from=")
+    assert "/backup" not in release.kubectl("get", "statefulset", "conclave", "-o", "json")
+    assert release.expect_healthy() == restored
 
 
-def archived_revision(release: Release) -> int:
+def install_with_backup(release: Release) -> int:
+    """Returns the cluster ID once the archive has every write."""
+    release.kubelet.plane.request("POST", f"/api/v1/namespaces/{release.namespace}/persistentvolumeclaims", {
+        "metadata": {"name": "archive"}, "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
+    release.install(BACKUP)
+    cluster_id, _ = release.expect_healthy()
+    revision = json.loads(release.ctl("get", "key", "-w", "json"))["header"]["revision"]
+    wait(lambda: any(timeline["last_revision"] >= revision for timeline in timelines(release)), "the archive has every write")
+    return cluster_id
+
+
+def timelines(release: Release) -> list[dict]:
+    """Returns the restorable timelines of the archive."""
     listed = release.try_ctl("backup", "list", str(release.volume("archive") / "prod"), "-w", "json")
-    timelines = json.loads(listed.stdout)["timelines"] if listed.returncode == 0 else []
-    return max((timeline["last_revision"] for timeline in timelines if timeline["restorable"]), default=0)
+    return [timeline for timeline in json.loads(listed.stdout)["timelines"] if timeline["restorable"]] if listed.returncode == 0 else []
 
 
 def run_cases(names: list[str], image: Image, folder: pathlib.Path) -> int:

@@ -7,8 +7,10 @@ import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import tempfile
+import time
 
 from e2e.compat.kubernetes.control_plane import ControlPlane
 from e2e.compat.kubernetes.sandbox import resolver_settings
@@ -72,6 +74,26 @@ class Container:
         if self.process.poll() is None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self._pid, signal_number)
+
+    def stop(self, grace_s: float) -> bool:
+        """Sends SIGTERM once. Returns false if the container is still running after the grace period.
+
+        The kernel discards a signal to PID 1 until the program catches or blocks it, so this waits for a program that is still being loaded.
+        """
+        deadline = time.monotonic() + grace_s
+        while self.process.poll() is None and not self._receives(signal.SIGTERM) and time.monotonic() < deadline:
+            time.sleep(0.02)
+        self.send(signal.SIGTERM)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(deadline - time.monotonic())
+        return self.process.poll() is not None
+
+    def _receives(self, signal_number: int) -> bool:
+        try:
+            status = pathlib.Path(f"/proc/{self._pid}/status").read_text()
+        except OSError:
+            return False
+        return any(int(mask, 16) >> (signal_number - 1) & 1 for mask in re.findall(r"^Sig(?:Blk|Cgt):\s*(\w+)", status, re.MULTILINE))
 
     def _get(self, kind: str, name: str) -> dict:
         return self._plane.request("GET", f"/api/v1/namespaces/{self._pod['metadata']['namespace']}/{kind}/{name}")

@@ -11,7 +11,6 @@ import itertools
 import os
 import pathlib
 import signal
-import subprocess
 import threading
 import time
 import traceback
@@ -118,13 +117,10 @@ class Pod(threading.Thread):
             if self.ready != (startup.passes and readiness.passes):
                 self._report("Running", ready=not self.ready)
         self._report("Running", ready=False)
-        container.send(signal.SIGTERM)
-        try:
-            return container.process.wait(self._pod["spec"]["terminationGracePeriodSeconds"])
-        except subprocess.TimeoutExpired:
+        if not container.stop(self._pod["spec"]["terminationGracePeriodSeconds"]):
             kubelet.complaints.append(f"{self.name} ignored SIGTERM")
             container.send(signal.SIGKILL)
-            return container.process.wait()
+        return container.process.wait()
 
     def _report(self, phase: str, ready: bool) -> None:
         self.ready = ready

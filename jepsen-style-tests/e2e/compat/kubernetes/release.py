@@ -24,6 +24,24 @@ def wait(condition: Callable[[], object], what: str):
     return wait_until(condition, LIMIT_S, what, every_s=0.3)
 
 
+@contextlib.contextmanager
+def repeating(step: Callable[[], object], pause_s: float) -> Iterator[None]:
+    """Calls `step` in the background until the block ends."""
+    stop = threading.Event()
+
+    def repeat() -> None:
+        while not stop.wait(pause_s):
+            step()
+
+    thread = threading.Thread(target=repeat, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+
+
 class Release:
     """The namespace enforces the restricted Pod Security Standard."""
 
@@ -70,6 +88,10 @@ class Release:
         self.kubectl("scale", f"statefulset/{self.name}", f"--replicas={count}")
         wait(lambda: len([pod for pod in self.pods(deleted=True) if pod.is_alive() and self._is_member(pod)]) == count, f"{count} pods exist")
 
+    def delete_stateful_sets(self) -> None:
+        """Stops all members and replicas until the next upgrade."""
+        self.kubectl("delete", "statefulset", f"--selector=app.kubernetes.io/instance={self.name}", "--cascade=foreground", TIMEOUT)
+
     def replace_volume(self, *ordinals: int) -> None:
         """Deletes the claims and pods of these members."""
         self.kubectl("delete", "pvc", "--wait=false", *(f"data-{self.name}-{ordinal}" for ordinal in ordinals))
@@ -78,7 +100,7 @@ class Release:
     def delete_pods(self, *suffixes: object) -> None:
         """Waits until the pods have stopped. kubectl's own wait can hang when a new pod takes the name at once."""
         pods = [self.pod(suffix) for suffix in suffixes]
-        self.kubectl("delete", "pod", "--wait=false", *(pod.name for pod in pods))
+        self.kubectl("delete", "pod", "--wait=false", "--ignore-not-found", *(pod.name for pod in pods))
         wait(lambda: not any(pod.is_alive() for pod in pods), "the pods have stopped")
 
     def volume(self, claim_name: str) -> pathlib.Path:
@@ -148,23 +170,19 @@ class Release:
         return cluster_id, voters
 
     @contextlib.contextmanager
-    def writing(self) -> Iterator[None]:
-        """Writes new keys in the background."""
-        stop = threading.Event()
+    def writing(self) -> Iterator[list[set[str]]]:
+        """Writes new keys in the background, and fails if none is acknowledged. Yields the members that were ready during each success."""
+        successes: list[set[str]] = []
 
         def write() -> None:
-            while not stop.wait(0.2):
-                key = next(self._keys)
-                if self.try_ctl("put", key, "value").returncode == 0:
-                    self.acknowledged.add(key)
+            key, ready_before = next(self._keys), self.ready()
+            if self.try_ctl("put", key, "value").returncode == 0:
+                self.acknowledged.add(key)
+                successes.append(ready_before | self.ready())
 
-        writer = threading.Thread(target=write, daemon=True)
-        writer.start()
-        try:
-            yield
-        finally:
-            stop.set()
-            writer.join()
+        with repeating(write, 0.2):
+            yield successes
+        assert successes, "no write in the background succeeded"
 
     def print_logs(self) -> None:
         for pod in self.pods(deleted=True)[-6:]:

@@ -25,6 +25,13 @@ def run(*command: object, **options) -> str:
     return done.stdout
 
 
+def error_of(*command: object) -> str:
+    """Returns the output of a command that must fail."""
+    done = subprocess.run([str(word) for word in command], text=True, capture_output=True, check=False)
+    assert done.returncode != 0, f"{command} succeeded:\n{done.stdout}"
+    return done.stdout + done.stderr
+
+
 def run_in_sandbox(test: Callable[[pathlib.Path], int], prepare: Callable[[pathlib.Path], None] = lambda _: None) -> int:
     """Calls `prepare` with a temporary folder, then restarts this program in the sandbox, where it calls `test` with that folder."""
     if FOLDER_VARIABLE in os.environ:

@@ -1,0 +1,77 @@
+"""The cases of the chart that start no pod. They check which values it rejects, and what it renders from the others."""
+
+import json
+import subprocess
+from collections.abc import Iterator
+
+from e2e.compat.kubernetes.release import CHART, Release
+from e2e.compat.kubernetes.sandbox import error_of, run
+
+ALL_COMPONENTS = "--set=readReplicas.count=2,backup.to=s3://bucket/prod,backup.credentialsSecret=s3"
+DIGEST_IMAGE = f"registry.example:5000/conclave@sha256:{'a' * 64}"
+# A part of the error, by setting.
+REJECTED = {
+    "size=0": "size",
+    "size=10": "size",
+    "size=null": "size",
+    "replicaCount=3": "replicaCount",
+    f"fullnameOverride={'a' * 45}": "longer than 44",
+    "fullnameOverride=1st": "not a valid name",
+    "image.repository=conclave:1": "move the tag",
+    f"image.repository={DIGEST_IMAGE},image.tag=new": "has a digest",
+    r"podLabels.app\.kubernetes\.io/name=store": "podLabels cannot set",
+    "tls.extraHosts={*.example.com}": "tls.extraHosts: expected",
+    "tls.extraHosts={lb.example:2379}": "tls.extraHosts: expected",
+    "extraArgs={--console-hosts=ui.example}": "set tls.extraHosts instead",
+    "extraArgs={--replica}": "set readReplicas.count instead",
+    "backup.to=/elsewhere": "backup",
+    "backup.to=/backup": "backup.existingClaim",
+    "backup.extraArgs={--s3-endpoint=https://minio.example}": "AWS_ENDPOINT_URL",
+    "bootstrap.from=s3://b,bootstrap.allowed=false": "bootstrap.allowed",
+    "bootstrap.from=bucket/prod": "/bootstrap/from",
+    "bootstrap.from=/backup/prod": "on no volume",
+    "bootstrap.from=/backups/prod,backup.existingClaim=archive": "on no volume",
+    "bootstrap.from=/seeds/a.db,extraVolumeMounts[0].mountPath=/seed": "on no volume",
+}
+
+
+def value_paths(schema: dict, prefix: str = "") -> Iterator[str]:
+    for name, child in schema.get("properties", {}).items():
+        yield prefix + name
+        yield from value_paths(child, f"{prefix}{name}.")
+
+
+def rejects_bad_values(release: Release) -> None:
+    run("helm", "lint", "--strict", CHART)
+    run("helm", "lint", "--strict", CHART, ALL_COMPONENTS, "--set=size=9")
+    for setting, expected in REJECTED.items():
+        assert expected in error_of("helm", "template", CHART, f"--set={setting}"), setting
+    assert "not a valid name" in error_of("helm", "template", "prod.eu", CHART)
+    for path in value_paths(json.loads((CHART / "values.schema.json").read_text())):
+        done = subprocess.run(["helm", "template", CHART, ALL_COMPONENTS, f"--set={path}=null"], text=True, capture_output=True, check=False)
+        assert done.returncode == 0 or "specifications of the schema" in done.stderr, f"{path}=null: {done.stderr}"
+    assert "violates PodSecurity" in error_of("kubectl", "-n", release.namespace, "run", "unrestricted", "--image=conclave")
+
+
+def renders_values(release: Release) -> None:
+    """The API server accepts the objects, and each value reaches the ones that it is meant for."""
+    variable, mount = {"name": "AWS_CA_BUNDLE", "value": "/tmp/ca.crt"}, {"name": "tmp", "mountPath": "/tmp"}
+    settings = {"image": {"repository": DIGEST_IMAGE}, "bootstrap": {"from": "/tmp/seed.db"},
+                "service": {"type": "LoadBalancer", "annotations": {"hostname": "db.example"}},
+                "extraEnv": [variable], "extraVolumes": [{"name": "tmp", "emptyDir": {}}], "extraVolumeMounts": [mount]}
+    manifests = run("helm", "-n", release.namespace, "template", "conclave", CHART, ALL_COMPONENTS, "--values=-", input=json.dumps(settings))
+    accepted = json.loads(run("kubectl", "apply", "--dry-run=server", "--output=json", "--filename=-", input=manifests))
+    objects = {f"{item['kind']}/{item['metadata']['name']}": item for item in accepted["items"]}
+
+    for name in ("StatefulSet/conclave", "StatefulSet/conclave-replica", "Deployment/conclave-backup"):
+        (container,) = objects[name]["spec"]["template"]["spec"]["containers"]
+        assert container["image"] == DIGEST_IMAGE and variable in container["env"] and mount in container["volumeMounts"], container
+    members, replicas = objects["Service/conclave"], objects["Service/conclave-replica"]
+    assert members["spec"]["type"] == "LoadBalancer" and "hostname" in members["metadata"]["annotations"]
+    assert replicas["spec"]["type"] == "ClusterIP" and "hostname" not in replicas["metadata"]["annotations"]
+
+    # The Job's deadline deletes a running pod with its log. Kubernetes pauses for 10 s before the first retry, and doubles that.
+    job = objects["Job/conclave-resize"]["spec"]
+    (timeout,) = [word for word in job["template"]["spec"]["containers"][0]["args"] if word.startswith("--timeout=")]
+    attempts_s = (job["backoffLimit"] + 1) * int(timeout.removeprefix("--timeout=").removesuffix("s"))
+    assert attempts_s + 10 * (2 ** job["backoffLimit"] - 1) < job["activeDeadlineSeconds"]
