@@ -32,6 +32,7 @@ UsageRequest RequestFor(const std::string& prefix, int64_t depth, int64_t limit)
 UsageResponse Scanned(const etcdserverpb::RangeResponse& all, const UsageRequest& request) {
   UsageResponse expected;
   std::map<std::string, conclavepb::UsageEntry> entries;
+  std::vector<conclavepb::UsageEntry> sorted;
   for (const mvccpb::KeyValue& kv : all.kvs()) {
     const std::string& key = kv.key();
     if (!key.starts_with(request.prefix())) continue;
@@ -53,11 +54,20 @@ UsageResponse Scanned(const etcdserverpb::RangeResponse& all, const UsageRequest
       entry.set_bytes(entry.bytes() + bytes);
       begin = i + 1;
     }
+    // A key that equals a prefix is listed below it.
+    const bool is_prefix = depth == 0 || (depth < request.depth() && !entries[key].is_key());
+    if (!is_prefix) continue;
+    conclavepb::UsageEntry& own = sorted.emplace_back();
+    own.set_name(key);
+    own.set_is_key(true);
+    own.set_depth(depth + 1);
+    own.set_keys(1);
+    own.set_bytes(bytes);
   }
-  std::vector<conclavepb::UsageEntry> sorted;
-  sorted.reserve(entries.size());
   for (const auto& [name, entry] : entries) sorted.push_back(entry);
-  std::ranges::stable_sort(sorted, std::greater<>(), &conclavepb::UsageEntry::bytes);
+  std::ranges::sort(sorted, {}, [](const conclavepb::UsageEntry& entry) {
+    return std::tuple(-entry.bytes(), entry.name(), entry.depth());
+  });
   const int64_t shown = std::min<int64_t>(std::ssize(sorted), request.limit());
   expected.mutable_entries()->Add(sorted.begin(), sorted.begin() + shown);
   expected.set_omitted(std::ssize(sorted) - shown);
@@ -117,6 +127,13 @@ TEST_P(KeyUsageTest, ReadsOnlyTheEdgesOfALargePrefix) {
   store_.engine().Write(batch);
   EXPECT_EQ(Measure(RequestFor("", 1, 1)).keys(), 5000);
   EXPECT_EQ(Measure(RequestFor("", 2, 1)).keys(), 4999);
+}
+
+TEST_P(KeyUsageTest, ListsAKeyThatEqualsThePrefix) {
+  Fill("k", 12);
+  const UsageResponse usage = Measure(RequestFor("k1", 1, 20));
+  EXPECT_EQ(usage.entries_size(), 3);
+  EXPECT_EQ(std::ranges::count(usage.entries(), "k1", &conclavepb::UsageEntry::name), 1);
 }
 
 TEST_P(KeyUsageTest, TruncatesLongNames) {

@@ -45,7 +45,7 @@ class UsageTally {
   void Add(std::string_view key, const Totals& totals) {
     while (!open_.empty() && !key.starts_with(OpenName())) CloseDeepest();
     size_t end = open_.empty() ? request_.prefix().size() : open_.back().size;
-    while (std::ssize(open_) < request_.depth() && end < key.size()) {
+    while (std::ssize(open_) < request_.depth() && end != kNone) {
       end = EndOfLevel(key, end);
       if (end == kNone) {
         Offer(key, totals, /*is_key=*/true);

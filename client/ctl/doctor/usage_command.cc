@@ -120,10 +120,8 @@ class UsageCommand : public Command {
     if (consistency_ != "l" && consistency_ != "s") {
       throw Failure(kBadFeature, "unknown consistency flag " + Quoted(consistency_));
     }
-    // The server checks the upper limits, but would take these for its defaults.
-    if (depth_ < 1 || limit_ < 1) {
-      throw Failure(kBadArguments, "--depth and --limit must be at least 1");
-    }
+    if (depth_ < 1 || depth_ > 16) throw Failure(kBadArguments, "--depth must be from 1 to 16");
+    if (limit_ < 1 || limit_ > 1000) throw Failure(kBadArguments, "--limit must be from 1 to 1000");
     if (separator_.size() != 1) throw Failure(kBadArguments, "--separator must be one byte");
   }
 

@@ -56,11 +56,13 @@ class UsageTest(ToolTest):
 
     def test_bad_options_are_rejected(self) -> None:
         self.cluster()
-        for option, error in (("--depth=0", "at least 1"), ("--depth=17", "from 1 to 16"), ("--limit=1001", "from 1 to 1000"),
+        for option, error in (("--depth=0", "from 1 to 16"), ("--depth=17", "from 1 to 16"), ("--limit=1001", "from 1 to 1000"),
                               ("--separator=::", "one byte"), ("jobs/", "no arguments"), ("-w=fields", "output format")):
             done = self.ctl("usage", option)
             self.assertNotEqual(done.returncode, 0, option)
             self.assertIn(error, done.stderr)
+            if option.startswith(("--depth", "--limit")):
+                self.assertEqual(done.returncode, 128, option)
 
     def test_needs_read_permission_on_the_whole_prefix(self) -> None:
         self.cluster()
