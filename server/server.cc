@@ -188,6 +188,7 @@ void AddProcessVitals(const Telemetry* telemetry, const ServerSecurity& security
     conclavepb::MemberVitals::Certificate& certificate = *vitals.add_certificates();
     certificate.set_use(use);
     certificate.set_expiry_seconds(expiry);
+    certificate.set_reload_error(security.expiry().ReloadError(use));
   }
 }
 
@@ -330,7 +331,9 @@ absl::Status Server::StartClients() {
   telemetry_ =
       std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(), storage_,
                                   &member_->range_budget(), request_memory_.get());
-  AddTlsMetrics(telemetry_->registry(), [this] { return security_->expiry().Times(); });
+  AddTlsMetrics(
+      telemetry_->registry(), [this] { return security_->expiry().Times(); },
+      [this](const std::string& use) { return !security_->expiry().ReloadError(use).empty(); });
 
   ServerContext shared;
   shared.loop = loop_;

@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <ctime>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "client/credentials/files.h"
 #include "client/credentials/issuer.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/render/target_file.h"
 #include "client/ctl/terminal_text.h"
 #include "raft/base/posix_file_system.h"
 #include "raft/base/text.h"
@@ -18,7 +20,8 @@ namespace {
 
 constexpr std::int64_t kClientCertificateDays = 365;
 
-// The folder of `cert init`. It creates folders with mode 0700 and files with mode 0600.
+// The folder of `cert init`. It creates folders with mode 0700 and files with mode 0600. A file
+// that it replaces keeps its owner and mode, because a service may depend on them.
 class CertsFolder {
  public:
   explicit CertsFolder(const std::string& path)
@@ -80,9 +83,16 @@ class CertsFolder {
   }
 
   void Write(const std::string& path, const std::string& content) {
-    absl::Status status = files_.CreateDirectory(DirectoryOf(path));
-    if (status.ok()) status = ReplaceFile(files_, path, content);
-    if (!status.ok()) throw Failure(kIo, std::string(MessageOf(status)));
+    const auto require = [](const absl::Status& status) {
+      if (!status.ok()) throw Failure(kIo, std::string(MessageOf(status)));
+    };
+    require(files_.CreateDirectory(DirectoryOf(path)));
+    TargetFile::Options options{.path = path, .mode = std::nullopt, .warn = Warn};
+    if (!files_.Exists(path)) options.mode = 0600;
+    const auto file = TargetFile::Open(std::move(options));
+    require(file.status());
+    require(
+        (*file)->Replace(content, [](const std::string&) { return absl::OkStatus(); }).status());
   }
 
   PosixFileSystem files_;

@@ -6,9 +6,11 @@
 #include <cstdlib>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "client/credentials/expiry_text.h"
 #include "server/diagnosis/checks.h"
 
 namespace conclave::server::diagnosis {
@@ -19,8 +21,6 @@ constexpr uint64_t kLagEntriesMax = 5000;
 constexpr int64_t kSlowSyncMs = 100;
 constexpr int64_t kQuotaWarningPercent = 80;
 constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
-constexpr int64_t kDaySeconds = 86'400;
-constexpr int64_t kCertificateWarningDays = 21;
 constexpr int64_t kClockOffsetMsMax = 1000;
 
 enum class Source { kStatus, kVitals };
@@ -158,14 +158,21 @@ Check CheckCertificates(const ClusterFacts& facts) {
   std::optional<int64_t> fewest_days;
   for (const MemberFacts& member : facts.members) {
     if (!member.vitals) continue;
+    std::set<std::string> errors;  // the ports usually share their files
     for (const auto& certificate : member.vitals->certificates()) {
+      const std::string& error = certificate.reload_error();
+      if (!error.empty() && errors.insert(error).second) {
+        AddFinding(check, Check::WARNING, member.name,
+                   fmt::format("{} cannot reload its TLS files, and keeps the previous ones: {}.",
+                               member.name, error),
+                   "Correct the files, and let the member's user read them. Until then, do not "
+                   "restart the member or continue a CA rotation.");
+      }
       const int64_t left = certificate.expiry_seconds() - facts.now_seconds;
-      const int64_t days = left / kDaySeconds;
+      const int64_t days = left / credentials::kDaySeconds;
       fewest_days = std::min(fewest_days.value_or(days), days);
-      if (days >= kCertificateWarningDays) continue;
-      const std::string when = left <= 0   ? "has expired"
-                               : days == 0 ? "expires within a day"
-                                           : "expires in " + Counted(days, "day");
+      const std::string when = credentials::ExpiryWarning(left);
+      if (when.empty()) continue;
       AddFinding(check, left <= 0 ? Check::CRITICAL : Check::WARNING, member.name,
                  fmt::format("The {} certificate of {} {}.", certificate.use(), member.name, when),
                  "Renew it, as \"Certificate expiry\" in tls.md describes.");

@@ -4,9 +4,12 @@
 
 namespace conclave::server {
 
-void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string, int64_t>()> read) {
+void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string, int64_t>()> read,
+                   std::function<bool(const std::string& use)> reload_failed) {
   registry.BeforeRender(
-      [&registry, read = std::move(read), gauges = std::map<std::string, Gauge*>()]() mutable {
+      [&registry, read = std::move(read), reload_failed = std::move(reload_failed),
+       failed = static_cast<Gauge*>(nullptr), gauges = std::map<std::string, Gauge*>()]() mutable {
+        bool any_failed = false;
         for (const auto& [use, time] : read()) {
           Gauge*& gauge = gauges[use];
           if (gauge == nullptr) {
@@ -16,7 +19,15 @@ void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string,
                 {{"use", use}});
           }
           gauge->Set(static_cast<double>(time));
+          any_failed = any_failed || reload_failed(use);
         }
+        if (gauges.empty()) return;
+        if (failed == nullptr) {
+          failed = registry.AddGauge(
+              "conclave_tls_reload_failed",
+              "1 while this member cannot use its TLS files, and keeps the previous ones.");
+        }
+        failed->Set(any_failed ? 1 : 0);
       });
 }
 

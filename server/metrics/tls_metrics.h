@@ -1,5 +1,5 @@
-// The expiry times of the loaded certificates and CAs. On the registry's lane. A member without TLS
-// has no such series.
+// The expiry times of the loaded certificates and CAs, and failed reloads. On the registry's lane.
+// A member without TLS has no such series.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +12,8 @@
 namespace conclave::server {
 
 // Calls `read` at each scrape. It returns a Unix time for each value of the label `use`.
-void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string, int64_t>()> read);
+// `reload_failed` returns true if the files of a use cannot be reloaded.
+void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string, int64_t>()> read,
+                   std::function<bool(const std::string& use)> reload_failed);
 
 }  // namespace conclave::server

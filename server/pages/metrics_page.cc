@@ -54,7 +54,12 @@ std::vector<MetricFamily> AllMetricFamilies() {
   });
   ProbeMetrics(registry).OnCheck("readyz", "serializable_read", true);
   AddProcessMetrics(registry);
-  AddTlsMetrics(registry, [] { return std::map<std::string, int64_t>{{"server", 0}}; });
+  AddTlsMetrics(
+      registry,
+      [] {
+        return std::map<std::string, int64_t>{{"server", 0}};
+      },
+      [](const std::string&) { return false; });
   registry.Render();
   return registry.Families();
 }

@@ -23,6 +23,8 @@ class TlsContextSource {
 
   // An error if there has never been a good one: one line that names the flag and the file.
   absl::StatusOr<std::shared_ptr<const TlsContext>> Current();
+  // Returns why the last call of Current kept the previous context, or OK.
+  const absl::Status& failure() const { return failure_; }
 
  private:
   absl::StatusOr<TlsFiles> ReadAll() const;

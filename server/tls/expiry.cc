@@ -23,6 +23,11 @@ void ExpiryMonitor::OnLoaded(const std::string& use, const Expiry& expiry, std::
   Warn(fmt::format("the {} certificate", use), expiry, now, /*remote=*/false);
 }
 
+void ExpiryMonitor::OnReload(const std::string& use, std::string_view error) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  reload_errors_[use] = error;
+}
+
 void ExpiryMonitor::OnAccepted(const std::string& kind, const Expiry& expiry, std::time_t now) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Warn(fmt::format("a {} connection's certificate", kind), expiry, now, /*remote=*/true);
@@ -31,6 +36,12 @@ void ExpiryMonitor::OnAccepted(const std::string& kind, const Expiry& expiry, st
 std::map<std::string, int64_t> ExpiryMonitor::Times() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return times_;
+}
+
+std::string ExpiryMonitor::ReloadError(const std::string& use) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const auto found = reload_errors_.find(use);
+  return found == reload_errors_.end() ? "" : found->second;
 }
 
 void ExpiryMonitor::Warn(const std::string& what, const Expiry& expiry, std::time_t now,

@@ -1,5 +1,5 @@
-// Tracks when the loaded certificates expire, for the metric, and logs a daily warning about each
-// certificate that has less than 21 days left. Thread-safe.
+// Tracks when the loaded certificates expire and whether they can be reloaded, for the metrics, and
+// logs a daily warning about each certificate that has less than 21 days left. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -33,11 +33,15 @@ class ExpiryMonitor {
 
   // Records the loaded certificate for `use`, such as "server" or "client-ca".
   void OnLoaded(const std::string& use, const Expiry& expiry, std::time_t now);
+  // Records why the files of `use` cannot be reloaded. An empty `error` means that they can.
+  void OnReload(const std::string& use, std::string_view error);
   // Checks the certificate of an accepted connection. `kind` is "client", "peer" or "metrics".
   void OnAccepted(const std::string& kind, const Expiry& expiry, std::time_t now);
 
   // Returns the expiry of each use, in seconds since the Unix epoch.
   std::map<std::string, int64_t> Times() const;
+  // Returns the last error of OnReload for `use`, or an empty string.
+  std::string ReloadError(const std::string& use) const;
 
  private:
   void Warn(const std::string& what, const Expiry& expiry, std::time_t now, bool remote);
@@ -45,6 +49,7 @@ class ExpiryMonitor {
   const std::function<void(std::string_view line)> log_;
   mutable std::mutex mutex_;  // guards the rest
   std::map<std::string, int64_t> times_;
+  std::map<std::string, std::string> reload_errors_;
   std::time_t day_began_ = 0;
   std::set<std::string> logged_;  // since then
 };

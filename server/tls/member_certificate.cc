@@ -23,6 +23,18 @@ bool AppendHost(std::string host, std::vector<std::string>& hosts) {
   return true;
 }
 
+// Leaves out comments, and the byte-order mark that some editors write.
+std::vector<std::string> WordsOfHostsFile(std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  std::vector<std::string> words;
+  std::istringstream lines{std::string(text)};
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream rest(line.substr(0, line.find('#')));
+    for (std::string word; rest >> word;) words.push_back(word);
+  }
+  return words;
+}
+
 bool ShareCertificate(const std::string& bundle, const std::string& other) {
   const std::vector<PemBlock> others = SplitPem(other);
   return std::ranges::any_of(SplitPem(bundle), [&others](const PemBlock& block) {
@@ -89,8 +101,7 @@ absl::Status MemberCertificate::Renew(const Folder& folder, std::time_t now) {
                    "a CA is also in member-ca.crt, so clients could connect as members");
   }
   credentials::Subject subject{"conclave member", hosts_, kValidDays};
-  std::istringstream lines(folder.hosts);
-  for (std::string host; lines >> host;) {
+  for (const std::string& host : WordsOfHostsFile(folder.hosts)) {
     if (!AppendHost(host, subject.hosts)) {
       return invalid(credentials::kExtraHosts,
                      fmt::format("expected host names and IP addresses, not {:?}", host));

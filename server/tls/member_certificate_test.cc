@@ -50,7 +50,7 @@ class MemberCertificateTest : public testing::Test {
 
 TEST_F(MemberCertificateTest, NamesItsHostsLoopbackAndTheHostsFile) {
   EXPECT_THAT(NamesOf(At(kStart).get()).dns_names, testing::ElementsAre("m1.example", "localhost"));
-  Write("hosts", "*.svc\r\n\n10.9.9.9\n");
+  Write("hosts", "\xEF\xBB\xBF*.svc\r\n\n# old.example\n10.9.9.9 # load balancer\n");
   const PeerCertificate names = NamesOf(At(kStart).get());
   EXPECT_THAT(names.dns_names, testing::ElementsAre("m1.example", "localhost", "*.svc"));
   EXPECT_THAT(names.ip_addresses,

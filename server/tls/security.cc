@@ -1,6 +1,7 @@
 #include "server/tls/security.h"
 
 #include <ctime>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -48,8 +49,8 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   }
 
   void WatchExpiry(TlsEnd end, const std::string& own_use, const std::string& ca_use) {
-    if (const auto context = (end == TlsEnd::kAcceptor ? acceptor_ : dialer_).Current();
-        context.ok()) {
+    watched_uses_[end] = own_use;
+    if (const auto context = Reload(end); context.ok()) {
       const std::time_t now = std::time(nullptr);
       if (const auto& own = (*context)->own_expiry()) expiry_->OnLoaded(own_use, *own, now);
       if (const auto& ca = (*context)->ca_expiry()) expiry_->OnLoaded(ca_use, *ca, now);
@@ -61,7 +62,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
 
   void Accept(ScopedFd fd, Executor* home, Done done) {
     const std::optional<SocketAddress> remote = RemoteAddressOf(fd.get());
-    auto context = acceptor_.Current();
+    auto context = Reload(TlsEnd::kAcceptor);
     if (!context.ok()) {
       Refuse(remote, context.status());
       return Finish(home, std::move(done), context.status());
@@ -77,7 +78,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   }
 
   void Dial(ScopedFd fd, const std::string& host, Duration limit, Executor* home, Done done) {
-    auto context = dialer_.Current();
+    auto context = Reload(TlsEnd::kDialer);
     if (!context.ok()) return Finish(home, std::move(done), context.status());
     auto stream = std::make_unique<TlsStream>(*std::move(context), TlsEnd::kDialer,
                                               settings_.checks_server_name ? host : "",
@@ -91,6 +92,16 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   }
 
  private:
+  // Reports a failure at once, so that the connection of `doctor` finds the state of the files.
+  absl::StatusOr<std::shared_ptr<const TlsContext>> Reload(TlsEnd end) {
+    TlsContextSource& source = end == TlsEnd::kAcceptor ? acceptor_ : dialer_;
+    auto context = source.Current();
+    if (const auto use = watched_uses_.find(end); use != watched_uses_.end()) {
+      expiry_->OnReload(use->second, MessageOf(source.failure()));
+    }
+    return context;
+  }
+
   static void Finish(Executor* home, Done done, Secured stream) {
     home->Post([done = std::move(done), stream = std::move(stream)]() mutable {
       done(std::move(stream));
@@ -164,6 +175,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
   ExpiryMonitor* const expiry_;
   TlsContextSource acceptor_;
   TlsContextSource dialer_;
+  std::map<TlsEnd, std::string> watched_uses_;
   Instant period_began_;
   std::set<std::string> logged_;  // in this period: addresses and reasons
   int not_logged_ = 0;

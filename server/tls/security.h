@@ -31,7 +31,8 @@ class TlsSecurity : public TransportSecurity {
   // before any other call. Errors are one line that names the flag and the file.
   absl::Status CheckFiles(TlsEnd end);
   // Reloads the files of `end` every few seconds, also without connections, and reports their
-  // expiry to the monitor under these uses. Requires a monitor and a successful CheckFiles.
+  // expiry and failed reloads to the monitor under these uses. Requires a monitor and a successful
+  // CheckFiles.
   void WatchExpiry(TlsEnd end, std::string own_use, std::string ca_use);
 
   void Accept(ScopedFd fd, Executor* home, Done done) override;

@@ -78,6 +78,14 @@ groups:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "New connections fail after that. Renew it (docs/operations/tls.md#certificate-expiry)."
 
+      - alert: ConclaveCertificateReloadFailed
+        expr: conclave_tls_reload_failed == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its TLS files, and keeps the previous ones"
+          description: "It cannot restart, and misses a CA rotation. conclavectl doctor and the member's log name the file."
+
       - alert: ConclaveLogLinesDropped
         expr: increase(conclave_log_lines_dropped_total[15m]) > 0
         labels: {severity: info}

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import socket
 import ssl
 import subprocess
@@ -35,6 +36,10 @@ def log_of(member):
 
 def wait_for_log(member, text):
     wait_until(lambda: text in log_of(member), HANG_LIMIT_S, f"{text!r} in the log of {member.name}")
+
+
+def documented_steps(heading):
+    return [commands for _, commands in code_blocks(PAGE.read_text().split(f"## {heading}")[1].split("\n## ")[0])]
 
 
 def served_certificate(member):
@@ -78,6 +83,10 @@ class CertsTest(unittest.TestCase):
 
     def ask(self, member, *arguments, user="root", **options):
         return run_ctl("--endpoints", member.client_address, "--certs-dir", self.certs / "clients" / user, *arguments, **options)
+
+    def run_commands(self, commands):
+        with Shell(self.folder, os.environ) as shell:
+            shell.run(commands)
 
     def put_through_each(self, cluster):
         for member in cluster.members:
@@ -251,11 +260,10 @@ class CertsTest(unittest.TestCase):
     def test_documented_ca_rotation_keeps_the_cluster_serving(self):
         cluster = self.cluster(3)
         old = self.context(self.root / "tls.crt", self.root / "tls.key")
-        steps = code_blocks(PAGE.read_text().split("## Rotate the CAs")[1].split("\n## ")[0])
+        steps = documented_steps("Rotate the CAs")
         self.assertEqual(len(steps), 3)
-        for _, commands in steps:
-            with Shell(self.folder, os.environ) as shell:
-                shell.run(commands)
+        for commands in steps:
+            self.run_commands(commands)
             # The restarts make a member with the new files connect to members with the old ones.
             first, *others = cluster.members
             give_member_folder(self.certs, first)
@@ -268,6 +276,52 @@ class CertsTest(unittest.TestCase):
         for member in cluster.members:
             self.assert_rejected(member.client_port, old, "UNKNOWN_CA")
         self.put_through_each(cluster)
+
+    def test_documented_revocation_rejects_only_that_certificate(self):
+        run_ctl("cert", "init", "--dir", self.certs)
+        run_ctl("cert", "client", "ada", "--dir", self.certs)
+        self.run_commands(*documented_steps("Revoke a client"))
+        member, = self.cluster(flags=(f"--client-crl-file={self.certs}/member/client.crl",)).members
+        ada = self.certs / "clients/ada"
+        self.assert_rejected(member.client_port, self.context(ada / "tls.crt", ada / "tls.key"), "REVOKED")
+        run_ctl("cert", "client", "ada", "--dir", self.certs)
+        self.ask(member, "get", "k", user="ada")
+
+    def test_documented_replacement_of_a_lost_folder_keeps_existing_clients(self):
+        member, = self.cluster().members
+        lost = self.certs.rename(self.folder / "lost")
+        shutil.copytree(lost / "member", self.certs / "member")
+        self.run_commands(*documented_steps("Replace a lost folder"))
+        give_member_folder(self.certs, member)
+        for folder in (self.certs, lost):
+            run_ctl("--endpoints", member.client_address, "--certs-dir", folder / "clients/root", "get", "k")
+
+    def test_renewal_keeps_the_owner_and_mode_of_the_files(self):
+        run_ctl("cert", "init", "--dir", self.certs)
+        key = self.root / "tls.key"
+        owner = (1234, 5678) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
+        os.chown(key, *owner)
+        key.chmod(0o640)
+        before = key.read_bytes()
+        run_ctl("cert", "client", "root", "--dir", self.certs)
+        self.assertNotEqual(key.read_bytes(), before)
+        self.assertEqual((key.stat().st_uid, key.stat().st_gid, key.stat().st_mode & 0o777), (*owner, 0o640))
+
+    def test_failed_reload_has_a_finding_and_a_metric_until_it_is_corrected(self):
+        member, = self.cluster().members
+
+        def findings():
+            checks = json.loads(self.ask(member, "doctor", "-w", "json", check=False).stdout)["checks"]
+            return [finding["text"] for check in checks if check["name"] == "certificates" for finding in check["findings"]]
+        wait_until(lambda: len(days_in_metric(member)) == 4, HANG_LIMIT_S, "the expiry times")
+        self.assertEqual(member.metric("conclave_tls_reload_failed"), 0)
+        os.remove(f"{member.data_dir}.certs/member-ca.key")
+        finding, = findings()
+        self.assertRegex(finding, "m0 cannot reload its TLS files.*member-ca.key")
+        self.assertEqual(member.metric("conclave_tls_reload_failed"), 1)
+        give_member_folder(self.certs, member)
+        wait_until(lambda: member.metric("conclave_tls_reload_failed") == 0, HANG_LIMIT_S, "the reload")
+        self.assertEqual(findings(), [])
 
     def test_external_certificates_have_the_metric_and_the_warning(self):
         authority = Authority(str(self.folder / "ca"))
