@@ -38,7 +38,7 @@ conclave_test(ctl_top_test SOURCES errors/error_text_test.cc status/summary_test
 conclave_library(conclave_ctl_live
   SOURCES completion/complete.cc completion/look_up.cc local_call.cc top/members.cc sibling_program.cc
   APART status/status_command.cc  # it uses names that completion also has
-  DEPS conclave_client_library conclave_ctl_completion conclave_ctl_top)
+  DEPS conclave_client_library conclave_ctl_completion conclave_ctl_roster_protos conclave_ctl_top)
 
 add_subdirectory(doctor)
 

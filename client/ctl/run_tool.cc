@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 
@@ -109,6 +110,10 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
   Flags flags(app);
   command->AddFlags(flags);
   GlobalOptions options;
+  // These wait for every stopped member, so their default is shorter.
+  if (chosen.command->name == "status" || chosen.command->name == "doctor") {
+    options.command_timeout = std::chrono::seconds(2);
+  }
   AddGlobalFlags(app, options);
   try {
     const Words words = ParseFlags(app, chosen.arguments);

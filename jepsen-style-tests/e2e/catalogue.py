@@ -100,7 +100,7 @@ for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd proto
     add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
 add("ctl_doctor", "e2e ci", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
 add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
-add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup")
+add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
 add("ctl_migrate", "e2e ci load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
 add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
 add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")

@@ -31,15 +31,18 @@ namespace {
 
 constexpr Duration kVitalsTimeout = Seconds(1);
 
-void AddWaitingNodes(const ApiContext& context, diagnosis::ClusterFacts& facts) {
+void AddWaitingNodes(const ApiContext& context, const PeerCalls& peers,
+                     diagnosis::ClusterFacts& facts) {
   const std::vector<etcdserverpb::Member> members = context.node->members().Known();
   const conclavepb::RosterResponse roster = context.autopilot->Describe();
   for (const conclavepb::WaitingNode& waiting : roster.waiting()) {
-    const auto has_its_address = [&waiting](const etcdserverpb::Member& member) {
-      return std::ranges::is_permutation(member.peerurls(), waiting.peer_urls());
+    // The roster lists a node for a moment after its admission. A node at the URL of a member that
+    // has started and is down has lost its data, and really waits.
+    const auto is_admitted = [&](const etcdserverpb::Member& member) {
+      return (peers.ConnectedSince(raft::NodeId(member.id())) || member.name().empty()) &&
+             std::ranges::is_permutation(member.peerurls(), waiting.peer_urls());
     };
-    // The roster still lists a node for a few seconds after it has joined.
-    if (std::ranges::any_of(members, has_its_address)) continue;
+    if (std::ranges::any_of(members, is_admitted)) continue;
     if (waiting.spare()) {
       facts.spares.push_back(waiting.name());
     } else if (!waiting.reason().empty()) {
@@ -78,7 +81,6 @@ diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
                                                 ? store.IsQuotaAlarmOn(member)
                                                 : store.IsDivergenceAlarmOn(member)});
   }
-  AddWaitingNodes(context, facts);
   return facts;
 }
 
@@ -169,6 +171,7 @@ void DiagnosisService::Diagnose(const ApiContext& context, const CallRef& call) 
   examination->started_ms = started_ms_;
   examination->asked_ms = node_->clock().WallMilliseconds();
   examination->facts = LocalFacts(context);
+  AddWaitingNodes(context, *peers_, examination->facts);
   const size_t members = examination->facts.members.size();
   examination->pending = members + 1;
   for (size_t i = 0; i < members; ++i) {

@@ -30,7 +30,9 @@ struct Survey {
 
   void Note(int index, const absl::StatusOr<std::string>& answer) {
     conclavepb::MemberStatus& of = *response.mutable_members(index);
-    if (!answer.ok()) {
+    if (answer.status() == kv::ErrNoLeader() || answer.status() == kv::ErrTimeout()) {
+      of.set_error("unreachable");  // PeerCalls reports a missing connection as ErrNoLeader
+    } else if (!answer.ok()) {
       of.set_error(std::string(MessageOf(answer.status())));
     } else if (!of.mutable_status()->ParseFromString(*answer)) {
       of.clear_status();

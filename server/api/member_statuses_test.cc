@@ -44,7 +44,7 @@ TEST(MemberStatusesTest, WhoIsSilentIsShownWithTheReason) {
   for (const conclavepb::MemberStatus& of : all.members()) {
     const bool is_own = of.member().id() == api.cluster().node(follower).id().value();
     EXPECT_EQ(of.has_status(), is_own);
-    EXPECT_EQ(of.error(), is_own ? "" : "etcdserver: no leader");
+    EXPECT_EQ(of.error(), is_own ? "" : "unreachable");
   }
 }
 

@@ -21,8 +21,6 @@
 namespace conclave::ctl {
 namespace {
 
-// A stopped member takes the whole time limit, so the default is shorter than for other commands.
-constexpr std::chrono::seconds kDefaultDoctorTimeout(2);
 // A member waits a second for its peers.
 constexpr std::chrono::seconds kPeerWait(1);
 // The same as those of `status`.
@@ -55,9 +53,7 @@ std::map<std::string, std::string> WaitingReasons(const GlobalOptions& options,
 }
 
 doctor::Observations Observe(Tool& tool) {
-  const bool is_default = tool.options().command_timeout == GlobalOptions().command_timeout;
-  const std::chrono::milliseconds timeout =
-      is_default ? kDefaultDoctorTimeout : tool.client().timeout();
+  const std::chrono::milliseconds timeout = tool.client().timeout();
   Members members(tool, timeout);
   doctor::Observations seen{.samples = members.Look([] { return false; })};
   for (MemberSample& named : members.NamedSamples()) {
@@ -83,7 +79,8 @@ class DoctorCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
     flags.Text("--backup", backup_, "also check the backup archive at this folder or s3:// URL");
-    flags.Duration("--backup-max-age", backup_age_max_, "report a backup that is older than this");
+    age_flag_ = flags.Duration("--backup-max-age", backup_age_max_,
+                               "report a backup that is older than this");
   }
 
   int Run(Tool& tool, const Words& words) override {
@@ -93,7 +90,7 @@ class DoctorCommand : public Command {
       throw Failure(kBadFeature, "doctor does not support the output format " + Quoted(format),
                     "Use simple, table or json.");
     }
-    if (backup_.empty() && backup_age_max_ != kDefaultBackupAgeMax) {
+    if (backup_.empty() && age_flag_->count() != 0) {
       throw Failure(kBadArguments, "--backup-max-age needs --backup");
     }
     // The program is started before the client has threads.
@@ -120,8 +117,6 @@ class DoctorCommand : public Command {
   }
 
  private:
-  static constexpr std::chrono::minutes kDefaultBackupAgeMax{5};
-
   std::optional<std::string> ListBackups() const {
     std::string output;
     if (RunSibling("conclave-backup", {"list", backup_, "-w", "json"}, output) != 0) return {};
@@ -129,7 +124,8 @@ class DoctorCommand : public Command {
   }
 
   std::string backup_;
-  std::chrono::nanoseconds backup_age_max_ = kDefaultBackupAgeMax;
+  std::chrono::nanoseconds backup_age_max_ = std::chrono::minutes(5);
+  const CLI::Option* age_flag_ = nullptr;
 };
 
 }  // namespace

@@ -10,12 +10,13 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "client/credentials/expiry_text.h"
 #include "client/ctl/go_text.h"
 
 namespace conclave::ctl::doctor {
 namespace {
 
-constexpr int kClientCertificateWarningDays = 21;
+constexpr std::int64_t kBackupClockSkewSecondsMax = 60;
 
 void SetOutcome(Check& check, Check::Result result, const std::string& summary) {
   check.set_result(result);
@@ -34,8 +35,15 @@ void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, s
     return AddFinding(check, Check::WARNING, "",
                       "The archive has no backup of this cluster that can be restored.", kRemedy);
   }
-  const std::int64_t age =
-      std::max<std::int64_t>(0, now - newest->at("last_time").get<std::int64_t>());
+  const std::int64_t ahead = newest->at("last_time").get<std::int64_t>() - now;
+  if (ahead > kBackupClockSkewSecondsMax) {
+    return AddFinding(check, Check::WARNING, "",
+                      fmt::format("The backup's time is {} in the future, so its age is unknown.",
+                                  DurationText(std::chrono::seconds(ahead))),
+                      "Synchronize the clocks of this machine and the agent's, and check that "
+                      "`conclavectl backup run` is running.");
+  }
+  const std::int64_t age = std::max<std::int64_t>(0, -ahead);
   const std::string text = fmt::format("The backup is {} old, and ends at revision {}.",
                                        DurationText(std::chrono::seconds(age)),
                                        newest->at("last_revision").get<std::int64_t>());
@@ -55,13 +63,10 @@ void CheckClientCertificate(const std::string& file, Report& report) {
       ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate.get())) != 1) {
     return ERR_clear_error();
   }
-  if (days >= kClientCertificateWarningDays) return;
-  const bool has_expired = days < 0 || seconds < 0;
-  const std::string when = has_expired ? "has expired"
-                           : days == 0
-                               ? "expires within a day"
-                               : fmt::format("expires in {} day{}", days, days == 1 ? "" : "s");
-  AddFinding(report.At("certificates"), has_expired ? Check::CRITICAL : Check::WARNING, "",
+  const std::int64_t left = days * credentials::kDaySeconds + seconds;
+  const std::string when = credentials::ExpiryWarning(left);
+  if (when.empty()) return;
+  AddFinding(report.At("certificates"), left <= 0 ? Check::CRITICAL : Check::WARNING, "",
              fmt::format("This client's certificate {} {}.", file, when),
              "Issue a new one with `conclavectl cert client NAME`, or with your own CA.");
 }

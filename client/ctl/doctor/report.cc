@@ -109,7 +109,8 @@ void CheckEndpoint(const Observations& seen, const MemberSample& sample,
 }
 
 std::string WhyNoDiagnosis(const Observations& seen) {
-  if (seen.diagnoses.empty()) return "No member answers, so the cluster was not checked.";
+  if (seen.diagnoses.empty())
+    return "No member reported its status, so the cluster was not checked.";
   const absl::Status& error = seen.diagnoses.begin()->second.status();
   if (absl::IsUnimplemented(error)) {
     return "The server is etcd or an earlier release. Run `conclavectl status`.";

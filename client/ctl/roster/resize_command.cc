@@ -33,7 +33,8 @@ using RemovalNames = std::optional<std::set<std::string>>;
 struct ClusterSurvey {
   wire::MemberListResponse list;
   wire::RosterResponse roster;
-  std::vector<ListedVoter> voters = {};  // with the members that are about to get their vote
+  std::vector<ListedVoter> voters = {};   // with the members that are about to get their vote
+  std::set<std::string> voter_urls = {};  // one for each present or waiting voter
 };
 
 template <typename Response>
@@ -65,6 +66,18 @@ absl::StatusOr<ClusterSurvey> SurveyThrough(const Client& client) {
       voter.leads = each.status().leader() == member.id();
     }
     survey.voters.push_back(std::move(voter));
+  }
+  // The roster lists a node for a moment after its admission. The statuses are newer than the
+  // roster, so no node is missing from both.
+  for (const wire::WaitingNode& node : roster->waiting()) {
+    if (!node.replica() && !node.peer_urls().empty()) {
+      survey.voter_urls.insert(*std::ranges::min_element(node.peer_urls()));
+    }
+  }
+  for (const wire::MemberStatus& each : statuses->members()) {
+    if (!each.member().islearner() && !each.member().peerurls().empty()) {
+      survey.voter_urls.insert(*std::ranges::min_element(each.member().peerurls()));
+    }
   }
   return survey;
 }
@@ -189,10 +202,7 @@ class Resizer {
   }
 
   void Grow(bool wait) {
-    const auto spares = std::ranges::count(survey_.roster.waiting(), false,
-                                           [](const auto& node) { return node.replica(); });
-    const std::size_t running = survey_.voters.size() + static_cast<std::size_t>(spares);
-    const std::size_t missing = size_ - std::min(size_, running);
+    const std::size_t missing = size_ - std::min(size_, survey_.voter_urls.size());
     Print(fmt::format("The cluster has {} of {} voters. {}\n", Voting(), size_,
                       missing == 0 ? std::string("The other nodes are running and join now.")
                                    : fmt::format("Start {} more {} with --join.", missing,

@@ -49,6 +49,13 @@ std::vector<RosterRow> RosterRows(const wire::RosterResponse& roster,
                     .reason = each.error()});
   }
   for (const wire::WaitingNode& node : roster.waiting()) {
+    // The roster lists a node for a moment after its admission. A node at the URL of a member that
+    // has started and is down has lost its data, and really waits.
+    const auto is_admitted = [&node](const wire::MemberStatus& each) {
+      return (each.has_status() || each.member().name().empty()) &&
+             std::ranges::is_permutation(each.member().peerurls(), node.peer_urls());
+    };
+    if (std::ranges::any_of(statuses.members(), is_admitted)) continue;
     rows.push_back({.name = node.name(),
                     .id = "",
                     .role = node.spare() ? "spare" : "waiting",

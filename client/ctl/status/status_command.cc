@@ -1,6 +1,5 @@
 #include "client/ctl/status/status_command.h"
 
-#include <chrono>
 #include <optional>
 #include <string>
 
@@ -13,8 +12,6 @@
 namespace conclave::ctl {
 namespace {
 
-// A stopped member takes the whole time limit, so the default is shorter than for other commands.
-constexpr std::chrono::milliseconds kDefaultStatusTimeout(2000);
 constexpr int kDegradedExitStatus = 7;
 constexpr int kUnavailableExitStatus = 8;
 
@@ -75,8 +72,7 @@ std::optional<bool> IsAuthenticationEnabled(const Client& client, const GlobalOp
 }
 
 ClusterFacts GatherFacts(Tool& tool) {
-  const bool is_default = tool.options().command_timeout == GlobalOptions().command_timeout;
-  Members members(tool, is_default ? kDefaultStatusTimeout : tool.client().timeout());
+  Members members(tool, tool.client().timeout());
   members.Look([] { return false; });
   ClusterFacts facts{.members = members.Refresh(),
                      .endpoints = members.NamedSamples(),

@@ -39,7 +39,9 @@ std::string MemberTable(const std::vector<MemberView>& members) {
       {"MEMBER", "ROLE", "ADDRESS", "VERSION", "LAG", "STORE"}};
   for (const MemberView& member : members) {
     const MemberSample& sample = member.sample;
-    rows.push_back({Visible(DisplayName(sample)), SummaryRole(member), Visible(sample.endpoint)});
+    const std::string role =
+        (sample.is_replica && !sample.status ? "replica, " : "") + SummaryRole(member);
+    rows.push_back({Visible(DisplayName(sample)), role, Visible(sample.endpoint)});
     if (!sample.status) continue;
     rows.back().push_back(Visible(ServerVersionOf(sample)));
     rows.back().push_back(std::to_string(member.lag));
@@ -126,6 +128,7 @@ std::string SummaryJson(const ClusterSummary& summary) {
       row["quota_bytes"] = usage.quota ? Json(*usage.quota) : Json();
     } else {
       row["error"] = sample.error;
+      row["replica"] = sample.is_replica;
     }
     all["members"].push_back(std::move(row));
   }

@@ -38,7 +38,7 @@ void AddRates(const MemberSample& before, MemberView& view) {
 }
 
 std::string RoleOf(const MemberSample& member) {
-  if (member.counts && member.counts->is_replica != 0) return "replica";
+  if (member.is_replica || (member.counts && member.counts->is_replica != 0)) return "replica";
   const wire::StatusResponse& status = *member.status;
   if (status.islearner()) return "learner";
   const bool leads = status.leader() != 0 && status.leader() == status.header().member_id();
@@ -62,7 +62,8 @@ struct Cell {
 std::vector<Cell> CellsOf(const MemberView& member) {
   const MemberSample& sample = member.sample;
   if (!sample.status) {
-    return {{NameOf(sample), Colour::kRed}, {member.role, Colour::kRed}};
+    return {{NameOf(sample), Colour::kRed},
+            {(sample.is_replica ? "replica, " : "") + member.role, Colour::kRed}};
   }
   const double took_ms = std::chrono::duration<double, std::milli>(sample.took).count();
   const bool leads = member.role == "leader";
@@ -200,6 +201,7 @@ std::string JsonOf(const ClusterView& view) {
              {"role", member.role}};
     if (!sample.status) {
       row["error"] = sample.error;
+      row["replica"] = sample.is_replica;
       all["members"].push_back(std::move(row));
       continue;
     }

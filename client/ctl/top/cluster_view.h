@@ -22,6 +22,7 @@ struct MemberSample {
   std::string error = "";
   std::string advice = "";                  // about the error
   bool is_learner = false;                  // according to the member list
+  bool is_replica = false;                  // according to the roster
   std::optional<MemberCounts> counts = {};  // none: it offers no metrics
   std::chrono::nanoseconds took{0};         // the call for its status
   std::chrono::steady_clock::time_point at = {};

@@ -6,6 +6,7 @@
 
 #include "client/ctl/errors/error_text.h"
 #include "client/ctl/local_call.h"
+#include "client/proto/roster.pb.h"
 
 namespace conclave::ctl {
 namespace {
@@ -59,7 +60,14 @@ void Members::Add(const std::string& endpoint) {
 void Members::AskForList() {
   if (list_asked_.valid()) return;
   list_asked_ = std::async(std::launch::async, [client = AnyClient()] {
-    return LocalCall<wire::MemberListResponse>(client, "Cluster/MemberList");
+    Listing listing;
+    const auto list = LocalCall<wire::MemberListResponse>(client, "Cluster/MemberList");
+    if (list.ok()) listing.members.assign(list->members().begin(), list->members().end());
+    // The member list shows a read replica as a learner.
+    if (std::ranges::none_of(listing.members, &wire::Member::islearner)) return listing;
+    const auto roster = LocalCall<wire::RosterResponse>(client, "/conclavepb.Roster/Get");
+    if (roster.ok()) listing.replicas.emplace(roster->replicas().begin(), roster->replicas().end());
+    return listing;
   });
 }
 
@@ -138,9 +146,9 @@ void Members::Wait(const std::function<bool()>& interrupted) {
 }
 
 void Members::UpdateList() {
-  const absl::StatusOr<wire::MemberListResponse> answer = list_asked_.get();
-  if (!answer.ok() || answer->members().empty()) return;
-  list_.assign(answer->members().begin(), answer->members().end());
+  Listing listing = list_asked_.get();
+  if (!listing.members.empty()) list_ = std::move(listing.members);
+  if (listing.replicas) replicas_ = *std::move(listing.replicas);
 }
 
 // By the endpoint that the user named, if there is one: others may be out of reach from here.
@@ -181,6 +189,7 @@ std::vector<MemberSample> Members::Samples() {
     sample.id = member.id();
     sample.name = member.name();
     sample.is_learner = member.islearner();
+    sample.is_replica = std::ranges::count(replicas_, member.id()) != 0;
     samples.push_back(std::move(sample));
   }
   return samples.empty() ? NamedSamples() : samples;

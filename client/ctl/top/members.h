@@ -3,9 +3,11 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <future>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -43,6 +45,11 @@ class Members {
     MemberSample last = {};
   };
 
+  struct Listing {
+    std::vector<wire::Member> members = {};  // empty if the call failed
+    std::optional<std::vector<std::uint64_t>> replicas = {};
+  };
+
   void Add(const std::string& endpoint);
   Client AnyClient() const;
   void AskForList();
@@ -58,8 +65,9 @@ class Members {
   const TlsOptions tls_;
   std::map<std::string, Probe> probes_;  // by endpoint, as it was written
   std::vector<std::string> named_;       // of the command line, in order
-  std::future<absl::StatusOr<wire::MemberListResponse>> list_asked_;
+  std::future<Listing> list_asked_;
   std::vector<wire::Member> list_;
+  std::vector<std::uint64_t> replicas_;
 };
 
 }  // namespace conclave::ctl

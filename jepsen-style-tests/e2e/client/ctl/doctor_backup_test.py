@@ -4,9 +4,12 @@
 """
 
 import os
+from unittest import mock
 
+from cluster.preload import Preload
 from e2e.client.ctl.doctor_test import DoctorTest
 from e2e.support.backup_agent import Agent
+from e2e.support.settings import FAULTS_LIBRARY
 
 
 class BackupTest(DoctorTest):
@@ -21,5 +24,10 @@ class BackupTest(DoctorTest):
         with Agent(archive, cluster.endpoints):
             self.assertEqual(self.expect("ok", {}, option)["backup"]["result"], "ok")
         self.expect("warning", {"backup": "old, and ends at revision 1"}, option, "--backup-max-age=1s")
+        clock = Preload(FAULTS_LIBRARY, f"{self.directory}/faults", "/nonexistent")
+        self.addCleanup(clock.close)
+        clock.set_clock(-3600, 1)
+        with mock.patch.dict(self.environment, clock.environment):
+            self.expect("warning", {"backup": "in the future"}, option)
         self.cluster()
         self.expect("warning", {"backup": "no backup of this cluster"}, option)

@@ -9,6 +9,7 @@ import concurrent.futures
 import json
 import os
 import shutil
+import socket
 import tempfile
 import time
 from unittest import mock
@@ -73,6 +74,8 @@ class MembersTest(DoctorTest):
         self.assertIn("\nNo findings. Cluster ", self.ctl("doctor").stdout)
         self.run_all("user add root:secret", "user grant-role root root", "user add ada:secret", "auth enable")
         self.expect("unknown", {"endpoints": "Pass --user"})
+        self.expect("unknown", {"endpoints": "Check the user name and the password"}, "--user=ada:wrong",
+                    cluster="No member reported its status, so the cluster was not checked.")
         self.expect("ok", {}, "--user=ada:secret")
         cluster.members[2].kill()
         checks = self.expect("warning", {"members": "m2 does not answer", "tolerance": "tolerates no failure"}, "--user=ada:secret",
@@ -145,6 +148,29 @@ class JoiningTest(DoctorTest):
         nodes[2].kill()
         self.expect("warning", {"members": "a spare replaces it", "tolerance": "2 of 3 voting members"})
 
+    def test_dead_replica_keeps_its_role_and_is_unreachable(self) -> None:
+        nodes = self.enterContext(Nodes(2, size=1))
+        nodes.form()
+        nodes[1].set_flag("--replica")
+        nodes.start([nodes[1]])
+        nodes[1].kill()
+        self.environment["ETCDCTL_ENDPOINTS"] = nodes[0].client_url
+        self.assertRegex(self.ctl("cluster", "status").stdout, "n1 .* replica .* down: unreachable\n")
+        for command, row in (("status", "replica, unreachable"), ("top", "replica, no answer")):
+            wait_until(lambda command=command, row=row: row in self.ctl(command, "--command-timeout=1s").stdout, HANG_LIMIT_S, row)
+
+    def test_node_that_lost_its_data_waits_at_the_url_of_its_member(self) -> None:
+        nodes = self.enterContext(Nodes(3))
+        survivor, *lost = nodes.form()
+        self.environment["ETCDCTL_ENDPOINTS"] = survivor.client_url
+        for node in lost:
+            node.wipe()
+        for node in lost:
+            node.start()
+        self.expect("critical", {"quorum": "", "members": "n1 is waiting to join: the quorum is lost", "endpoints": ""})
+        rows = json.loads(self.ctl("cluster", "status", "-w", "json").stdout)["nodes"]
+        self.assertEqual([row["role"] for row in rows if row["name"] == "n1"], ["voter", "waiting"])
+
     def test_cluster_below_its_target_size(self) -> None:
         nodes = self.enterContext(Nodes(1, size=1))
         nodes.form()
@@ -170,6 +196,13 @@ class EndpointsTest(DoctorTest):
         member = self.cluster().members[0]
         self.expect("warning", {"endpoints": CLOSED}, f"--endpoints={CLOSED},{member.client_address}")
         self.expect("ok", {}, f"--endpoints={member.client_address},localhost:{member.client_port}")
+
+    def timing_command_timeout_applies_if_it_equals_the_default_of_other_commands(self) -> None:
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        began = time.monotonic()
+        done = self.ctl("doctor", f"--endpoints=127.0.0.1:{silent.getsockname()[1]}", "--command-timeout=5s")
+        self.assertEqual(done.returncode, EXIT_STATUS["unknown"])
+        self.assertGreaterEqual(time.monotonic() - began, 5)
 
     def test_different_clusters(self) -> None:
         first, second = self.cluster(), self.cluster()
