@@ -240,7 +240,9 @@ absl::Status MemoryFileSystem::Rename(const std::string& from, const std::string
   if (names_.contains(from) && DirectoryOf(from) == DirectoryOf(to)) {
     Record({from, to, names_[from]});
   } else {
-    // Moving a directory, or a file into another directory, makes all names durable at once.
+    // A limit of this model: moving a directory, or a file into another directory, makes every
+    // pending name on the disk durable at once. A real disk needs a sync of each directory, and no
+    // simulated crash reveals a missing one. Test such code by recording its syncs with SetFault.
     changes_.clear();
     MoveTree(names_, from, to);
     MoveTree(directories_, from, to);

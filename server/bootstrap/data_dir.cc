@@ -219,6 +219,8 @@ absl::Status DataDir::MoveWalAside() {
     if (!status.ok()) break;
     status = fs_.Rename(fmt::format("{}/{}", wal_, name), fmt::format("{}/{}", copy, name));
   }
+  // The new names must be durable before the removal of the old ones is.
+  if (status.ok()) status = fs_.SyncDirectory(copy);
   if (status.ok()) status = fs_.SyncDirectory(wal_);
   return Under("wal-dir", status);
 }

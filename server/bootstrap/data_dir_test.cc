@@ -457,6 +457,21 @@ TEST_P(MoveAsideTest, ACrashLeavesTheWholeMemberOrTheWholeCopy) {
   }
 }
 
+// MemoryFileSystem makes a move between directories durable at once, so no crash can show this.
+TEST_F(DataDirTest, MovingASeparateWalAsideSyncsTheDestinationBeforeTheSource) {
+  const ServerConfig config = Member("m1", {"--wal-dir=/w"});
+  Make(config);
+  std::vector<std::string> synced;  // since the last rename
+  fs_.SetFault([&](MemoryFileSystem::Operation operation, const std::string& path) {
+    if (operation == MemoryFileSystem::Operation::kRename) synced.clear();
+    if (operation == MemoryFileSystem::Operation::kSyncDirectory) synced.push_back(path);
+    return absl::OkStatus();
+  });
+  EXPECT_TRUE(DataDir::MoveAside(fs_, config).ok());
+  fs_.SetFault(nullptr);
+  EXPECT_THAT(synced, ElementsAre("/w/.removed", "/w"));
+}
+
 TEST_P(MoveAsideTest, DeletingTheCopyKeepsTheNewMember) {
   Make(config_);
   ASSERT_TRUE(DataDir::MoveAside(fs_, config_).ok());
