@@ -12,6 +12,7 @@
 #include "kvstore/command.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/mvcc/keys.h"
+#include "kvstore/proto/roster.pb.h"
 #include "kvstore/store.h"
 #include "raft/base/check.h"
 #include "raft/base/coding.h"
@@ -26,9 +27,9 @@ using kv::Store;
 constexpr std::string_view kRows[] = {
     kv::kFormatKey,    kv::kStateKey,     kv::kConfigurationKey, kv::kCompactKey,
     kv::kCompactedKey, kv::kKeptBytesKey, kv::kInstalledKey,     kv::kResultsKey,
-    kv::kAuthKey,      kv::kMemberPrefix, kv::kRemovedPrefix,    kv::kAlarmPrefix,
-    kv::kUserPrefix,   kv::kRolePrefix,   {&kv::kCountPrefix, 1}};
-constexpr size_t kWholeKeys = 9;  // of the rows; the others go on with bytes of the input
+    kv::kAuthKey,      kv::kRosterKey,    kv::kMemberPrefix,     kv::kRemovedPrefix,
+    kv::kAlarmPrefix,  kv::kUserPrefix,   kv::kRolePrefix,       {&kv::kCountPrefix, 1}};
+constexpr size_t kWholeKeys = 10;  // of the rows; the others go on with bytes of the input
 
 std::unique_ptr<Store> Open(MemoryEngine& engine, absl::Status* status) {
   etcdserverpb::Member member;
@@ -69,6 +70,10 @@ std::unique_ptr<MemoryEngine> NewEngine() {
   Apply(*store, CommandKind::kAuth, change);
   change.mutable_user_add()->set_name("alice");
   Apply(*store, CommandKind::kAuth, change);
+  conclavepb::RosterChange roster;
+  roster.set_size(3);
+  roster.set_formed(true);
+  Apply(*store, CommandKind::kRoster, roster);
   return engine;
 }
 
@@ -81,6 +86,9 @@ std::string TextOf(const Store& store) {
   }
   for (const etcdserverpb::Member& member : store.Members()) text += member.SerializeAsString();
   for (const etcdserverpb::AlarmMember& alarm : store.Alarms()) text += alarm.SerializeAsString();
+  const kv::Roster& roster = store.roster();
+  text += std::to_string(roster.size) + (roster.formed ? " formed " : " forming ");
+  for (const uint64_t replica : roster.replicas) text += std::to_string(replica) + " ";
   return text + store.position().configuration;
 }
 
