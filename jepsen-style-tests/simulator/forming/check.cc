@@ -102,17 +102,26 @@ std::string FindAnonymousWrite(const History& history) {
   return fmt::format("unauthenticated: the put of key {} was acknowledged", write->key);
 }
 
+bool QuorumSurvives(const History& history, const std::set<uint64_t>& voters) {
+  const auto survives = [&](uint64_t member) {
+    const auto start = std::ranges::find(history.starts, member, &History::Start::member);
+    return start != history.starts.end() && history.disks[start->disk].wiped == kNever;
+  };
+  return static_cast<size_t>(std::ranges::count_if(voters, survives)) > voters.size() / 2;
+}
+
+// Returns the clusters that have a running member other than a replica, or a quorum of disks.
 std::set<uint64_t> ClustersAtEnd(const History& history) {
   std::set<uint64_t> clusters;
   for (const History::Node& node : history.nodes) {
     if (!node.replica && node.cluster != 0) clusters.insert(node.cluster);
   }
+  for (const History::Voters& voters : history.voters) {
+    if (&voters == LastVoters(history, voters.cluster) && QuorumSurvives(history, voters.ids)) {
+      clusters.insert(voters.cluster);
+    }
+  }
   return clusters;
-}
-
-bool QuorumSurvives(const History& history, const std::set<uint64_t>& voters) {
-  const auto votes = [&](const History::Node& node) { return voters.contains(node.member); };
-  return static_cast<size_t>(std::ranges::count_if(history.nodes, votes)) > voters.size() / 2;
 }
 
 bool HasServed(const History& history, uint64_t member) {

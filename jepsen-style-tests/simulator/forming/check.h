@@ -22,7 +22,8 @@ namespace conclave::sim::forming {
 // Returns a line "NAME: explanation" for each rule that the history breaks.
 std::vector<std::string> Check(const History& history);
 
-// Returns true if no node has data, or if a quorum of the only cluster still has its disks.
+// Returns true if no node has data, or if a quorum of the only cluster still has its disks. Only a
+// wipe loses a disk, so a node that discards its own data does not excuse the cluster.
 bool MustHeal(const History& history);
 
 // Returns true if a cluster has its size and, since the faults ended, has served a read through

@@ -38,6 +38,13 @@ class FormingCheckTest : public ::testing::Test {
     history_.voters.push_back({AtSecond(31), kCluster, 7, {1, 2, 3}});
   }
 
+  // The machine loses its disk, and is still empty at the end.
+  void Wipe(size_t machine) {
+    history_.disks[machine].wiped = AtSecond(50);
+    history_.nodes[machine] = {};
+    history_.reads.clear();
+  }
+
   History history_{.size_min = 3, .replace_after = Seconds(10), .faults_ended = AtSecond(100)};
 };
 
@@ -98,15 +105,22 @@ TEST_F(FormingCheckTest, AnAnonymousWriteIsWrongOnlyWithAuthentication) {
 }
 
 TEST_F(FormingCheckTest, AClusterMustHealOnlyWhileAQuorumSurvives) {
-  history_.nodes[2] = {};
-  history_.reads.pop_back();
+  Wipe(2);
   EXPECT_EQ(Anomalies(), "not healed:");
   history_.nodes[1].voters = {1, 2, 3, 4};
   EXPECT_EQ(Anomalies(), "") << "an uncommitted change has no quorum";
-  history_.nodes[1] = {};
+  Wipe(1);
   EXPECT_EQ(Anomalies(), "");
-  history_.nodes[0] = {};
+  Wipe(0);
   EXPECT_EQ(Anomalies(), "not healed:") << "empty nodes must form a new cluster";
+}
+
+TEST_F(FormingCheckTest, AVoterThatDiscardsItsOwnDataStillCountsAsSurviving) {
+  Wipe(2);
+  history_.nodes[1] = {};
+  EXPECT_EQ(Anomalies(), "not healed:");
+  history_.nodes[0] = {.has_removed_copy = true};
+  EXPECT_EQ(Anomalies(), "not healed:") << "no member is running";
 }
 
 TEST_F(FormingCheckTest, AHealedClusterHasItsSizeAndItsReplicas) {

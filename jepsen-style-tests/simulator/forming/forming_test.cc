@@ -3,13 +3,16 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/forming/check.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
+#include "jepsen-style-tests/simulator/forming/links.h"
 #include "jepsen-style-tests/simulator/forming/random_run.h"
 #include "raft/base/probe.h"
 #include "raft/base/test_scale.h"
@@ -22,6 +25,9 @@ using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::StartsWith;
+
+// Random runs reach this probe too rarely, so a directed case requires it.
+constexpr char kIdRemovedProbe[] = "joiner.id_removed";
 
 void Form(FormingWorld& world) {
   world.StartAll();
@@ -113,10 +119,11 @@ TEST(FormingTest, SparesRememberTheMembersThatDnsNoLongerLists) {
   EXPECT_THAT(world.Finish(), IsEmpty()) << world.LastLines();
 }
 
-// The survivor restarts with a store that does not show that the cluster has formed.
+// The survivor is killed before its flush, so its store does not show that the cluster has formed.
 TEST(FormingTest, TheLastSurvivorNamesTheRecoveryFlag) {
   FormingWorld world({});
-  Form(world);
+  world.StartAll();
+  ASSERT_TRUE(world.RunUntil([&] { return world.machine(2).serving(); }));
   world.machine(2).Kill();
   world.machine(0).Wipe();
   world.machine(1).Wipe();
@@ -139,6 +146,80 @@ TEST(FormingTest, MembersThatAResizeRemovedWaitAsSpares) {
   EXPECT_TRUE(world.IsComplete(3)) << world.LastLines();
   EXPECT_TRUE(world.machine(3).waiting() && world.machine(4).waiting());
   EXPECT_THAT(world.Finish(), IsEmpty()) << world.LastLines();
+}
+
+TEST(FormingTest, ANodeThatWasRemovedBeforeItStartedJoinsWithANewId) {
+  FormingWorld world({.spares = 2});
+  Form(world);
+  std::vector<size_t> spares;
+  for (size_t i = 0; i < world.machines(); ++i) {
+    if (world.machine(i).waiting()) spares.push_back(i);
+  }
+  ASSERT_EQ(spares.size(), 2u);
+  world.machine(spares[1]).Kill();
+  world.RunFor(Seconds(3));
+  // The leader adds the first spare, which cannot learn of that. The second then replaces it.
+  world.Partition({spares[0]});
+  world.Resize(0, 4);
+  world.RunFor(Seconds(3));
+  world.machine(spares[1]).Start();
+  ASSERT_TRUE(world.RunUntil([&] { return world.IsComplete(4); })) << world.LastLines();
+  ResetProbes();
+  world.HealLinks();
+  world.Resize(0, 5);
+  EXPECT_TRUE(world.RunUntil([&] { return world.IsComplete(5); })) << world.LastLines();
+  EXPECT_TRUE(std::ranges::any_of(Probes(), [](const ProbeCount& probe) {
+    return probe.name == kIdRemovedProbe && probe.count > 0;
+  }));
+  EXPECT_THAT(world.Finish(), IsEmpty()) << world.LastLines();
+}
+
+// Returns true if a removed member still has its old data after it has become a voter again.
+bool KeepsRemovedCopy(bool cluster_is_replaced) {
+  FormingWorld world({.spares = 1, .one_name = true});
+  Form(world);
+  const size_t index = world.machine(1).waiting() ? 2 : 1;
+  Machine& removed = world.machine(index);
+  world.RemoveMember(0, removed.Describe().member);
+  EXPECT_TRUE(world.RunUntil([&] { return removed.waiting() && world.IsComplete(3); }));
+  EXPECT_TRUE(removed.Describe().has_removed_copy);
+  if (cluster_is_replaced) {
+    // No cluster is created while a former member responds.
+    removed.Kill();
+    world.SetDns({index});
+    for (size_t i = 0; i < world.machines(); ++i) {
+      if (i != index) WipeAndStart(world.machine(i));
+    }
+    EXPECT_TRUE(world.RunUntil([&] { return world.IsComplete(3); })) << world.LastLines();
+    removed.Start();
+  }
+  world.Resize(0, 4);
+  EXPECT_TRUE(world.RunUntil([&] { return world.IsComplete(4); })) << world.LastLines();
+  world.RunFor(Seconds(1));
+  return removed.Describe().has_removed_copy;
+}
+
+TEST(FormingTest, TheRemovedCopyIsDeletedOnlyAfterRejoiningTheSameCluster) {
+  EXPECT_FALSE(KeepsRemovedCopy(/*cluster_is_replaced=*/false));
+  EXPECT_TRUE(KeepsRemovedCopy(/*cluster_is_replaced=*/true));
+}
+
+TEST(FormingTest, LinksRejectProposalsThatCannotBeSent) {
+  FormingWorld world({});
+  MemberLane lane(&world.scheduler(), {}, {[] {}, [](const ProcessEnded&) {}});
+  const raft::NodeId self(1);
+  const raft::NodeId leader(2);
+  const raft::ProposalId id(7);
+  Links links(&world, 0, &lane, {.id = self, .is_removed = {}, .removed = {}});
+  std::vector<raft::Message> received;
+  raft::Transport::Receiver receiver;
+  receiver.received = [&](auto& messages) { received = messages; };
+  links.SetReceiver(std::move(receiver));
+  links.Send({{self, leader, raft::Term(3), raft::ProposeRequest{{raft::Proposal{id, Bytes()}}}}});
+  world.RunFor(Milliseconds(1));
+  const raft::Message rejection{leader, self, raft::Term(3),
+                                raft::ProposeResponse{raft::RejectReason::kNoLeader, {id}}};
+  EXPECT_TRUE(received == std::vector{rejection});
 }
 
 // Runs the seeds, or only the one in CONCLAVE_FORMING_SEED with its whole trace.
@@ -165,6 +246,7 @@ void RunSeeds(uint64_t first, uint64_t count) {
   EXPECT_GT(healed, count * 2 / 3) << "too few runs keep a quorum";
   for (const ProbeCount& probe : Probes()) {
     if (!probe.name.starts_with("joiner.") && !probe.name.starts_with("autopilot.")) continue;
+    if (probe.name == kIdRemovedProbe) continue;
     EXPECT_GT(probe.count, 0u) << probe.name;
   }
 }

@@ -6,7 +6,6 @@
 
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
-#include "kvstore/errors.h"
 
 namespace conclave::sim::forming {
 namespace {
@@ -58,7 +57,7 @@ void JoinCalls::Ask(const std::string& url, const std::string& request, Done don
 }
 
 Links::Links(FormingWorld* world, size_t machine, MemberLane* lane, LinksOptions options)
-    : world_(world), machine_(machine), lane_(lane), options_(std::move(options)) {
+    : LinksBase(lane), world_(world), machine_(machine), options_(std::move(options)) {
   lane_->Post([this] { Tick(); });
 }
 
@@ -115,12 +114,8 @@ void Links::Dial(raft::NodeId id, Peer& peer) {
 
 void Links::Close(raft::NodeId id, Peer& peer) {
   if (!std::exchange(peer.open_since, std::nullopt)) return;
-  if (receiver_.unreachable) receiver_.unreachable(id);
-  std::vector<uint64_t> lost;
-  for (const auto& [number, call] : calls_) {
-    if (call.peer == id) lost.push_back(number);
-  }
-  for (const uint64_t number : lost) FinishCall(number, kv::ErrNoLeader());
+  ReportUnreachable(id);
+  FailCalls(id);
 }
 
 const Links::Peer* Links::OpenLink(raft::NodeId id) {
@@ -139,15 +134,17 @@ std::optional<Instant> Links::ConnectedSince(raft::NodeId peer) const {
 void Links::Send(std::vector<raft::Message> messages) {
   for (raft::Message& message : messages) {
     const Peer* const peer = OpenLink(message.to);
-    if (peer == nullptr) continue;
+    if (peer == nullptr) {
+      RejectProposals(message);
+      continue;
+    }
     const bool once = std::holds_alternative<raft::ProposeRequest>(message.body);
     world_->SendToProcess(machine_, peer->machine, peer->run,
                           once ? Carriage::kOnce : Carriage::kDatagram,
                           [other = &world_->machine(peer->machine), message = std::move(message)] {
                             Links& remote = *other->links();
                             if (!remote.peers_.contains(message.from)) return;
-                            std::vector<raft::Message> received = {message};
-                            remote.receiver_.received(received);
+                            remote.PassToReceiver(message);
                           });
   }
 }
@@ -158,11 +155,9 @@ void Links::Refuse(raft::NodeId peer, std::string_view why) {
 
 void Links::CallPeer(raft::NodeId peer, server::PeerMethod method, std::string request,
                      Duration timeout, Answer answer) {
-  const uint64_t call = ++last_call_;
-  calls_.emplace(call, Call{peer, std::move(answer)});
   const Peer* const link = OpenLink(peer);
-  if (link == nullptr) return lane_->Post([this, call] { FinishCall(call, kv::ErrNoLeader()); });
-  lane_->RunAt(lane_->Now() + timeout, [this, call] { FinishCall(call, kv::ErrTimeout()); });
+  const uint64_t call = StartCall(peer, link != nullptr, timeout, std::move(answer));
+  if (link == nullptr) return;
   // `this` is used only within the caller's process, which may have exited by then.
   const auto respond =
       [this, world = world_, from = machine_, to = link->machine, call,
@@ -176,17 +171,6 @@ void Links::CallPeer(raft::NodeId peer, server::PeerMethod method, std::string r
       [other = &world_->machine(link->machine), method, request = std::move(request), respond] {
         other->links()->OnCall(method, request, respond);
       });
-}
-
-void Links::OnCall(server::PeerMethod method, const std::string& request, Answer answer) {
-  Handler& handler = handlers_[method];
-  if (!handler) return answer(absl::UnimplementedError("no such call"));
-  handler(request, std::move(answer));
-}
-
-void Links::FinishCall(uint64_t call, absl::StatusOr<std::string> response) {
-  auto node = calls_.extract(call);
-  if (!node.empty()) node.mapped().answer(std::move(response));
 }
 
 }  // namespace conclave::sim::forming

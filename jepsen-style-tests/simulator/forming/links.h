@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jepsen-style-tests/simulator/world/links_base.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "raft/transport/transport.h"
 #include "server/forming/joiner.h"
@@ -42,21 +43,15 @@ struct LinksOptions {
 };
 
 // A link opens only to the expected member of the same cluster. The handshake takes no time.
-class Links : public raft::Transport, public server::PeerCalls {
+class Links : public LinksBase {
  public:
   Links(FormingWorld* world, size_t machine, MemberLane* lane, LinksOptions options);
 
   // Sets the machine of each member. Other peers are dropped after an election timeout.
   void SetPeers(const std::map<raft::NodeId, size_t>& machines);
-  // Passes a request to the handler of its method.
-  void OnCall(server::PeerMethod method, const std::string& request, Answer answer);
 
-  void SetReceiver(Receiver receiver) override { receiver_ = std::move(receiver); }
   void Send(std::vector<raft::Message> messages) override;
   void Refuse(raft::NodeId peer, std::string_view why) override;
-  void SetHandler(server::PeerMethod method, Handler handler) override {
-    handlers_[method] = std::move(handler);
-  }
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, server::PeerMethod method, std::string request, Duration timeout,
                 Answer answer) override;
@@ -70,10 +65,6 @@ class Links : public raft::Transport, public server::PeerCalls {
     Instant heard = {};
     Instant leaves = kNever;
   };
-  struct Call {
-    raft::NodeId peer;
-    Answer answer;
-  };
 
   void Tick();
   bool Responds(const Peer& peer) const;
@@ -81,17 +72,11 @@ class Links : public raft::Transport, public server::PeerCalls {
   void Close(raft::NodeId id, Peer& peer);
   // Returns null if no link to the peer can be opened now.
   const Peer* OpenLink(raft::NodeId id);
-  void FinishCall(uint64_t call, absl::StatusOr<std::string> response);
 
   FormingWorld* const world_;
   const size_t machine_;
-  MemberLane* const lane_;
   const LinksOptions options_;
-  Receiver receiver_;
-  std::map<server::PeerMethod, Handler> handlers_;
   std::map<raft::NodeId, Peer> peers_;
-  std::map<uint64_t, Call> calls_;
-  uint64_t last_call_ = 0;
 };
 
 }  // namespace conclave::sim::forming

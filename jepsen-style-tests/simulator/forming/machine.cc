@@ -324,10 +324,13 @@ void Machine::AfterTask() {
   world_->OnStep(index_, fmt::format("{:x} is {} in term {} with {} voters and {} learners{}",
                                      node.id().value(), raft::ToString(node.role().role), state[1],
                                      state[2], state[3], serving() ? ", and serves" : ""));
+  // Follows Server::DeleteRemovedCopy.
   const bool restored = serving() && (replica() || configuration.IsVoter(node.id()));
   if (restored && std::exchange(process_->has_removed_copy, false)) {
-    process_->background.Post(
-        [this] { FailUnlessOk(server::DataDir::DeleteRemovedCopy(*disk_, config_)); });
+    process_->background.Post([this, cluster] {
+      if (server::DataDir::RemovedCopyIsOfAnotherCluster(*disk_, config_, cluster)) return;
+      FailUnlessOk(server::DataDir::DeleteRemovedCopy(*disk_, config_));
+    });
   }
 }
 

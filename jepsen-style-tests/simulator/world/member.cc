@@ -332,7 +332,7 @@ void Member::AskedByPeer(server::PeerMethod method, const std::string& request,
                          server::PeerCalls::Answer answer) {
   if (!running()) return;
   process_->lane.Deliver([this, method, request, answer = std::move(answer)]() mutable {
-    process_->links.OnQuestion(method, request, std::move(answer));
+    process_->links.OnCall(method, request, std::move(answer));
   });
 }
 

@@ -5,7 +5,6 @@
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/world/garbled.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "kvstore/errors.h"
 #include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "raft/transport/codec.h"
@@ -13,7 +12,7 @@
 namespace conclave::sim {
 
 MemberLinks::MemberLinks(World* world, raft::NodeId self, MemberLane* lane)
-    : world_(world), self_(self), lane_(lane), alive_(std::make_shared<MemberLinks*>(this)) {}
+    : LinksBase(lane), world_(world), self_(self), alive_(std::make_shared<MemberLinks*>(this)) {}
 
 MemberLinks::~MemberLinks() { *alive_ = nullptr; }
 
@@ -26,7 +25,7 @@ void MemberLinks::SendOne(const raft::Message& message) {
   Member* const peer = world_->FindMember(message.to);
   if (lane_->silent() || peer == nullptr) return;
   const bool proposals = std::holds_alternative<raft::ProposeRequest>(message.body);
-  if (proposals && !connected_.contains(message.to)) return RefuseProposals(message);
+  if (proposals && !connected_.contains(message.to)) return RejectProposals(message);
   const auto* const request = std::get_if<raft::AppendRequest>(&message.body);
   if (request != nullptr && !request->entries.empty() && world_->network().RepeatsOneIn(4)) {
     // What a leader says that sends less at a time is as true, and may come just as well.
@@ -72,33 +71,12 @@ void MemberLinks::Refuse(raft::NodeId peer, std::string_view why) {
       fmt::format("raft: refused: {} refuses what {} said: {}", self_.value(), peer.value(), why));
 }
 
-// As the real network does: proposals that cannot leave certainly come to nothing.
-void MemberLinks::RefuseProposals(const raft::Message& message) {
-  raft::ProposeResponse refusal{.reason = raft::RejectReason::kNoLeader, .rejected = {}};
-  for (const raft::Proposal& proposal : std::get<raft::ProposeRequest>(message.body).proposals) {
-    refusal.rejected.push_back(proposal.id);
-  }
-  raft::Message answer{message.to, message.from, message.term, std::move(refusal)};
-  lane_->Post([alive = std::weak_ptr(alive_), answer = std::move(answer)]() mutable {
-    const auto links = alive.lock();
-    if (links == nullptr || !(*links)->receiver_.received) return;
-    std::vector<raft::Message> answers{std::move(answer)};
-    (*links)->receiver_.received(answers);
-  });
-}
-
 void MemberLinks::Receive(const Bytes& bytes, bool garbled) {
   absl::StatusOr<raft::Message> message = raft::DecodeMessage(bytes);
   CHECK_MSG(message.ok(), MessageOf(message.status()));
   OnConnected(message->from);
   if (garbled) ++garbled_[message->from];
-  std::vector<raft::Message> messages{*std::move(message)};
-  if (receiver_.received) receiver_.received(messages);
-}
-
-void MemberLinks::OnQuestion(server::PeerMethod method, const std::string& request, Answer answer) {
-  const auto handler = handlers_.find(method);
-  if (handler != handlers_.end() && handler->second) handler->second(request, std::move(answer));
+  PassToReceiver(*std::move(message));
 }
 
 std::optional<Instant> MemberLinks::ConnectedSince(raft::NodeId peer) const {
@@ -109,25 +87,14 @@ std::optional<Instant> MemberLinks::ConnectedSince(raft::NodeId peer) const {
 
 void MemberLinks::OnUnreachable(raft::NodeId peer) {
   connected_.erase(peer);
-  std::vector<uint64_t> lost;
-  for (const auto& [id, question] : questions_) {
-    if (question.peer == peer) lost.push_back(id);
-  }
-  for (uint64_t id : lost) Answered(id, kv::ErrNoLeader());
-  if (receiver_.unreachable) receiver_.unreachable(peer);
+  FailCalls(peer);
+  ReportUnreachable(peer);
 }
 
 void MemberLinks::CallPeer(raft::NodeId peer, server::PeerMethod method, std::string request,
                            Duration timeout, Answer answer) {
-  const uint64_t id = ++last_question_;
-  questions_.emplace(id, Question{peer, std::move(answer)});
   const bool connected = connected_.contains(peer);
-  lane_->RunAt(lane_->Now() + (connected ? timeout : Duration::zero()),
-               [alive = std::weak_ptr(alive_), id, connected] {
-                 const auto links = alive.lock();
-                 if (links == nullptr) return;
-                 (*links)->Answered(id, connected ? kv::ErrTimeout() : kv::ErrNoLeader());
-               });
+  const uint64_t id = StartCall(peer, connected, timeout, std::move(answer));
   if (!connected) return;
   world_->network().Send(
       world_->member(self_).end(), world_->member(peer).end(), Carriage::kStream,
@@ -148,15 +115,10 @@ void MemberLinks::Ask(World* world, std::weak_ptr<MemberLinks*> asker, raft::Nod
                                 if (links == nullptr) return;
                                 (*links)->lane_->Deliver([asker, question, answer] {
                                   const auto still = asker.lock();
-                                  if (still != nullptr) (*still)->Answered(question, answer);
+                                  if (still != nullptr) (*still)->FinishCall(question, answer);
                                 });
                               });
       });
-}
-
-void MemberLinks::Answered(uint64_t question, absl::StatusOr<std::string> answer) {
-  auto node = questions_.extract(question);
-  if (!node.empty()) node.mapped().answer(std::move(answer));
 }
 
 }  // namespace conclave::sim
