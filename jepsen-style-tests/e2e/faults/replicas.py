@@ -105,6 +105,9 @@ def check_min_revision_arguments(scene: Scene) -> None:
 
 def check_paused(scene: Scene) -> None:
     """Writes more than the leader queues for a peer or keeps of its log, so the replicas need snapshots."""
+    # The leader keeps its log for a replica until it sees that the replica's first snapshot is done.
+    leader = scene.nodes.leader()
+    leader.wait(lambda: leader.metric("conclave_snapshots_sending") == 0, "the end of its snapshot transfers")
     installed = "conclave_snapshots_installed_total"
     before = {replica: replica.metric(installed) for replica in scene.replicas}
     for replica in scene.replicas:
