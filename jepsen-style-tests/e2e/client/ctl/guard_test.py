@@ -241,7 +241,8 @@ class GuardTest(unittest.TestCase):
                        signal.SIGWINCH, signal.SIGALRM, signal.SIGRTMIN + 3):
             for wrapper in ((), ("setsid",)):
                 with self.subTest(signal=number, wrapper=wrapper):
-                    script = f"ulimit -c 0; trap 'exit 6' {int(number)}; echo ready; while :; do sleep 0.01; done"
+                    # The loop starts no process, because bash can lose a SIGINT while it waits for one.
+                    script = f"ulimit -c 0; trap 'exit 6' {int(number)}; echo ready; while :; do :; done"
                     process = self.start_script(script, *wrapper)
                     process.send_signal(number)
                     self.assertEqual(process.wait(HANG_LIMIT_S), 6)
