@@ -1,6 +1,6 @@
 """Clients of other languages, fetched by those languages' own tools into build/, once.
 
-What they need is in jetcd/pom.xml and etcd3/package.json.
+What they need is in jetcd/pom.xml, zookeeper/pom.xml and etcd3/package.json.
 """
 
 import hashlib
@@ -47,3 +47,9 @@ def etcd3() -> list[str]:
     """The command that runs etcd3/smoke.js."""
     fetched = _fetched("etcd3/package.json", ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund"])
     return ["env", f"NODE_PATH={os.path.join(fetched, 'node_modules')}", "node", os.path.join(HERE, "etcd3", "smoke.js")]
+
+
+def zookeeper_class_path() -> str:
+    """Returns the class path of the ZooKeeper release in zookeeper/pom.xml."""
+    fetched = _fetched("zookeeper/pom.xml", ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
+    return os.path.join(fetched, "jars", "*")
