@@ -40,6 +40,9 @@ def maven_class_path() -> str:
     return packages.zookeeper_class_path()
 
 
+RELEASES = {"3.8": debian_class_path, "3.9": maven_class_path}
+
+
 class Reference:
     """A context manager: entering starts the server and blocks until it serves, and leaving kills it and removes its directory.
 

@@ -116,7 +116,8 @@ def auth_body(scheme: Text, credentials: Text) -> bytes:
     return i32(0) + buf(scheme) + buf(credentials)
 
 
-def handshake(timeout_ms: int = LONG_TIMEOUT_MS, session: int = 0, password: bytes = bytes(16), zxid: int = 0, tail: bytes = b"\0") -> bytes:
+def handshake(timeout_ms: int = LONG_TIMEOUT_MS, session: int = 0, password: bytes = bytes(16), zxid: int = 0,
+              tail: bytes = b"\0") -> bytes:
     """Returns the first frame of a connection. `tail` is the optional read-only byte."""
     return buf(struct.pack(">iqiq", 0, zxid, timeout_ms, session) + buf(password) + tail)
 

@@ -1,0 +1,1 @@
+"""Compares Conclave with Apache ZooKeeper on random requests."""
