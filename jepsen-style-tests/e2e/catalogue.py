@@ -178,6 +178,13 @@ for way in ("subproject", "installed"):
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
 add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
 add("container_image", "e2e slow full load packaging", "e2e.compat.kubernetes.image", CTL, f"{PODS} cpack buildah mmdebstrap")
+# Other projects' suites and programs, on the ZooKeeper listener.
+OUTSIDE = "e2e.compat.zookeeper.programs"
+for suite in ("kazoo", "tooz"):
+    add(f"zookeeper_{suite}", "e2e full load", f"{OUTSIDE}.python_suites", SERVER, arguments=f"--suite {suite}")
+for program, tools in {"curator": "javac mvn", "kafka": "javac mvn", "clickhouse": "/usr/sbin/clickhouse-server", "patroni": "patroni",
+                       "shells": "/usr/share/zookeeper/bin/zkCli.sh /usr/lib/zookeeper/bin/cli_mt"}.items():
+    add(f"zookeeper_{program}", "e2e full load", f"{OUTSIDE}.{program}", SERVER, tools, skips=True)
 
 # ---- tier 3: latency and throughput, with the documented bounds ----
 

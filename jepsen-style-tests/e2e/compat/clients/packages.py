@@ -1,6 +1,6 @@
 """Clients of other languages, fetched by those languages' own tools into build/, once.
 
-What they need is in jetcd/pom.xml, zookeeper/pom.xml and etcd3/package.json.
+Each folder here lists the packages of one client in a pom.xml, package.json or requirements.txt.
 """
 
 import hashlib
@@ -51,5 +51,16 @@ def etcd3() -> list[str]:
 
 def zookeeper_class_path() -> str:
     """Returns the class path of the ZooKeeper release in zookeeper/pom.xml."""
-    fetched = _fetched("zookeeper/pom.xml", ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
+    return class_path("zookeeper")
+
+
+def class_path(project: str) -> str:
+    """Returns the class path of the dependencies in PROJECT/pom.xml. Raises UnavailableError."""
+    fetched = _fetched(f"{project}/pom.xml", ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
     return os.path.join(fetched, "jars", "*")
+
+
+def kazoo_python() -> str:
+    """Returns an interpreter that has the packages of kazoo/requirements.txt. Raises UnavailableError."""
+    install = "/usr/bin/python3 -m venv venv && venv/bin/python -m pip install --quiet --requirement requirements.txt"
+    return os.path.join(_fetched("kazoo/requirements.txt", ["sh", "-c", install]), "venv", "bin", "python")

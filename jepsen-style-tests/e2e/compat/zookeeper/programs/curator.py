@@ -1,0 +1,104 @@
+"""Runs Apache Curator's own tests, which Maven fetches. Each class gets a member of its own.
+
+    python3 -m e2e zookeeper_curator
+    python3 -m e2e zookeeper_curator --only TestLeaderLatch --only TestFramework#testSync
+
+The tests mostly wait, so several classes run concurrently. TestingServer.java replaces Curator's embedded ZooKeeper.
+Classes that use TestingCluster cannot be redirected in this way.
+"""
+
+import argparse
+import contextlib
+import pathlib
+import subprocess
+import time
+
+from cluster import wait_until
+from e2e.compat.clients import packages
+from e2e.compat.zookeeper.programs.results import Results
+from e2e.compat.zookeeper.programs.servers import SUPER_SECRET, add_reference_option, new_session, suite_server
+from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
+from e2e.compat.zookeeper.reference import JAVA
+
+# The packages below org.apache.curator.framework, and their classes without the prefix "Test". The slow ones come first.
+# TestTtlNodes is missing because it expects the removal of a node within 20 ms. TestPersistentTtlNode covers TTL nodes.
+PACKAGES = {
+    "recipes.cache": "PathChildrenCache TreeCache CuratorCache CuratorCacheWrappers",
+    "recipes.locks": "InterProcessSemaphore InterProcessMutex InterProcessReadWriteLock LockACLs",
+    "recipes.leader": "LeaderLatch LeaderAcls",
+    "recipes.queue": "DistributedQueue",
+    "recipes.nodes": "PersistentNode PersistentTtlNode GroupMember",
+    "recipes.barriers": "DistributedBarrier DistributedDoubleBarrier",
+    "recipes.shared": "SharedCount",
+    "recipes.atomic": "DistributedAtomicLong",
+    "recipes.watch": "PersistentWatcher",
+    "imps": "Framework WatchesBuilder Create CreateReturningStat Delete SetData ExistsBuilder TransactionsNew TransactionsOld "
+            "EnsureContainers WatcherIdentity MultiClient",
+}
+CLASSES = {f"Test{name}": f"org.apache.curator.framework.{package}.Test{name}" for package, names in PACKAGES.items() for name in names.split()}
+LEFT_OUT = (
+    "TestCuratorCache#testGreaterThan64kZNodes",
+)
+RELAY_PORTS = 20
+CLASS_LIMIT_S = 1100
+
+
+class ClassRun:
+    """One JVM that runs a class or a method, and its server. `cleanups` ends both."""
+
+    def __init__(self, selector: str, class_path: str, options: argparse.Namespace, cleanups: contextlib.ExitStack):
+        self.selector = selector
+        self.cleanups = cleanups
+        self._server = cleanups.enter_context(suite_server(options))
+        self._workspace = cleanups.enter_context(Workspace())
+        properties = {"zk.port": self._server.connect_string.rpartition(":")[2], "zk.super": SUPER_SECRET,
+                      "zk.relays": ",".join(map(str, self._workspace.ports(RELAY_PORTS)))}
+        name, _, method = selector.partition("#")
+        selection = [f"--select-method={CLASSES[name]}#{method}"] if method else [
+            f"--select-class={CLASSES[name]}", *(f"--exclude-methodname=.*{test}" for test in LEFT_OUT)]
+        self._began = time.monotonic()
+        self._process = self._workspace.start(name, [
+            *JAVA, *(f"-D{key}={value}" for key, value in properties.items()), "-cp", class_path, "org.junit.platform.console.ConsoleLauncher",
+            "execute", "--disable-ansi-colors", "--include-engine=junit-jupiter", "--reports-dir=.", *selection])
+
+    def has_ended(self) -> bool:
+        return self._process.poll() is not None
+
+    def finish(self) -> Results:
+        """Prints and returns the results. Raises if no test ran, or if the server no longer accepts sessions."""
+        results = Results.read(self._workspace.directory / "TEST-junit-jupiter.xml")
+        assert results.passed or results.failures, f"{self.selector} ran no test"
+        new_session(self._server).end()
+        print(f"{self.selector}: {results} in {time.monotonic() - self._began:.0f} s", flush=True)
+        results.print_failures()
+        self.cleanups.close()
+        return results
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--only", action="append", metavar="CLASS[#METHOD]", help="run only this class or method; may be repeated")
+    parser.add_argument("--jobs", type=int, default=6, help="the number of classes that run concurrently (default: 6)")
+    add_reference_option(parser)
+
+
+@skips_if_unavailable
+def main(options: argparse.Namespace) -> int:
+    waiting = list(options.only or CLASSES)
+    if unknown := [selector for selector in waiting if selector.partition("#")[0] not in CLASSES]:
+        raise SystemExit(f"unknown class in {unknown[0]}; choose from {', '.join(CLASSES)}")
+    jars = packages.class_path("curator")
+    total = Results()
+    running: list[ClassRun] = []
+    with Workspace() as workspace:
+        source = pathlib.Path(__file__).with_name("TestingServer.java")
+        subprocess.run(["javac", "-proc:none", "-cp", jars, "-d", workspace.directory, source], check=True)
+        while waiting or running:
+            while waiting and len(running) < options.jobs:
+                cleanups = workspace.enter_context(contextlib.ExitStack())
+                running.append(ClassRun(waiting.pop(0), f"{workspace.directory}:{jars}", options, cleanups))
+            ended = wait_until(lambda: next(filter(ClassRun.has_ended, running), None), CLASS_LIMIT_S,
+                               f"the end of one of {[run.selector for run in running]}", every_s=0.5)
+            running.remove(ended)
+            total += ended.finish()
+    print(f"Curator: {total}", *total.failures, sep="\n    ")
+    return total.exit_status
