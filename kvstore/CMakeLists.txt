@@ -1,13 +1,14 @@
+conclave_library(conclave_kv_ip SOURCES ip_network.cc DEPS absl::status absl::statusor fmt::fmt)
 conclave_library(conclave_kv_common
   SOURCES errors.cc command.cc command_check.cc kv_encoding.cc request_identity.cc
-  DEPS conclave_base conclave_protos absl::status absl::statusor fmt::fmt)
+  DEPS conclave_base conclave_kv_tree_wire conclave_protos absl::status absl::statusor fmt::fmt)
 conclave_test(conclave_kv_common_test
   SOURCES errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
   DEPS conclave_kv_common ONE_THREAD)
 
 conclave_library(conclave_kvstore
-  SOURCES alarms.cc apply_command.cc chain.cc judge_command.cc members.cc mvcc_store.cc result_table.cc store_state.cc validate.cc
-  DEPS conclave_kv_auth conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_kv_watch)
+  SOURCES alarms.cc apply_command.cc apply_tree.cc chain.cc judge_command.cc members.cc mvcc_store.cc result_table.cc store_state.cc validate.cc
+  DEPS conclave_kv_auth conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_kv_tree conclave_kv_watch)
 conclave_library(conclave_kv_oracle_rules
   SOURCES oracle_rules.cc
   DEPS conclave_protos)
@@ -34,6 +35,7 @@ add_subdirectory(lease)
 add_subdirectory(watch)
 add_subdirectory(mvcc)
 add_subdirectory(auth)
+add_subdirectory(tree)
 add_subdirectory(backup)
 
 # A million operations of each module against its model: commands, and the reads that check them.

@@ -85,6 +85,8 @@ ApplyResult MvccStore::ApplyCommand(const Command& command, bool want_response) 
     case CommandKind::kRoster:
       members_.ChangeRoster(Parse<conclavepb::RosterChange>(command.request), keys_->drain.batch());
       return {};
+    case CommandKind::kTree:
+      return ApplyTree(command.request);
   }
   EndForEntry("command that this version supports");
 }
@@ -99,6 +101,8 @@ ApplyResult MvccStore::ApplyPut(std::string_view request, bool want_response) {
   Parse(request, put_);
   if (SEEDED_BUG(kPutSpoiled) && want_response && position_.index % 16 == 0) put_.set_value("");
   ApplyResult result;
+  if (tree_.enabled()) result.status = CheckOutsideTree(KeysOf(put_));
+  if (!result.status.ok()) return result;
   if (alarms_.IsOn(etcdserverpb::NOSPACE) && !SEEDED_BUG(kPutWithoutSpace)) {
     result.status = ErrNoSpace();
     return result;
@@ -120,6 +124,8 @@ ApplyResult MvccStore::ApplyPut(std::string_view request, bool want_response) {
 ApplyResult MvccStore::ApplyDeleteRange(std::string_view request, bool want_response) {
   Parse(request, delete_range_);
   ApplyResult result;
+  if (tree_.enabled()) result.status = CheckOutsideTree(KeysOf(delete_range_));
+  if (!result.status.ok()) return result;
   if (SEEDED_BUG(kDeleteNeedsSpace) && alarms_.IsOn(etcdserverpb::NOSPACE)) {
     result.status = ErrNoSpace();
     return result;
@@ -139,7 +145,10 @@ ApplyResult MvccStore::ApplyDeleteRange(std::string_view request, bool want_resp
 
 ApplyResult MvccStore::ApplyTransaction(std::string_view request, bool want_response) {
   const auto txn = Parse<TxnRequest>(request);
+  const RequestKeys keys = KeysOf(txn);
   ApplyResult result;
+  if (tree_.enabled()) result.status = CheckOutsideTree(keys);
+  if (!result.status.ok()) return result;
   if (alarms_.IsOn(etcdserverpb::NOSPACE) && SpaceFor(txn) != 0) {
     result.status = ErrNoSpace();
     return result;
@@ -147,7 +156,7 @@ ApplyResult MvccStore::ApplyTransaction(std::string_view request, bool want_resp
   const auto reads_past = [](const UsedKeys& used) {
     return used.get != nullptr && used.get->revision() > 0;
   };
-  if (std::ranges::any_of(KeysOf(txn).uses, reads_past)) {
+  if (std::ranges::any_of(keys.uses, reads_past)) {
     SIM_REACHED("kv.txn.reads_past");
     WriteOut();
   }
@@ -202,6 +211,8 @@ std::vector<ColdRead> MvccStore::ColdReads(std::string_view command) const {
       return ColdReadsOf(KeysOf(Parse<etcdserverpb::DeleteRangeRequest>(decoded->request)));
     case CommandKind::kTxn:
       return ColdReadsOf(KeysOf(Parse<TxnRequest>(decoded->request)));
+    case CommandKind::kTree:
+      return ColdReadsOfTree(decoded->request);
     default:
       return {};
   }
@@ -253,24 +264,29 @@ ApplyResult MvccStore::ApplyLeaseGrant(std::string_view request) {
 }
 
 ApplyResult MvccStore::ApplyLeaseRevoke(std::string_view request) {
-  const int64_t id = Parse<etcdserverpb::LeaseRevokeRequest>(request).id();
   ApplyResult result;
+  result.status = RevokeLease(Parse<etcdserverpb::LeaseRevokeRequest>(request).id());
+  if (!result.status.ok()) return result;
+  result.response.emplace<etcdserverpb::LeaseRevokeResponse>().mutable_header()->set_revision(
+      keys_->revision);
+  return result;
+}
+
+absl::Status MvccStore::RevokeLease(int64_t id) {
   if (!lessor_.Exists(id)) {
     SIM_REACHED("lease.revoked_twice");
-    result.status = ErrLeaseNotFound();
-    return result;
+    return ErrLeaseNotFound();
   }
   if (!keys_->drain.empty()) SIM_REACHED("lease.revoked_amid_drain");
   if (!SEEDED_BUG(kRevokeMissesDrain)) {
     WriteOut();  // the lessor reads the attached keys from the engine
   }
   WriteTxn write(keys_.get(), &lessor_);
-  for (const std::string& key : lessor_.Keys(id)) write.DeleteKey(key);
+  std::vector<std::string> attached = lessor_.Keys(id);
+  if (tree_.enabled()) tree_.DeleteLeased(id, attached, write);
+  for (const std::string& key : attached) write.DeleteKey(key);
   write.Finish();
-  result.status = lessor_.Revoke(id, keys_->drain.batch());
-  result.response.emplace<etcdserverpb::LeaseRevokeResponse>().mutable_header()->set_revision(
-      keys_->revision);
-  return result;
+  return lessor_.Revoke(id, keys_->drain.batch());
 }
 
 // Also without space: it makes nothing grow, and a renewal may wait for it.
@@ -311,7 +327,9 @@ ApplyResult MvccStore::ApplyAuth(std::string_view request) {
   auto& response = result.response.emplace<etcdserverpb::AuthenticateResponse>();
   WriteBatch& batch = keys_->drain.batch();
   result.status = auth_.Apply(change, position_.index + 1, batch, response.mutable_token());
-  if (!had_users && auth_.revision() > 1) batch.Put(kFormatKey, kFormatWithUsers);
+  if (!had_users && auth_.revision() > 1 && !auth_.upgraded()) {
+    batch.Put(kFormatKey, kFormatWithUsers);
+  }
   response.mutable_header()->set_revision(keys_->revision);
   return result;
 }

@@ -52,6 +52,7 @@ bool IsKnown(CommandKind kind) {
     case CommandKind::kAuth:
     case CommandKind::kAuthUpgrade:
     case CommandKind::kRoster:
+    case CommandKind::kTree:
       return true;
   }
   return false;

@@ -46,6 +46,7 @@ enum class CommandKind : uint8_t {
   // Likewise. Has no request; see AuthStore::Upgrade.
   kAuthUpgrade = 17,
   kRoster = 18,  // conclavepb.RosterChange, only once every member supports it
+  kTree = 19,    // kvstore/tree/tree_command.h, likewise
 };
 
 struct CommandHeader {

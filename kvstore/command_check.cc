@@ -7,6 +7,7 @@
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/tree/tree_command.h"
 #include "raft/base/coding.h"
 
 namespace conclave::kv {
@@ -124,6 +125,8 @@ bool ParsesAsIts(CommandKind kind, std::string_view request) {
       return request.empty();
     case CommandKind::kRoster:
       return ParsesAs<conclavepb::RosterChange>(request);
+    case CommandKind::kTree:
+      return tree::DecodeTreeCommand(request).has_value();
   }
   return false;
 }

@@ -41,6 +41,7 @@ absl::Status MvccStore::Judge(const Command& command) {
     case CommandKind::kMemberPromote:
     case CommandKind::kMemberUpdate:
     case CommandKind::kRoster:
+    case CommandKind::kTree:  // has ACLs instead
       return absl::OkStatus();
   }
   return absl::OkStatus();

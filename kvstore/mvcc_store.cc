@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "kvstore/chain.h"
@@ -62,14 +63,13 @@ absl::StatusOr<Installed> ReadInstalled(const Engine& engine) {
 absl::Status NoStore() { return CorruptEntry("state", kFormatKey, "the record to exist"); }
 
 absl::Status CheckFormat(std::string_view format) {
-  if (format == kFormat || format == kFormatWithUsers || format == kFormatWithUserScopes) {
-    return absl::OkStatus();
-  }
+  constexpr std::array kKnown = {kFormat, kFormatWithUsers, kFormatWithUserScopes, kFormatWithTree};
+  if (std::ranges::count(kKnown, format) > 0) return absl::OkStatus();
   return absl::DataLossError(
-      fmt::format("the store has format {}, but this version reads only formats {}, {} and {}; "
+      fmt::format("the store has format {}, but this version reads only formats {}, {}, {} and {}; "
                   "start the version of conclave that wrote it, or remove this member and add it "
                   "again with an empty data directory",
-                  format, kFormat, kFormatWithUsers, kFormatWithUserScopes));
+                  format, kKnown[0], kKnown[1], kKnown[2], kKnown[3]));
 }
 
 // Returns a number that changes whenever a user may have lost a permission. Enabling authentication
@@ -107,6 +107,7 @@ MvccStore::MvccStore(Engine* engine, const StoreOptions& options)
       engine_(engine),
       keys_(std::make_unique<KeySpace>(engine, options.record_cache_bytes)),
       lessor_(engine),
+      tree_(keys_.get(), &lessor_),
       results_(options.results),
       watches_(WatchHub::New(options.watch, this, options.seed)) {}
 
@@ -132,6 +133,7 @@ absl::Status MvccStore::LoadAll() {
   if (status.ok()) status = alarms_.Load(*engine_);
   if (status.ok()) status = auth_.Load(*engine_);
   if (status.ok()) status = results_.Load(engine_);
+  tree_.Load(keys_.get(), *format == kFormatWithTree);
   return status;
 }
 
@@ -289,6 +291,7 @@ void MvccStore::Commit() {
     watches_->Publish(events);
   }
   if (std::exchange(compacted_, false)) watches_->Compacted(keys_->compact_revision);
+  tree_.Publish();
 }
 
 // ---- Snapshots. ----

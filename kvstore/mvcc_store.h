@@ -18,6 +18,7 @@
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/result_table.h"
 #include "kvstore/store.h"
+#include "kvstore/tree/tree.h"
 
 namespace conclave::kv {
 
@@ -99,6 +100,7 @@ class MvccStore final : public Store {
   Lessor& lessor() override { return lessor_; }
   WatchHub& watches() override { return *watches_; }
   AuthStore& auth() override { return auth_; }
+  tree::Tree& tree() override { return tree_; }
 
   bool CompactStep() override;
   int64_t compacted_physically() const override { return keys_->compaction.finished; }
@@ -140,6 +142,7 @@ class MvccStore final : public Store {
   ApplyResult ApplyCompact(std::string_view request);
   ApplyResult ApplyLeaseGrant(std::string_view request);
   ApplyResult ApplyLeaseRevoke(std::string_view request);
+  absl::Status RevokeLease(int64_t id);
   ApplyResult ApplyLeaseCheckpoint(std::string_view request);
   ApplyResult ApplyMemberAttributes(std::string_view request);
   ApplyResult ApplyAlarm(std::string_view request, AlarmCause cause);
@@ -158,10 +161,20 @@ class MvccStore final : public Store {
   ApplyResult ApplyMemberPromote(std::string_view request);
   ApplyResult ApplyMemberUpdate(std::string_view request);
 
+  // The ZooKeeper tree (apply_tree.cc).
+  ApplyResult ApplyTree(std::string_view request);
+  absl::Status EnableTree();
+  ApplyResult ApplyTreeWrites(const tree::Command& command);
+  absl::Status ApplySessionChange(const tree::Command& command);
+  std::vector<ColdRead> ColdReadsOfTree(std::string_view request) const;
+  // Returns ErrTreeKeysReadOnly if an etcd request writes keys of the tree.
+  static absl::Status CheckOutsideTree(const RequestKeys& keys);
+
   const StoreOptions options_;
   Engine* engine_;
   std::unique_ptr<KeySpace> keys_;  // of engine_
   Lessor lessor_;
+  tree::Tree tree_;
   class Members members_;
   class Alarms alarms_;
   AuthStore auth_;

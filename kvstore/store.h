@@ -31,9 +31,14 @@
 #include "kvstore/mvcc/read_allowance.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/roster.h"
+#include "kvstore/tree/reply.h"
 #include "kvstore/watch/watch_hub.h"
 
 namespace conclave::kv {
+
+namespace tree {
+class Tree;
+}
 
 // The response to a command; header.revision is set, the rest of the header is the server's to
 // fill.
@@ -51,6 +56,7 @@ struct ApplyResult {
   // False if the command was carried out, but its response has grown too large to be made: only its
   // header is right then (StoreOptions::answer_memory_max).
   bool whole = true;
+  std::vector<tree::Reply> tree_replies = {};  // of CommandKind::kTree, one for each request
 };
 
 // Bounds of the results kept for requests that come again (result_table.h). They decide when a
@@ -280,6 +286,7 @@ class Store : public History {
   virtual Lessor& lessor() = 0;
   virtual WatchHub& watches() = 0;
   virtual AuthStore& auth() = 0;
+  virtual tree::Tree& tree() = 0;
 
   // ---- Compaction of revisions, in the background. ----
 

@@ -87,7 +87,8 @@ absl::Status LoadNamed(const Engine& engine, std::string_view prefix, std::strin
 
 absl::Status AuthStore::Load(const Engine& engine) {
   enabled_ = false;
-  upgraded_ = engine.Get(kFormatKey) == kFormatWithUserScopes;
+  const std::optional<std::string> format = engine.Get(kFormatKey);
+  upgraded_ = format == kFormatWithUserScopes || format == kFormatWithTree;
   revision_ = 1;
   users_.clear();
   roles_.clear();
@@ -160,9 +161,12 @@ void AuthStore::Restore(const AuthBackup& backup, WriteBatch& batch) {
 }
 
 void AuthStore::Upgrade(WriteBatch& batch) {
-  if (upgraded_ || revision_ == 1) return;
+  if (!upgraded_ && revision_ > 1) UpgradeTo(kFormatWithUserScopes, batch);
+}
+
+void AuthStore::UpgradeTo(std::string_view format, WriteBatch& batch) {
   upgraded_ = true;
-  batch.Put(kFormatKey, kFormatWithUserScopes);
+  batch.Put(kFormatKey, format);
   for (const auto& [name, stored] : roles_) {
     Role role = stored;
     if (!DropVoidPermissions(role)) continue;

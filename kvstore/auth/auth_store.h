@@ -62,6 +62,8 @@ class AuthStore {
   // scoped to users from now on. Also drops the permissions that Restore drops, because earlier
   // releases kept them. Does nothing if the store has never had users, or is upgraded already.
   void Upgrade(WriteBatch& batch);
+  // Does the same for `format`, which is 9 or later, even if the store has never had users.
+  void UpgradeTo(std::string_view format, WriteBatch& batch);
 
   // ---- Reads. ----
 

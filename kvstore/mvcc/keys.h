@@ -37,6 +37,8 @@ inline constexpr std::string_view kFormat = "6";
 inline constexpr std::string_view kFormatWithUsers = "7";
 // Of a store whose request ids are scoped to users (AuthStore::Upgrade). 8 is the value files'.
 inline constexpr std::string_view kFormatWithUserScopes = "9";
+// Of a store with the ZooKeeper tree (kvstore/tree). It includes the rules of format 9.
+inline constexpr std::string_view kFormatWithTree = "10";
 inline constexpr std::string_view kStateKey = "m/state";  // applied index and its term, revision
 inline constexpr std::string_view kConfigurationKey = "m/configuration";  // of LogPosition, if any
 inline constexpr std::string_view kCompactKey = "m/compact";  // compacted revision, replicated

@@ -1,9 +1,9 @@
 conclave_library(conclave_limits
   SOURCES
-    ip_network.cc limit_rules.cc limited_methods.cc limits_file.cc printable.cc quota_text.cc rate_limits.cc
+    limit_rules.cc limited_methods.cc limits_file.cc printable.cc quota_text.cc rate_limits.cc
     request_elements.cc rule_counts.cc sliding_window.cc
   DEPS
-    conclave_base conclave_config conclave_kv_common conclave_protos absl::flat_hash_map absl::inlined_vector absl::status absl::statusor
+    conclave_base conclave_config conclave_kv_common conclave_kv_ip conclave_protos absl::flat_hash_map absl::inlined_vector absl::status absl::statusor
     absl::strings fmt::fmt
   OWN yaml-cpp)
 

@@ -93,7 +93,7 @@ absl::Status ReadName(const YAML::Node& node, std::string& name) {
 absl::Status ReadAddress(const YAML::Node& node, LimitRule& rule) {
   const absl::StatusOr<std::string> text = TextOf(node);
   if (!text.ok()) return text.status();
-  absl::StatusOr<IpNetwork> network = ParseNetwork(*text);
+  absl::StatusOr<kv::IpNetwork> network = kv::ParseNetwork(*text);
   if (!network.ok()) {
     return Problem(fmt::format("{}: {}", Shown(*text), MessageOf(network.status())));
   }

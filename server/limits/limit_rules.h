@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/ip_network.h"
 #include "raft/base/time.h"
-#include "server/limits/ip_network.h"
 
 namespace conclave::server {
 
@@ -31,7 +31,7 @@ struct LimitRule {
   // Whose calls it is for; empty: everybody's.
   std::string user = {};
   std::string certificate = {};
-  std::optional<IpNetwork> address = {};
+  std::optional<kv::IpNetwork> address = {};
 
   std::vector<std::string> methods = {};  // paths, sorted
   std::string methods_text = {};          // as in the file, for messages; empty: all that may be

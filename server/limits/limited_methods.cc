@@ -68,6 +68,10 @@ std::vector<KnownMethod> KnownMethods() {
       }
     }
   }
+  for (const std::string_view path : {kZooKeeperConnect, kZooKeeperRead, kZooKeeperWrite}) {
+    methods.push_back(
+        {"zookeeper", "ZooKeeper", std::string(path.substr(path.rfind('/') + 1)), ""});
+  }
   return methods;
 }
 

@@ -11,6 +11,11 @@
 
 namespace conclave::server {
 
+// The requests of ZooKeeper's clients count as calls of these methods.
+inline constexpr std::string_view kZooKeeperConnect = "/zookeeper.ZooKeeper/Connect";
+inline constexpr std::string_view kZooKeeperRead = "/zookeeper.ZooKeeper/Read";
+inline constexpr std::string_view kZooKeeperWrite = "/zookeeper.ZooKeeper/Write";
+
 // The paths ("/etcdserverpb.KV/Put") of all methods that may be limited, sorted.
 std::vector<std::string> AllLimitedMethods();
 

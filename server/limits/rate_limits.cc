@@ -78,7 +78,7 @@ absl::Status RateLimits::Count(const CallSource& source, size_t requests, size_t
   if (wait != nullptr) *wait = Duration::zero();
   const auto rules = by_method_.find(ToAbsl(source.method));
   if (rules == by_method_.end()) return absl::OkStatus();
-  const std::optional<IpAddress> ip = by_address_ ? ParseIp(source.address) : std::nullopt;
+  const std::optional<kv::IpAddress> ip = by_address_ ? kv::ParseIp(source.address) : std::nullopt;
 
   // Nothing is counted before all rules allow it.
   absl::InlinedVector<Fitting, 8> fitting;

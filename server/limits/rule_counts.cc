@@ -28,7 +28,7 @@ RuleCounts::RuleCounts(LimitRule rule) : rule_(std::move(rule)) {
   shared_.windows.resize(rule_.quotas());
 }
 
-bool RuleCounts::Covers(const CallSource& source, const std::optional<IpAddress>& ip) const {
+bool RuleCounts::Covers(const CallSource& source, const std::optional<kv::IpAddress>& ip) const {
   if (!rule_.user.empty() && rule_.user != source.user) return false;
   if (!rule_.certificate.empty() && rule_.certificate != source.certificate) return false;
   if (rule_.address.has_value() && !(ip.has_value() && rule_.address->Contains(*ip))) return false;
@@ -37,7 +37,7 @@ bool RuleCounts::Covers(const CallSource& source, const std::optional<IpAddress>
 }
 
 std::string_view RuleCounts::KeyOf(const CallSource& source,
-                                   const std::optional<IpAddress>& ip) const {
+                                   const std::optional<kv::IpAddress>& ip) const {
   switch (rule_.per) {
     case LimitPer::kAll:
       return {};
@@ -51,8 +51,8 @@ std::string_view RuleCounts::KeyOf(const CallSource& source,
   return {};
 }
 
-RuleCounts::Counts* RuleCounts::Find(const CallSource& source, const std::optional<IpAddress>& ip,
-                                     Instant now) {
+RuleCounts::Counts* RuleCounts::Find(const CallSource& source,
+                                     const std::optional<kv::IpAddress>& ip, Instant now) {
   if (rule_.per == LimitPer::kAll) return &shared_;
   const auto found = sources_.find(ToAbsl(KeyOf(source, ip)));
   if (found != sources_.end()) return &*found->second;
@@ -77,8 +77,9 @@ RuleCounts::Verdict RuleCounts::Judge(Counts* counts, size_t requests, size_t by
   return verdict;
 }
 
-void RuleCounts::Add(Counts* counts, const CallSource& source, const std::optional<IpAddress>& ip,
-                     size_t requests, size_t bytes, Instant now) {
+void RuleCounts::Add(Counts* counts, const CallSource& source,
+                     const std::optional<kv::IpAddress>& ip, size_t requests, size_t bytes,
+                     Instant now) {
   if (counts == nullptr) {
     by_use_.push_back({.key = std::string(KeyOf(source, ip)), .windows = {}});
     counts = &by_use_.back();

@@ -11,9 +11,9 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/inlined_vector.h"
 #include "absl/strings/string_view.h"
+#include "kvstore/ip_network.h"
 #include "raft/base/time.h"
 #include "server/limits/call_source.h"
-#include "server/limits/ip_network.h"
 #include "server/limits/limit_rules.h"
 #include "server/limits/quota_text.h"
 #include "server/limits/sliding_window.h"
@@ -43,13 +43,13 @@ class RuleCounts {
   void SetSourcesMax(size_t sources_max) { sources_max_ = sources_max; }
 
   // Whether the rule is for calls of this source; `ip` is its address, if that is one.
-  bool Covers(const CallSource& source, const std::optional<IpAddress>& ip) const;
+  bool Covers(const CallSource& source, const std::optional<kv::IpAddress>& ip) const;
 
   // The source's counts; nullptr if it has none yet, and may have.
-  Counts* Find(const CallSource& source, const std::optional<IpAddress>& ip, Instant now);
+  Counts* Find(const CallSource& source, const std::optional<kv::IpAddress>& ip, Instant now);
   // nullptr as Find returns it.
   Verdict Judge(Counts* counts, size_t requests, size_t bytes, Instant now) const;
-  void Add(Counts* counts, const CallSource& source, const std::optional<IpAddress>& ip,
+  void Add(Counts* counts, const CallSource& source, const std::optional<kv::IpAddress>& ip,
            size_t requests, size_t bytes, Instant now);
 
   // "user batch", for the message of a refusal.
@@ -57,7 +57,7 @@ class RuleCounts {
 
  private:
   // What the source is told apart by; empty if the rule does not tell them apart.
-  std::string_view KeyOf(const CallSource& source, const std::optional<IpAddress>& ip) const;
+  std::string_view KeyOf(const CallSource& source, const std::optional<kv::IpAddress>& ip) const;
   void ForgetIdle(Instant now);
 
   const LimitRule rule_;

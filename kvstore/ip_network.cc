@@ -1,4 +1,4 @@
-#include "server/limits/ip_network.h"
+#include "kvstore/ip_network.h"
 
 #include <arpa/inet.h>
 
@@ -8,7 +8,7 @@
 
 #include "fmt/format.h"
 
-namespace conclave::server {
+namespace conclave::kv {
 namespace {
 
 constexpr std::string_view kIpv4Prefix("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
@@ -60,7 +60,7 @@ std::optional<IpAddress> ParseIp(std::string_view text) {
 
 bool IpNetwork::Contains(const IpAddress& address) const { return FirstOf(address, bits) == first; }
 
-absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text) {
+absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text, HostBits host_bits) {
   const size_t slash = text.find('/');
   const std::optional<IpAddress> address = ParseIp(text.substr(0, slash));
   if (!address.has_value()) {
@@ -79,11 +79,11 @@ absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text) {
   }
   const int all_bits = bits + kAddressBits - bits_max;
   const IpAddress first = FirstOf(*address, all_bits);
-  if (first != *address) {
+  if (first != *address && host_bits == HostBits::kReject) {
     return absl::InvalidArgumentError(
         fmt::format("the address has host bits set: expected {}/{}", TextOf(first), bits));
   }
   return IpNetwork{.text = std::string(text), .first = first, .bits = all_bits};
 }
 
-}  // namespace conclave::server
+}  // namespace conclave::kv

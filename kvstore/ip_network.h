@@ -1,4 +1,4 @@
-// Addresses of clients and networks of them, as rate limits compare them. Pure functions and plain
+// Addresses of clients and networks of them, as rate limits and ACLs compare them. Pure functions and plain
 // values, any lane; nothing is allocated for an address.
 #pragma once
 
@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 
-namespace conclave::server {
+namespace conclave::kv {
 
 // IPv4 addresses are in their IPv6 form, ::ffff:10.0.0.1, so that it does not matter by which kind
 // of socket a client came.
@@ -38,7 +38,10 @@ struct IpNetwork {
   friend bool operator==(const IpNetwork&, const IpNetwork&) = default;
 };
 
-// "10.0.0.1", "10.0.0.0/8" or "2001:db8::/32"; InvalidArgument says what was expected.
-absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text);
+enum class HostBits : uint8_t { kReject, kIgnore };
 
-}  // namespace conclave::server
+// "10.0.0.1", "10.0.0.0/8" or "2001:db8::/32"; InvalidArgument says what was expected.
+absl::StatusOr<IpNetwork> ParseNetwork(std::string_view text,
+                                       HostBits host_bits = HostBits::kReject);
+
+}  // namespace conclave::kv
