@@ -112,7 +112,7 @@ std::vector<std::string> CertificateHosts(const ServerConfig& config) {
   for (const std::vector<Url>* urls :
        {&config.advertise_client_urls, &config.initial_advertise_peer_urls,
         &config.listen_client_urls, &config.listen_client_http_urls, &config.listen_metrics_urls,
-        &config.listen_peer_urls}) {
+        &config.listen_peer_urls, &config.listen_zookeeper_urls}) {
     for (const Url& url : *urls) hosts.push_back(url.host);
   }
   hosts.insert(hosts.end(), config.console_hosts.begin(), config.console_hosts.end());
@@ -168,10 +168,10 @@ absl::StatusOr<std::unique_ptr<ServerSecurity>> ServerSecurity::Make(const Serve
   TlsSettings peers = PeersOf(config);
   if (!config.certs_dir.empty()) UseCertsDir(config, clients, peers);
   std::vector<Url> client_urls = config.listen_client_urls;
-  client_urls.insert(client_urls.end(), config.listen_client_http_urls.begin(),
-                     config.listen_client_http_urls.end());
-  client_urls.insert(client_urls.end(), config.listen_metrics_urls.begin(),
-                     config.listen_metrics_urls.end());
+  for (const std::vector<Url>* urls : {&config.listen_client_http_urls, &config.listen_metrics_urls,
+                                       &config.listen_zookeeper_urls}) {
+    client_urls.insert(client_urls.end(), urls->begin(), urls->end());
+  }
   absl::Status status =
       SignIfWanted(config, config.auto_tls, "client", client_urls, files, clients);
   if (status.ok()) {

@@ -12,10 +12,6 @@
 #include "raft/base/text.h"
 #include "server/api/http_routes.h"
 #include "server/api/probes.h"
-#include "server/auth/simple_tokens.h"
-#include "server/auth/token_options.h"
-#include "server/config/check_tls.h"
-#include "server/config/validate.h"
 #include "server/config/version.h"
 #include "server/console/console.h"
 #include "server/gateway/gateway.h"
@@ -25,57 +21,12 @@
 #include "server/net/address.h"
 #include "server/ofrep/ofrep_routes.h"
 #include "server/security.h"
+#include "server/server_options.h"
 #include "server/stages/burst.h"
 
 namespace conclave::server {
 
 namespace {
-
-raft::CoreConfig CoreConfigOf(const ServerConfig& config, raft::NodeId id) {
-  raft::CoreConfig core;
-  core.id = id;
-  core.heartbeat_interval = Milliseconds(config.heartbeat_interval_ms);
-  core.election_timeout = Milliseconds(config.election_timeout_ms);
-  core.tail_entries_max = static_cast<uint64_t>(config.snapshot_catchup_entries);
-  core.leader_priority = static_cast<uint32_t>(config.leader_priority);
-  return core;
-}
-
-ApiOptions ApiOptionsOf(const ServerConfig& config) {
-  ApiOptions options;
-  options.max_txn_ops = static_cast<size_t>(config.max_txn_ops);
-  options.max_request_bytes = static_cast<size_t>(config.max_request_bytes);
-  options.reported_version = config.reported_version;
-  options.quota_bytes = QuotaBytesOf(config);
-  options.ranges.budget.bytes = static_cast<uint64_t>(config.range_memory_bytes);
-  options.snapshots.bytes_per_second = static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
-  return options;
-}
-
-NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, uint64_t seed) {
-  const Identity& identity = data_dir.identity();
-  NodeOptions options;
-  options.seed = seed;
-  options.cluster_id = identity.cluster_id;
-  options.managed = identity.managed;
-  options.core = CoreConfigOf(config, identity.member_id);
-  options.name = config.name;
-  options.client_urls = ToStrings(config.advertise_client_urls);
-  options.log_watchdog.directory = data_dir.wal();
-  options.space.directories = {data_dir.wal(), data_dir.db()};
-  options.space.quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0));
-  options.log_keeper.entries_max = static_cast<uint64_t>(config.snapshot_count);
-  options.snapshot_source.bytes_per_second =
-      static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
-  options.apply.slow_after = config.warning_apply_duration;
-  if (config.compaction_sleep_interval > Duration::zero()) {
-    options.apply.compaction_pause = config.compaction_sleep_interval;
-  }
-  if (const absl::StatusOr<AutoCompaction> kept = AutoCompactionOf(config); kept.ok()) {
-    options.auto_compaction = {.period = kept->period, .revisions = kept->revisions};
-  }
-  return options;
-}
 
 // The address that members are to see, if the gate SetMemberLocalAddr is on: the first one that is
 // told to them and can be reached from elsewhere.
@@ -135,45 +86,6 @@ size_t IoLanesOf(const ServerConfig& config) {
   return DefaultIoLanes(std::thread::hardware_concurrency());
 }
 
-MemberKeeperOptions MemberKeeperOptionsOf(const ServerConfig& config, const Identity& identity) {
-  MemberKeeperOptions options;
-  options.strict_reconfig_check = config.strict_reconfig_check;
-  options.learners_max = static_cast<size_t>(config.max_learners);
-  options.promote_learners = config.auto_promote_learners;
-  options.initial_members = InitialMembers(identity);
-  return options;
-}
-
-AutopilotOptions AutopilotOptionsOf(const ServerConfig& config) {
-  return {.enabled = !config.join.empty(),
-          .cluster_size = static_cast<uint32_t>(config.cluster_size),
-          .token = config.initial_cluster_token,
-          .peer_urls = ToStrings(config.initial_advertise_peer_urls),
-          .peer_urls_explicit = config.IsGiven("advertise-host"),
-          .enable_auth = !config.certs_dir.empty(),
-          .replace_after = config.replace_after,
-          .replicas_max = static_cast<size_t>(config.max_replicas),
-          .log = [](std::string_view line) { Log(LogLevel::kInfo, line); },
-          .warn = [](std::string_view line) { Log(LogLevel::kWarn, line); }};
-}
-
-absl::StatusOr<AuthenticationParts> AuthenticationPartsOf(const ServerConfig& config,
-                                                          Executor* background, const Clock* clock,
-                                                          FileSystem& files) {
-  std::vector<std::string> warnings;
-  absl::StatusOr<std::unique_ptr<Tokens>> tokens =
-      MakeTokens(config.auth_token, Seconds(config.auth_token_ttl), files, clock, warnings);
-  if (!tokens.ok()) return tokens.status();
-  for (const std::string& warning : warnings) Log(LogLevel::kWarn, warning);
-  return AuthenticationParts{
-      .tokens = *std::move(tokens),
-      .password_hash = NewBcrypt(static_cast<int>(config.bcrypt_cost)),
-      .background = background,
-      .draw_token_prefix = [] { return NewTokenPrefix(); },
-      .certificates_name_users = config.client_cert_auth || !config.certs_dir.empty(),
-      .certificates_optional = ClientCertificatesAreOptional(config)};
-}
-
 std::string AdviceOnDescriptors(const DescriptorPlan& plan) {
   return fmt::format(
       "the process may open {} files; raise the limit (LimitNOFILE in systemd, or ulimit -n), or "
@@ -222,6 +134,7 @@ Server::Server(const ServerConfig& config, const ServerLanes& lanes, Clock* cloc
 
 Server::~Server() {
   io_lanes_.reset();
+  zookeeper_.reset();
   clients_.reset();  // calls that are open end while what serves them is still there
   http_only_.reset();
   metrics_only_.reset();
@@ -273,24 +186,18 @@ absl::Status Server::StartPeers(uint64_t seed) {
 }
 
 absl::Status Server::StartMember(uint64_t seed) {
-  absl::StatusOr<AuthenticationParts> authentication =
-      AuthenticationPartsOf(config_, lanes_.passwords, clock_, *storage_->member.file_system);
-  if (!authentication.ok()) return authentication.status();
+  absl::StatusOr<MemberOptions> options =
+      MemberOptionsOf(config_, *storage_, lanes_.passwords, clock_, seed);
+  if (!options.ok()) return options.status();
   if (absl::Status status = StartLimitsAndAudit(); !status.ok()) return status;
-  member_ =
-      Member::Open({.node = NodeOptionsOf(config_, *storage_->data_dir, seed),
-                    .api = ApiOptionsOf(config_),
-                    .membership = MemberKeeperOptionsOf(config_, storage_->data_dir->identity()),
-                    .autopilot = AutopilotOptionsOf(config_),
-                    .authentication = *std::move(authentication),
-                    .rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr,
-                    .audit_log = audit_log_.get(),
-                    .observer = this,
-                    .process_vitals =
-                        [this](conclavepb::MemberVitals& vitals) {
-                          AddProcessVitals(telemetry_.get(), *security_, vitals);
-                        }},
-                   lanes_.executors, clock_, &storage_->member, peers_.get(), peers_.get());
+  options->rate_limits = limits_file_ != nullptr ? &rate_limits_ : nullptr;
+  options->audit_log = audit_log_.get();
+  options->observer = this;
+  options->process_vitals = [this](conclavepb::MemberVitals& vitals) {
+    AddProcessVitals(telemetry_.get(), *security_, vitals);
+  };
+  member_ = Member::Open(*std::move(options), lanes_.executors, clock_, &storage_->member,
+                         peers_.get(), peers_.get());
   node_ = &member_->node();
   root_reset_ =
       std::make_unique<RootReset>(config_.data_dir + "/member", storage_->member.file_system,
@@ -380,12 +287,21 @@ absl::Status Server::StartClients() {
       !status.ok()) {
     return status;
   }
+  if (absl::Status status = StartZooKeeper(shared); !status.ok()) return status;
   if (config_.listen_metrics_urls.empty()) return absl::OkStatus();
   metrics_only.methods = nullptr;
   metrics_only.connections = &scraper_limit_;
   metrics_only_ = std::make_unique<Http2Server>(std::move(metrics_only));
   return ListenOnUrls(*metrics_only_, "--listen-metrics-urls",
                       ToStrings(config_.listen_metrics_urls), security_->metrics());
+}
+
+absl::Status Server::StartZooKeeper(const ServerContext& clients) {
+  absl::StatusOr<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
+      config_, clients,
+      {&member_->zookeeper(), peers_.get(), security_->clients(), &telemetry_->registry()});
+  if (port.ok()) zookeeper_ = *std::move(port);
+  return port.status();
 }
 
 Http2Options Server::FrontEndOptions() const {
@@ -402,6 +318,7 @@ void Server::Stop(Task done) {
   node_->transfer().StepAside([this, done = std::move(done)]() mutable {
     constexpr Duration kDrainMax = Seconds(2);
     const Instant limit = loop_->Now() + kDrainMax;
+    if (zookeeper_ != nullptr) zookeeper_->Close(limit);
     // Both servers drain concurrently, and the second one to finish calls `done`.
     const auto drained = [left = std::make_shared<int>(2),
                           last = std::make_shared<Task>(std::move(done))] {

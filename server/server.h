@@ -29,6 +29,7 @@
 #include "server/stages/node.h"
 #include "server/storage.h"
 #include "server/telemetry.h"
+#include "server/zookeeper/port.h"
 
 namespace conclave::server {
 
@@ -71,6 +72,7 @@ class Server : private NodeObserver {
   absl::Status StartMember(uint64_t seed);
   absl::Status StartLimitsAndAudit();
   absl::Status StartClients();
+  absl::Status StartZooKeeper(const ServerContext& clients);
   Http2Options FrontEndOptions() const;
 
   void OnRoleChange(const raft::RoleChange& change) override;
@@ -126,6 +128,7 @@ class Server : private NodeObserver {
   std::unique_ptr<IoLanes> io_lanes_;
   std::unique_ptr<Http2Server> http_only_;  // for --listen-client-http-urls
   std::unique_ptr<Http2Server> metrics_only_;
+  std::unique_ptr<zookeeper::Port> zookeeper_;  // with --listen-zookeeper-urls
   TimerId removal_timer_ = 0;
   std::atomic<bool> may_serve_ = false;
   bool published_ = false;

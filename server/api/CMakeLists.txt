@@ -8,7 +8,7 @@ conclave_library(conclave_api
     diagnosis_service.cc usage_service.cc
   APART configuration_backend.cc configuration_service.cc  # their coroutines hold classes of their own
     flag_cache.cc flag_service.cc backup_service.cc
-  DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes conclave_diagnosis conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc nlohmann_json::nlohmann_json
+  DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes conclave_diagnosis conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc conclave_zookeeper nlohmann_json::nlohmann_json
   OWN OpenSSL::Crypto)
 
 conclave_library(conclave_api_testing SIMULATION

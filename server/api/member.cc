@@ -1,10 +1,12 @@
 #include "server/api/member.h"
 
+#include <functional>
 #include <utility>
 
 #include "server/api/backup_service.h"
 #include "server/api/roster_service.h"
 #include "server/api/usage_service.h"
+#include "server/zookeeper/service.h"
 
 namespace conclave::server {
 
@@ -18,6 +20,22 @@ ApiContext WithoutLimits(ApiContext context) {
   context.rate_limits = nullptr;
   context.audit_log = nullptr;
   return context;
+}
+
+zookeeper::Context ZooKeeperContextOf(const ApiContext& api, zookeeper::Options options) {
+  const auto renew = [leases = api.lease_keeper](int64_t id, zookeeper::Context::Renewed done) {
+    etcdserverpb::LeaseKeepAliveRequest request;
+    request.set_id(id);
+    leases->KeepAlive(request, [done = std::move(done)](const auto& response) mutable {
+      response.ok() ? done(response->ttl() > 0) : done(response.status());
+    });
+  };
+  return {.options = std::move(options),
+          .node = api.node,
+          .rate_limits = api.rate_limits,
+          .audit_log = api.audit_log,
+          .renew = renew,
+          .check_peers = std::bind_front(&PeerFeatures::WhenAllKnowTree, api.peer_features)};
 }
 
 }  // namespace
@@ -81,6 +99,10 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddLockService(methods_, context_);
   AddElectionService(methods_, context_);
   AddDowngrade(methods_, context_);
+  zookeeper_ = std::make_unique<zookeeper::Service>(
+      ZooKeeperContextOf(context_, std::move(options.zookeeper)));
 }
+
+Member::~Member() = default;
 
 }  // namespace conclave::server

@@ -22,8 +22,13 @@
 #include "server/peer/peer_calls.h"
 #include "server/rpc/dispatch.h"
 #include "server/stages/node.h"
+#include "server/zookeeper/options.h"
 
 namespace conclave::server {
+
+namespace zookeeper {
+class Service;
+}
 
 struct MemberOptions {
   NodeOptions node = {};
@@ -31,6 +36,7 @@ struct MemberOptions {
   MemberKeeperOptions membership = {};
   AutopilotOptions autopilot = {};
   AuthenticationParts authentication = {};
+  zookeeper::Options zookeeper = {};
   // These are optional and not owned.
   RateLimits* rate_limits = nullptr;
   AuditLog* audit_log = nullptr;
@@ -45,6 +51,7 @@ class Member : private NodeObserver {
   static std::unique_ptr<Member> Open(MemberOptions options, const Executors& executors,
                                       Clock* clock, MemberStorage* storage,
                                       raft::Transport* transport, PeerCalls* peers);
+  ~Member() override;
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
 
@@ -53,6 +60,7 @@ class Member : private NodeObserver {
   const DispatchTable& methods() const { return methods_; }
   LeaseKeeper& leases() { return leases_; }
   RangeBudget& range_budget() { return range_budget_; }
+  zookeeper::Service& zookeeper() { return *zookeeper_; }
 
  private:
   Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* peers);
@@ -75,6 +83,7 @@ class Member : private NodeObserver {
   DispatchTable inner_methods_;
   const ApiContext context_;
   DispatchTable methods_;
+  std::unique_ptr<zookeeper::Service> zookeeper_;
 };
 
 }  // namespace conclave::server

@@ -18,19 +18,32 @@ constexpr Duration kAuthUpgradeInterval = Seconds(1);
 
 using PeerFeature = bool (peerpb::FeaturesResponse::*)() const;
 
+std::string NameOf(const etcdserverpb::Member& member) {
+  return fmt::format("member {:x} ({})", member.id(),
+                     member.name().empty() ? "not started yet" : member.name());
+}
+
+// Returns the error for a member of a release without `feature`.
+absl::Status NotSupported(const etcdserverpb::Member& member, PeerFeature feature) {
+  if (feature != &peerpb::FeaturesResponse::tree) return kv::ErrNotCapable();
+  return absl::FailedPreconditionError(fmt::format(
+      "{} runs a release that does not support ZooKeeper clients; upgrade it", NameOf(member)));
+}
+
 // What one member's answer means for all.
 absl::Status Judge(const etcdserverpb::Member& member, PeerFeature feature,
                    const absl::StatusOr<std::string>& answer) {
-  if (absl::IsUnimplemented(answer.status())) return kv::ErrNotCapable();
+  if (absl::IsUnimplemented(answer.status())) return NotSupported(member, feature);
   if (!answer.ok()) {
     return absl::UnavailableError(fmt::format(
-        "conclave: cannot verify that member {:x} ({}) runs a release that supports "
-        "authentication, because it is unreachable; start it, or remove it from the cluster",
-        member.id(), member.name().empty() ? "not started yet" : member.name()));
+        "conclave: cannot verify that {} runs a release that supports "
+        "{}, because it is unreachable; start it, or remove it from the cluster",
+        NameOf(member),
+        feature == &peerpb::FeaturesResponse::tree ? "ZooKeeper clients" : "authentication"));
   }
   peerpb::FeaturesResponse features;
   const bool knows = features.ParseFromString(*answer) && (features.*feature)();
-  return knows ? absl::OkStatus() : kv::ErrNotCapable();
+  return knows ? absl::OkStatus() : NotSupported(member, feature);
 }
 
 // The answers of all members; the first that is none of the wanted ones decides.
@@ -50,10 +63,11 @@ void WhenAllSupport(Node& node, PeerCalls& peers, PeerFeature feature, PeerFeatu
   survey->done = std::move(done);
   survey->open = 1;  // this member, which is the last to answer
   for (const etcdserverpb::Member& member : node.members().Known()) {
-    // Every release with read replicas has all current features, so a replica that is down need not
-    // block them. A newer feature must ask the replicas too.
+    // Every release with read replicas has the features that are older than the tree, so a replica
+    // that is down need not block those.
     const bool is_replica = node.store().roster().replicas.contains(member.id());
-    if (is_replica || member.id() == node.id().value()) continue;
+    const bool is_known = is_replica && feature != &peerpb::FeaturesResponse::tree;
+    if (is_known || member.id() == node.id().value()) continue;
     ++survey->open;
     peers.CallPeer(raft::NodeId(member.id()), PeerMethod::kFeatures, {}, kPatience,
                    [survey, member, feature](const absl::StatusOr<std::string>& answer) {
@@ -71,6 +85,7 @@ PeerFeatures::PeerFeatures(Node* node, PeerCalls* peers) : node_(node), peers_(p
     features.set_users(true);
     features.set_auth_upgrade(true);
     features.set_roster(true);
+    features.set_tree(true);
     answer(features.SerializeAsString());
   });
   ScheduleAuthUpgrade();
@@ -88,6 +103,10 @@ void PeerFeatures::WhenAllKnowUsers(Done done) {
 
 void PeerFeatures::WhenAllKnowRoster(Done done) {
   WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::roster, std::move(done));
+}
+
+void PeerFeatures::WhenAllKnowTree(Done done) {
+  WhenAllSupport(*node_, *peers_, &peerpb::FeaturesResponse::tree, std::move(done));
 }
 
 void PeerFeatures::TryAuthUpgrade(absl::AnyInvocable<void()> done) {

@@ -224,11 +224,13 @@ void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Pr
   const Url* const clients = FindTls(config.listen_client_urls);
   const Url* const http = FindTls(config.listen_client_http_urls);
   const Url* const metrics = FindTls(config.listen_metrics_urls);
+  const Url* const zookeeper = FindTls(config.listen_zookeeper_urls);
   const Url* const peers = FindTls(config.listen_peer_urls);
   const bool dials =
       std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
                   [](const ClusterMember& member) { return FindTls(member.peer_urls) != nullptr; });
-  if (clients == nullptr && http == nullptr && metrics == nullptr && peers == nullptr && !dials) {
+  if (clients == nullptr && http == nullptr && metrics == nullptr && zookeeper == nullptr &&
+      peers == nullptr && !dials) {
     const std::vector<std::string_view> given = GivenFlags(config);
     if (given.empty()) return;
     warnings.push_back(fmt::format(
@@ -243,6 +245,8 @@ void CheckTls(const ServerConfig& config, std::vector<std::string>& warnings, Pr
     CheckSide(config, ClientsOf(config), "--listen-client-http-urls", http, warnings, problems);
   } else if (metrics != nullptr) {
     CheckSide(config, ClientsOf(config), "--listen-metrics-urls", metrics, warnings, problems);
+  } else if (zookeeper != nullptr) {
+    CheckSide(config, ClientsOf(config), "--listen-zookeeper-urls", zookeeper, warnings, problems);
   }
   if (peers != nullptr || dials) {
     CheckSide(config, PeersOf(config), "--listen-peer-urls", peers, warnings, problems);
@@ -273,6 +277,7 @@ std::string WarningOfPlainText(const ServerConfig& config) {
   const std::pair<const char*, const std::vector<Url>&> flags[] = {
       {"--listen-client-urls", config.listen_client_urls},
       {"--listen-client-http-urls", config.listen_client_http_urls},
+      {"--listen-zookeeper-urls", config.listen_zookeeper_urls},
       {"--listen-peer-urls", config.listen_peer_urls}};
   std::vector<std::string> open;
   for (const auto& [flag, urls] : flags) {

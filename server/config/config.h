@@ -116,6 +116,17 @@ struct ServerConfig {
   std::string audit_log;              // ours; a path, journal or stderr; empty: none
   bool audit_log_values = false;      // ours; with the values of keys
 
+  // ---- ZooKeeper's clients, none of it in etcd (zookeeper_flags.h). ----
+  std::vector<Url> listen_zookeeper_urls;
+  Duration zookeeper_min_session_timeout = Seconds(2);
+  Duration zookeeper_max_session_timeout = Seconds(60);
+  Duration zookeeper_reap_interval = Seconds(60);
+  int64_t zookeeper_max_frame_bytes = 1'048'575;
+  std::string zookeeper_require_auth = "auto";  // or true, false
+  std::string zookeeper_sasl_users_file;
+  std::string zookeeper_super_digest;
+  std::string zookeeper_super_user;
+
   // ---- Monitoring and logging. ----
   std::string metrics = "basic";  // extensive adds latency histograms per method
   std::vector<Url> listen_metrics_urls;

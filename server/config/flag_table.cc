@@ -7,6 +7,7 @@
 #include "server/config/join_flags.h"
 #include "server/config/retired_flags.h"
 #include "server/config/security_flags.h"
+#include "server/config/zookeeper_flags.h"
 
 namespace conclave::server {
 namespace {
@@ -486,7 +487,8 @@ constexpr Flag kFlags[] = {
 std::span<const Flag> AllFlags() {
   static const std::vector<Flag> all = [] {
     std::vector<Flag> flags(std::begin(kFlags), std::end(kFlags));
-    for (const std::span<const Flag> part : {JoinFlags(), SecurityFlags(), RetiredFlags()}) {
+    for (const std::span<const Flag> part :
+         {JoinFlags(), SecurityFlags(), ZooKeeperFlags(), RetiredFlags()}) {
       flags.insert(flags.end(), part.begin(), part.end());
     }
     return flags;

@@ -22,6 +22,7 @@ enum class FlagGroup {
   kClustering,
   kSecurity,
   kAuth,
+  kZooKeeper,
   kMonitoring,
   kFeatures,
   kUnsafe,

@@ -11,11 +11,12 @@
 namespace conclave::server {
 namespace {
 
-constexpr std::array<std::pair<FlagGroup, std::string_view>, 8> kTitles = {{
+constexpr std::array<std::pair<FlagGroup, std::string_view>, 9> kTitles = {{
     {FlagGroup::kMember, "Member"},
     {FlagGroup::kClustering, "Clustering"},
     {FlagGroup::kSecurity, "Security"},
     {FlagGroup::kAuth, "Auth"},
+    {FlagGroup::kZooKeeper, "ZooKeeper clients"},
     {FlagGroup::kMonitoring, "Monitoring and logging"},
     {FlagGroup::kFeatures, "Features"},
     {FlagGroup::kUnsafe, "Unsafe"},

@@ -12,6 +12,7 @@
 #include "raft/base/text.h"
 #include "server/config/duration.h"
 #include "server/config/flags.h"
+#include "server/config/zookeeper_flags.h"
 
 namespace conclave::server {
 namespace {
@@ -75,6 +76,10 @@ absl::Status CheckHttpUrls(const ServerConfig& config) {
 }
 
 absl::Status CheckAllUrls(const ServerConfig& config) {
+  if (absl::Status s = CheckListenUrls("listen-zookeeper-urls", config.listen_zookeeper_urls);
+      !s.ok()) {
+    return s;
+  }
   if (absl::Status s = CheckListenUrls("listen-peer-urls", config.listen_peer_urls); !s.ok()) {
     return s;
   }
@@ -180,6 +185,7 @@ absl::Status CompleteConfig(ServerConfig& config) {
   }
   if (config.log_format == "console") config.log_format = "human";
   if (absl::Status status = CheckAllUrls(config); !status.ok()) return status;
+  if (absl::Status status = CheckZooKeeperFlags(config); !status.ok()) return status;
   for (const std::string& host : config.console_hosts) {
     if (host.empty() || host.find_first_of(":/* ") != std::string::npos) {
       return Error(

@@ -12,6 +12,7 @@ std::shared_ptr<const CallPeer> PeerOf(const Connection& connection) {
   if (const PeerCertificate* certificate = connection.peer_certificate()) {
     peer->has_certificate = true;
     peer->certificate_name = certificate->common_name;
+    peer->certificate_subject = certificate->subject;
   }
   return peer;
 }

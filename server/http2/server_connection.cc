@@ -57,6 +57,7 @@ void ServerConnection::Drain() {
 void ServerConnection::OnBytes(std::string_view bytes) {
   if (protocol_ != nullptr) return protocol_->OnBytes(bytes);
   first_bytes_.append(bytes);
+  if (context_->other_protocol) return Start(context_->other_protocol(&connection_));
   switch (SniffProtocol(first_bytes_)) {
     case Protocol::kUndecided:
       return;

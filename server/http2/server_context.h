@@ -3,11 +3,14 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
+#include <memory>
 #include <vector>
 
 #include "raft/base/executor.h"
 #include "server/http2/http_route.h"
 #include "server/http2/options.h"
+#include "server/http2/protocol_handler.h"
 #include "server/http2/request_memory.h"
 #include "server/net/connection.h"
 #include "server/net/connection_limit.h"
@@ -35,6 +38,8 @@ struct ServerContext {
   // gRPC begins once it is true, and clients go elsewhere meanwhile; nullptr: at once. What is
   // asked by plain HTTP, as whether this member is ready, is answered in any case.
   const std::atomic<bool>* may_serve = nullptr;
+  // If set, it makes the handler of every connection, and the server speaks no HTTP.
+  std::function<std::unique_ptr<ProtocolHandler>(Connection*)> other_protocol;
 };
 
 }  // namespace conclave::server

@@ -19,6 +19,7 @@ struct PeerCertificate {
   std::string common_name;
   std::vector<std::string> dns_names;
   std::vector<std::string> ip_addresses;
+  std::string subject = {};  // in the form of RFC 2253
 };
 
 class ByteStream {

@@ -28,6 +28,7 @@ constexpr std::array<std::pair<FlagGroup, std::string_view>, 9> kSections = {{
     {FlagGroup::kClustering, "Clustering"},
     {FlagGroup::kSecurity, "Security"},
     {FlagGroup::kAuth, "Authentication, rate limits and audit log"},
+    {FlagGroup::kZooKeeper, "ZooKeeper clients"},
     {FlagGroup::kMonitoring, "Monitoring and logging"},
     {FlagGroup::kFeatures, "Features"},
     {FlagGroup::kUnsafe, "Unsafe"},

@@ -12,6 +12,7 @@
 #include "server/metrics/registry.h"
 #include "server/metrics/server_metrics.h"
 #include "server/metrics/tls_metrics.h"
+#include "server/zookeeper/metrics.h"
 
 namespace conclave::server {
 namespace {
@@ -60,6 +61,7 @@ std::vector<MetricFamily> AllMetricFamilies() {
         return std::map<std::string, int64_t>{{"server", 0}};
       },
       [](const std::string&) { return false; });
+  zookeeper::AddMetrics(registry, [] { return zookeeper::Reading(); });
   registry.Render();
   return registry.Families();
 }

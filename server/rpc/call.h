@@ -45,6 +45,7 @@ struct CallPeer {
   // A certificate that was verified, and its common name, which may be empty.
   bool has_certificate = false;
   std::string certificate_name = {};
+  std::string certificate_subject = {};  // in the form of RFC 2253
 };
 
 class Call {

@@ -2,20 +2,28 @@
 
 #include "kvstore/command.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "kvstore/tree/tree_command.h"
 
 namespace conclave::server {
 
 namespace {
 
+std::optional<int64_t> SessionClosedBy(std::string_view request) {
+  if (kv::tree::ActionOf(request) != kv::tree::Action::kClose) return std::nullopt;
+  const std::optional<kv::tree::Command> close = kv::tree::DecodeTreeCommand(request);
+  return close ? std::optional(close->session) : std::nullopt;
+}
+
 std::optional<int64_t> LeaseRevokedBy(const raft::Entry& entry) {
   if (entry.kind != raft::EntryKind::kCommand || entry.payload.empty()) return std::nullopt;
-  if (kv::KindOf(entry.payload.view()) != kv::CommandKind::kLeaseRevoke) return std::nullopt;
+  const kv::CommandKind kind = kv::KindOf(entry.payload.view());
+  if (kind != kv::CommandKind::kLeaseRevoke && kind != kv::CommandKind::kTree) return std::nullopt;
   // The apply stage reports a command that cannot be read.
   const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload.view());
+  if (!command.ok()) return std::nullopt;
+  if (kind == kv::CommandKind::kTree) return SessionClosedBy(command->request);
   etcdserverpb::LeaseRevokeRequest request;
-  if (!command.ok() || !kv::ParseNested(command->request, kv::kNestedMax, request)) {
-    return std::nullopt;
-  }
+  if (!kv::ParseNested(command->request, kv::kNestedMax, request)) return std::nullopt;
   return request.id();
 }
 

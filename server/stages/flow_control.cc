@@ -21,7 +21,9 @@ bool IsAppend(const raft::Message& message) {
 
 bool IsControl(const raft::Proposal& proposal) {
   const std::string_view payload = proposal.payload.view();
-  return payload.empty() || IsControlCommand(kv::KindOf(payload), payload.size());
+  if (payload.empty()) return true;
+  const absl::StatusOr<kv::Command> command = kv::DecodeCommand(payload);
+  return command.ok() && IsControlCommand(command->header.kind, command->request);
 }
 
 }  // namespace

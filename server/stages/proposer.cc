@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kvstore/errors.h"
+#include "kvstore/tree/tree_command.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 
@@ -21,8 +22,12 @@ size_t WindowBytes(const Bytes& payload) { return payload.size() + raft::kEntryO
 
 }  // namespace
 
-bool IsControlCommand(kv::CommandKind kind, size_t request_bytes) {
-  return request_bytes <= kControlCommandBytesMax && kind != kv::CommandKind::kPut &&
+bool IsControlCommand(kv::CommandKind kind, std::string_view request) {
+  if (kind == kv::CommandKind::kTree) {
+    const kv::tree::Action action = kv::tree::ActionOf(request);
+    return action != kv::tree::Action::kWrite && action != kv::tree::Action::kReap;
+  }
+  return request.size() <= kControlCommandBytesMax && kind != kv::CommandKind::kPut &&
          kind != kv::CommandKind::kDeleteRange && kind != kv::CommandKind::kTxn;
 }
 
@@ -65,7 +70,7 @@ kv::Principal Proposer::ThisMember() const {
 
 void Proposer::Add(kv::CommandKind kind, std::string_view request, Request entry,
                    const kv::RequestIdentity& identity, const kv::Principal& principal) {
-  entry.is_control = entry.only_in_term || IsControlCommand(kind, request.size());
+  entry.is_control = entry.only_in_term || IsControlCommand(kind, request);
   const auto bound = [&entry](size_t max) { return entry.is_control ? max + max / 16 : max; };
   if (requests_.size() >= bound(options_.requests_max) ||
       bytes_ + request.size() > bound(options_.bytes_max)) {

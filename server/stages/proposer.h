@@ -23,7 +23,7 @@ namespace conclave::server {
 
 // Returns true for a small command that changes no key directly, such as a lease grant or a
 // compaction. Flow control lets these overtake writes that wait.
-bool IsControlCommand(kv::CommandKind kind, size_t request_bytes);
+bool IsControlCommand(kv::CommandKind kind, std::string_view request);
 
 struct ProposerOptions {
   raft::NodeId member;

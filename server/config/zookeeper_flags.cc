@@ -1,0 +1,107 @@
+#include "server/config/zookeeper_flags.h"
+
+#include <string>
+
+#include "absl/strings/escaping.h"
+#include "fmt/format.h"
+
+namespace conclave::server {
+namespace {
+
+constexpr int64_t kShortestInterval = Milliseconds(100).count();
+constexpr int64_t kLongestInterval = Seconds(24 * 3600).count();
+
+constexpr Flag kZooKeeperFlags[] = {
+    {.name = "listen-zookeeper-urls",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::listen_zookeeper_urls,
+     .help = "Comma-separated URLs to listen on for ZooKeeper clients. Permanently enables the "
+             "tree, whose history is compacted after 5 minutes unless "
+             "--auto-compaction-retention is set.",
+     .differs = kNotInEtcd,
+     .may_be_empty = true},
+    {.name = "zookeeper-min-session-timeout",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_min_session_timeout,
+     .help = "Shortest session timeout that a client gets.",
+     .differs = kNotInEtcd,
+     .min = kShortestInterval,
+     .max = kLongestInterval},
+    {.name = "zookeeper-max-session-timeout",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_max_session_timeout,
+     .help = "Longest session timeout that a client gets.",
+     .differs = kNotInEtcd,
+     .min = kShortestInterval,
+     .max = kLongestInterval},
+    {.name = "zookeeper-reap-interval",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_reap_interval,
+     .help = "Interval at which the leader deletes emptied containers and expired TTL nodes.",
+     .differs = kNotInEtcd,
+     .min = Milliseconds(10).count(),
+     .max = kLongestInterval},
+    {.name = "zookeeper-max-frame-bytes",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_max_frame_bytes,
+     .help = "Size limit of a request, like jute.maxbuffer. At most --max-request-bytes.",
+     .differs = kNotInEtcd,
+     .min = 1024,
+     .max = 32 << 20},
+    {.name = "zookeeper-require-auth",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_require_auth,
+     .help = "Serve only clients with a certificate or a SASL login. auto: while etcd "
+             "authentication is enabled.",
+     .differs = kNotInEtcd,
+     .choices = "auto|true|false"},
+    {.name = "zookeeper-sasl-users-file",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_sasl_users_file,
+     .help = "Path of a JAAS file whose section Server lists the users for SASL DIGEST-MD5.",
+     .differs = kNotInEtcd},
+    {.name = "zookeeper-super-digest",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_super_digest,
+     .help = "Digest identity that passes every ACL: USER, a colon, and the Base64 SHA-1 of "
+             "USER:PASSWORD.",
+     .differs = kNotInEtcd},
+    {.name = "zookeeper-super-user",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_super_user,
+     .help = "SASL user or certificate subject that passes every ACL.",
+     .differs = kNotInEtcd},
+};
+
+bool IsDigestIdentity(const std::string& id) {
+  constexpr size_t kSha1Bytes = 20;
+  const size_t colon = id.find(':');
+  std::string hash;
+  return colon != id.npos && absl::Base64Unescape(id.substr(colon + 1), &hash) &&
+         hash.size() == kSha1Bytes && absl::Base64Escape(hash) == id.substr(colon + 1);
+}
+
+}  // namespace
+
+std::span<const Flag> ZooKeeperFlags() { return kZooKeeperFlags; }
+
+absl::Status CheckZooKeeperFlags(const ServerConfig& config) {
+  if (config.listen_zookeeper_urls.empty()) return absl::OkStatus();
+  if (config.zookeeper_min_session_timeout > config.zookeeper_max_session_timeout) {
+    return absl::InvalidArgumentError(
+        "--zookeeper-min-session-timeout: expected at most --zookeeper-max-session-timeout");
+  }
+  if (config.zookeeper_max_frame_bytes > config.max_request_bytes) {
+    return absl::InvalidArgumentError(fmt::format(
+        "--zookeeper-max-frame-bytes: expected at most --max-request-bytes ({}), not {}",
+        config.max_request_bytes, config.zookeeper_max_frame_bytes));
+  }
+  if (!config.zookeeper_super_digest.empty() && !IsDigestIdentity(config.zookeeper_super_digest)) {
+    return absl::InvalidArgumentError(
+        "--zookeeper-super-digest: expected USER:HASH, where HASH is the output of: printf "
+        "USER:PASSWORD | openssl sha1 -binary | base64");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,122 @@
+#include "server/server_options.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/auth/simple_tokens.h"
+#include "server/auth/token_options.h"
+#include "server/config/check_tls.h"
+#include "server/config/validate.h"
+#include "server/logging/log.h"
+#include "server/zookeeper/port.h"
+
+namespace conclave::server {
+namespace {
+
+raft::CoreConfig CoreConfigOf(const ServerConfig& config, raft::NodeId id) {
+  raft::CoreConfig core;
+  core.id = id;
+  core.heartbeat_interval = Milliseconds(config.heartbeat_interval_ms);
+  core.election_timeout = Milliseconds(config.election_timeout_ms);
+  core.tail_entries_max = static_cast<uint64_t>(config.snapshot_catchup_entries);
+  core.leader_priority = static_cast<uint32_t>(config.leader_priority);
+  return core;
+}
+
+ApiOptions ApiOptionsOf(const ServerConfig& config) {
+  ApiOptions options;
+  options.max_txn_ops = static_cast<size_t>(config.max_txn_ops);
+  options.max_request_bytes = static_cast<size_t>(config.max_request_bytes);
+  options.reported_version = config.reported_version;
+  options.quota_bytes = QuotaBytesOf(config);
+  options.ranges.budget.bytes = static_cast<uint64_t>(config.range_memory_bytes);
+  options.snapshots.bytes_per_second = static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
+  return options;
+}
+
+NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, uint64_t seed) {
+  const Identity& identity = data_dir.identity();
+  NodeOptions options;
+  options.seed = seed;
+  options.cluster_id = identity.cluster_id;
+  options.managed = identity.managed;
+  options.core = CoreConfigOf(config, identity.member_id);
+  options.name = config.name;
+  options.client_urls = ToStrings(config.advertise_client_urls);
+  options.log_watchdog.directory = data_dir.wal();
+  options.space.directories = {data_dir.wal(), data_dir.db()};
+  options.space.quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0));
+  options.log_keeper.entries_max = static_cast<uint64_t>(config.snapshot_count);
+  options.snapshot_source.bytes_per_second =
+      static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
+  options.apply.slow_after = config.warning_apply_duration;
+  if (config.compaction_sleep_interval > Duration::zero()) {
+    options.apply.compaction_pause = config.compaction_sleep_interval;
+  }
+  if (const absl::StatusOr<AutoCompaction> kept = AutoCompactionOf(config); kept.ok()) {
+    options.auto_compaction = {.period = kept->period, .revisions = kept->revisions};
+  }
+  return options;
+}
+
+MemberKeeperOptions MemberKeeperOptionsOf(const ServerConfig& config, const Identity& identity) {
+  MemberKeeperOptions options;
+  options.strict_reconfig_check = config.strict_reconfig_check;
+  options.learners_max = static_cast<size_t>(config.max_learners);
+  options.promote_learners = config.auto_promote_learners;
+  options.initial_members = InitialMembers(identity);
+  return options;
+}
+
+AutopilotOptions AutopilotOptionsOf(const ServerConfig& config) {
+  return {.enabled = !config.join.empty(),
+          .cluster_size = static_cast<uint32_t>(config.cluster_size),
+          .token = config.initial_cluster_token,
+          .peer_urls = ToStrings(config.initial_advertise_peer_urls),
+          .peer_urls_explicit = config.IsGiven("advertise-host"),
+          .enable_auth = !config.certs_dir.empty(),
+          .replace_after = config.replace_after,
+          .replicas_max = static_cast<size_t>(config.max_replicas),
+          .log = [](std::string_view line) { Log(LogLevel::kInfo, line); },
+          .warn = [](std::string_view line) { Log(LogLevel::kWarn, line); }};
+}
+
+absl::StatusOr<AuthenticationParts> AuthenticationPartsOf(const ServerConfig& config,
+                                                          Executor* background, const Clock* clock,
+                                                          FileSystem& files) {
+  std::vector<std::string> warnings;
+  absl::StatusOr<std::unique_ptr<Tokens>> tokens =
+      MakeTokens(config.auth_token, Seconds(config.auth_token_ttl), files, clock, warnings);
+  if (!tokens.ok()) return tokens.status();
+  for (const std::string& warning : warnings) Log(LogLevel::kWarn, warning);
+  return AuthenticationParts{
+      .tokens = *std::move(tokens),
+      .password_hash = NewBcrypt(static_cast<int>(config.bcrypt_cost)),
+      .background = background,
+      .draw_token_prefix = [] { return NewTokenPrefix(); },
+      .certificates_name_users = config.client_cert_auth || !config.certs_dir.empty(),
+      .certificates_optional = ClientCertificatesAreOptional(config)};
+}
+
+}  // namespace
+
+absl::StatusOr<MemberOptions> MemberOptionsOf(const ServerConfig& config, const Storage& storage,
+                                              Executor* passwords, const Clock* clock,
+                                              uint64_t seed) {
+  FileSystem& files = *storage.member.file_system;
+  absl::StatusOr<AuthenticationParts> authentication =
+      AuthenticationPartsOf(config, passwords, clock, files);
+  if (!authentication.ok()) return authentication.status();
+  absl::StatusOr<zookeeper::Options> zookeeper = zookeeper::OptionsOf(config, files);
+  if (!zookeeper.ok()) return zookeeper.status();
+  return MemberOptions{.node = NodeOptionsOf(config, *storage.data_dir, seed),
+                       .api = ApiOptionsOf(config),
+                       .membership = MemberKeeperOptionsOf(config, storage.data_dir->identity()),
+                       .autopilot = AutopilotOptionsOf(config),
+                       .authentication = *std::move(authentication),
+                       .zookeeper = *std::move(zookeeper)};
+}
+
+}  // namespace conclave::server

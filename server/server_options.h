@@ -1,0 +1,19 @@
+// Turns the flags into the options of a member.
+#pragma once
+
+#include <cstdint>
+
+#include "absl/status/statusor.h"
+#include "server/api/member.h"
+#include "server/config/config.h"
+#include "server/storage.h"
+
+namespace conclave::server {
+
+// Leaves the optional parts of the result empty. Fails if a file that a flag names cannot be used.
+// `passwords` is the executor that hashes passwords.
+absl::StatusOr<MemberOptions> MemberOptionsOf(const ServerConfig& config, const Storage& storage,
+                                              Executor* passwords, const Clock* clock,
+                                              uint64_t seed);
+
+}  // namespace conclave::server

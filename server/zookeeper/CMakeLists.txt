@@ -1,0 +1,14 @@
+# Sessions, order and watches. This part runs in the simulator.
+conclave_library(conclave_zookeeper
+  SOURCES
+    audit.cc connection.cc connection_requests.cc credentials.cc digests.cc handshake.cc outbox.cc renewal.cc sasl.cc service.cc upkeep.cc
+    watch_requests.cc watch_table.cc
+  DEPS conclave_audit conclave_limits conclave_rpc conclave_stages absl::btree absl::node_hash_map absl::strings fmt::fmt
+  OWN OpenSSL::Crypto)
+
+conclave_library(conclave_zookeeper_metrics SOURCES metrics.cc DEPS conclave_metrics)
+
+conclave_library(conclave_zookeeper_port
+  SOURCES port.cc socket_session.cc words.cc
+  DEPS conclave_config conclave_http2 conclave_logging conclave_zookeeper conclave_zookeeper_metrics
+  OWN conclave_config_text OpenSSL::Crypto)

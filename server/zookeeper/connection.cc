@@ -1,0 +1,253 @@
+#include "server/zookeeper/connection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kvstore/tree/requests.h"
+#include "raft/base/seeded_bug.h"
+#include "server/limits/limited_methods.h"
+#include "server/zookeeper/audit.h"
+
+namespace conclave::server::zookeeper {
+namespace {
+
+// Reading pauses while so many requests wait, until half of them are answered.
+constexpr size_t kQueuedMax = 1024;
+constexpr size_t kQueuedBytesMax = 4 << 20;
+// Other connections get a turn after so many requests.
+constexpr int kRequestsPerTurn = 256;
+constexpr size_t kWatchBytesMax = 256 << 20;
+
+}  // namespace
+
+Connection::Connection(const Shared& shared, ConnectionId id, CallRef call)
+    : context_(*shared.context),
+      owner_(*shared.owner),
+      watches_(*shared.watches),
+      stats_(*shared.stats),
+      id_(id),
+      call_(std::move(call)),
+      credentials_(&context_.options, call_->peer()) {}
+
+void Connection::OnFrame(std::string_view frame) {
+  if (call_ == nullptr) return;
+  if (frame.size() > context_.options.frame_bytes_max) return Close(CloseReason::kLimit);
+  if (!std::exchange(handshake_received_, true)) return Connect(frame);
+  tree::JuteReader in(frame);
+  const int32_t xid = in.Int();
+  const auto op = static_cast<tree::Op>(in.Int());
+  if (!in.ok()) return Close(CloseReason::kProtocol);
+  ++received_;
+  ++stats_.received;
+  ++stats_.outstanding;
+  Pending pending{xid, op, std::string(frame.substr(4)), context_.Now()};
+  queue_bytes_ += pending.request.size();
+  if (SEEDED_BUG(kReadOvertakesWrite) && tree::IsRead(op) && waiting_ == Waiting::kNothing) {
+    queue_.push_front(std::move(pending));
+  } else {
+    queue_.push_back(std::move(pending));
+  }
+  if (!reading_paused_ && (queue_.size() >= kQueuedMax || queue_bytes_ >= kQueuedBytesMax)) {
+    reading_paused_ = true;
+    call_->PauseReading();
+  }
+  if (renewal_) renewal_->OnRequest();
+  if (waiting_ != Waiting::kNothing) return;
+  // A write waits for the end of this turn, so that the writes behind it can share its entry.
+  tree::IsWrite(queue_.front().op) ? AdvanceSoon() : Advance();
+}
+
+void Connection::Connect(std::string_view frame) {
+  const std::optional<ConnectRequest> request = ParseConnect(frame);
+  if (!request) return Close(CloseReason::kProtocol);
+  if (!owner_.CheckServing().ok()) return Close(CloseReason::kNotServing);
+  const Instant now = context_.Now();
+  const Options& options = context_.options;
+  const bool may_authenticate = !options.sasl_users.empty() || !options.super_digest.empty();
+  absl::Status status;
+  if (context_.RequiresAuth() && !credentials_.verified() && !may_authenticate) {
+    status = absl::UnauthenticatedError(
+        "the client has no certificate; give it one, or set --zookeeper-require-auth=false");
+  } else if (context_.rate_limits != nullptr) {
+    status = context_.rate_limits->Take(credentials_.Source(kZooKeeperConnect), frame.size(), now);
+  }
+  if (!status.ok()) return OnSessionResult(*request, status, now);
+  const std::shared_ptr<Connection> self = shared_from_this();
+  OpenSession(
+      context_, *request, [self] { return self->call_ != nullptr; },
+      [self, request = *request, now](absl::StatusOr<Session> session) {
+        self->OnSessionResult(request, std::move(session), now);
+      });
+}
+
+void Connection::OnSessionResult(const ConnectRequest& request, absl::StatusOr<Session> session,
+                                 Instant received) {
+  const absl::Status status = session.status();
+  AuditSession(context_, credentials_, "Connect", status.ok() ? session->id : request.session,
+               status, received);
+  if (absl::IsNotFound(status)) {
+    call_->SendBytes(EncodeConnectReply(request, Session()));
+    return Close(CloseReason::kSessionEnded);
+  }
+  if (!status.ok()) {
+    owner_.OnRejected(peer(), status);
+    if (absl::IsUnauthenticated(status)) return Close(CloseReason::kAuth);
+    return Close(absl::IsResourceExhausted(status) ? CloseReason::kLimit
+                                                   : CloseReason::kNotServing);
+  }
+  session_ = *std::move(session);
+  renewal_.emplace(&context_, session_.id, Milliseconds(session_.timeout_ms), session_.renewed,
+                   Renewal::Events{.confirmed = [this] { Advance(); },
+                                   .failed = [this](CloseReason why) { OnRenewalFailed(why); }});
+  outbox_.emplace(call_.get(), &*renewal_);
+  owner_.OnSessionOpened(*this);
+  renewal_->OnRequest();
+  outbox_->Send(EncodeConnectReply(request, session_));
+  waiting_ = Waiting::kNothing;
+  Advance();
+}
+
+void Connection::OnRenewalFailed(CloseReason reason) {
+  const bool expected = reason == CloseReason::kSessionEnded && waiting_ == Waiting::kClose;
+  if (!expected) Close(reason);
+}
+
+void Connection::Advance() {
+  // A step may complete at once, and its callback then comes back here.
+  if (!outbox_ || std::exchange(advancing_, true)) return;
+  const std::shared_ptr<Connection> self = shared_from_this();
+  outbox_->Resume();
+  for (int left = kRequestsPerTurn; outbox_ && waiting_ == Waiting::kNothing; --left) {
+    if (closes_after_reply_ || queue_.empty() || !outbox_->HasCapacity()) break;
+    if (left == 0) {
+      AdvanceSoon();
+      break;
+    }
+    RunFirst();
+  }
+  advancing_ = false;
+  if (!outbox_) return;
+  if (closes_after_reply_ && !outbox_->holds_frames()) return Close(*closes_after_reply_);
+  if (watches_.BytesOf(id_) > kWatchBytesMax) return Close(CloseReason::kLimit);
+  if (reading_paused_ && queue_.size() <= kQueuedMax / 2 && queue_bytes_ <= kQueuedBytesMax / 2) {
+    reading_paused_ = false;
+    call_->ResumeReading();
+  }
+}
+
+void Connection::AdvanceSoon() {
+  if (std::exchange(advance_posted_, true)) return;
+  context_.executor().Post([self = shared_from_this()] {
+    self->advance_posted_ = false;
+    self->Advance();
+  });
+}
+
+void Connection::RunFirst() {
+  Pending& first = queue_.front();
+  // While reading is paused, the client's pings do not arrive.
+  if (reading_paused_) renewal_->OnRequest();
+  const bool authenticates = first.op == tree::Op::kAuth || first.op == tree::Op::kSasl;
+  const bool harmless = authenticates || first.op == tree::Op::kCloseSession;
+  if (!harmless && !credentials_.verified() && context_.RequiresAuth()) {
+    const absl::Status status = absl::UnauthenticatedError(
+        "the client has neither a certificate nor a SASL login; give it one, or set "
+        "--zookeeper-require-auth=false");
+    AuditSession(context_, credentials_, "Auth", session_.id, status, first.received);
+    owner_.OnRejected(peer(), status);
+    return ReplyAndClose(tree::Error::kAuthRequired, CloseReason::kAuth, 0);
+  }
+  Duration wait{};
+  if (Admit(first, wait)) return Dispatch(first);
+  // After a longer silence the client would drop the connection.
+  if (wait <= Milliseconds(session_.timeout_ms) / 3) return RetryAfter(wait);
+  if (tree::IsWrite(first.op)) {
+    AuditWrite(context_, credentials_, first.request, nullptr, StatusOf(tree::Error::kThrottled),
+               first.received);
+  }
+  Reply(tree::Error::kThrottled);
+}
+
+bool Connection::Admit(Pending& pending, Duration& wait) {
+  if (context_.rate_limits == nullptr || pending.admitted) return true;
+  const bool writes = tree::IsWrite(pending.op);
+  if (!writes && !tree::IsRead(pending.op)) return true;
+  const CallSource source = credentials_.Source(writes ? kZooKeeperWrite : kZooKeeperRead);
+  wait = Duration::max();
+  pending.admitted =
+      context_.rate_limits->Take(source, pending.request.size(), context_.Now(), &wait).ok();
+  return pending.admitted;
+}
+
+void Connection::Reply(tree::Error error, std::string_view body, int64_t zxid) {
+  const Pending& first = queue_.front();
+  outbox_->Reply(first.xid, zxid, error, body);
+  const Duration latency = context_.Now() - first.received;
+  stats_.latency_sum += latency;
+  stats_.latency_min = std::min(stats_.latency_min, latency);
+  stats_.latency_max = std::max(stats_.latency_max, latency);
+  if (tree::IsWrite(first.op)) ++stats_.writes;
+  ++stats_.replies;
+  --stats_.outstanding;
+  ++sent_;
+  queue_bytes_ -= first.request.size();
+  queue_.pop_front();
+}
+
+void Connection::Reply(tree::Error error, std::string_view body) {
+  Reply(error, body, context_.revision());
+}
+
+void Connection::ReplyAndClose(tree::Error error, CloseReason reason, int64_t zxid) {
+  Reply(error, {}, zxid);
+  closes_after_reply_ = reason;
+}
+
+void Connection::RetryAfter(Duration wait) {
+  waiting_ = Waiting::kOther;
+  context_.executor().RunAt(context_.Now() + wait, [self = shared_from_this()] {
+    if (self->EndWait()) self->Advance();
+  });
+}
+
+bool Connection::EndWait() {
+  waiting_ = Waiting::kNothing;
+  return call_ != nullptr;
+}
+
+bool Connection::Notify(const tree::NodeEvent& event, const std::string& frame) {
+  if (!tree::Permits(event.acl, tree::kPermitRead, credentials_.identities())) return true;
+  if (!credentials_.verified() && context_.RequiresAuth()) return false;
+  ++stats_.notifications;
+  ++sent_;
+  return outbox_->AddEvent(event.revision, frame);
+}
+
+void Connection::SendNotifications() {
+  if (outbox_ && waiting_ != Waiting::kLongRead) outbox_->ReleaseEvents();
+}
+
+void Connection::OnSessionEvent(const tree::SessionEvent& event) {
+  if (session_.connection >= event.connection || waiting_ == Waiting::kClose) return;
+  Close(CloseReason::kSessionEnded);
+}
+
+void Connection::Close(CloseReason reason) {
+  if (call_ == nullptr) return;
+  const std::shared_ptr<Connection> self = shared_from_this();
+  ++stats_.closed[static_cast<size_t>(reason)];
+  stats_.outstanding -= queue_.size();
+  watches_.RemoveAll(id_);
+  const CallRef call = call_;
+  Detach();
+  owner_.OnClosed(*this);
+  reason == CloseReason::kLimit ? call->Abandon() : call->Finish(absl::OkStatus());
+}
+
+void Connection::Detach() {
+  outbox_.reset();
+  renewal_.reset();
+  call_ = nullptr;
+}
+
+}  // namespace conclave::server::zookeeper

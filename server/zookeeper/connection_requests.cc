@@ -1,0 +1,246 @@
+// Runs each kind of request: the part of connection.h that RunFirst dispatches to.
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "kvstore/errors.h"
+#include "kvstore/tree/requests.h"
+#include "raft/base/probe.h"
+#include "raft/base/seeded_bug.h"
+#include "server/zookeeper/audit.h"
+#include "server/zookeeper/connection.h"
+#include "server/zookeeper/watch_requests.h"
+
+namespace conclave::server::zookeeper {
+namespace {
+
+using tree::Error;
+using tree::Op;
+
+// Of one log entry. A single request may be larger.
+constexpr size_t kBatchRequestsMax = 256;
+constexpr size_t kBatchBytesMax = 1 << 20;
+// About how much a write stores for each of its bytes, and in addition.
+constexpr uint64_t kStoredPerByte = 2;
+constexpr uint64_t kStoredPerRequest = 512;
+
+constexpr Duration kOverloadPause = Milliseconds(10);
+// After so many rounds of disk reads a request waits for the disk itself, or it might never end.
+constexpr int kDiskRoundsMax = 2;
+constexpr int64_t kZxidOfMissedEvents = -1;
+
+}  // namespace
+
+void Connection::Dispatch(Pending& first) {
+  if (tree::IsWrite(first.op)) return Write();
+  if (tree::IsRead(first.op)) return Read(first);
+  std::string body;
+  switch (first.op) {
+    case Op::kPing:
+      first.xid = -2;
+      return Reply(Error::kOk);
+    case Op::kSync:
+      return Sync(first);
+    case Op::kCloseSession:
+      return CloseSession(first);
+    case Op::kAuth:
+    case Op::kSasl:
+      return Authenticate(first);
+    case Op::kSetWatches:
+    case Op::kSetWatches2:
+      return RestoreWatches(first);
+    case Op::kAddWatch:
+    case Op::kCheckWatches:
+    case Op::kRemoveWatches: {
+      tree::JuteReader in = first.Fields();
+      const Error error = ChangeWatch(first.op, in, id_, watches_, body);
+      return Reply(error, body);
+    }
+    case Op::kGetEphemerals:
+      return ListEphemerals(first);
+    case Op::kWhoAmI:
+      credentials_.PutNames(body);
+      return Reply(Error::kOk, body);
+    case Op::kReconfig:
+      return Reply(Error::kReconfigDisabled);
+    default:
+      return ReplyAndClose(Error::kUnimplemented, CloseReason::kProtocol, -1);
+  }
+}
+
+tree::Command Connection::NewCommand(tree::Action action) const {
+  return {.action = action, .session = session_.id, .connection = session_.connection};
+}
+
+void Connection::Write() {
+  if (context_.node->store().IsCorrupt()) return Close(CloseReason::kNotServing);
+  tree::Command command = NewCommand(tree::Action::kWrite);
+  command.caller = credentials_.identities();
+  size_t bytes = 0;
+  uint64_t space = 0;
+  for (Pending& pending : queue_) {
+    bytes += pending.request.size();
+    const bool full = command.items.size() == kBatchRequestsMax || bytes > kBatchBytesMax;
+    Duration wait{};
+    if (!command.items.empty() && (full || !tree::IsWrite(pending.op) || !Admit(pending, wait))) {
+      break;
+    }
+    command.items.push_back(pending.request);
+    if (pending.op == Op::kDelete) continue;
+    space += kStoredPerByte * pending.request.size() + kStoredPerRequest;
+  }
+  const size_t count = command.items.size();
+  if (count > 1) SIM_REACHED("zookeeper.writes_batched");
+  command.out_of_space = space > 0 && !context_.node->space().HasRoomFor(space);
+  waiting_ = Waiting::kOther;
+  context_.Propose(std::move(command), [self = shared_from_this(), count](const auto& result) {
+    self->OnWritten(count, result);
+  });
+}
+
+void Connection::OnWritten(size_t count, const kv::ApplyResult& result) {
+  const bool not_proposed = result.status == kv::ErrTooManyRequests();
+  const bool repeats = SEEDED_BUG(kUnknownWriteRepeated) && absl::IsUnavailable(result.status);
+  if (call_ != nullptr && (not_proposed || repeats)) return RetryAfter(kOverloadPause);
+  for (size_t i = 0; i < count; ++i) {
+    AuditWrite(context_, credentials_, queue_[i].request,
+               result.status.ok() ? &result.tree_replies[i] : nullptr, result.status,
+               queue_[i].received);
+  }
+  if (!EndWait()) return;
+  if (!result.status.ok()) {
+    const bool lost = result.status == tree::ErrSessionLost();
+    return Close(lost ? CloseReason::kSessionEnded : CloseReason::kNoQuorum);
+  }
+  for (const tree::Reply& reply : result.tree_replies) {
+    Reply(reply.error, reply.body, reply.revision);
+  }
+  Advance();
+}
+
+void Connection::Read(Pending& first) {
+  const std::optional<tree::Request> request = tree::ParseRequest(first.request);
+  if (!request) return Reply(Error::kMarshalling);
+  tree::Source source = context_.nodes().NewSource(first.disk_rounds >= kDiskRoundsMax);
+  std::string body;
+  const tree::ReadResult result =
+      context_.nodes().Read(*request, credentials_.identities(), source, body);
+  if (result.too_long) return ReadElsewhere(*request);
+  if (WaitsForDisk(first, source)) return;
+  WatchAfterRead(*request, result.error, id_, watches_);
+  Reply(result.error, body);
+}
+
+// The watch is set as of the view, and its notifications wait for the reply.
+void Connection::ReadElsewhere(const tree::Request& request) {
+  SIM_REACHED("zookeeper.long_read");
+  const auto reply = std::make_shared<tree::Reply>(tree::Reply{.revision = context_.revision()});
+  waiting_ = Waiting::kLongRead;
+  context_.node->long_reads().Run(
+      [reply, view = context_.nodes().NewView(), bytes = queue_.front().request,
+       caller = credentials_.identities()] {
+        tree::Source source = view->NewSource();
+        reply->error = tree::RunRead(*tree::ParseRequest(bytes),
+                                     {.source = source, .caller = caller}, reply->body)
+                           .error;
+      },
+      [self = shared_from_this(), reply](const absl::Status& status) {
+        if (!self->EndWait()) return;
+        if (!status.ok()) return self->RetryAfter(kOverloadPause);
+        self->Reply(reply->error, reply->body, reply->revision);
+        self->SendNotifications();
+        self->Advance();
+      });
+  if (waiting_ == Waiting::kLongRead) WatchAfterRead(request, Error::kOk, id_, watches_);
+}
+
+bool Connection::WaitsForDisk(Pending& first, const tree::Source& source) {
+  if (source.misses().empty()) return false;
+  SIM_REACHED("zookeeper.cold_read");
+  waiting_ = Waiting::kOther;
+  context_.node->long_reads().ReadFromDisk(
+      context_.nodes().ColdReads(source),
+      [self = shared_from_this(), &first](const absl::Status& status) {
+        if (!self->EndWait()) return;
+        if (!status.ok()) return self->RetryAfter(kOverloadPause);
+        ++first.disk_rounds;
+        self->Advance();
+      });
+  return true;
+}
+
+void Connection::RestoreWatches(Pending& first) {
+  tree::JuteReader in = first.Fields();
+  tree::Source source = context_.nodes().NewSource(first.disk_rounds >= kDiskRoundsMax);
+  std::vector<MissedEvent> missed;
+  const Error error = SetWatches(first.op, in, source, id_, watches_, missed);
+  if (error == Error::kOk && WaitsForDisk(first, source)) return;
+  outbox_->ReleaseEvents();
+  for (const MissedEvent& event : missed) {
+    outbox_->Send(EncodeNotification(kZxidOfMissedEvents, event.type, event.path));
+  }
+  stats_.notifications += missed.size();
+  sent_ += missed.size();
+  Reply(error);
+}
+
+void Connection::ListEphemerals(const Pending& first) {
+  tree::JuteReader in = first.Fields();
+  const std::string_view prefix = in.String();
+  if (!in.ok()) return Reply(Error::kMarshalling);
+  std::vector<std::string> paths = context_.nodes().Ephemerals(session_.id);
+  std::erase_if(paths, [prefix](const std::string& path) { return !path.starts_with(prefix); });
+  std::string body;
+  tree::PutCount(body, paths.size());
+  for (const std::string& path : paths) tree::PutString(body, path);
+  Reply(body.size() > tree::kReplyBytesMax ? Error::kQuotaExceeded : Error::kOk, body);
+}
+
+void Connection::Sync(const Pending& first) {
+  tree::JuteReader in = first.Fields();
+  std::string body;
+  tree::PutBuffer(body, in.Buffer());
+  if (!in.ok()) return Reply(Error::kMarshalling);
+  waiting_ = Waiting::kOther;
+  context_.node->Read([self = shared_from_this(), body](const absl::Status& status) {
+    if (!self->EndWait()) return;
+    if (status == kv::ErrTooManyRequests()) return self->RetryAfter(kOverloadPause);
+    if (!status.ok()) return self->Close(CloseReason::kNoQuorum);
+    self->Reply(Error::kOk, body);
+    self->Advance();
+  });
+}
+
+void Connection::Authenticate(const Pending& first) {
+  tree::JuteReader in = first.Fields();
+  std::string body;
+  const size_t identities = credentials_.identities().size();
+  const Error error =
+      first.op == Op::kAuth ? credentials_.Authenticate(in) : credentials_.ContinueSasl(in, body);
+  if (error != Error::kOk || credentials_.identities().size() > identities) {
+    AuditSession(context_, credentials_, "Auth", session_.id, StatusOf(error), first.received);
+  }
+  if (error == Error::kOk) return Reply(error, body, 0);
+  owner_.OnRejected(peer(), absl::UnauthenticatedError(
+                                "authentication failed: expected the scheme digest, or SASL "
+                                "DIGEST-MD5 with a password from --zookeeper-sasl-users-file"));
+  ReplyAndClose(error, CloseReason::kAuth, 0);
+}
+
+void Connection::CloseSession(const Pending& first) {
+  waiting_ = Waiting::kClose;
+  context_.Propose(
+      NewCommand(tree::Action::kClose),
+      [self = shared_from_this(), received = first.received](const kv::ApplyResult& result) {
+        AuditSession(self->context_, self->credentials_, "CloseSession", self->session_.id,
+                     result.status, received);
+        if (!self->EndWait()) return;
+        if (!result.status.ok()) return self->Close(CloseReason::kSessionEnded);
+        self->Reply(Error::kOk, {}, result.tree_replies.front().revision);
+        self->outbox_->Flush();
+        self->Close(CloseReason::kClient);
+      });
+}
+
+}  // namespace conclave::server::zookeeper

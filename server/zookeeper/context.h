@@ -1,0 +1,51 @@
+// The parts of a member that ZooKeeper's connections use. Everything runs on the main event loop.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "kvstore/tree/tree.h"
+#include "server/audit/audit_log.h"
+#include "server/limits/rate_limits.h"
+#include "server/stages/node.h"
+#include "server/zookeeper/options.h"
+
+namespace conclave::server::zookeeper {
+
+namespace tree = kv::tree;
+
+// Nothing is owned.
+struct Context {
+  // Gets false if the lease has expired.
+  using Renewed = absl::AnyInvocable<void(absl::StatusOr<bool> alive)>;
+  using Checked = absl::AnyInvocable<void(const absl::Status&)>;
+
+  Options options;
+  Node* node = nullptr;
+  RateLimits* rate_limits = nullptr;  // may be null
+  AuditLog* audit_log = nullptr;      // may be null
+  // Renews a lease at the leader.
+  std::function<void(int64_t lease, Renewed)> renew;
+  // Checks that all members can apply the tree's commands.
+  std::function<void(Checked)> check_peers;
+
+  Executor& executor() const { return *node->lane(); }
+  Instant Now() const { return executor().Now(); }
+  tree::Tree& nodes() const { return node->store().tree(); }
+  int64_t revision() const { return node->store().revision(); }
+
+  // Returns true if a client needs a certificate or SASL at present.
+  bool RequiresAuth() const {
+    return options.require_auth == RequireAuth::kWhileEtcdAuthIsEnabled
+               ? node->store().auth().enabled()
+               : options.require_auth == RequireAuth::kAlways;
+  }
+  void Propose(tree::Command command, Proposer::Done done) const {
+    command.time_ms = node->clock().WallMilliseconds();
+    node->Propose(kv::CommandKind::kTree, tree::EncodeTreeCommand(command), std::move(done));
+  }
+};
+
+}  // namespace conclave::server::zookeeper

@@ -1,0 +1,55 @@
+// The frames that one connection sends. It puts each notification before the first reply that shows
+// its change, and holds everything back while the session is not known to be alive.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "kvstore/tree/protocol.h"
+#include "server/rpc/call.h"
+#include "server/zookeeper/renewal.h"
+
+namespace conclave::server::zookeeper {
+
+std::string EncodeNotification(int64_t zxid, kv::tree::EventType type, std::string_view path);
+
+class Outbox {
+ public:
+  // Both must outlive the outbox.
+  Outbox(Call* call, const Renewal* renewal) : call_(*call), renewal_(*renewal) {}
+
+  // Keeps a notification until a reply or ReleaseEvents sends it. Revisions must not decrease.
+  // Returns false if the client has fallen too far behind.
+  [[nodiscard]] bool AddEvent(int64_t revision, std::string frame);
+  void ReleaseEvents(int64_t up_to_revision = INT64_MAX);
+  // Sends a reply after the notifications up to `zxid`. `body` is left out after an error.
+  void Reply(int32_t xid, int64_t zxid, kv::tree::Error error, std::string_view body);
+  void Send(std::string_view frame);
+
+  // Sends the frames that were held back, if the renewal allows that now.
+  void Resume();
+  // Sends them in any case. The connection must be closed right afterwards.
+  void Flush();
+
+  bool holds_frames() const { return !held_.empty(); }
+  // Returns true if a reply would leave at once.
+  bool HasCapacity() const { return held_.empty() && call_.Writable(); }
+
+ private:
+  struct Event {
+    int64_t revision = 0;
+    std::string frame;
+  };
+
+  Call& call_;
+  const Renewal& renewal_;
+  std::deque<Event> events_;
+  std::deque<std::string> held_;
+  size_t backlog_bytes_ = 0;  // of notifications, since the client last kept up
+  std::string frame_;         // reused
+};
+
+}  // namespace conclave::server::zookeeper

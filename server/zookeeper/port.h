@@ -1,0 +1,51 @@
+// The port of --listen-zookeeper-urls: it connects the flags, the sockets and the metrics to a
+// member's service. On the main event loop.
+#pragma once
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "raft/base/file_system.h"
+#include "server/config/config.h"
+#include "server/http2/server.h"
+#include "server/metrics/registry.h"
+#include "server/peer/peer_calls.h"
+#include "server/zookeeper/options.h"
+#include "server/zookeeper/socket_session.h"
+
+namespace conclave::server::zookeeper {
+
+class Service;
+
+// Returns the options that the flags give. Fails if the file of SASL users cannot be used.
+absl::StatusOr<Options> OptionsOf(const ServerConfig& config, FileSystem& files);
+
+class Port {
+ public:
+  // Nothing is owned, and all must outlive the port.
+  struct Parts {
+    Service* service;
+    const PeerCalls* peers;
+    TransportSecurity* security;
+    MetricRegistry* metrics;
+  };
+
+  // Listens with the event loop and the connection limit of `clients`. Returns null if the flag is
+  // not set. An error names the flag.
+  static absl::StatusOr<std::unique_ptr<Port>> Open(const ServerConfig& config,
+                                                    const ServerContext& clients,
+                                                    const Parts& parts);
+
+  // Stops listening and closes the connections, so that clients move to other members.
+  void Close(Instant deadline) {
+    server_.Shutdown(deadline, [] {});
+  }
+
+ private:
+  Port(SocketContext sockets, const ServerContext& clients);
+
+  const SocketContext sockets_;
+  Http2Server server_;
+};
+
+}  // namespace conclave::server::zookeeper

@@ -1,0 +1,142 @@
+#include "server/zookeeper/sasl.h"
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "fmt/format.h"
+#include "server/zookeeper/digests.h"
+
+namespace conclave::server::zookeeper {
+namespace {
+
+constexpr std::string_view kRealm = "zk-sasl-md5";
+constexpr size_t kResponseBytesMax = 4096;
+constexpr std::string_view kSpace = " \t\r\n";
+
+// Removes and returns the text before the first of `stops`, or all of it.
+std::string_view TakeUntil(std::string_view& text, std::string_view stops) {
+  const std::string_view taken = text.substr(0, text.find_first_of(stops));
+  text.remove_prefix(taken.size());
+  return taken;
+}
+
+void SkipAny(std::string_view& text, std::string_view characters) {
+  text.remove_prefix(std::min(text.find_first_not_of(characters), text.size()));
+}
+
+// Removes a string from the front of `text`, whose first character is the quotation mark. Returns
+// nullopt if it is not closed.
+std::optional<std::string> TakeQuoted(std::string_view& text) {
+  std::string value;
+  for (size_t i = 1; i < text.size(); ++i) {
+    if (text[i] == text.front()) {
+      text.remove_prefix(i + 1);
+      return value;
+    }
+    if (text[i] == '\\' && i + 1 < text.size()) ++i;
+    value += text[i];
+  }
+  return std::nullopt;
+}
+
+// Returns nothing if the list is malformed or repeats a name.
+std::map<std::string, std::string> ParseDirectives(std::string_view text) {
+  std::map<std::string, std::string> directives;
+  while (SkipAny(text, " \t\r\n,"), !text.empty()) {
+    const std::string name = absl::AsciiStrToLower(std::string(TakeUntil(text, "= \t")));
+    SkipAny(text, kSpace);
+    if (!text.starts_with('=')) return {};
+    text.remove_prefix(1);
+    SkipAny(text, kSpace);
+    const std::optional<std::string> value =
+        text.starts_with('"') ? TakeQuoted(text) : std::string(TakeUntil(text, " \t\r\n,"));
+    if (!value || !directives.emplace(name, *value).second) return {};
+  }
+  return directives;
+}
+
+std::string HexMd5(std::string_view bytes) { return absl::BytesToHexString(Md5(bytes)); }
+
+// Splits a JAAS file into words, strings and the signs { } = ;. Returns nullopt if a string or a
+// comment is not closed.
+std::optional<std::vector<std::string>> JaasTokens(std::string_view text) {
+  std::vector<std::string> tokens;
+  while (SkipAny(text, kSpace), !text.empty()) {
+    if (text.starts_with("//")) {
+      TakeUntil(text, "\r\n");
+    } else if (text.starts_with("/*")) {
+      const size_t end = text.find("*/", 2);
+      if (end == text.npos) return std::nullopt;
+      text.remove_prefix(end + 2);
+    } else if (text.front() == '"' || text.front() == '\'') {
+      const std::optional<std::string> value = TakeQuoted(text);
+      if (!value) return std::nullopt;
+      tokens.push_back('"' + *value);  // so that no string is taken for a sign
+    } else {
+      const std::string_view word = TakeUntil(text, " \t\r\n{}=;\"'");
+      tokens.emplace_back(word.empty() ? text.substr(0, 1) : word);
+      if (word.empty()) text.remove_prefix(1);
+    }
+  }
+  return tokens;
+}
+
+std::string Unquoted(const std::string& token) { return token.substr(token.starts_with('"')); }
+
+}  // namespace
+
+std::string DigestChallenge(std::string_view nonce) {
+  return fmt::format(R"(realm="{}",nonce="{}",charset=utf-8,algorithm=md5-sess)", kRealm, nonce);
+}
+
+std::optional<SaslSuccess> VerifyDigestResponse(std::string_view response, std::string_view nonce,
+                                                const SaslUsers& users) {
+  if (response.size() > kResponseBytesMax) return std::nullopt;
+  std::map<std::string, std::string> given = ParseDirectives(response);
+  given.try_emplace("qop", "auth");
+  const std::string& user = given["username"];
+  const auto password = users.find(user);
+  const bool acts_for_other = given.contains("authzid") && given["authzid"] != user;
+  if (password == users.end() || acts_for_other || given["nonce"] != nonce ||
+      given["nc"] != "00000001" || given["qop"] != "auth" || given["cnonce"].empty()) {
+    return std::nullopt;
+  }
+  const std::string secret = HexMd5(fmt::format(
+      "{}:{}:{}{}", Md5(fmt::format("{}:{}:{}", user, given["realm"], password->second)), nonce,
+      given["cnonce"], given.contains("authzid") ? ":" + user : ""));
+  const auto proof = [&](const std::string& method) {
+    return HexMd5(fmt::format("{}:{}:00000001:{}:auth:{}", secret, nonce, given["cnonce"],
+                              HexMd5(method + ":" + given["digest-uri"])));
+  };
+  if (!SameSecret(given["response"], proof("AUTHENTICATE"))) return std::nullopt;
+  return SaslSuccess{.user = user, .token = "rspauth=" + proof("")};
+}
+
+absl::StatusOr<SaslUsers> ParseJaas(std::string_view text) {
+  constexpr std::string_view kUserPrefix = "user_";
+  const std::optional<std::vector<std::string>> tokens = JaasTokens(text);
+  if (!tokens) return absl::InvalidArgumentError("a quotation mark or a comment is not closed");
+  SaslUsers users;
+  bool in_server = false;
+  for (size_t i = 1; i + 1 < tokens->size(); ++i) {
+    const std::string before = Unquoted((*tokens)[i - 1]);
+    const std::string& sign = (*tokens)[i];
+    if (sign == "{" || sign == "}") in_server = sign == "{" && before == "Server";
+    if (!in_server || sign != "=" || !before.starts_with(kUserPrefix)) continue;
+    const std::string& password = (*tokens)[i + 1];
+    if (password == ";" || password == "}" || password.find("${") != password.npos) {
+      return absl::InvalidArgumentError(
+          "a user has no password, or one with a ${...} property: expected the password itself");
+    }
+    users[before.substr(kUserPrefix.size())] = Unquoted(password);
+  }
+  if (!users.empty()) return users;
+  return absl::InvalidArgumentError(
+      "expected a JAAS file with users in its section Server, as in: Server { DigestLoginModule "
+      "required user_NAME=\"PASSWORD\"; }; Kerberos is not supported");
+}
+
+}  // namespace conclave::server::zookeeper
