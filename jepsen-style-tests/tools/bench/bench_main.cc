@@ -1,5 +1,5 @@
-// conclave-bench: a load on a cluster that serves etcd's v3 API, and how fast, how late and at what
-// cost it was served.
+// conclave-bench: puts a load on a cluster that serves etcd's v3 API or ZooKeeper's protocol, and
+// reports its throughput, latency and cost.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -15,6 +15,7 @@
 #include "jepsen-style-tests/tools/bench/keepalive_load.h"
 #include "jepsen-style-tests/tools/bench/verify_workload.h"
 #include "jepsen-style-tests/tools/bench/watch_load.h"
+#include "jepsen-style-tests/tools/bench/zookeeper_load.h"
 #include "raft/base/text.h"
 
 namespace conclave::client {
@@ -26,6 +27,7 @@ bool Reads(BenchOperation operation) {
 }
 
 absl::Status Load(const BenchOptions& options, const std::string& token, Measurement& measurement) {
+  if (SpeaksZooKeeper(options.operation)) return RunZooKeeperLoad(options, measurement);
   Http2Loop loop(options.endpoints, options.connections, options.tls, token);
   if (options.operation == BenchOperation::kWatch) return RunWatchLoad(loop, options, measurement);
   if (options.operation == BenchOperation::kKeepAlive) {

@@ -20,10 +20,17 @@ constexpr std::uint64_t kOperationsMax = 1'000'000'000'000;
 constexpr std::size_t kWatchValueMin = 20;  // a number in decimal
 
 const std::map<std::string, BenchOperation> kOperations{
-    {"put", BenchOperation::kPut},        {"range", BenchOperation::kRange},
-    {"txn", BenchOperation::kTxn},        {"mixed", BenchOperation::kMixed},
-    {"watch", BenchOperation::kWatch},    {"keepalive", BenchOperation::kKeepAlive},
-    {"sign-in", BenchOperation::kSignIn}, {"verify", BenchOperation::kVerify}};
+    {"put", BenchOperation::kPut},
+    {"range", BenchOperation::kRange},
+    {"txn", BenchOperation::kTxn},
+    {"mixed", BenchOperation::kMixed},
+    {"watch", BenchOperation::kWatch},
+    {"keepalive", BenchOperation::kKeepAlive},
+    {"sign-in", BenchOperation::kSignIn},
+    {"verify", BenchOperation::kVerify},
+    {"zk-create", BenchOperation::kZooKeeperCreate},
+    {"zk-set", BenchOperation::kZooKeeperSet},
+    {"zk-get", BenchOperation::kZooKeeperGet}};
 
 void AddOperation(CLI::App& app, BenchOptions& options) {
   std::vector<std::string> names;
@@ -31,7 +38,8 @@ void AddOperation(CLI::App& app, BenchOptions& options) {
   app.add_option_function<std::string>(
          "--op", [&options](const std::string& name) { options.operation = kOperations.at(name); },
          "operation (txn: compare and put; watch: puts of one key to --watchers; sign-in: "
-         "authenticate as --user; verify: read every key once and check its value)")
+         "authenticate as --user; verify: read every key once and check its value; zk-create, "
+         "zk-set, zk-get: use ZooKeeper's protocol, on nodes under /conclave-bench)")
       ->check(CLI::IsMember(names))
       ->default_str(NameOf(options.operation));
 }
@@ -39,7 +47,9 @@ void AddOperation(CLI::App& app, BenchOptions& options) {
 void AddOptions(CLI::App& app, BenchOptions& options) {
   app.formatter(std::make_shared<OptionHelp>());
   app.option_defaults()->always_capture_default();
-  app.add_option("--endpoints", options.endpoints, "host:port, comma-separated")->delimiter(',');
+  app.add_option("--endpoints", options.endpoints,
+                 "host:port, comma-separated (the zk- operations default to port 2181)")
+      ->delimiter(',');
   app.add_option("--cacert", options.tls.ca_file,
                  "use TLS, and verify the servers with this CA certificate");
   auto* const cert = app.add_option("--cert", options.tls.cert_file, "client certificate");
@@ -60,7 +70,7 @@ void AddOptions(CLI::App& app, BenchOptions& options) {
       ->check(CLI::Range(1U, 10'000'000U));
   app.add_option("--ops", options.operations, "number of calls (0: run for --duration)")
       ->check(CLI::Range(std::uint64_t{0}, kOperationsMax));
-  app.add_option("--key-size", options.key_size, "key size in bytes")
+  app.add_option("--key-size", options.key_size, "size of a key, or of a node's name, in bytes")
       ->check(CLI::Range(kKeySizeMin, kKeySizeMax));
   app.add_option("--value-size", options.value_size, "value size in bytes")
       ->check(CLI::Range(std::size_t{0}, kValueSizeMax));
@@ -91,7 +101,32 @@ std::chrono::milliseconds Millis(double seconds) {
   return std::chrono::milliseconds(static_cast<std::int64_t>(seconds * 1000));
 }
 
+// Sets the default endpoint of a load in ZooKeeper's protocol, and rejects the options that it
+// would ignore. Leaves other loads unchanged.
+absl::Status AdaptToZooKeeper(const CLI::App& app, BenchOptions& options) {
+  const BenchOperation operation = options.operation;
+  if (!SpeaksZooKeeper(operation)) return absl::OkStatus();
+  if (app.count("--endpoints") == 0) options.endpoints = {"127.0.0.1:2181"};
+  std::vector<std::string> ignored{"--user",          "--serializable", "--request-ids",
+                                   "--target-leader", "--range-keys",   "--read-percent",
+                                   "--watchers",      "--leases"};
+  if (operation == BenchOperation::kZooKeeperCreate) {
+    ignored.insert(ignored.end(), {"--key-space", "--filled"});
+  }
+  for (const std::string& name : ignored) {
+    if (app.count(name) != 0) {
+      return absl::InvalidArgumentError(name + " cannot be used with --op=" + NameOf(operation));
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+bool SpeaksZooKeeper(BenchOperation operation) {
+  return operation == BenchOperation::kZooKeeperCreate ||
+         operation == BenchOperation::kZooKeeperSet || operation == BenchOperation::kZooKeeperGet;
+}
 
 const char* NameOf(BenchOperation operation) {
   for (const auto& [name, each] : kOperations) {
@@ -105,7 +140,8 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   double call_timeout_s = 10;
   double duration_s = 10;
   double warm_up_s = 1;
-  CLI::App app("Measures a cluster that serves etcd's v3 API.", "conclave-bench");
+  CLI::App app("Measures a cluster that serves etcd's v3 API or ZooKeeper's protocol.",
+               "conclave-bench");
   AddOptions(app, options);
   app.add_option("--timeout", call_timeout_s, "timeout of a call in seconds")
       ->check(CLI::Range(0.001, 1e6));
@@ -119,6 +155,7 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
   } catch (const CLI::ParseError& error) {
     return absl::InvalidArgumentError(error.what());
   }
+  if (absl::Status status = AdaptToZooKeeper(app, options); !status.ok()) return status;
   if (options.operation == BenchOperation::kWatch && options.value_size < kWatchValueMin) {
     return absl::InvalidArgumentError(
         "--value-size: a watch load needs 20 bytes or more, for the time of the put");
@@ -127,7 +164,7 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
                                 options.operation == BenchOperation::kKeepAlive ||
                                 options.operation == BenchOperation::kSignIn)) {
     return absl::InvalidArgumentError(
-        "--random-values: expected --op=put, range, txn, mixed or verify");
+        "--random-values: expected --op=put, range, txn, mixed, verify or a zk- operation");
   }
   if (!options.user.empty() && options.user.find(':') == std::string::npos) {
     return absl::InvalidArgumentError("--user: expected NAME:PASSWORD");

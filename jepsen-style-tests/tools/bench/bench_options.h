@@ -12,7 +12,19 @@
 
 namespace conclave::client {
 
-enum class BenchOperation { kPut, kRange, kTxn, kMixed, kWatch, kKeepAlive, kSignIn, kVerify };
+enum class BenchOperation {
+  kPut,
+  kRange,
+  kTxn,
+  kMixed,
+  kWatch,
+  kKeepAlive,
+  kSignIn,
+  kVerify,
+  kZooKeeperCreate,
+  kZooKeeperSet,
+  kZooKeeperGet
+};
 
 struct BenchOptions {
   std::vector<std::string> endpoints{"127.0.0.1:2379"};
@@ -52,5 +64,8 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
 
 // As on the command line, such as "put" or "sign-in".
 const char* NameOf(BenchOperation operation);
+
+// Returns true if the operation uses ZooKeeper's protocol instead of etcd's API.
+bool SpeaksZooKeeper(BenchOperation operation);
 
 }  // namespace conclave::client

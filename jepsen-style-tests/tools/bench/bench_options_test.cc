@@ -77,14 +77,29 @@ TEST(BenchOptionsTest, VerifyCoversTheWholeKeySpace) {
   EXPECT_FALSE(Parse({"--op=verify", "--duration=1"}).ok());
 }
 
+TEST(BenchOptionsTest, ZooKeeperLoadsDefaultToZooKeepersPort) {
+  for (const char* name : {"zk-create", "zk-set", "zk-get"}) {
+    EXPECT_THAT(Parse({"--op", name})->endpoints, testing::ElementsAre("127.0.0.1:2181"));
+    EXPECT_THAT(Parse({"--op", name, "--endpoints=a:1"})->endpoints, testing::ElementsAre("a:1"));
+  }
+}
+
+TEST(BenchOptionsTest, ZooKeeperLoadsRejectOptionsThatTheyWouldIgnore) {
+  EXPECT_EQ(Parse({"--op=zk-get", "--serializable"}).status().message(),
+            "--serializable cannot be used with --op=zk-get");
+  EXPECT_FALSE(Parse({"--op=zk-set", "--user=ada:secret"}).ok());
+  EXPECT_FALSE(Parse({"--op=zk-create", "--key-space=5"}).ok());
+  EXPECT_TRUE(Parse({"--op=zk-set", "--key-space=5", "--filled", "--random-values"}).ok());
+}
+
 TEST(BenchOptionsTest, HelpIsNotAnError) {
   const auto options = Parse({"--help"});
   EXPECT_EQ(options.status().code(), absl::StatusCode::kCancelled);
   const std::string help(options.status().message());
   EXPECT_THAT(help, testing::HasSubstr("--outstanding"));
   EXPECT_THAT(help, testing::HasSubstr("calls in flight: 1 to 100000; default 64"));
-  EXPECT_THAT(help, testing::HasSubstr(
-                        "keepalive, mixed, put, range, sign-in, txn, verify, watch; default put"));
+  EXPECT_THAT(help, testing::HasSubstr("keepalive, mixed, put, range, sign-in, txn, verify, watch, "
+                                       "zk-create, zk-get, zk-set; default put"));
   EXPECT_THAT(help, testing::HasSubstr("--sequential  "));
   for (const char* jargon : {"ENUM", "UINT", "INT in", "->", "{", "["}) {
     EXPECT_THAT(help.substr(help.find("Options:")), testing::Not(testing::HasSubstr(jargon)));

@@ -42,6 +42,11 @@ std::string Description(const BenchOptions& options) {
                          options.value_size);
     case BenchOperation::kKeepAlive:
       return fmt::format("keepalive of {} leases", options.leases);
+    case BenchOperation::kZooKeeperCreate:
+    case BenchOperation::kZooKeeperSet:
+    case BenchOperation::kZooKeeperGet:
+      return fmt::format("{} of nodes with {}-byte names and {}-byte values",
+                         NameOf(options.operation), options.key_size, options.value_size);
     default:
       return fmt::format("{} of {}-byte keys and {}-byte values", NameOf(options.operation),
                          options.key_size, options.value_size);

@@ -76,20 +76,25 @@ BenchWorkload::BenchWorkload(const BenchOptions& options, Measurement& measureme
       txns_(RequestTemplate::ForCompareAndPut(ShapeOf(options))),
       values_(ValuesOf(options, options.seed)),
       sign_in_(SignInRequest(options.user)),
-      random_(options.seed * 2 + 1),
+      order_(options),
       request_ids_(fmt::format("{:016x}-", RandomNumber())) {}
 
+KeyOrder::KeyOrder(const BenchOptions& options)
+    : key_space_(options.key_space),
+      sequential_(options.sequential),
+      random_(options.seed * 2 + 1) {}
+
 // Marsaglia's xorshift64: cheap, and the same keys for the same seed.
-std::uint64_t BenchWorkload::NextRandom() {
+std::uint64_t KeyOrder::NextRandom() {
   random_ ^= random_ << 13;
   random_ ^= random_ >> 7;
   random_ ^= random_ << 17;
   return random_;
 }
 
-std::uint64_t BenchWorkload::NextKey(std::uint64_t keys) {
-  const std::uint64_t places = options_.key_space - keys + 1;
-  if (options_.sequential) return sequence_++ % places;
+std::uint64_t KeyOrder::NextKey(std::uint64_t keys) {
+  const std::uint64_t places = key_space_ - keys + 1;
+  if (sequential_) return sequence_++ % places;
   return (NextRandom() >> 8) % places;
 }
 
@@ -105,10 +110,10 @@ bool BenchWorkload::Next(std::size_t slot, LoadCall* call) {
     call->request = sign_in_;
     return true;
   }
-  const bool read =
-      options_.operation == BenchOperation::kRange ||
-      (options_.operation == BenchOperation::kMixed && NextRandom() % 100 < options_.read_percent);
-  const std::uint64_t key = NextKey(read ? options_.range_keys : 1);
+  const bool read = options_.operation == BenchOperation::kRange ||
+                    (options_.operation == BenchOperation::kMixed &&
+                     order_.NextRandom() % 100 < options_.read_percent);
+  const std::uint64_t key = order_.NextKey(read ? options_.range_keys : 1);
   call->connection = slot % options_.connections;
   call->request_id = read ? std::string() : NextRequestId();
   call->discard_response = true;
@@ -126,11 +131,13 @@ bool BenchWorkload::Next(std::size_t slot, LoadCall* call) {
   return true;
 }
 
-void BenchWorkload::Done(std::size_t, const LoadOutcome& outcome) {
+void BenchWorkload::Done(std::size_t, const LoadOutcome& outcome) { Record(outcome, measurement_); }
+
+void Record(const LoadOutcome& outcome, Measurement& measurement) {
   if (outcome.status.ok()) {
-    measurement_.Succeeded(outcome.began, outcome.ended);
+    measurement.Succeeded(outcome.began, outcome.ended);
   } else {
-    measurement_.Failed(MessageOf(outcome.status), outcome.ended);
+    measurement.Failed(MessageOf(outcome.status), outcome.ended);
   }
 }
 

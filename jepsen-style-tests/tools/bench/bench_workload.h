@@ -15,6 +15,24 @@
 
 namespace conclave::client {
 
+// Chooses keys in order or at random. The same seed gives the same keys.
+class KeyOrder {
+ public:
+  explicit KeyOrder(const BenchOptions& options);
+  std::uint64_t NextRandom();
+  // Returns the first of `keys` consecutive keys in the key space.
+  std::uint64_t NextKey(std::uint64_t keys);
+
+ private:
+  const std::uint64_t key_space_;
+  const bool sequential_;
+  std::uint64_t random_;
+  std::uint64_t sequence_ = 0;
+};
+
+// Counts a call as a success or as an error.
+void Record(const LoadOutcome& outcome, Measurement& measurement);
+
 // Puts every key of a bench once, so that its reads find something.
 class FillWorkload : public LoadWorkload {
  public:
@@ -41,9 +59,6 @@ class BenchWorkload : public LoadWorkload {
   void Done(std::size_t slot, const LoadOutcome& outcome) override;
 
  private:
-  std::uint64_t NextRandom();
-  // The first of so many keys.
-  std::uint64_t NextKey(std::uint64_t keys);
   std::string NextRequestId();
 
   const BenchOptions options_;
@@ -53,8 +68,7 @@ class BenchWorkload : public LoadWorkload {
   RequestTemplate txns_;
   std::optional<RandomValues> values_;
   const std::string sign_in_;  // a request
-  std::uint64_t random_;
-  std::uint64_t sequence_ = 0;
+  KeyOrder order_;
   const std::string request_ids_;  // what all of this run begin with
   std::uint64_t request_id_ = 0;
 };

@@ -9,12 +9,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "jepsen-style-tests/tools/bench/load/connection_loop.h"
 #include "jepsen-style-tests/tools/bench/load/http2_session.h"
 #include "jepsen-style-tests/tools/bench/load/tls_socket.h"
 
@@ -62,14 +62,11 @@ class Http2Call {
   std::string grpc_message_;
 };
 
-class Http2Connection {
+class Http2Connection final : public LoadConnection {
  public:
   // `endpoint` is host:port, resolved at each connect. The loop connects it; `tls` may be nullptr,
   // and `token` empty.
   Http2Connection(std::string endpoint, std::shared_ptr<ssl_ctx_st> tls, std::string token);
-  ~Http2Connection();
-  Http2Connection(const Http2Connection&) = delete;
-  Http2Connection& operator=(const Http2Connection&) = delete;
 
   // Starts a call with its first message. `method` is "/package.Service/Method"; it and the
   // metadata "conclave-request-id" (empty: none, at most 126 bytes) must outlive the call. With
@@ -84,64 +81,36 @@ class Http2Connection {
   void Cancel(Http2Call* call, const absl::Status& status);
 
  private:
-  friend class Http2Loop;
-  using Instant = std::chrono::steady_clock::time_point;
+  void OnConnecting() override;
+  bool Receive(std::string_view bytes) override { return session_->Receive(bytes); }
+  void Fill(std::string* out, std::size_t limit) override { session_->Fill(out, limit); }
+  void OnLost(const absl::Status& why) override;
+  Instant AfterWrites() override;
 
-  enum class State : std::uint8_t { kDown, kConnecting, kUp };
-
-  void Connect(int epoll, std::uint32_t number);
-  // What epoll has said.
-  void OnReady(std::uint32_t events);
-  bool Read();
-  // All that there is to say, in as few writes as the socket takes.
-  bool Write();
   // Open for nothing, and no call can be started any more.
   bool IsUsedUp() const;
-  void WatchWritable(bool on);
-  void Drop(const absl::Status& why);
   void End(Http2Call* call, const absl::Status& status);
   void EndRefused();
 
-  const std::string endpoint_;
-  const std::shared_ptr<ssl_ctx_st> tls_;
   const std::string token_;
-  State state_ = State::kDown;
-  int socket_ = -1;
-  std::optional<TlsSocket> bytes_;  // of socket_
-  int epoll_ = -1;
-  std::uint32_t number_ = 0;
-  bool watches_writable_ = false;
-  Instant connect_at_{};
   std::unique_ptr<Http2Session> session_;  // unless down
-  std::string unsent_;                     // bytes that the socket did not take
-  std::size_t unsent_from_ = 0;
-  std::vector<Http2Call*> calls_;    // open ones
-  std::vector<Http2Call*> refused_;  // started without a connection
+  std::vector<Http2Call*> calls_;          // open ones
+  std::vector<Http2Call*> refused_;        // started without a connection
 };
 
 // The connections of one thread and the waiting for them.
-class Http2Loop {
+class Http2Loop : public ConnectionLoop {
  public:
+  using Call = Http2Call;
+
   // `connections` spread evenly over the endpoints (host:port), at least one. Begins to connect.
   // Calls carry the token of a user who has signed in, if there is one.
   Http2Loop(const std::vector<std::string>& endpoints, std::size_t connections,
             const LoadTls& tls = {}, const std::string& token = "");
-  ~Http2Loop();
-  Http2Loop(const Http2Loop&) = delete;
-  Http2Loop& operator=(const Http2Loop&) = delete;
 
-  std::size_t size() const { return connections_.size(); }
-  Http2Connection& connection(std::size_t number) { return *connections_[number]; }
-
-  // One turn: sends what calls have added, waits at most `wait` for something to come, hands it on.
-  void Turn(std::chrono::nanoseconds wait);
-
- private:
-  // Sends and connects where it is time; when the next connect is due.
-  std::chrono::steady_clock::time_point Prepare();
-
-  int epoll_;
-  std::vector<std::unique_ptr<Http2Connection>> connections_;
+  Http2Connection& connection(std::size_t number) {
+    return static_cast<Http2Connection&>(at(number));
+  }
 };
 
 }  // namespace conclave::client

@@ -16,7 +16,7 @@
 
 namespace conclave::client {
 
-std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files) {
+std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files, bool offers_http2) {
   if (files.ca_file.empty()) return nullptr;
   std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
   const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(
@@ -30,7 +30,7 @@ std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files) {
   SSL_CTX_set_read_ahead(made, 1);
   SSL_CTX_set_options(made, SSL_OP_IGNORE_UNEXPECTED_EOF);
   const unsigned char protocols[] = {2, 'h', '2'};
-  SSL_CTX_set_alpn_protos(made, protocols, sizeof(protocols));
+  if (offers_http2) SSL_CTX_set_alpn_protos(made, protocols, sizeof(protocols));
   return *context;
 }
 

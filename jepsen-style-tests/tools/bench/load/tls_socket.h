@@ -20,7 +20,7 @@ struct LoadTls {
 };
 
 // Of all connections of a process. Ends the process if a file cannot be used.
-std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files);
+std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files, bool offers_http2);
 
 class TlsSocket {
  public:

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "jepsen-style-tests/tools/bench/load/zookeeper_client.h"
 #include "raft/base/check.h"
 
 namespace conclave::client {
@@ -15,9 +16,19 @@ namespace {
 using SteadyClock = std::chrono::steady_clock;
 using Instant = SteadyClock::time_point;
 
+void StartCall(Http2Loop& loop, const LoadCall& next, Http2Call* call) {
+  loop.connection(next.connection)
+      .Start(call, *next.method, next.request, /*last=*/true, next.request_id, next.request_tail);
+}
+
+void StartCall(ZooKeeperLoop& loop, const LoadCall& next, ZooKeeperCall* call) {
+  loop.connection(next.connection).Start(call, next.request);
+}
+
+template <typename Loop>
 class UnaryLoad {
  public:
-  UnaryLoad(Http2Loop& loop, const LoadOptions& options, LoadWorkload& workload)
+  UnaryLoad(Loop& loop, const LoadOptions& options, LoadWorkload& workload)
       : loop_(loop),
         options_(options),
         workload_(workload),
@@ -39,7 +50,7 @@ class UnaryLoad {
 
  private:
   // What one outstanding call needs.
-  struct Slot : Http2Call {
+  struct Slot : Loop::Call {
     Slot(UnaryLoad* owner, std::size_t place) : load(owner), index(place) {}
     void OnMessage(std::string_view message) override { response.assign(message); }
     void OnEnd(const absl::Status& status) override { load->Ended(*this, status); }
@@ -81,9 +92,7 @@ class UnaryLoad {
     slot.response.clear();
     slot.set_discards_messages(slot.call.discard_response);
     deadlines_.push_back({SteadyClock::now() + options_.call_timeout, &slot, slot.number});
-    loop_.connection(slot.call.connection)
-        .Start(&slot, *slot.call.method, slot.call.request, /*last=*/true, slot.call.request_id,
-               slot.call.request_tail);
+    StartCall(loop_, slot.call, &slot);
   }
 
   void Ended(Slot& slot, const absl::Status& status) {
@@ -129,7 +138,7 @@ class UnaryLoad {
     return next;
   }
 
-  Http2Loop& loop_;
+  Loop& loop_;
   const LoadOptions options_;
   LoadWorkload& workload_;
   std::deque<Slot> slots_;
@@ -144,7 +153,11 @@ class UnaryLoad {
 }  // namespace
 
 void RunUnaryLoad(Http2Loop& loop, const LoadOptions& options, LoadWorkload& workload) {
-  UnaryLoad(loop, options, workload).Run();
+  UnaryLoad<Http2Loop>(loop, options, workload).Run();
+}
+
+void RunUnaryLoad(ZooKeeperLoop& loop, const LoadOptions& options, LoadWorkload& workload) {
+  UnaryLoad<ZooKeeperLoop>(loop, options, workload).Run();
 }
 
 }  // namespace conclave::client

@@ -17,7 +17,9 @@
 
 namespace conclave::client {
 
-// The next call of a slot.
+class ZooKeeperLoop;
+
+// The next call of a slot. ZooKeeper's protocol has no `method`, `request_id` or `request_tail`.
 struct LoadCall {
   const std::string* method = nullptr;  // "/package.Service/Method"; must outlive the call
   std::size_t connection = 0;           // number in the loop
@@ -59,5 +61,6 @@ struct LoadOptions {
 
 // Runs the workload to its end: returns when every slot's Next has said false.
 void RunUnaryLoad(Http2Loop& loop, const LoadOptions& options, LoadWorkload& workload);
+void RunUnaryLoad(ZooKeeperLoop& loop, const LoadOptions& options, LoadWorkload& workload);
 
 }  // namespace conclave::client
