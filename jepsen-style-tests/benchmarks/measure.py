@@ -6,6 +6,7 @@ import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 
 from benchmarks.compaction import Compactor
 from benchmarks.device import DeviceWrites
@@ -85,17 +86,18 @@ class Runner:
 
     def _idle(self, row: Row, cluster: Cluster) -> dict:
         time.sleep(IDLE_SETTLE_S)
-        before, began = _cpu_s(cluster), time.monotonic()
+        pids = [member.pid for member in cluster.members]
+        before, began = cpu_s(pids), time.monotonic()
         time.sleep(IDLE_S)
-        used = _cpu_s(cluster) - before
+        used = cpu_s(pids) - before
         return {"core_percent": 100 * used / (time.monotonic() - began)}
 
 
-def _cpu_s(cluster: Cluster) -> float:
-    """User and system time of all members so far."""
+def cpu_s(pids: Iterable[int]) -> float:
+    """Returns the user and system time of the processes so far, including threads that have exited."""
     ticks = 0
-    for member in cluster.members:
-        with open(f"/proc/{member.pid}/stat", encoding="ascii", errors="replace") as stat:
+    for pid in pids:
+        with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as stat:
             fields = stat.read().rpartition(")")[2].split()
         ticks += int(fields[11]) + int(fields[12])
     return ticks / os.sysconf("SC_CLK_TCK")

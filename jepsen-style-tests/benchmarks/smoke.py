@@ -8,6 +8,7 @@ import tempfile
 import time
 
 from cluster import HANG_LIMIT_S, Binary, Cluster
+from e2e.compat.zookeeper.listening import ListeningCluster
 from e2e.support.settings import BENCH, SERVER, TIMING
 
 BY_COUNT = ["--ops=500", "--warm-up=0", f"--timeout={HANG_LIMIT_S}"]
@@ -17,12 +18,13 @@ LOADS = {
     "verify": ["--key-space=500", "--range-keys=30"],
     "watch": ["--watchers=50", "--connections=3", "--outstanding=4"], "keepalive": ["--leases=200", "--connections=2"],
 }
+ZOOKEEPER_LOADS = {"zk-create": ["--connections=2"], "zk-set": ["--key-space=500"], "zk-get": ["--key-space=600", "--random-values"]}
 
 
-def run(cluster: Cluster, load: str, page: str) -> dict:
+def run(cluster: Cluster, endpoint: str, load: str, page: str) -> dict:
     length = [f"--timeout={HANG_LIMIT_S}"] if load == "verify" else BY_TIME if TIMING else BY_COUNT
-    command = [BENCH, f"--op={load}", f"--endpoints={cluster.endpoints[0]}", "--json", *length,
-               f"--server-pids={cluster.members[0].pid}", f"--html={page}", *LOADS[load]]
+    command = [BENCH, f"--op={load}", f"--endpoints={endpoint}", "--json", *length,
+               f"--server-pids={cluster.members[0].pid}", f"--html={page}", *(LOADS | ZOOKEEPER_LOADS)[load]]
     return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout)
 
 
@@ -44,19 +46,25 @@ def complaints(load: str, result: dict, page: str, longest_s: float) -> list[str
     return wrong
 
 
+def passes(cluster: Cluster, endpoint: str, load: str) -> bool:
+    """Runs one load, prints its figures and complaints, and returns true if there are none."""
+    with tempfile.TemporaryDirectory() as directory:
+        page = os.path.join(directory, "page.html")
+        began = time.monotonic()
+        result = run(cluster, endpoint, load, page)
+        longest_s = 0.5 if TIMING else time.monotonic() - began
+        with open(page, encoding="utf-8") as file:
+            wrong = complaints(load, result, file.read(), longest_s)
+    print(f"{load}: {result['operations']} operations, {result['ops_per_s']:.0f}/s, p50 "
+          f"{result['latency_us']['p50']:.0f} us, client CPU {result['client_cpu_us_per_op']:.1f} us")
+    for each in wrong:
+        print(f"  WRONG: {each}")
+    return not wrong
+
+
 def main() -> int:
-    failed = False
-    with Cluster(Binary.of(SERVER)) as cluster, tempfile.TemporaryDirectory() as directory:
-        for load in LOADS:
-            page = os.path.join(directory, "page.html")
-            began = time.monotonic()
-            result = run(cluster, load, page)
-            longest_s = 0.5 if TIMING else time.monotonic() - began
-            with open(page, encoding="utf-8") as file:
-                wrong = complaints(load, result, file.read(), longest_s)
-            print(f"{load}: {result['operations']} operations, {result['ops_per_s']:.0f}/s, p50 "
-                  f"{result['latency_us']['p50']:.0f} us, client CPU {result['client_cpu_us_per_op']:.1f} us")
-            for each in wrong:
-                print(f"  WRONG: {each}")
-            failed = failed or bool(wrong)
-    return 1 if failed else 0
+    with Cluster(Binary.of(SERVER)) as cluster:
+        passed = [passes(cluster, cluster.endpoints[0], load) for load in LOADS]
+    with ListeningCluster(size=1) as listening:
+        passed += [passes(listening, listening.connect_string, load) for load in ZOOKEEPER_LOADS]
+    return 0 if all(passed) else 1
