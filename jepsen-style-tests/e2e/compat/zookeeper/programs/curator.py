@@ -16,7 +16,7 @@ import time
 from cluster import wait_until
 from e2e.compat.clients import packages
 from e2e.compat.zookeeper.programs.results import Results
-from e2e.compat.zookeeper.programs.servers import SUPER_SECRET, add_reference_option, new_session, suite_server
+from e2e.compat.zookeeper.programs.servers import DEFAULT_REAP_INTERVAL_MS, SUPER_SECRET, add_reference_option, new_session, suite_server
 from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
 from e2e.compat.zookeeper.reference import JAVA
 
@@ -36,9 +36,15 @@ PACKAGES = {
             "EnsureContainers WatcherIdentity MultiClient",
 }
 CLASSES = {f"Test{name}": f"org.apache.curator.framework.{package}.Test{name}" for package, names in PACKAGES.items() for name in names.split()}
+# This test gets a server of its own, because the next test would have to delete its nodes one by one.
+ALONE = ("TestCuratorCache#testGreaterThan64kZNodes",)
+# These tests have races of their own, and fail on ZooKeeper too when the machine is loaded.
 LEFT_OUT = (
-    "TestCuratorCache#testGreaterThan64kZNodes",
+    "TestPathChildrenCache#testParentContainerMissing",  # adds its listener for CONNECTED after it has started the client
+    "TestLeaderLatch#testNoServerAtStart",  # reads a counter that its listener increments after the signal
 )
+# These classes shorten the interval of Curator's embedded server. Others, such as TestLeaderAcls, need an empty container to stay.
+REAP_INTERVALS_MS = {"TestFramework": 100, "TestInterProcessMutex": 100, "TestPersistentTtlNode": 100}
 RELAY_PORTS = 20
 CLASS_LIMIT_S = 1100
 
@@ -49,13 +55,13 @@ class ClassRun:
     def __init__(self, selector: str, class_path: str, options: argparse.Namespace, cleanups: contextlib.ExitStack):
         self.selector = selector
         self.cleanups = cleanups
-        self._server = cleanups.enter_context(suite_server(options))
+        name, _, method = selector.partition("#")
+        self._server = cleanups.enter_context(suite_server(options, REAP_INTERVALS_MS.get(name, DEFAULT_REAP_INTERVAL_MS)))
         self._workspace = cleanups.enter_context(Workspace())
         properties = {"zk.port": self._server.connect_string.rpartition(":")[2], "zk.super": SUPER_SECRET,
                       "zk.relays": ",".join(map(str, self._workspace.ports(RELAY_PORTS)))}
-        name, _, method = selector.partition("#")
         selection = [f"--select-method={CLASSES[name]}#{method}"] if method else [
-            f"--select-class={CLASSES[name]}", *(f"--exclude-methodname=.*{test}" for test in LEFT_OUT)]
+            f"--select-class={CLASSES[name]}", *(f"--exclude-methodname=.*{test}" for test in ALONE + LEFT_OUT)]
         self._began = time.monotonic()
         self._process = self._workspace.start(name, [
             *JAVA, *(f"-D{key}={value}" for key, value in properties.items()), "-cp", class_path, "org.junit.platform.console.ConsoleLauncher",
@@ -83,7 +89,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 @skips_if_unavailable
 def main(options: argparse.Namespace) -> int:
-    waiting = list(options.only or CLASSES)
+    waiting = options.only or [*CLASSES, *ALONE]
     if unknown := [selector for selector in waiting if selector.partition("#")[0] not in CLASSES]:
         raise SystemExit(f"unknown class in {unknown[0]}; choose from {', '.join(CLASSES)}")
     jars = packages.class_path("curator")

@@ -14,9 +14,9 @@ from e2e.compat.zookeeper.wire import Stat, Wire
 
 Servers = ListeningCluster | Reference
 
-# Curator's tests ask for short sessions, and wait only briefly for the removal of containers and TTL nodes.
+# Curator's tests ask for short sessions.
 MIN_SESSION_TIMEOUT_MS = 250
-REAP_INTERVAL_MS = 100
+DEFAULT_REAP_INTERVAL_MS = 60_000
 # The super user of Curator's TestFramework.
 SUPER_SECRET = "curator-test"
 SUPER_DIGEST = "curator-test:zghsj3JfJqK7DbWf0RQ1BgbJH9w="
@@ -27,13 +27,13 @@ def add_reference_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--reference", action="store_true", help="run against a standalone Apache ZooKeeper 3.9 instead of Conclave")
 
 
-def suite_server(options: argparse.Namespace) -> Servers:
+def suite_server(options: argparse.Namespace, reap_interval_ms: int = DEFAULT_REAP_INTERVAL_MS) -> Servers:
     """Returns one server, not yet started, with the settings that test suites expect."""
     if options.reference:
-        properties = {"znode.container.checkIntervalMs": REAP_INTERVAL_MS, "zookeeper.DigestAuthenticationProvider.superDigest": SUPER_DIGEST}
+        properties = {"znode.container.checkIntervalMs": reap_interval_ms, "zookeeper.DigestAuthenticationProvider.superDigest": SUPER_DIGEST}
         return Reference(maven_class_path(), properties, {"tickTime": MIN_SESSION_TIMEOUT_MS // 2})
     return ListeningCluster(size=1, flags=(f"--zookeeper-min-session-timeout={MIN_SESSION_TIMEOUT_MS}ms",
-                                           f"--zookeeper-reap-interval={REAP_INTERVAL_MS}ms", f"--zookeeper-super-digest={SUPER_DIGEST}"))
+                                           f"--zookeeper-reap-interval={reap_interval_ms}ms", f"--zookeeper-super-digest={SUPER_DIGEST}"))
 
 
 def ensemble(options: argparse.Namespace) -> Servers:
