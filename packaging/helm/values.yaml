@@ -37,6 +37,10 @@ bootstrap:
   # CLUSTER_ID:MEMBER_ID from the log of a survivor, after the permanent loss of a quorum. This can lose acknowledged writes.
   recover: ""
 
+zookeeper:
+  # Serves ZooKeeper's clients on port 2181 of the Services, with TLS if tls.enabled is true. This changes the data format permanently.
+  enabled: false
+
 # More flags for members and read replicas, such as --auto-compaction-retention=1h.
 extraArgs: []
 # More variables and volumes for members, read replicas and the backup agent, such as the CA of an S3 server.

@@ -9,6 +9,8 @@
 {{- $restores := and $.Values.bootstrap.from (not $isReplica) -}}
 {{- $mountsBackup := and $restores (include "conclave.restoresFromClaim" $) -}}
 {{- $service := $isReplica | ternary $.Values.readReplicas.service $.Values.service -}}
+{{- /* `helm upgrade --reuse-values` from an earlier chart has no section `zookeeper`. */ -}}
+{{- $zookeeper := (default dict $.Values.zookeeper).enabled -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,6 +23,9 @@ spec:
   selector: {{- include "conclave.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}
+    {{- if $zookeeper }}
+    - {name: zookeeper, port: 2181, targetPort: zookeeper}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -37,6 +42,9 @@ spec:
     - {name: client, port: 2379, targetPort: client}
     - {name: peer, port: 2380, targetPort: peer}
     - {name: metrics, port: 2381, targetPort: metrics}
+    {{- if $zookeeper }}
+    - {name: zookeeper, port: 2181, targetPort: zookeeper}
+    {{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -79,6 +87,9 @@ spec:
             # Stale DNS can lead to a pod of another release that has the same certificates.
             - --initial-cluster-token={{ $cluster }}.{{ $namespace }}
             - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if $zookeeper }}
+            - --listen-zookeeper-urls={{ $.Values.tls.enabled | ternary "https" "http" }}://0.0.0.0:2181
+            {{- end }}
             {{- if $isReplica }}
             - --replica
             {{- else }}
@@ -119,6 +130,9 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
+            {{- if $zookeeper }}
+            - {name: zookeeper, containerPort: 2181}
+            {{- end }}
           # /livez does not depend on a quorum. The startup probe allows 30 minutes for replaying the log.
           startupProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 2, timeoutSeconds: 15, failureThreshold: 900}
           livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 15, failureThreshold: 8}

@@ -51,6 +51,7 @@ def delete_claims(release: Release, *ordinals: int) -> None:
 
 case(values.rejects_bad_values)
 case(values.renders_values)
+case(values.renders_zookeeper_listener)
 
 
 @case

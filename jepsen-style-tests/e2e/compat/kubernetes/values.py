@@ -53,6 +53,16 @@ def rejects_bad_values(release: Release) -> None:
     assert "violates PodSecurity" in error_of("kubectl", "-n", release.namespace, "run", "unrestricted", "--image=conclave")
 
 
+def renders_zookeeper_listener(_: Release) -> None:
+    """Members and replicas get the flag and the port, and their four Services get the port."""
+    assert "zookeeper" not in run("helm", "template", CHART, ALL_COMPONENTS)
+    for tls, scheme in (("true", "https"), ("false", "http")):
+        manifests = run("helm", "template", CHART, ALL_COMPONENTS, f"--set=zookeeper.enabled=true,tls.enabled={tls}")
+        assert manifests.count(f"- --listen-zookeeper-urls={scheme}://0.0.0.0:2181\n") == 2, manifests
+        assert manifests.count("{name: zookeeper, containerPort: 2181}") == 2, manifests
+        assert manifests.count("{name: zookeeper, port: 2181, targetPort: zookeeper}") == 4, manifests
+
+
 def renders_values(release: Release) -> None:
     """The API server accepts the objects, and each value reaches the ones that it is meant for."""
     variable, mount = {"name": "AWS_CA_BUNDLE", "value": "/tmp/ca.crt"}, {"name": "tmp", "mountPath": "/tmp"}
