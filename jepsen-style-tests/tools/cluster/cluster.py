@@ -3,6 +3,7 @@
 import hashlib
 import signal
 import shutil
+import socket
 import sys
 import tempfile
 from typing import Callable
@@ -25,6 +26,15 @@ def member_id(peer_url: str) -> int:
     return int.from_bytes(hashlib.sha1((peer_url + TOKEN).encode()).digest()[:8], "big")
 
 
+def _serves_zookeeper(port: int) -> bool:
+    try:
+        with socket.create_connection((HOST, port), POLL_TIMEOUT_S) as connection:
+            connection.sendall(b"isro")
+            return connection.recv(2, socket.MSG_WAITALL) == b"rw"
+    except OSError:
+        return False
+
+
 def _raise_exit(number: int, _frame: object) -> None:
     sys.exit(128 + number)
 
@@ -36,11 +46,13 @@ class Cluster:
     time. With `links` every connection between members, and of clients that use `client_endpoints`, passes a relay, and
     `faults` can do all that it offers; clients then find the members from `client_port` on, if it is given. With `steady`
     a stall of the machine causes no election, and the cluster is slow to replace a leader that hangs. `tls` may be a function
-    that makes the certificates in the cluster's directory."""
+    that makes the certificates in the cluster's directory. With `zookeeper` each member has a plain-text ZooKeeper listener,
+    which bypasses the relay."""
 
     def __init__(self, binary: Binary, size: int = 1, keep: bool = False, flags: tuple[str, ...] = (),
                  parent: str | None = None, tls: Tls | Callable[[str], Tls] | None = None,
-                 prepare: Callable[[Member], None] | None = None, links: bool = False, client_port: int = 0, steady: bool = False):
+                 prepare: Callable[[Member], None] | None = None, links: bool = False, client_port: int = 0, steady: bool = False,
+                 zookeeper: bool = False):
         self.binary = binary
         self.size = size
         self.members: list[Member] = []
@@ -56,6 +68,8 @@ class Cluster:
         self._with_links = links
         self._client_port = client_port
         self._steady = steady
+        self._with_zookeeper = zookeeper
+        self._zookeeper_ports: list[int] = []
         self.faults = Faults(self.members, binary, links)
 
     def __enter__(self) -> "Cluster":
@@ -64,12 +78,15 @@ class Cluster:
         try:
             self._lay_out()
             self._add_faults()
+            if self._with_zookeeper:
+                self._add_zookeeper_listeners()
             for member in self.members if self._prepare is not None else ():
                 self._prepare(member)
             if self._steady:
                 start_steady(self.members)
             else:
                 self.start()
+            wait_until(lambda: all(map(_serves_zookeeper, self._zookeeper_ports)), HANG_LIMIT_S, "all members to serve ZooKeeper clients")
         except BaseException:
             self.close()
             raise
@@ -105,6 +122,13 @@ class Cluster:
         for member in self.members:
             member.cluster_flags = flags
 
+    def _add_zookeeper_listeners(self) -> None:
+        ports = reserve_ports(self.size)
+        self._ports += ports
+        self._zookeeper_ports = [port.number for port in ports]
+        for member, port in zip(self.members, self._zookeeper_ports, strict=True):
+            member.cluster_flags = [*member.cluster_flags, f"--listen-zookeeper-urls=http://{HOST}:{port}"]
+
     def _add_faults(self) -> None:
         self.faults = Faults(self.members, self.binary, self._with_links)
         if self._with_links:
@@ -126,12 +150,18 @@ class Cluster:
         return [f"{HOST}:{member.advertised_client_port}" for member in self.members]
 
     @property
+    def zookeeper_connect_string(self) -> str:
+        """The addresses of the ZooKeeper listeners, separated by commas. Empty without `zookeeper`."""
+        return ",".join(f"{HOST}:{port}" for port in self._zookeeper_ports)
+
+    @property
     def environment(self) -> dict[str, str]:
         """For programs that use the cluster. They are killed with it if this process is killed."""
         scheme = "https://" if self._tls is not None and self._tls.clients else ""
         endpoints = ",".join(f"{scheme}{endpoint}" for endpoint in self.client_endpoints)
+        zookeeper = {"CONCLAVE_ZOOKEEPER": self.zookeeper_connect_string} if self._with_zookeeper else {}
         return {VARIABLE: self.directory, "CONCLAVE_CLUSTER": self.directory, "CONCLAVE_ENDPOINTS": endpoints,
-                "ETCDCTL_ENDPOINTS": endpoints, "ETCDCTL_API": "3"}
+                "ETCDCTL_ENDPOINTS": endpoints, "ETCDCTL_API": "3"} | zookeeper
 
     def start(self, timeout_s: float = HANG_LIMIT_S) -> None:
         """Starts the members that do not run and returns once all are healthy."""

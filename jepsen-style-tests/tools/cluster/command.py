@@ -51,7 +51,10 @@ def _cluster_of(options: argparse.Namespace) -> Cluster:
         raise Trouble(f"a cluster has 1 to {MEMBERS_MAX} members, not {options.members}")
     if options.port != 0 and not 1024 <= options.port <= 65536 - options.members:
         raise Trouble(f"cannot use client ports from {options.port}: choose one above 1023")
-    return Cluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port)
+    if options.zookeeper and binary.kind != "conclave":
+        raise Trouble(f"--zookeeper needs conclave as the server, not {binary.kind}")
+    return Cluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port,
+                   zookeeper=options.zookeeper)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -89,8 +92,9 @@ def _pass_on_signals(child: subprocess.Popen[bytes]) -> None:
 
 
 def _first_line(cluster: Cluster) -> str:
+    zookeeper = {"zookeeper": cluster.zookeeper_connect_string} if cluster.zookeeper_connect_string else {}
     return json.dumps({"endpoints": cluster.client_endpoints, "members": [member.name for member in cluster.members],
-                       "directory": cluster.directory})
+                       "directory": cluster.directory} | zookeeper)
 
 
 def _serve(options: argparse.Namespace) -> int:
@@ -125,6 +129,7 @@ def _start(options: argparse.Namespace) -> int:
     given = ["hold", f"--members={options.members}", f"--port={options.port}", *(f"--flag={flag}" for flag in options.flag)]
     given += [f"--server={options.server}"] if options.server else []
     given += ["--keep"] if options.keep else []
+    given += ["--zookeeper"] if options.zookeeper else []
     with subprocess.Popen([sys.executable, sys.argv[0], *given], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           start_new_session=True) as holder:
         assert holder.stdout is not None
@@ -137,6 +142,8 @@ def _start(options: argparse.Namespace) -> int:
     for name, value in (("CONCLAVE_CLUSTER", said["directory"]), ("CONCLAVE_ENDPOINTS", endpoints),
                         ("ETCDCTL_ENDPOINTS", endpoints), ("ETCDCTL_API", "3")):
         print(f"export {name}={shlex.quote(value)}")
+    if options.zookeeper:
+        print(f"export CONCLAVE_ZOOKEEPER={shlex.quote(said['zookeeper'])}")
     return 0
 
 
@@ -206,6 +213,7 @@ def _add_cluster_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--server", metavar="PROGRAM", help="conclave or etcd, by path or name (default: this conclave)")
     parser.add_argument("--port", type=int, default=0, help="first client port (default: free ports)")
     parser.add_argument("--flag", action="append", default=[], help="pass a flag to each server, as in --flag=--quota-backend-bytes=1000000")
+    parser.add_argument("--zookeeper", action="store_true", help="also serve ZooKeeper clients, at the addresses in CONCLAVE_ZOOKEEPER")
     parser.add_argument("--keep", action="store_true", help="keep the data and logs, and print their directory")
 
 

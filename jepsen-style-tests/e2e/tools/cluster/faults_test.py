@@ -15,6 +15,7 @@ import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, FaultRefused, Member, wait_until
 from cluster.status import status_of
+from e2e.compat.zookeeper.wire import four_letters
 from e2e.support.settings import BIN, SERVER
 
 COMMAND = f"{BIN}/conclave-cluster"
@@ -128,6 +129,17 @@ class CommandTest(unittest.TestCase):
         self.assertRegex(said, r"m0 +127\.0\.0\.1:\d+ +paused")
         self.assertIn("unknown member 'm7': expected m0, leader or follower", said)
         self.assertEqual(tool.returncode, 7, said)
+
+    def test_zookeeper_gives_each_member_a_listener(self) -> None:
+        command = [COMMAND, "run", "--server", SERVER, "--zookeeper", "--", "sh", "-c", "echo $CONCLAVE_ZOOKEEPER; cat"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as tool:
+            assert tool.stdout is not None
+            addresses = {address.partition(":")[::2] for address in tool.stdout.readline().strip().split(",")}
+            self.assertEqual(len(addresses), 3)
+            for host, port in addresses:
+                # An election on a loaded machine may interrupt the service.
+                wait_until(lambda address=(host, int(port)): four_letters(address, "isro") == "rw", HANG_LIMIT_S, f"port {port} to serve")
+        self.assertEqual(tool.returncode, 0)
 
     def test_a_killed_tool_leaves_nothing(self) -> None:
         with self._start("sh", "-c", "setsid sleep 1000 & echo $CONCLAVE_CLUSTER; sleep 1000; true") as tool:
