@@ -8,8 +8,8 @@ import tempfile
 import time
 
 from cluster import HANG_LIMIT_S, Binary, Cluster
-from e2e.compat.zookeeper.listening import ListeningCluster
 from e2e.support.settings import BENCH, SERVER, TIMING
+from e2e.support.zookeeper.listening import ListeningCluster
 
 BY_COUNT = ["--ops=500", "--warm-up=0", f"--timeout={HANG_LIMIT_S}"]
 BY_TIME = ["--duration=0.5", "--warm-up=0.1"]

@@ -25,7 +25,7 @@ from benchmarks import add_programs
 from benchmarks.measure import cpu_s
 from benchmarks.zookeeper_ensemble import Ensemble, live_heap_bytes
 from cluster import Binary
-from e2e.compat.zookeeper.listening import ListeningCluster
+from e2e.support.zookeeper.listening import ListeningCluster
 
 MEMBERS = 3
 MIB = 1 << 20

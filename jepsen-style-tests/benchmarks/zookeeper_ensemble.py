@@ -13,8 +13,8 @@ from cluster import HANG_LIMIT_S, wait_until
 from cluster.guard import Guard
 from cluster.member import HOST
 from cluster.ports import reserve_ports
-from e2e.compat.zookeeper.reference import debian_class_path
-from e2e.compat.zookeeper.wire import four_letters
+from e2e.support.zookeeper.reference import debian_class_path
+from e2e.support.zookeeper.wire import four_letters
 
 PROPERTIES = ("-Dzookeeper.forceSync=yes", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
 # The three times are those of Debian's zoo.cfg.

@@ -14,6 +14,7 @@ import time
 from cluster import Binary, Cluster, wait_until
 from e2e import SKIPPED
 from e2e.compat.clients import packages
+from e2e.support.packages import UnavailableError
 from e2e.support.settings import SERVER
 
 CLIENTS = {"jetcd": packages.jetcd, "etcd3": packages.etcd3}
@@ -48,7 +49,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     try:
         command = CLIENTS[options.client]()
-    except packages.UnavailableError as error:
+    except UnavailableError as error:
         print(f"SKIPPED: client_{options.client}: {error}")
         return SKIPPED
     signal.alarm(LIMIT_S)

@@ -15,11 +15,11 @@ import tempfile
 import traceback
 
 from e2e import SKIPPED
-from e2e.compat.clients.packages import UnavailableError
 from e2e.compat.zookeeper.checks.case import CHECKS, SASL_PASSWORD, SASL_USER, Case, Check, start_kazoo
-from e2e.compat.zookeeper.listening import ListeningCluster
-from e2e.compat.zookeeper.reference import RELEASES, Reference
-from e2e.compat.zookeeper.wire import Address
+from e2e.support.packages import UnavailableError
+from e2e.support.zookeeper.listening import ListeningCluster
+from e2e.support.zookeeper.reference import RELEASES, Reference
+from e2e.support.zookeeper.wire import Address
 
 TOPICS = ("sessions", "nodes", "node_kinds", "multi", "order", "watches", "acls", "system", "recipes")
 THREADS = 12  # eight of them start with a slow check

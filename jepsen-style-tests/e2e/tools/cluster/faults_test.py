@@ -15,8 +15,8 @@ import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, FaultRefused, Member, wait_until
 from cluster.status import status_of
-from e2e.compat.zookeeper.wire import four_letters
 from e2e.support.settings import BIN, SERVER
+from e2e.support.zookeeper.wire import four_letters
 
 COMMAND = f"{BIN}/conclave-cluster"
 SLOW_MS = 150

@@ -4,7 +4,7 @@ from kazoo import exceptions as ex
 from kazoo.security import make_acl, make_digest_acl
 
 from e2e.compat.zookeeper.checks.case import SASL_PASSWORD, SASL_USER, Case, check, equal, raises
-from e2e.compat.zookeeper.wire import AUTH_XID, Error, Mode, Op, auth_body, create_body, digest, read_body
+from e2e.support.zookeeper.wire import AUTH_XID, Error, Mode, Op, auth_body, create_body, digest, read_body
 
 
 @check

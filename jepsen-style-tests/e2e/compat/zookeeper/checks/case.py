@@ -7,7 +7,7 @@ from typing import Any
 from kazoo.client import KazooClient
 
 from cluster import HANG_LIMIT_S, wait_until
-from e2e.compat.zookeeper.wire import Address, Wire
+from e2e.support.zookeeper.wire import Address, Wire
 
 SASL_USER, SASL_PASSWORD = "ann", "a secret"
 

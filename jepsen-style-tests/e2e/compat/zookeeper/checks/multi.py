@@ -3,7 +3,7 @@
 from kazoo import exceptions as ex
 
 from e2e.compat.zookeeper.checks.case import Case, check, equal
-from e2e.compat.zookeeper.wire import Error, Op, buf, create_body, i32, multi_body, read_body, set_body
+from e2e.support.zookeeper.wire import Error, Op, buf, create_body, i32, multi_body, read_body, set_body
 
 
 @check

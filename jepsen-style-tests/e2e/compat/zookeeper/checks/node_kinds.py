@@ -4,7 +4,7 @@ from kazoo import exceptions as ex
 
 from cluster import HANG_LIMIT_S
 from e2e.compat.zookeeper.checks.case import Case, check, equal, eventually, raises, slow_check
-from e2e.compat.zookeeper.wire import Error, Mode, Op, buf, create_body, i32, i64, multi_body
+from e2e.support.zookeeper.wire import Error, Mode, Op, buf, create_body, i32, i64, multi_body
 
 
 @check

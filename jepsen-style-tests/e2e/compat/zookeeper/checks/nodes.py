@@ -7,7 +7,7 @@ from kazoo.security import make_acl
 
 from cluster import HANG_LIMIT_S
 from e2e.compat.zookeeper.checks.case import Case, check, equal, raises
-from e2e.compat.zookeeper.wire import Error, Op, Stat, buf, create_body, i32, read_body, set_body
+from e2e.support.zookeeper.wire import Error, Op, Stat, buf, create_body, i32, read_body, set_body
 
 
 @check

@@ -2,7 +2,7 @@
 
 from cluster import HANG_LIMIT_S
 from e2e.compat.zookeeper.checks.case import Case, check, equal
-from e2e.compat.zookeeper.wire import Error, Event, Op, create_body, i32, read_body, set_body
+from e2e.support.zookeeper.wire import Error, Event, Op, create_body, i32, read_body, set_body
 
 
 @check

@@ -3,7 +3,7 @@
 import time
 
 from e2e.compat.zookeeper.checks.case import Case, check, equal, eventually, slow_check
-from e2e.compat.zookeeper.wire import PING_XID, Error, Mode, Op, create_body, read_body, set_body
+from e2e.support.zookeeper.wire import PING_XID, Error, Mode, Op, create_body, read_body, set_body
 
 
 @check

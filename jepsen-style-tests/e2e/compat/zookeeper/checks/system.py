@@ -5,7 +5,7 @@ import re
 from kazoo import exceptions as ex
 
 from e2e.compat.zookeeper.checks.case import Case, check, equal, raises
-from e2e.compat.zookeeper.wire import Error, Op, buf, four_letters, i32, read_body
+from e2e.support.zookeeper.wire import Error, Op, buf, four_letters, i32, read_body
 
 
 @check

@@ -3,7 +3,7 @@
 from kazoo.security import make_acl
 
 from e2e.compat.zookeeper.checks.case import Case, check, equal
-from e2e.compat.zookeeper.wire import SET_WATCHES_XID, Error, Event, Mode, Op, buf, create_body, i32, i64, read_body, strings
+from e2e.support.zookeeper.wire import SET_WATCHES_XID, Error, Event, Mode, Op, buf, create_body, i32, i64, read_body, strings
 
 
 @check

@@ -17,19 +17,19 @@ import random
 from collections.abc import Sequence
 
 from e2e import SKIPPED
-from e2e.compat.clients.packages import UnavailableError
 from e2e.compat.zookeeper.differential.requests import SUPER_USER, Generator, Step
 from e2e.compat.zookeeper.differential.side import Line, Side
-from e2e.compat.zookeeper.listening import ListeningCluster
-from e2e.compat.zookeeper.reference import RELEASES, Reference
-from e2e.compat.zookeeper.wire import Address, Op, digest
+from e2e.support.packages import UnavailableError
+from e2e.support.zookeeper.listening import ListeningCluster
+from e2e.support.zookeeper.reference import RELEASES, Reference
+from e2e.support.zookeeper.wire import Address, Op, digest
 
 # Neither server may reap containers and TTL nodes during the run, because they would do so at different moments.
 REAP_INTERVAL_MS = 24 * 3600 * 1000
-PROPERTIES = {"znode.container.checkIntervalMs": REAP_INTERVAL_MS, "org.slf4j.simpleLogger.defaultLogLevel": "off",
+PROPERTIES = {"znode.container.checkIntervalMs": REAP_INTERVAL_MS, "org.slf4j.simpleLogger.defaultLogLevel": "error",
               "zookeeper.DigestAuthenticationProvider.superDigest": digest(*SUPER_USER)}
 FLAGS = (f"--zookeeper-reap-interval={REAP_INTERVAL_MS}ms", f"--zookeeper-super-digest={digest(*SUPER_USER)}")
-LINE_WIDTH_MAX = 600
+LINE_WIDTH_MAX = 1200
 
 
 def start(release: str | None, cleanups: contextlib.ExitStack) -> list[Address]:
@@ -45,10 +45,12 @@ def name_of(op: int) -> str:
 
 
 def print_difference(step: Step, expected: list[Line], got: list[Line]) -> None:
-    print(f"session {step.session} {'reconnected and ' if step.reconnects else ''}sent:")
-    for op, body in step.requests:
-        print(f"  {name_of(op)} ({op}) {body!r}"[:LINE_WIDTH_MAX])
-    for line in difflib.unified_diff(list(map(repr, expected)), list(map(repr, got)), "reference", "subject", lineterm="", n=1):
+    print(f"session {step.session} {'reconnected and ' if step.reconnects else ''}sent", *(name_of(op) for op, _ in step.requests))
+    replies = ([line for line in lines if line[1] == "reply"] for lines in (expected, got))
+    for (op, body), expected_reply, reply in zip(step.requests, *replies, strict=False):
+        if reply != expected_reply or len(step.requests) == 1:
+            print(f"{name_of(op)} ({op}): {body!r}"[:LINE_WIDTH_MAX])
+    for line in difflib.unified_diff(list(map(repr, expected)), list(map(repr, got)), "reference", "subject", lineterm="", n=0):
         print(line[:LINE_WIDTH_MAX], flush=True)
 
 

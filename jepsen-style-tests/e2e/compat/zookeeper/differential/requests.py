@@ -4,8 +4,8 @@ import dataclasses
 import random
 from collections.abc import Callable
 
-from e2e.compat.zookeeper.wire import OPEN_ACL, Acl, Mode, Op, Text, acls, auth_body, buf, create_body, digest, i32, i64, multi_body
-from e2e.compat.zookeeper.wire import read_body, set_body, strings, version_body
+from e2e.support.zookeeper.wire import OPEN_ACL, Acl, Mode, Op, Text, acls, auth_body, buf, create_body, digest, i32, i64, multi_body
+from e2e.support.zookeeper.wire import read_body, set_body, strings, version_body
 
 SESSIONS = 4
 SUPER_USER = ("super", "secret")
@@ -15,13 +15,14 @@ PRIVATE_NAME = "c"
 NAMES = ("a", "a", "b", "b", PRIVATE_NAME)
 ODD_NAMES = ("", ".", "..", "...", "a.", "a\0", "\x01", "\x7f", "\x9f", "\xa0", "a b", "a-", "a0", "\u4e2d", "\ud7ff", "\ue000", "\uf8ff",
              "\uf900", "\uffef", "\ufff0", "\U0001f600")
-# ZooKeeper repeats a path with each invalid sequence replaced, so these go only into requests whose replies have no path.
+# ZooKeeper replaces all of these by the same character, so a seed uses only one, and no sync repeats it.
 INVALID_UTF8 = (b"\xff", b"\xc0\x80", b"\xe4\xb8", b"\xed\xa0\x80")
 SYSTEM_PATHS = ("/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota")
 IDENTITIES = (("world", "anyone"), ("world", "anyone"), ("auth", ""), ("ip", "127.0.0.1"), ("ip", "127.0.0.0/8"), ("ip", "10.0.0.0/8"),
               *(("digest", digest(*user)) for user in USERS))
-ODD_IDENTITIES = (("world", "me"), ("world", ""), ("nothing", "x"), ("", ""), ("auth", "x"), ("super", ""), ("digest", "x"),
-                  ("digest", "a:b"), ("digest", "a:b:c"), ("digest", ":b"), ("digest", "a:"), ("digest", "a:b:"), ("digest", ""),
+ODD_IDENTITIES = (("world", "me"), ("world", ""), ("nothing", "x"), ("", ""), ("auth", "x"),
+                  ("super", ""), ("digest", "x"), ("digest", "a:b"), ("digest", "a:b:c"), ("digest", ":b"), ("digest", "a:"),
+                  ("digest", "a:b:"), ("digest", ""),
                   ("ip", ""), ("ip", "1.2.3"), ("ip", "1.2.3.256"), ("ip", "1.2.3.4/33"), ("ip", "1.2.3.4/-1"), ("ip", "1.2.3.4/"),
                   ("ip", "1.2.3.4/0"), ("ip", "127.0.0.1/32"), ("ip", "127.0.0.2/31"), ("ip", "127.0.0.0/31"))
 IPV6_IDENTITIES = (("ip", "::1"), ("ip", "2001:db8::/32"), ("ip", "::1/129"), ("ip", "1::2::3"))
@@ -47,6 +48,7 @@ class Generator:
         self._random = random.Random(seed)
         self._root, self._old = root, old
         self._created = [root]
+        self._invalid_utf8 = self._pick(*INVALID_UTF8)
         self._session = self._steps = 0
         self._mix: dict[Callable[[], Request], int] = {
             self._create: 22, self._delete: 10, self._set_data: 10, self._set_acl: 4, self._multi: 10, self._read: 22,
@@ -67,8 +69,10 @@ class Generator:
         if chance < 0.06:
             zxid_of_step = max(0, self._steps - self._pick(1, 2, 5, 20, 100))
             return Step(session, (self._set_watches(),), self._one_in(2), zxid_of_step)
-        requests = tuple(self._request() for _ in range(self._pick(1, 1, 1, 2, 3, 12)))
-        return Step(session, (*requests, (Op.CLOSE, b"")) if chance < 0.075 else requests)
+        requests = [self._request() for _ in range(self._pick(1, 1, 1, 2, 3, 12))]
+        # ZooKeeper checks writes against the old ACL until a setACL is committed, so that request comes last.
+        requests = [request for request in requests if request[0] != Op.SET_ACL] + [r for r in requests if r[0] == Op.SET_ACL][:1]
+        return Step(session, (*requests, (Op.CLOSE, b"")) if chance < 0.075 else tuple(requests))
 
     def _pick(self, *choices):
         return self._random.choice(choices)
@@ -78,7 +82,7 @@ class Generator:
 
     def _request(self) -> Request:
         op, body = self._random.choices(list(self._mix), list(self._mix.values()))[0]()
-        if body and self._one_in(40):
+        if body and op != Op.RECONFIG and self._one_in(40):  # Conclave rejects a reconfig without reading it
             return op, body[:self._random.randrange(len(body))]
         return op, body + b"extra" if self._one_in(60) else body
 
@@ -88,7 +92,9 @@ class Generator:
         return "/".join([self._root, *self._random.choices(NAMES, k=self._pick(0, 1, 1, 1, 2, 2, 3))])
 
     def _path(self, system: bool = False) -> Text:
-        """Returns a path that is sometimes invalid. With `system`, it may be a node that all seeds share."""
+        """Returns a path that is sometimes invalid. With `system`, it may be a node that all seeds share.
+
+        It is never null. Conclave reads a null string as an empty one, where ZooKeeper mostly fails with a NullPointerException."""
         path = self._good_path()
         if not self._one_in(12):
             return path
@@ -96,7 +102,7 @@ class Generator:
         if system and self._one_in(3):
             return self._pick("", *SYSTEM_PATHS)
         return self._pick(f"{path}/{odd}", f"{path}/{odd}", f"{path}/{odd}/a", f"{path}/", f"/{path}", path[1:], "relative",
-                          f"{path}/".encode() + self._pick(*INVALID_UTF8), *(() if self._old else (None,)))
+                          f"{path}/".encode() + self._invalid_utf8)
 
     def _data(self) -> bytes | None:
         return self._pick(None, b"", self._random.randbytes(3), self._random.randbytes(self._pick(1, 30, 5000)))
@@ -121,12 +127,18 @@ class Generator:
         path = f"{self._good_path()}/{self._pick(*NAMES)}" if self._one_in(3) else self._path()
         op, modes = self._pick(*[(Op.CREATE, (0, 0, 0, 1, 2, 3)), (Op.CREATE2, (0, 0, 0, 1, 2, 3))] * 4,
                                (Op.CREATE_CONTAINER, (Mode.CONTAINER,)), (Op.CREATE_TTL, (Mode.TTL, Mode.TTL_SEQUENTIAL)))
-        mode = self._random.randrange(-1, 9) if self._one_in(20) else self._pick(*modes)
-        if self._old and in_multi:  # 3.8 answers the other opcodes without a Stat, and invalid flags with an error of the part
-            op, mode = Op.CREATE, self._pick(0, 1, 2, 3)
+        if self._old and in_multi:  # 3.8 answers the other opcodes without a Stat
+            op, modes = Op.CREATE, (0, 1, 2, 3)
+        # In a multi, 3.9 replaces the opcode by the one that fits the flags, or rejects the whole request. Conclave keeps the opcode.
+        if not in_multi and self._one_in(20):
+            # ZooKeeper treats a container with ephemeral flags as ephemeral only until the create is committed.
+            modes = tuple(mode for mode in range(-1, 9) if op != Op.CREATE_CONTAINER or mode not in (1, 3))
+        mode = self._pick(*modes)
         is_sequential = mode in (Mode.SEQUENTIAL, Mode.EPHEMERAL_SEQUENTIAL, Mode.TTL_SEQUENTIAL)
         body = create_body(path, self._data(), mode, self._acl(None if is_sequential else path))
-        return op, body + i64(self._pick(1, 60_000, 60_000, TTL_MS_MAX, TTL_MS_MAX + 1, 0, -1)) if op == Op.CREATE_TTL else body
+        # ZooKeeper exits on a createTTL that has neither a TTL nor the flags for one.
+        ttls = (1, 60_000, TTL_MS_MAX, TTL_MS_MAX + 1, *((0, -1) if mode in (Mode.TTL, Mode.TTL_SEQUENTIAL) else ()))
+        return op, body + i64(self._pick(*ttls)) if op == Op.CREATE_TTL else body
 
     def _delete(self) -> Request:
         path = self._path(system=True)
@@ -164,12 +176,12 @@ class Generator:
 
     def _multi_read(self) -> Request:
         ops = [self._pick(*(Op.GET_DATA, Op.GET_CHILDREN) * 10, Op.EXISTS) for _ in range(self._pick(0, 1, 2, 4))]
-        # No path is null, because ZooKeeper then sends an error together with the results so far.
-        return Op.MULTI_READ, multi_body(*((op, read_body(self._path() or "relative", self._one_in(2))) for op in ops))
+        return Op.MULTI_READ, multi_body(*((op, read_body(self._path(), self._one_in(2))) for op in ops))
 
     def _plain_read(self) -> Request:
         op, path = self._pick(Op.GET_ACL, Op.GET_ACL, Op.COUNT_DESCENDANTS, Op.GET_EPHEMERALS, Op.SYNC), self._path(system=True)
-        return op, buf("/" if op == Op.SYNC and isinstance(path, bytes) else path)
+        # ZooKeeper counts the root as a descendant of the empty path.
+        return op, buf("/" if (op == Op.SYNC and isinstance(path, bytes)) or (op, path) == (Op.COUNT_DESCENDANTS, "") else path)
 
     def _add_watch(self) -> Request:
         modes = [mode for mode, kind in enumerate(("persistent", "recursive")) if self._may_watch(kind)]

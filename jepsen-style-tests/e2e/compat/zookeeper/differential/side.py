@@ -5,8 +5,8 @@ import time
 from collections.abc import Sequence
 
 from e2e.compat.zookeeper.differential.requests import SESSIONS, Step
-from e2e.compat.zookeeper.wire import AUTH_XID, NOTIFICATION_XID, PING_XID, SET_WATCHES_XID, Address, Error, Op, Reader, Reply, Wire
-from e2e.compat.zookeeper.wire import buf, create_body, i64
+from e2e.support.zookeeper.wire import AUTH_XID, NOTIFICATION_XID, PING_XID, SET_WATCHES_XID, Address, Error, Op, Reader, Reply, Wire
+from e2e.support.zookeeper.wire import buf, create_body, i64
 
 XIDS = {Op.PING: PING_XID, Op.AUTH: AUTH_XID, Op.SET_WATCHES: SET_WATCHES_XID, Op.SET_WATCHES2: SET_WATCHES_XID}
 CREATES = (Op.CREATE, Op.CREATE2, Op.CREATE_CONTAINER, Op.CREATE_TTL)
@@ -58,7 +58,7 @@ class Side:
             lines += self._replace_connection(step.session, is_close)
         lines += self._settle()
         # ZooKeeper deletes a session's ephemeral nodes in the order of a hash table.
-        return sorted(lines, key=repr) if is_close else lines
+        return sorted(lines, key=lambda line: "" if line[1] == "reply" else repr(line)) if is_close else lines
 
     def _next_address(self) -> Address:
         self._connections += 1
@@ -78,17 +78,13 @@ class Side:
 
     def _replace_connection(self, session: int, is_close: bool) -> list[Line]:
         wire = self._wires[session]
-        try:
-            wire.call(Op.PING, xid=PING_XID)
-            is_open = True
-        except ConnectionError:
-            is_open = False
+        is_closed = wire.is_closed_next()
         if is_close:
             wire.drop()
             self._wires[session] = self._open()
         else:
             self._reconnect(session)
-        return [(session, "still open" if is_open else "closed")]
+        return [(session, "closed" if is_closed else "another frame")]
 
     def _settle(self) -> list[Line]:
         """Returns the outstanding notifications. Afterwards every member that has a connection has applied all writes."""

@@ -14,11 +14,11 @@ import subprocess
 import time
 
 from cluster import wait_until
-from e2e.compat.clients import packages
 from e2e.compat.zookeeper.programs.results import Results
 from e2e.compat.zookeeper.programs.servers import DEFAULT_REAP_INTERVAL_MS, SUPER_SECRET, add_reference_option, new_session, suite_server
-from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
-from e2e.compat.zookeeper.reference import JAVA
+from e2e.compat.zookeeper.programs.workspace import DEPENDENCIES, Workspace, skips_if_unavailable
+from e2e.support import packages
+from e2e.support.zookeeper.reference import JAVA
 
 # The packages below org.apache.curator.framework, and their classes without the prefix "Test". The slow ones come first.
 # TestTtlNodes is missing because it expects the removal of a node within 20 ms. TestPersistentTtlNode covers TTL nodes.
@@ -92,7 +92,7 @@ def main(options: argparse.Namespace) -> int:
     waiting = options.only or [*CLASSES, *ALONE]
     if unknown := [selector for selector in waiting if selector.partition("#")[0] not in CLASSES]:
         raise SystemExit(f"unknown class in {unknown[0]}; choose from {', '.join(CLASSES)}")
-    jars = packages.class_path("curator")
+    jars = packages.class_path(DEPENDENCIES / "curator/pom.xml")
     total = Results()
     running: list[ClassRun] = []
     with Workspace() as workspace:

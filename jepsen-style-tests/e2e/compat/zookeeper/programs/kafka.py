@@ -9,10 +9,10 @@ import pathlib
 import select
 import subprocess
 
-from e2e.compat.clients import packages
 from e2e.compat.zookeeper.programs.servers import STEP_LIMIT_S, add_reference_option, ensemble, kill_leaders_during, stats
-from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
-from e2e.compat.zookeeper.reference import JAVA
+from e2e.compat.zookeeper.programs.workspace import DEPENDENCIES, Workspace, skips_if_unavailable
+from e2e.support import packages
+from e2e.support.zookeeper.reference import JAVA
 
 # Kafka generates broker IDs from 1001 on.
 REGISTRATIONS = ("/kafka/controller", "/kafka/controller_epoch", "/kafka/brokers/ids/1001", "/kafka/brokers/ids/1002")
@@ -38,7 +38,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 @skips_if_unavailable
 def main(options: argparse.Namespace) -> None:
-    command = [*JAVA, "-cp", packages.class_path("kafka"), str(pathlib.Path(__file__).with_name("KafkaFailover.java"))]
+    command = [*JAVA, "-cp", packages.class_path(DEPENDENCIES / "kafka/pom.xml"), str(pathlib.Path(__file__).with_name("KafkaFailover.java"))]
     with ensemble(options) as servers, Workspace() as workspace:
         kafka = workspace.start("kafka", [*command, f"{servers.connect_string}/kafka", *map(str, workspace.ports(2))],
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE)

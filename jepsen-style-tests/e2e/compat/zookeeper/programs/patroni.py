@@ -17,9 +17,9 @@ from typing import Any
 
 from cluster import HANG_LIMIT_S, wait_until
 from cluster.member import HOST
-from e2e.compat.clients.packages import UnavailableError
 from e2e.compat.zookeeper.programs.servers import STEP_LIMIT_S, Servers, add_reference_option, ensemble, kill_leaders_during, stats
 from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
+from e2e.support.packages import UnavailableError
 
 LEADER_LOCK = "/service/demo/leader"
 # Patroni's default session timeout and retry timeout, with a shorter cycle.

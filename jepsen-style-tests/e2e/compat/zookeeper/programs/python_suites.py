@@ -12,10 +12,10 @@ import importlib.util
 import sys
 
 from e2e import REPOSITORY
-from e2e.compat.clients import packages
 from e2e.compat.zookeeper.programs.results import Results
 from e2e.compat.zookeeper.programs.servers import add_reference_option, new_session, suite_server
-from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavailable
+from e2e.compat.zookeeper.programs.workspace import DEPENDENCIES, Workspace, skips_if_unavailable
+from e2e.support import packages
 
 LIMIT_S = 1100
 KAZOO_TOPICS = "barrier cache client connection counter election lease lock partitioner party queue watchers"
@@ -33,7 +33,8 @@ def kazoo() -> Suite:
     # These stop servers, need kazoo's own certificates or reconfig, or connect to fixed addresses.
     left_out = ["TestClientConstructor", "TestReconfig", "TestReadOnlyMode", "TestSSLClient", "update_host_list", "request_queuing"]
     arguments = ["-p", f"{__package__}.kazoo_plugin", "--pyargs", *(f"kazoo.tests.test_{topic}" for topic in KAZOO_TOPICS.split())]
-    return Suite(packages.kazoo_python(), arguments, left_out, {"ZK_SERVER": "{server}", "PYTHONPATH": str(REPOSITORY / "jepsen-style-tests")})
+    return Suite(packages.python_with(DEPENDENCIES / "kazoo/requirements.txt"), arguments, left_out,
+                 {"ZK_SERVER": "{server}", "PYTHONPATH": str(REPOSITORY / "jepsen-style-tests")})
 
 
 def tooz() -> Suite:

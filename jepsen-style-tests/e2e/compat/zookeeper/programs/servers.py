@@ -8,9 +8,9 @@ import threading
 from collections.abc import Callable, Iterator
 
 from cluster import HANG_LIMIT_S, wait_until
-from e2e.compat.zookeeper.listening import ListeningCluster
-from e2e.compat.zookeeper.reference import Reference, maven_class_path
-from e2e.compat.zookeeper.wire import Stat, Wire
+from e2e.support.zookeeper.listening import ListeningCluster
+from e2e.support.zookeeper.reference import Reference, maven_class_path
+from e2e.support.zookeeper.wire import Stat, Wire
 
 Servers = ListeningCluster | Reference
 

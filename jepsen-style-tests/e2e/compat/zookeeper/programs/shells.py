@@ -7,8 +7,8 @@ import subprocess
 from cluster import HANG_LIMIT_S
 from e2e.compat.zookeeper.programs.servers import Servers, add_reference_option, ensemble
 from e2e.compat.zookeeper.programs.workspace import skips_if_unavailable
-from e2e.compat.zookeeper.reference import JAVA
-from e2e.compat.zookeeper.wire import digest
+from e2e.support.zookeeper.reference import JAVA
+from e2e.support.zookeeper.wire import digest
 
 ZKCLI = "/usr/share/zookeeper/bin/zkCli.sh"
 CLI_MT = "/usr/lib/zookeeper/bin/cli_mt"

@@ -13,8 +13,9 @@ from typing import Any
 from cluster.guard import VARIABLE, Guard
 from cluster.ports import reserve_ports
 from e2e import SKIPPED
-from e2e.compat.clients.packages import UnavailableError
+from e2e.support.packages import UnavailableError
 
+DEPENDENCIES = pathlib.Path(__file__).with_name("packages")  # a folder for each program that is fetched
 LOG_TAIL_CHARACTERS = 5000
 
 

@@ -40,7 +40,7 @@ class Op(enum.IntEnum):
 class Error(enum.IntEnum):
     INCONSISTENT, MARSHALLING, UNIMPLEMENTED, BAD_ARGUMENTS = -2, -5, -6, -8
     NO_NODE, NO_AUTH, BAD_VERSION, NODE_EXISTS, NOT_EMPTY = -101, -102, -103, -110, -111
-    INVALID_ACL, AUTH_FAILED, NO_WATCHER, AUTH_REQUIRED, QUOTA_EXCEEDED = -114, -115, -121, -124, -125
+    INVALID_ACL, AUTH_FAILED, NO_WATCHER, AUTH_REQUIRED, QUOTA_EXCEEDED, THROTTLED = -114, -115, -121, -124, -125, -127
 
 
 class Mode(enum.IntEnum):
@@ -213,8 +213,12 @@ class Wire:
         self.zxid = handshake_fields.get("zxid", 0)  # the highest in a reply
         self.events: list[tuple[Event, str]] = []  # the notifications that `reply` has skipped
         self.protocol, self.timeout_ms, self.session, self.password = 0, 0, 0, None
-        self.socket.sendall(handshake(**handshake_fields))
-        self.hello = self.frame()
+        try:
+            self.socket.sendall(handshake(**handshake_fields))
+            self.hello = self.frame()
+        except OSError:
+            self.drop()
+            raise
         if self.hello is not None:
             reader = Reader(self.hello)
             self.protocol, self.timeout_ms, self.session = reader.take(">iiq")

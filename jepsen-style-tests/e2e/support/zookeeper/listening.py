@@ -6,8 +6,8 @@ from typing import Any
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
 from cluster.member import HOST
 from cluster.ports import reserve_ports
-from e2e.compat.zookeeper.wire import Address, Wire, four_letters
 from e2e.support.settings import SERVER
+from e2e.support.zookeeper.wire import Address, Wire, four_letters
 
 
 class ListeningCluster(Cluster):

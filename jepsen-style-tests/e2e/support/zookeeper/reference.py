@@ -17,8 +17,8 @@ from cluster import HANG_LIMIT_S, wait_until
 from cluster.guard import Guard
 from cluster.member import HOST
 from cluster.ports import reserve_ports
-from e2e.compat.clients import packages
-from e2e.compat.zookeeper.wire import LONG_TIMEOUT_MS, four_letters
+from e2e.support import packages
+from e2e.support.zookeeper.wire import LONG_TIMEOUT_MS, four_letters
 
 DEBIAN_JARS = ("/usr/share/java/zookeeper.jar", "/usr/share/java/slf4j-simple.jar")
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
@@ -37,7 +37,7 @@ def debian_class_path() -> str:
 
 def maven_class_path() -> str:
     """Returns the class path of ZooKeeper 3.9, which Maven fetches once. Raises packages.UnavailableError."""
-    return packages.zookeeper_class_path()
+    return packages.class_path(pathlib.Path(__file__).with_name("pom.xml"))
 
 
 RELEASES = {"3.8": debian_class_path, "3.9": maven_class_path}

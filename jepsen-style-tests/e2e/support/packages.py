@@ -1,0 +1,40 @@
+"""Fetches packages of other languages into build/, once, with those languages' own tools."""
+
+import hashlib
+import os
+import pathlib
+import shutil
+import subprocess
+
+from e2e import REPOSITORY
+
+
+class UnavailableError(Exception):
+    """A package is not installed or cannot be fetched. The text says why."""
+
+
+def fetched(description: pathlib.Path, command: list[str]) -> pathlib.Path:
+    """Returns the directory with the packages that the file lists. `command` fetches them into its working directory.
+    Raises UnavailableError."""
+    directory = REPOSITORY / "build" / f"client-{description.parent.name}-{hashlib.sha256(description.read_bytes()).hexdigest()[:8]}"
+    if directory.exists():
+        return directory
+    unfinished = f"{directory}.new"
+    shutil.rmtree(unfinished, ignore_errors=True)
+    os.makedirs(unfinished)
+    shutil.copy(description, unfinished)
+    if subprocess.run(command, cwd=unfinished, stdin=subprocess.DEVNULL, check=False).returncode != 0:
+        raise UnavailableError(f"{command[0]} cannot fetch the packages of {description}")
+    os.replace(unfinished, directory)
+    return directory
+
+
+def class_path(pom: pathlib.Path) -> str:
+    """Returns the class path of the dependencies in a pom.xml. Raises UnavailableError."""
+    return f"{fetched(pom, ['mvn', '-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=jars'])}/jars/*"
+
+
+def python_with(requirements: pathlib.Path) -> str:
+    """Returns an interpreter that has the packages of a requirements.txt. Raises UnavailableError."""
+    install = "/usr/bin/python3 -m venv venv && venv/bin/python -m pip install --quiet --requirement requirements.txt"
+    return f"{fetched(requirements, ['sh', '-c', install])}/venv/bin/python"
