@@ -91,6 +91,8 @@ add("config_render", "e2e", "e2e.client.config.render_test", CTL, f"{NGINX} curl
 add("feature_flags", "e2e", "e2e.client.config.flags_test", CTL, "curl")
 add("console_server", "e2e", "e2e.api.console.server_test", SERVER, f"{NGINX} openssl")
 add("config_http", "e2e", "e2e.client.config.http_test", CTL, "curl openssl")
+ZOOKEEPER = "e2e.compat.zookeeper"
+add("zookeeper_protocol", "e2e", f"{ZOOKEEPER}.protocol", SERVER, cost=12)
 add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "conclave-crash-load")
 
 # ---- tier 2 ----
@@ -130,6 +132,12 @@ add("ranges", "e2e ci load", "e2e.api.ranges", BENCH, "protoc", arguments="--sec
 add("differential_random", "e2e ci", "e2e.compat.differential.random_run", SERVER, "etcd protoc", arguments="--seed 1 --requests 5000")
 add("differential_random_users", "e2e ci", "e2e.compat.differential.random_users", SERVER, "etcd protoc",
     arguments="--seed 1 --requests 2500")
+add("zookeeper_listener", "e2e ci", f"{ZOOKEEPER}.listener_test", SERVER)
+add("zookeeper_access", "e2e ci", f"{ZOOKEEPER}.access_test", CTL, "openssl")
+add("zookeeper_store", "e2e ci", f"{ZOOKEEPER}.store_test", CTL, "protoc", arguments="-k SharingTest")
+add("zookeeper_faults", "e2e ci", f"{ZOOKEEPER}.faults_test", "conclave conclave-links libconclave_faults.so",
+    arguments="-k isolated_follower")
+add("zookeeper_leader_kills", "e2e ci load", f"{ZOOKEEPER}.leader_kills", SERVER, arguments="--kills 2")
 add("cluster_faults", "e2e ci", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
 add("chaos_link_faults", "e2e ci", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
 add("chaos_security", "e2e ci load", "e2e.tools.chaos.security_test", CHAOS, "openssl")
@@ -178,6 +186,10 @@ for way in ("subproject", "installed"):
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
 add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
 add("container_image", "e2e slow full load packaging", "e2e.compat.kubernetes.image", CTL, f"{PODS} cpack buildah mmdebstrap")
+for topic in ("store", "faults", "leader_kills"):
+    add_variant(f"zookeeper_{topic}_full", "e2e full load", f"zookeeper_{topic}", arguments="")
+add("zookeeper_differential", "e2e full load", f"{ZOOKEEPER}.differential.comparison", SERVER, "java mvn", skips=True)
+add_variant("zookeeper_differential_debian", "e2e full load", "zookeeper_differential", tools="java", arguments="--reference 3.8")
 # Other projects' suites and programs, on the ZooKeeper listener.
 OUTSIDE = "e2e.compat.zookeeper.programs"
 for suite in ("kazoo", "tooz"):
@@ -206,4 +218,5 @@ add_scenario("catchup_timing", "timing", "catchup", "conclave-crash-load conclav
 
 add("released_mixed", "", "e2e.compat.released.mixed", "conclave conclave-crash-load", "protoc")
 add("released_record", "", "e2e.compat.released.record", SERVER, "protoc")
+add("zookeeper_upgrade", "", f"{ZOOKEEPER}.upgrade", SERVER, "protoc")
 add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
