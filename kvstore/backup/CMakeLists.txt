@@ -7,10 +7,10 @@ conclave_test(conclave_kv_backup_test
   ONE_THREAD)
 
 conclave_library(conclave_kv_restore
-  SOURCES bolt_reader.cc restore_store.cc snapshot_status.cc store_builder.cc
+  SOURCES bolt_reader.cc restore_store.cc snapshot_status.cc store_builder.cc tree_check.cc
   DEPS conclave_base conclave_kvstore absl::function_ref absl::status absl::statusor fmt::fmt
-  OWN absl::flat_hash_set)
+  OWN absl::flat_hash_set absl::strings)
 conclave_test(conclave_kv_restore_test
-  SOURCES bolt_reader_test.cc restore_store_test.cc
+  SOURCES bolt_reader_test.cc restore_store_test.cc tree_check_test.cc
   DEPS conclave_kv_backup conclave_kv_restore
   ONE_THREAD)

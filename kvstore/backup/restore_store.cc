@@ -13,6 +13,7 @@
 #include "kvstore/command.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/proto/lease.pb.h"
+#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {
@@ -48,6 +49,7 @@ class Restoration {
           fmt::format("--bump-revision: expected {} at most, because the snapshot has revision {}",
                       kRestoredRevisionMax - builder_.revision(), builder_.revision()));
     }
+    TakeTree();
     builder_.Finish(options_.members, options_.bump_revision);
     result_.revision = builder_.revision();
     result_.keys = builder_.keys();
@@ -162,6 +164,18 @@ class Restoration {
       builder_.Put(revision, record_);
     }
     return absl::OkStatus();
+  }
+
+  void TakeTree() {
+    const absl::StatusOr<bool> enabled = builder_.EnableTree(options_.bump_revision);
+    result_.has_tree = enabled.value_or(false);
+    if (result_.has_tree) result_.notes.emplace_back("The ZooKeeper tree was restored");
+    if (enabled.ok()) return;
+    result_.notes.push_back(fmt::format(
+        "The keys that begin with \"zk.\" or \"zk/\" were restored as ordinary keys, because they "
+        "are not a valid ZooKeeper tree: {}. ZooKeeper clients are not served until you delete "
+        "them with `conclavectl del zk. zk0`",
+        MessageOf(enabled.status())));
   }
 
   static bool IsRevision(const Revision& revision) {

@@ -1,7 +1,7 @@
 // Makes a store of ours out of a snapshot of etcd's, or of ours in the same form
 // (docs/reference/etcd-v3-snapshot-file.md sections 4, 5 and 7). Kept are keys with all their
-// history and revisions, leases, users and roles; members and alarms were the former cluster's.
-// Blocks.
+// history and revisions, leases, users, roles and the ZooKeeper tree; members and alarms were the
+// former cluster's. Blocks.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,7 @@ struct RestoredStore {
   int64_t keys = 0;  // that live
   uint64_t leases = 0;
   uint64_t users = 0;
+  bool has_tree = false;           // ZooKeeper's
   std::vector<std::string> notes;  // of what was left behind, one line each
 };
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "kvstore/backup/tree_check.h"
 #include "kvstore/members.h"
 #include "kvstore/mvcc/compaction.h"
 #include "kvstore/mvcc/kept_bytes.h"
@@ -112,6 +113,15 @@ void StoreBuilder::WriteOut() {
   BalanceTotals(keys_);
 }
 
+absl::StatusOr<bool> StoreBuilder::EnableTree(int64_t bump) {
+  if (!HasTreeMarker(keys_.latest)) return false;
+  const absl::Status status = CheckTree(keys_.latest, lessor_, keys_.revision + bump);
+  if (!status.ok()) return status;
+  Sum(0, kFormatWithTree);
+  has_tree_ = true;
+  return true;
+}
+
 void StoreBuilder::Finish(const std::vector<etcdserverpb::Member>& members, int64_t bump) {
   keys_.revision += bump;
   const int64_t compacted = bump > 0 ? keys_.revision : compaction_.revision;
@@ -122,7 +132,8 @@ void StoreBuilder::Finish(const std::vector<etcdserverpb::Member>& members, int6
   class Members list;
   for (const etcdserverpb::Member& member : members) list.Set(member, batch);
   PutKeptBytes(keys_.kept_bytes, batch);
-  batch.Put(kFormatKey, auth_.revision() > 1 ? kFormatWithUsers : kFormat);
+  const std::string_view format = auth_.revision() > 1 ? kFormatWithUsers : kFormat;
+  batch.Put(kFormatKey, has_tree_ ? kFormatWithTree : format);
   batch.Put(kConfigurationKey, position_.configuration);
   batch.Put(kStateKey,
             EncodeState({.position = position_, .revision = keys_.revision, .chain = sum_}));

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "kvstore/auth/auth_store.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/lease/lessor.h"
@@ -43,6 +44,10 @@ class StoreBuilder {
   // The store had this revision, whatever changes are left of it.
   void Reach(int64_t revision) { keys_.revision = std::max(keys_.revision, revision); }
 
+  // Enables the ZooKeeper tree if the keys hold one, and returns true if they do. After the last
+  // change; `bump` as for Finish. With an error of CheckTree, the keys remain ordinary keys.
+  absl::StatusOr<bool> EnableTree(int64_t bump);
+
   // Makes the store whole, of a cluster of these members. With `bump` its revision grows by so
   // much, and everything up to there counts as compacted. Not durable before the engine's flush.
   void Finish(const std::vector<etcdserverpb::Member>& members, int64_t bump);
@@ -64,6 +69,7 @@ class StoreBuilder {
   Lessor lessor_;
   AuthStore auth_;
   BackupCompaction compaction_;
+  bool has_tree_ = false;
   uint64_t sum_ = 0;
 };
 
