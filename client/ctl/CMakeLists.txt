@@ -50,7 +50,7 @@ conclave_library(conclave_ctl_snapshot_file SOURCES snapshot_file.cc DEPS absl::
 # What single commands need.
 conclave_library(conclave_ctl_work
   SOURCES check/load.cc check/resident_memory.cc mirror/destination.cc mirror/patience.cc mirror/same_cluster.cc
-    watch_stream.cc
+    mirror/tree_keys.cc watch_stream.cc
   DEPS conclave_client_library conclave_ctl_batches conclave_ctl_errors conclave_ctl_line conclave_ctl_snapshot_file
   OWN absl::flat_hash_set conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto)
 

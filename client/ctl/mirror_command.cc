@@ -17,6 +17,7 @@
 #include "client/ctl/mirror/page_reader.h"
 #include "client/ctl/mirror/patience.h"
 #include "client/ctl/mirror/same_cluster.h"
+#include "client/ctl/mirror/tree_keys.h"
 #include "client/ctl/terminal_text.h"
 #include "conclave/watch.h"
 
@@ -99,6 +100,28 @@ class Mirror {
     }
   }
 
+  // Returns true if the copy would be read-only, or would look like a tree without being one. The
+  // clusters are asked at the first such key, and again when the source enables its tree.
+  bool IsLeftOut(const std::string& key, const std::string& copy) {
+    if (!IsInTreeRange(copy)) return false;
+    if (leaves_out_tree_ || (std::exchange(asked_for_trees_, true) && key != kTreeMarkerKey)) {
+      return leaves_out_tree_;
+    }
+    if (HasTree(destination_.client(), "the destination")) {
+      if (IsInTreeRange(destination_prefix_)) {
+        throw Failure(kBadArguments,
+                      "cannot mirror into the destination's ZooKeeper tree: its keys are read-only",
+                      "Choose another --dest-prefix.");
+      }
+      WarnOfTree("the destination");
+      leaves_out_tree_ = true;
+    } else if (key == copy && !IsInTreeRange(prefix_) && HasTree(source_, "the source")) {
+      WarnOfTree("the source");
+      leaves_out_tree_ = true;
+    }
+    return leaves_out_tree_;
+  }
+
   // Carries changes over until there is an error; `from` follows them.
   absl::Status Follow(std::int64_t& from) {
     Watcher watcher =
@@ -121,6 +144,7 @@ class Mirror {
 
   void Carry(const Event& event) {
     std::string copy = CopyOf(event.pair.key);
+    if (IsLeftOut(event.pair.key, copy)) return;
     if (event.deleted) {
       copies_.erase(HashOf(copy));
       destination_.Delete(std::move(copy));
@@ -152,6 +176,7 @@ class Mirror {
       if (!page.ok()) return std::nullopt;
       for (const wire::KeyValue& pair : page->kvs()) {
         std::string copy = CopyOf(pair.key());
+        if (IsLeftOut(pair.key(), copy)) continue;
         copied.insert(HashOf(copy));
         copies_.insert(HashOf(copy));
         destination_.Put(std::move(copy), pair.value());
@@ -194,6 +219,8 @@ class Mirror {
   const std::string prefix_;
   const std::string destination_prefix_;
   KeyHashes copies_;  // of the keys that this process has written
+  bool asked_for_trees_ = false;
+  bool leaves_out_tree_ = false;
   Total total_;
 };
 

@@ -73,19 +73,13 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& 
   source_ = fmt::format("{} at {}", cluster, source_endpoints);
   wire::TxnRequest question;
   AddGet(*question.add_success(), kMarkerKey);
-  wire::RangeRequest& any = *question.add_success()->mutable_request_range();
-  any.set_key(kNoLimit);
-  any.set_range_end(kNoLimit);
-  any.set_limit(1);
-  any.set_keys_only(true);
   AddGet(*question.add_success(), kCopiedNamesKey);
   const wire::TxnResponse found = Try(question);
   marker_ = ValueIn(found.responses(0));
-  copied_names_ = ValueIn(found.responses(2));
-  const auto& keys = found.responses(1).response_range().kvs();
+  copied_names_ = ValueIn(found.responses(1));
+  const std::vector<std::string> keys = FirstKeys({});
   if (!replace && marker_.empty() && !keys.empty()) {
-    throw Failure(kError,
-                  fmt::format("the destination is not empty: it has {}", Quoted(keys[0].key())),
+    throw Failure(kError, fmt::format("the destination is not empty: it has {}", Quoted(keys[0])),
                   "--replace deletes the keys that the source does not have.");
   }
   if (!replace && !marker_.empty() && !marker_.starts_with(source_ + ", ") &&
@@ -109,21 +103,38 @@ void GuardedDestination::Begin(std::uint64_t source_cluster, const std::string& 
   revision_ = begun.header().revision();
 }
 
+void GuardedDestination::LeaveOutTree(std::string_view name) {
+  if (!std::exchange(leaves_out_tree_, true)) WarnOfTree(name);
+}
+
+std::vector<std::string> GuardedDestination::FirstKeys(wire::RangeRequest filter) const {
+  filter.set_keys_only(true);
+  filter.set_limit(2);
+  wire::TxnRequest question;
+  const auto ask = [&](const std::string& begin, const std::string& end) {
+    filter.set_key(begin);
+    filter.set_range_end(end);
+    *question.add_success()->mutable_request_range() = filter;
+  };
+  ask(kNoLimit, leaves_out_tree_ ? kTreeBegin : kNoLimit);
+  if (leaves_out_tree_) ask(kTreeEnd, kNoLimit);
+  const wire::TxnResponse found = Try(question);
+  std::vector<std::string> keys;
+  for (const wire::ResponseOp& range : found.responses()) {
+    for (const wire::KeyValue& pair : range.response_range().kvs()) keys.push_back(pair.key());
+  }
+  return keys;
+}
+
 // Throws Failure if clients have written keys since the migration last wrote its marker.
 void GuardedDestination::CheckUnused(const wire::KeyValue& marker) const {
-  wire::TxnRequest question;
-  wire::RangeRequest& newer = *question.add_success()->mutable_request_range();
-  newer.set_key(kNoLimit);
-  newer.set_range_end(kNoLimit);
-  newer.set_keys_only(true);
+  wire::RangeRequest newer;
   newer.set_min_mod_revision(marker.mod_revision() + 1);
-  newer.set_limit(2);
-  const wire::TxnResponse found = Try(question);
-  for (const wire::KeyValue& pair : found.responses(0).response_range().kvs()) {
-    if (marker.value().ends_with(AloneText(pair.key()))) continue;
+  for (const std::string& key : FirstKeys(newer)) {
+    if (marker.value().ends_with(AloneText(key))) continue;
     throw Failure(kError, fmt::format("the destination is in use: {} was written after the copy "
                                       "was interrupted; --replace discards such writes",
-                                      Quoted(pair.key())));
+                                      Quoted(key)));
   }
 }
 
@@ -268,7 +279,8 @@ void GuardedDestination::JudgeRevisionsTo(std::int64_t last) {
 }
 
 void GuardedDestination::Judge(const Event& event) {
-  if (IsMigrationKey(event.pair.key) || event.pair.key == written_alone_) return;
+  if (IsTreeMarker(event.pair.key, event.pair.value)) LeaveOutTree("the destination");
+  if (IsLeftOut(event.pair.key) || event.pair.key == written_alone_) return;
   if (event.deleted && event.previous && event.previous->lease != 0) {
     ended_.push_back(event.previous->lease);
     return;

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "client/ctl/mirror/batched_writer.h"
+#include "client/ctl/mirror/tree_keys.h"
 #include "conclave/client.h"
 #include "conclave/watch.h"
 
@@ -51,10 +53,21 @@ class GuardedDestination : public BatchedWriter {
   // Leases with which keys went since the last call.
   std::vector<std::int64_t> TakeEnded() { return std::exchange(ended_, {}); }
 
+  // From now on the range of the ZooKeeper tree is neither compared nor written, because the
+  // cluster `name` has a tree. Warns once.
+  void LeaveOutTree(std::string_view name);
+  bool leaves_out_tree() const { return leaves_out_tree_; }
+  // Returns true for a key that the migration ignores in both clusters.
+  bool IsLeftOut(const std::string& key) const {
+    return IsMigrationKey(key) || (leaves_out_tree_ && IsInTreeRange(key));
+  }
+
   const Client& client() const { return client_; }
 
  private:
   void Commit(const std::vector<Write>& writes) override;
+  // Returns the first keys that match `filter`, without those of a tree that is left out.
+  std::vector<std::string> FirstKeys(wire::RangeRequest filter) const;
   void CheckUnused(const wire::KeyValue& marker) const;
   void CommitAlone(const Write& write);
   std::vector<Write> WithoutEndedLeases(std::vector<Write> writes);
@@ -75,6 +88,7 @@ class GuardedDestination : public BatchedWriter {
   std::int64_t revision_ = 0;  // all up to it is known
   std::string written_alone_;  // the last key without conditions
   std::vector<std::int64_t> ended_;
+  bool leaves_out_tree_ = false;
 };
 
 }  // namespace conclave::ctl

@@ -39,12 +39,16 @@ bool IsThere(const absl::StatusOr<Response>& answer) {
   throw Failure(kError, Tool::TextOf(answer.status()));
 }
 
-absl::StatusOr<std::vector<std::int64_t>> LeasesOf(const Client& store, Patience& patience) {
+// A ZooKeeper session belongs to its cluster: it is neither copied nor revoked.
+absl::StatusOr<std::vector<std::int64_t>> LeasesOf(const Client& store, bool may_have_sessions,
+                                                   Patience& patience) {
   const auto answer = patience.Call<wire::LeaseLeasesResponse>(store, "Lease/LeaseLeases",
                                                                wire::LeaseLeasesRequest());
   if (!answer.ok()) return answer.status();
   std::vector<std::int64_t> ids;
   for (const wire::LeaseStatus& lease : answer->leases()) ids.push_back(lease.id());
+  if (!may_have_sessions) return ids;
+  if (absl::Status status = RemoveSessions(store, patience, ids); !status.ok()) return status;
   return ids;
 }
 
@@ -58,8 +62,9 @@ void LeaseCopies::Begin() {
   std::optional<std::vector<std::int64_t>> wanted;
   Patience patience("a store", check_);
   while (!there || !wanted) {
-    const auto destination = LeasesOf(destination_->client(), patience);
-    const auto source = LeasesOf(source_, patience);
+    const auto destination =
+        LeasesOf(destination_->client(), destination_->leaves_out_tree(), patience);
+    const auto source = LeasesOf(source_, destination_->leaves_out_tree(), patience);
     if (destination.ok()) there = *destination;
     if (source.ok()) wanted = *source;
     if (!destination.ok()) patience.Wait(destination.status());
@@ -142,7 +147,7 @@ void LeaseCopies::Grant(const std::map<std::int64_t, std::int64_t>& seconds_by_i
 
 void LeaseCopies::Update() {
   Patience patience("the source", check_);
-  const auto listed = LeasesOf(source_, patience);
+  const auto listed = LeasesOf(source_, destination_->leaves_out_tree(), patience);
   if (!IsThere(listed)) return;
   Copy(*listed);
   const std::set<std::int64_t> there(listed->begin(), listed->end());

@@ -19,27 +19,31 @@ using std::chrono::milliseconds;
 // What the destination holds already, in the order of keys.
 class Migration::PairsThere {
  public:
-  explicit PairsThere(PageReader pages) : pages_(std::move(pages)) {}
+  PairsThere(PageReader pages, const GuardedDestination& destination)
+      : pages_(std::move(pages)), destination_(destination) {}
 
   // Null: there are no more.
   const wire::KeyValue* Peek() {
+    while (Next() != nullptr && destination_.IsLeftOut(Next()->key())) Pop();
+    return Next();
+  }
+  void Pop() { ++place_; }
+
+ private:
+  const wire::KeyValue* Next() {
     while (place_ == page_.kvs_size() && more_) {
       auto page = pages_.Read(next_, kNoLimit, 0);
       if (!page.ok()) throw Failure(kError, Tool::TextOf(page.status()));
       page_ = *std::move(page);
       place_ = 0;
       more_ = page_.more();
-      if (more_) next_ = page_.kvs().rbegin()->key() + '\0';
+      if (more_) next_ = KeyAfter(page_, destination_);
     }
-    if (place_ == page_.kvs_size()) return nullptr;
-    if (!IsMigrationKey(page_.kvs(place_).key())) return &page_.kvs(place_);
-    Pop();
-    return Peek();
+    return place_ == page_.kvs_size() ? nullptr : &page_.kvs(place_);
   }
-  void Pop() { ++place_; }
 
- private:
   PageReader pages_;
+  const GuardedDestination& destination_;
   std::string next_ = kNoLimit;
   wire::RangeResponse page_;
   int place_ = 0;
@@ -96,6 +100,10 @@ void Migration::Begin() {
       IsSameCluster(source_, destination_.client(), check_)) {
     throw Failure(kBadArguments, "the source and the destination are the same cluster");
   }
+  if (HasTree(source_, "the source", check_)) destination_.LeaveOutTree("the source");
+  if (HasTree(destination_.client(), "the destination", check_)) {
+    destination_.LeaveOutTree("the destination");
+  }
   destination_.Begin(cluster, plan_.source, plan_.replace);
   if (plan_.users) users_.Copy();
 }
@@ -107,7 +115,7 @@ void Migration::CopyKeys() {
   keys_ = 0;
   feed_ = nullptr;
   PageReader pages(source_, "the source", check_);
-  PairsThere there(PageReader(destination_.client(), "the destination", check_));
+  PairsThere there(PageReader(destination_.client(), "the destination", check_), destination_);
   while (next_key_) {
     auto page = pages.Read(*next_key_, kNoLimit, 0);
     if (!page.ok()) throw Failure(kError, Tool::TextOf(page.status()));
@@ -127,9 +135,18 @@ void Migration::CopyKeys() {
   all_written_ = true;
 }
 
+std::string Migration::KeyAfter(const wire::RangeResponse& page,
+                                const GuardedDestination& destination) {
+  const std::string& last = page.kvs().rbegin()->key();
+  return destination.leaves_out_tree() && IsInTreeRange(last) ? kTreeEnd : last + '\0';
+}
+
 void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
   std::vector<std::int64_t> leases;
-  for (const wire::KeyValue& pair : page.kvs()) leases.push_back(pair.lease());
+  for (const wire::KeyValue& pair : page.kvs()) {
+    if (IsTreeMarker(pair.key(), pair.value())) destination_.LeaveOutTree("the source");
+    if (!destination_.IsLeftOut(pair.key())) leases.push_back(pair.lease());
+  }
   leases_.Copy(std::move(leases));
   const auto delete_up_to = [&](const std::string& key) {  // what only the destination has
     while (there.Peek() != nullptr && there.Peek()->key() < key) {
@@ -138,13 +155,13 @@ void Migration::CopyPage(wire::RangeResponse page, PairsThere& there) {
       there.Pop();
     }
   };
-  const std::string end = page.more() ? page.kvs().rbegin()->key() + '\0' : "";
+  const std::string end = page.more() ? KeyAfter(page, destination_) : "";
   pages_.push_back({.begin = *next_key_, .end = end, .revision = page.header().revision()});
   next_key_.reset();
   if (page.more()) next_key_ = end;
   for (wire::KeyValue& pair : *page.mutable_kvs()) {
     ++keys_;
-    if (IsMigrationKey(pair.key())) continue;
+    if (destination_.IsLeftOut(pair.key())) continue;
     delete_up_to(pair.key());
     const std::int64_t lease = leases_.CopyOf(pair.lease());
     const wire::KeyValue* const old = there.Peek();
@@ -187,7 +204,11 @@ void Migration::ForgetPages() {
 
 void Migration::Apply(wire::WatchResponse changes) {
   std::vector<std::int64_t> leases;
-  for (const wire::Event& event : changes.events()) leases.push_back(event.kv().lease());
+  for (const wire::Event& event : changes.events()) {
+    const wire::KeyValue& pair = event.kv();
+    if (IsTreeMarker(pair.key(), pair.value())) destination_.LeaveOutTree("the source");
+    if (!destination_.IsLeftOut(pair.key())) leases.push_back(pair.lease());
+  }
   leases_.Copy(std::move(leases));
   for (wire::Event& event : *changes.mutable_events()) {
     wire::KeyValue& pair = *event.mutable_kv();
@@ -206,7 +227,7 @@ void Migration::Apply(wire::WatchResponse changes) {
 }
 
 bool Migration::IsCarried(const wire::KeyValue& pair) const {
-  if (IsMigrationKey(pair.key()) || (next_key_ && pair.key() >= *next_key_)) return false;
+  if (destination_.IsLeftOut(pair.key()) || (next_key_ && pair.key() >= *next_key_)) return false;
   for (const ReadPage& page : pages_) {
     if (pair.key() < page.begin) return true;
     if (page.end.empty() || pair.key() < page.end) return pair.mod_revision() > page.revision;
@@ -319,11 +340,18 @@ void Migration::CountKeys() {
       own.set_count_only(true);
       own.set_revision(revision);
     }
+    if (destination_.leaves_out_tree()) {
+      wire::RangeRequest& tree = *request.add_success()->mutable_request_range() = all;
+      tree.set_key(kTreeBegin);
+      tree.set_range_end(kTreeEnd);
+    }
     const auto answer = Patience(name, check_).Call<wire::TxnResponse>(store, "KV/Txn", request);
     if (!answer.ok()) return std::int64_t{-1};
-    return answer->responses(0).response_range().count() -
-           answer->responses(1).response_range().count() -
-           answer->responses(2).response_range().count();
+    std::int64_t keys = answer->responses(0).response_range().count();
+    for (int i = 1; i < answer->responses_size(); ++i) {
+      keys -= answer->responses(i).response_range().count();
+    }
+    return keys;
   };
   for (int attempt = 0; attempt < 10; ++attempt) {
     const std::int64_t there = count(destination_.client(), "the destination", 0);
@@ -339,6 +367,9 @@ void Migration::CountKeys() {
 
 void Migration::PrintResult(const MigrationState& state, std::optional<std::int64_t> newest) const {
   MigrationReport::PrintCopied(state, plan_.users ? &users_.copied() : nullptr);
+  if (destination_.leaves_out_tree()) {
+    Print("Keys that begin with \"zk.\" or \"zk/\" and ZooKeeper sessions were left out.\n");
+  }
   if (!newest) {
     Print(fmt::format("The source does not respond. Its last known revision is {}.\n", newest_));
     if (plan_.users) Print("Changes to users and roles since the start may be missing.\n");

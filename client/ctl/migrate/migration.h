@@ -70,6 +70,9 @@ class Migration {
   void Apply(wire::WatchResponse changes);
   // Whether all keys were read, and all changes before that have come.
   bool follows() const { return !next_key_ && pages_.empty(); }
+  // Returns where to continue reading after the page.
+  static std::string KeyAfter(const wire::RangeResponse& page,
+                              const GuardedDestination& destination);
   // Whether a change is to be carried over: else it is in its page, or will be.
   bool IsCarried(const wire::KeyValue& pair) const;
   void Flush();
