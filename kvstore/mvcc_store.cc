@@ -107,7 +107,7 @@ MvccStore::MvccStore(Engine* engine, const StoreOptions& options)
       engine_(engine),
       keys_(std::make_unique<KeySpace>(engine, options.record_cache_bytes)),
       lessor_(engine),
-      tree_(keys_.get(), &lessor_),
+      tree_(keys_.get(), &lessor_, {options.long_txn_keys, options.long_txn_bytes}),
       results_(options.results),
       watches_(WatchHub::New(options.watch, this, options.seed)) {}
 

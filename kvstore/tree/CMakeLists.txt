@@ -6,3 +6,7 @@ conclave_library(conclave_kv_tree_wire
 conclave_library(conclave_kv_tree
   SOURCES child_cache.cc draft.cc reads.cc source.cc tree.cc writes.cc
   DEPS conclave_kv_mvcc conclave_kv_tree_wire absl::btree absl::node_hash_map)
+
+conclave_test(kv_tree_test
+  SOURCES layout_test.cc tree_test.cc
+  DEPS conclave_kv_restore conclave_kvstore SLOW_UNDER_TSAN)

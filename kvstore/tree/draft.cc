@@ -42,16 +42,17 @@ void Draft::ReplaceData(Slot& slot, std::optional<std::string_view> data) {
 
 void Draft::Create(std::string_view path, NodeRecord node, std::optional<std::string_view> data) {
   node.czxid = node.mzxid = node.pzxid = revision_ + 1;
-  AddEvent(EventType::kCreated, path, node);
   Slot& slot = Touch(path);
   slot.node = std::move(node);
+  slot.event_acl = nullptr;
+  AddEvent(EventType::kCreated, path, slot);
   ReplaceData(slot, data);
   UpdateParent(path, /*added=*/true);
 }
 
 void Draft::Delete(std::string_view path) {
   Slot& slot = Touch(path);
-  AddEvent(EventType::kDeleted, path, *slot.node);
+  AddEvent(EventType::kDeleted, path, slot);
   slot.node.reset();
   slot.data_changed = true;
   UpdateParent(path, /*added=*/false);
@@ -63,27 +64,33 @@ void Draft::SetData(std::string_view path, std::optional<std::string_view> data,
   slot.node->mzxid = revision_ + 1;
   slot.node->mtime = time_ms;
   ReplaceData(slot, data);
-  AddEvent(EventType::kDataChanged, path, *slot.node);
+  AddEvent(EventType::kDataChanged, path, slot);
 }
 
 void Draft::SetAcl(std::string_view path, std::string acl) {
-  NodeRecord& node = *Touch(path).node;
-  Add(node.aversion, 1);
-  node.acl = std::move(acl);
+  Slot& slot = Touch(path);
+  Add(slot.node->aversion, 1);
+  slot.node->acl = std::move(acl);
+  slot.event_acl = nullptr;
 }
 
 void Draft::UpdateParent(std::string_view child, bool added) {
   const std::string_view path = ParentOf(child);
   if (Find(path) == nullptr) return;  // a lookup has missed, and this draft will be dropped
-  NodeRecord& parent = *Touch(path).node;
+  Slot& slot = Touch(path);
+  NodeRecord& parent = *slot.node;
   if (added) Add(parent.creates, 1);
   Add(parent.children, added ? 1 : -1);
   parent.pzxid = revision_ + 1;
-  AddEvent(EventType::kChildrenChanged, path, parent);
+  AddEvent(EventType::kChildrenChanged, path, slot);
 }
 
-void Draft::AddEvent(EventType type, std::string_view path, const NodeRecord& node) {
-  if (with_events_) events_.push_back({revision_ + 1, type, std::string(path), node.acl});
+void Draft::AddEvent(EventType type, std::string_view path, Slot& slot) {
+  if (!with_events_) return;
+  if (slot.event_acl == nullptr && !slot.node->acl.empty()) {
+    slot.event_acl = std::make_shared<const std::string>(slot.node->acl);
+  }
+  events_.push_back({revision_ + 1, type, std::string(path), slot.event_acl});
 }
 
 void Draft::Commit() {
@@ -99,6 +106,7 @@ void Draft::Commit() {
 void Draft::Rollback() {
   for (Entry* entry : touched_) {
     entry->second.node = std::move(entry->second.before);
+    entry->second.event_acl = nullptr;
     entry->second.touched = false;
   }
   touched_.clear();

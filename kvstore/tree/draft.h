@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,7 +33,9 @@ struct NodeEvent {
   int64_t revision = 0;
   EventType type = EventType::kCreated;
   std::string path;
-  std::string acl;  // only a connection that may read the node gets the event
+  // Only a connection that may read the node gets the event. Null if the node is open to all. It is
+  // shared, because one multi can have tens of thousands of events.
+  std::shared_ptr<const std::string> acl;
 };
 
 class Draft {
@@ -64,6 +67,7 @@ class Draft {
  private:
   struct Slot {
     std::optional<NodeRecord> node;
+    std::shared_ptr<const std::string> event_acl = {};  // a copy of its ACL, once an event has one
     // The rest is about the changes since the last revision.
     bool touched = false;
     bool data_changed = false;
@@ -77,7 +81,7 @@ class Draft {
   Slot& Touch(std::string_view path);
   static void ReplaceData(Slot& slot, std::optional<std::string_view> data);
   void UpdateParent(std::string_view child, bool added);
-  void AddEvent(EventType type, std::string_view path, const NodeRecord& node);
+  void AddEvent(EventType type, std::string_view path, Slot& slot);
   void AddChanges(std::string_view path, const Slot& slot);
   void AddChange(bool existed, bool exists, std::string key, std::string value, int64_t lease);
 

@@ -12,13 +12,6 @@
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::kv::tree {
-namespace {
-
-// A read that needs more runs on another thread.
-constexpr int64_t kShortReadKeysMax = 2000;
-constexpr size_t kShortReadBytesMax = 1 << 20;
-
-}  // namespace
 
 absl::Status ErrSessionLost() {
   return absl::FailedPreconditionError(
@@ -38,8 +31,8 @@ ReadResult Tree::Read(const Request& request, const Identities& caller, Source& 
                  {.source = source,
                   .caller = caller,
                   .children = &children_,
-                  .keys_max = kShortReadKeysMax,
-                  .bytes_max = kShortReadBytesMax,
+                  .keys_max = short_read_.keys_max,
+                  .bytes_max = short_read_.bytes_max,
                   .count_keys = [this](const KeySpan& span) { return CountKeys(span); }},
                  out);
 }

@@ -65,7 +65,14 @@ class Tree {
  public:
   using ColdRead = absl::AnyInvocable<void()>;
 
-  Tree(KeySpace* keys, Lessor* lessor) : keys_(keys), lessor_(lessor) {}
+  // A read that needs more keys or reply bytes runs on another thread.
+  struct ShortRead {
+    int64_t keys_max = 0;
+    size_t bytes_max = 0;
+  };
+
+  Tree(KeySpace* keys, Lessor* lessor, const ShortRead& short_read)
+      : keys_(keys), lessor_(lessor), short_read_(short_read) {}
 
   // `listener` may be null. It must stay alive until it is replaced.
   void SetListener(Listener* listener) { listener_ = listener; }
@@ -113,6 +120,7 @@ class Tree {
 
   KeySpace* keys_;
   Lessor* const lessor_;
+  const ShortRead short_read_;
   Listener* listener_ = nullptr;
   bool enabled_ = false;
   ChildCache children_;

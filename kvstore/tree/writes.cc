@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "fmt/format.h"
 #include "kvstore/tree/jute.h"
 #include "kvstore/tree/layout.h"
@@ -115,6 +116,7 @@ class Writer {
     if (node == nullptr) return Error::kNoNode;
     if (!VersionMatches(operation.version, node->version)) return Error::kBadVersion;
     if (node->children > 0) return Error::kNotEmpty;
+    granted_.erase(node);
     draft_.Delete(path);
     return Error::kOk;
   }
@@ -150,9 +152,12 @@ class Writer {
     return VersionMatches(operation.version, node->version) ? Error::kOk : Error::kBadVersion;
   }
 
-  Error Authorize(const NodeRecord* node, int32_t permission) const {
+  Error Authorize(const NodeRecord* node, int32_t permission) {
     if (node == nullptr) return Error::kNoNode;
-    return Permits(node->acl, permission, context_.caller) ? Error::kOk : Error::kNoAuth;
+    if (node->acl.empty() || (granted_[node] & permission) != 0) return Error::kOk;
+    if (!Permits(node->acl, permission, context_.caller)) return Error::kNoAuth;
+    granted_[node] |= permission;
+    return Error::kOk;
   }
 
   std::optional<std::string> Accept(const Acl& acl) {
@@ -167,6 +172,8 @@ class Writer {
   std::string& out_;
   // Without a bound, `auth` entries would let a small multi store gigabytes.
   size_t acl_bytes_left_;
+  // The permissions that were checked, so that a multi goes through a long ACL only once.
+  absl::flat_hash_map<const NodeRecord*, int32_t> granted_;
 };
 
 // Returns the error of the part that failed. `out` is the writer's.

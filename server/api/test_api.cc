@@ -76,19 +76,22 @@ TestApiMember::TestApiMember(TestApi* api, MemberOptions options, const Executor
 }
 
 TestCluster::NodeFactory TestApi::MemberFactory(const ApiOptions& api,
-                                                const MemberKeeperOptions& membership) {
-  return [this, api, membership](const NodeOptions& node, const Executors& executors, Clock* clock,
-                                 TestMember& machine) {
+                                                const MemberKeeperOptions& membership,
+                                                const zookeeper::Options& zookeeper) {
+  return [this, api, membership, zookeeper](const NodeOptions& node, const Executors& executors,
+                                            Clock* clock, TestMember& machine) {
     const auto& member = members_.emplace_back(std::make_shared<TestApiMember>(
-        this, MemberOptions{.node = node, .api = api, .membership = membership}, executors, clock,
-        machine));
+        this,
+        MemberOptions{.node = node, .api = api, .membership = membership, .zookeeper = zookeeper},
+        executors, clock, machine));
     return std::shared_ptr<Node>(member, &member->node());
   };
 }
 
 TestApi::TestApi(size_t members, const ApiOptions& options, const MemberKeeperOptions& membership,
-                 const NodeOptions& nodes)
-    : cluster_(members, /*seed=*/1, nodes, /*background=*/{}, MemberFactory(options, membership)) {
+                 const NodeOptions& nodes, const zookeeper::Options& zookeeper)
+    : cluster_(members, /*seed=*/1, nodes, /*background=*/{},
+               MemberFactory(options, membership, zookeeper)) {
   CHECK(cluster_.RunUntilLeader());
   Run(Seconds(1));  // the members publish themselves
 }

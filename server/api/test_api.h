@@ -65,6 +65,7 @@ class TestApiMember : private NodeObserver {
   TestPeerCalls& peers() { return peers_; }
   LeaseKeeper& leases() { return member_->leases(); }
   RangeBudget& range_budget() { return member_->range_budget(); }
+  zookeeper::Service& zookeeper() { return member_->zookeeper(); }
   bool removed() const { return removed_; }
 
  private:
@@ -81,7 +82,8 @@ class TestApi {
 
   // Has a leader that every member knows.
   explicit TestApi(size_t members = 1, const ApiOptions& options = {},
-                   const MemberKeeperOptions& membership = {}, const NodeOptions& nodes = {});
+                   const MemberKeeperOptions& membership = {}, const NodeOptions& nodes = {},
+                   const zookeeper::Options& zookeeper = {});
   ~TestApi();
 
   // Starts a further member, which must have been added; returns its index.
@@ -134,7 +136,8 @@ class TestApi {
   friend class TestPeerCalls;
 
   TestCluster::NodeFactory MemberFactory(const ApiOptions& api,
-                                         const MemberKeeperOptions& membership);
+                                         const MemberKeeperOptions& membership,
+                                         const zookeeper::Options& zookeeper);
   void RunUntilOver(FakeCall& call);
 
   std::vector<std::shared_ptr<TestApiMember>> members_;  // filled by the cluster, which shares them

@@ -23,7 +23,7 @@ constexpr std::string_view kBegin =
     "This page is generated from the server's flag table. To regenerate it, run:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
 
-constexpr std::array<std::pair<FlagGroup, std::string_view>, 9> kSections = {{
+constexpr std::array<std::pair<FlagGroup, std::string_view>, 10> kSections = {{
     {FlagGroup::kMember, "Member"},
     {FlagGroup::kClustering, "Clustering"},
     {FlagGroup::kSecurity, "Security"},

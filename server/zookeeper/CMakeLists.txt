@@ -12,3 +12,7 @@ conclave_library(conclave_zookeeper_port
   SOURCES port.cc socket_session.cc words.cc
   DEPS conclave_config conclave_http2 conclave_logging conclave_zookeeper conclave_zookeeper_metrics
   OWN conclave_config_text OpenSSL::Crypto)
+
+conclave_test(zookeeper_test
+  SOURCES sasl_test.cc service_test.cc watch_table_test.cc
+  DEPS conclave_api_testing ONE_THREAD)

@@ -160,7 +160,10 @@ void Connection::RunFirst() {
   Duration wait{};
   if (Admit(first, wait)) return Dispatch(first);
   // After a longer silence the client would drop the connection.
-  if (wait <= Milliseconds(session_.timeout_ms) / 3) return RetryAfter(wait);
+  if (wait <= Milliseconds(session_.timeout_ms) / 3 - first.throttled) {
+    first.throttled += wait;
+    return RetryAfter(wait);
+  }
   if (tree::IsWrite(first.op)) {
     AuditWrite(context_, credentials_, first.request, nullptr, StatusOf(tree::Error::kThrottled),
                first.received);
@@ -216,7 +219,10 @@ bool Connection::EndWait() {
 }
 
 bool Connection::Notify(const tree::NodeEvent& event, const std::string& frame) {
-  if (!tree::Permits(event.acl, tree::kPermitRead, credentials_.identities())) return true;
+  if (event.acl != nullptr && event.acl != readable_acl_) {
+    if (!tree::Permits(*event.acl, tree::kPermitRead, credentials_.identities())) return true;
+    readable_acl_ = event.acl;
+  }
   if (!credentials_.verified() && context_.RequiresAuth()) return false;
   ++stats_.notifications;
   ++sent_;
@@ -235,6 +241,13 @@ void Connection::OnSessionEvent(const tree::SessionEvent& event) {
 void Connection::Close(CloseReason reason) {
   if (call_ == nullptr) return;
   const std::shared_ptr<Connection> self = shared_from_this();
+  // A client may leave without waiting for its closeSession, and expects its locks to be released.
+  const auto close = std::ranges::find(queue_, tree::Op::kCloseSession, &Pending::op);
+  if (reason == CloseReason::kClient && outbox_ && waiting_ != Waiting::kClose &&
+      close != queue_.end()) {
+    CloseSession(*close);
+    if (call_ == nullptr) return;
+  }
   ++stats_.closed[static_cast<size_t>(reason)];
   stats_.outstanding -= queue_.size();
   watches_.RemoveAll(id_);

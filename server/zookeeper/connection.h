@@ -33,6 +33,8 @@ class ConnectionOwner {
   virtual ~ConnectionOwner() = default;
   // Returns OK if this member accepts handshakes, or else the reason for people.
   virtual absl::Status CheckServing() const = 0;
+  // Returns false while other long reads and their replies take too much memory.
+  virtual bool AdmitLongRead(const Connection& connection) = 0;
   virtual void OnSessionOpened(const Connection& connection) = 0;
   // Logs why a client was rejected, because the protocol cannot tell the client.
   virtual void OnRejected(const CallPeer& peer, const absl::Status& why) = 0;
@@ -69,6 +71,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const Session& session() const { return session_; }  // its ID is 0 before the handshake is done
   const CallPeer& peer() const { return credentials_.peer(); }
   size_t queued() const { return queue_.size(); }
+  bool in_long_read() const { return waiting_ == Waiting::kLongRead; }
+  size_t unsent_bytes() const { return outbox_ ? outbox_->unsent_bytes() : 0; }
   uint64_t received() const { return received_; }
   uint64_t sent() const { return sent_; }
 
@@ -79,6 +83,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     std::string request;  // the opcode and the fields
     Instant received;
     bool admitted = false;  // by the rate limits
+    Duration throttled{};   // for how long they have held it back
     int disk_rounds = 0;
 
     tree::JuteReader Fields() const {
@@ -117,7 +122,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void ListEphemerals(const Pending& first);
   void Sync(const Pending& first);
   void Authenticate(const Pending& first);
-  void CloseSession(const Pending& first);
+  void CloseSession(const Pending& request);
   tree::Command NewCommand(tree::Action action) const;
 
   const Context& context_;
@@ -127,6 +132,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const ConnectionId id_;
   CallRef call_;  // null once closed
   Credentials credentials_;
+  std::shared_ptr<const std::string> readable_acl_;  // of the last event that it allowed
   Session session_;
   std::optional<Renewal> renewal_;  // these two exist from the handshake until the close
   std::optional<Outbox> outbox_;

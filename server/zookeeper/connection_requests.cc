@@ -134,6 +134,7 @@ void Connection::Read(Pending& first) {
 
 // The watch is set as of the view, and its notifications wait for the reply.
 void Connection::ReadElsewhere(const tree::Request& request) {
+  if (!owner_.AdmitLongRead(*this)) return RetryAfter(kOverloadPause);
   SIM_REACHED("zookeeper.long_read");
   const auto reply = std::make_shared<tree::Reply>(tree::Reply{.revision = context_.revision()});
   waiting_ = Waiting::kLongRead;
@@ -228,11 +229,14 @@ void Connection::Authenticate(const Pending& first) {
   ReplyAndClose(error, CloseReason::kAuth, 0);
 }
 
-void Connection::CloseSession(const Pending& first) {
+void Connection::CloseSession(const Pending& request) {
   waiting_ = Waiting::kClose;
   context_.Propose(
       NewCommand(tree::Action::kClose),
-      [self = shared_from_this(), received = first.received](const kv::ApplyResult& result) {
+      [self = shared_from_this(), received = request.received](const kv::ApplyResult& result) {
+        if (self->call_ != nullptr && result.status == kv::ErrTooManyRequests()) {
+          return self->RetryAfter(kOverloadPause);
+        }
         AuditSession(self->context_, self->credentials_, "CloseSession", self->session_.id,
                      result.status, received);
         if (!self->EndWait()) return;

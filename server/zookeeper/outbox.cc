@@ -57,6 +57,7 @@ void Outbox::Send(std::string_view frame) {
   if (held_.empty() && renewal_.MaySend()) return call_.SendBytes(frame);
   SIM_REACHED("zookeeper.frame_held");
   held_.emplace_back(frame);
+  held_bytes_ += frame.size();
 }
 
 void Outbox::Resume() {
@@ -65,6 +66,7 @@ void Outbox::Resume() {
 
 void Outbox::Flush() {
   for (; !held_.empty(); held_.pop_front()) call_.SendBytes(held_.front());
+  held_bytes_ = 0;
 }
 
 }  // namespace conclave::server::zookeeper

@@ -35,6 +35,7 @@ class Outbox {
   void Flush();
 
   bool holds_frames() const { return !held_.empty(); }
+  size_t unsent_bytes() const { return held_bytes_ + call_.queued_bytes(); }
   // Returns true if a reply would leave at once.
   bool HasCapacity() const { return held_.empty() && call_.Writable(); }
 
@@ -48,6 +49,7 @@ class Outbox {
   const Renewal& renewal_;
   std::deque<Event> events_;
   std::deque<std::string> held_;
+  size_t held_bytes_ = 0;
   size_t backlog_bytes_ = 0;  // of notifications, since the client last kept up
   std::string frame_;         // reused
 };

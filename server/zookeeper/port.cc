@@ -103,7 +103,8 @@ absl::StatusOr<std::unique_ptr<Port>> Port::Open(const ServerConfig& config,
   for (const std::string& url : urls) {
     Log(LogLevel::kInfo, "listening for ZooKeeper clients", {{"url", url}});
   }
-  if (!service->context().node->store().auth().enabled()) {
+  // A cluster with --certs-dir enables authentication by itself.
+  if (config.certs_dir.empty() && !service->context().node->store().auth().enabled()) {
     Log(LogLevel::kInfo,
         "etcd authentication is disabled, so every etcd client can read all ZooKeeper nodes, "
         "whatever their ACLs");

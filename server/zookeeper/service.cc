@@ -14,6 +14,9 @@ namespace {
 // Clients reconnect in a loop, so rejections are logged only this often.
 constexpr Duration kWarningInterval = Seconds(10);
 
+// A long read counts with its largest possible reply until it is done.
+constexpr size_t kLongReplyBytesMax = 6 * tree::kReplyBytesMax;
+
 class CallEvents final : public StreamHandler {
  public:
   explicit CallEvents(std::weak_ptr<Connection> connection) : connection_(std::move(connection)) {}
@@ -94,6 +97,19 @@ void Service::CloseAllWhenQuarantined() {
   });
 }
 
+bool Service::AdmitLongRead(const Connection& connection) {
+  size_t bytes = 0;
+  absl::erase_if(long_readers_, [&](ConnectionId id) {
+    const Connection& reader = *connections_.at(id);
+    const size_t held = reader.in_long_read() ? tree::kReplyBytesMax : reader.unsent_bytes();
+    bytes += held;
+    return held == 0;
+  });
+  if (bytes >= kLongReplyBytesMax) return false;
+  long_readers_.insert(connection.id());
+  return true;
+}
+
 void Service::OnSessionOpened(const Connection& connection) {
   by_session_.emplace(connection.session().id, connection.id());
 }
@@ -107,6 +123,7 @@ void Service::OnRejected(const CallPeer& peer, const absl::Status& why) {
 
 void Service::OnClosed(const Connection& connection) {
   by_session_.erase({connection.session().id, connection.id()});
+  long_readers_.erase(connection.id());
   connections_.erase(connection.id());
 }
 

@@ -50,6 +50,7 @@ class Service : private ConnectionOwner, private tree::Listener {
   void CloseAllWhenQuarantined();
   void SendNotifications();
 
+  bool AdmitLongRead(const Connection& connection) override;
   void OnSessionOpened(const Connection& connection) override;
   void OnClosed(const Connection& connection) override;
 
@@ -65,7 +66,8 @@ class Service : private ConnectionOwner, private tree::Listener {
   Upkeep upkeep_;
   Connections connections_;
   std::set<std::pair<int64_t, ConnectionId>> by_session_;
-  absl::btree_set<ConnectionId> notified_;  // since the last SendNotifications
+  absl::btree_set<ConnectionId> notified_;      // since the last SendNotifications
+  absl::btree_set<ConnectionId> long_readers_;  // whose replies may still be in memory
   ConnectionId last_id_ = 0;
   Instant next_warning_ = Instant::min();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

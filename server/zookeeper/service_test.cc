@@ -1,0 +1,195 @@
+// Directed cases on simulated time. The simulator checks order, watches and sessions under faults.
+#include "server/zookeeper/service.h"
+
+#include <gtest/gtest.h>
+
+#include "fmt/format.h"
+#include "kvstore/tree/test_requests.h"
+#include "server/api/test_api.h"
+
+namespace conclave::server::zookeeper {
+namespace {
+
+namespace requests = tree::requests;
+using tree::Op;
+
+Options Listening() {
+  return {.listening = true, .random_bytes = [](size_t count) { return std::string(count, 'r'); }};
+}
+
+class Client {
+ public:
+  Client(TestApi& api, size_t member, int32_t timeout_ms = 30'000)
+      : call(FakeCall::Start(api.member(member).zookeeper().methods(), kConnectMethod)) {
+    call->Receive(requests::Connect(timeout_ms));
+    api.Run(Milliseconds(100));
+  }
+  ~Client() { call->Close(); }
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+
+  void Send(const std::string& request) {
+    std::string xid;
+    tree::PutInt(xid, ++last_xid_);
+    call->Receive(xid + request);
+  }
+  // Returns the frames since the last call: the xid and error of a reply, or a notification's path.
+  std::string Heard() {
+    std::string heard;
+    for (; next_ < call->sent().size(); ++next_) {
+      tree::JuteReader in(call->sent()[next_]);
+      const int32_t xid = in.Int();
+      in.Long();
+      const int32_t error = in.Int();
+      in.Long();
+      heard += xid == -1 ? fmt::format("{} ", in.String()) : fmt::format("{}:{} ", xid, error);
+    }
+    return heard;
+  }
+
+  const std::shared_ptr<FakeCall> call;
+
+ private:
+  int32_t last_xid_ = 0;
+  size_t next_ = 1;  // after the handshake
+};
+
+class ZooKeeperService : public ::testing::Test {
+ protected:
+  void Start(size_t members, const Options& options = Listening(), const NodeOptions& nodes = {}) {
+    api_.emplace(members, ApiOptions(), MemberKeeperOptions(), nodes, options);
+  }
+  TestApi& api() { return *api_; }
+  kv::Store& store() { return api_->cluster().store(api_->leader()); }
+
+ private:
+  std::optional<TestApi> api_;
+};
+
+TEST_F(ZooKeeperService, WritesNothingWithoutTheListener) {
+  Start(1, Options());
+  Client client(api(), 0);
+  EXPECT_FALSE(client.call->open());
+  EXPECT_EQ(store().revision(), 1);
+}
+
+TEST_F(ZooKeeperService, NotificationsOfABatchComeBetweenItsReplies) {
+  Start(3);
+  Client client(api(), api().follower());
+  client.Send(requests::WithNumber(Op::kAddWatch, "/", 1));
+  const uint64_t index = store().applied_index();
+  for (const char* path : {"/a", "/a", "/b"}) client.Send(requests::Create(path));
+  client.Send(requests::Read(Op::kExists, "/c"));
+  client.Send(requests::Create("/c"));
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(client.Heard(), "1:0 /a 2:0 3:-110 /b 4:0 5:-101 /c 6:0 ");
+  EXPECT_EQ(store().applied_index(), index + 2);
+}
+
+TEST_F(ZooKeeperService, LongListOfChildrenIsCompleteAndSetsItsWatch) {
+  constexpr int kChildren = 2500;
+  Start(1);
+  Client client(api(), 0);
+  client.Send(requests::Create("/p"));
+  client.Send(requests::Multi(
+      std::vector<std::string>(kChildren, requests::Create("/p/", "", requests::kSequential))));
+  client.Send(requests::Read(Op::kGetChildren, "/p", /*watch=*/true));
+  client.Send(requests::Create("/p/last"));
+  api().Run(Milliseconds(100));
+  ASSERT_EQ(client.Heard(), "1:0 2:0 3:0 /p 4:0 ");
+  EXPECT_EQ(client.call->sent()[3].size(), 16 + 4 + kChildren * 14);
+}
+
+TEST_F(ZooKeeperService, LongReadWaitsWhileUnreadRepliesTakeTooMuchMemory) {
+  Start(1);
+  const std::string read = requests::Multi(
+      std::vector<std::string>(1500, requests::Read(Op::kGetData, "/")), Op::kMultiRead);
+  Client stalled(api(), 0);
+  Client other(api(), 0);
+  stalled.call->BlockOutputAfterSend(size_t{1} << 30);
+  for (Client* client : {&stalled, &other}) {
+    client->Send(read);
+    api().Run(Milliseconds(100));
+  }
+  EXPECT_EQ(other.Heard(), "");
+  stalled.call->UnblockOutput();
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(other.Heard(), "1:0 ");
+}
+
+TEST_F(ZooKeeperService, SessionEndsIfTheClientLeavesRightAfterItsClose) {
+  Start(3);
+  Client client(api(), api().follower());
+  client.Send(requests::Create("/a", "", requests::kEphemeral));
+  client.Send(requests::Bare(Op::kCloseSession));
+  ASSERT_EQ(store().lessor().size(), 1);
+  client.call->Close();
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(store().lessor().size(), 0);
+}
+
+TEST_F(ZooKeeperService, ClientThatDoesNotReadIsPausedAndLosesNothing) {
+  constexpr size_t kRequests = 1024;
+  Start(1);
+  Client client(api(), 0);
+  client.call->BlockOutput(1 << 20);
+  for (size_t i = 0; i < kRequests; ++i) client.Send(requests::Read(Op::kGetData, "/"));
+  EXPECT_TRUE(client.call->reading_paused());
+  EXPECT_EQ(client.Heard(), "");
+  client.call->UnblockOutput();
+  api().Run(Milliseconds(10));
+  EXPECT_FALSE(client.call->reading_paused());
+  EXPECT_EQ(client.call->sent().size(), 1 + kRequests);
+}
+
+TEST_F(ZooKeeperService, NotificationForASilentClientWaitsForARenewal) {
+  Start(1);
+  Client silent(api(), 0, 6000);
+  silent.Send(requests::Read(Op::kExists, "/a", /*watch=*/true));
+  api().Run(Seconds(3));
+  Client writer(api(), 0);
+  writer.Send(requests::Create("/a"));
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(silent.Heard(), "1:-101 ");
+  silent.Send(requests::Bare(Op::kPing));
+  api().Run(Milliseconds(100));
+  EXPECT_EQ(silent.Heard(), "/a -2:0 ");
+}
+
+TEST_F(ZooKeeperService, MemberThatCannotRenewClosesTheConnectionWhileTheSessionLives) {
+  Start(3);
+  const size_t follower = api().follower();
+  Client client(api(), follower, 6000);
+  api().member(follower).peers().set_failure(absl::UnavailableError("cut off"));
+  api().Run(Seconds(2));
+  client.Send(requests::Bare(Op::kPing));
+  api().Run(Milliseconds(2100));
+  EXPECT_FALSE(client.call->open());
+  EXPECT_EQ(store().lessor().size(), 1);
+}
+
+TEST_F(ZooKeeperService, HistoryIsCompactedAfterItsRetention) {
+  Options options = Listening();
+  options.history_kept = Seconds(20);
+  Start(1, options);
+  const int64_t revision = api().Put("a", "1");
+  api().Run(Seconds(19));
+  EXPECT_LT(store().compact_revision(), revision);
+  api().Run(Seconds(8));
+  EXPECT_EQ(store().compact_revision(), revision);
+}
+
+TEST_F(ZooKeeperService, HistoryIsCompactedEarlyAboveHalfOfTheQuota) {
+  NodeOptions nodes;
+  nodes.space.quota_bytes = 1 << 20;
+  Start(1, Listening(), nodes);
+  for (int i = 0; i < 4; ++i) api().Put("a", std::string(100'000, 'v'));
+  api().Run(Seconds(10));
+  EXPECT_GT(store().KeptBytes(), 400'000);
+  for (int i = 0; i < 2; ++i) api().Put("a", std::string(100'000, 'v'));
+  api().Run(Seconds(10));
+  EXPECT_LT(store().KeptBytes(), 400'000);
+}
+
+}  // namespace
+}  // namespace conclave::server::zookeeper
