@@ -14,6 +14,8 @@
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/store.h"
+#include "kvstore/tree/test_requests.h"
+#include "kvstore/tree/tree_command.h"
 #include "raft/base/check.h"
 
 namespace conclave::fuzz::log_commands {
@@ -44,9 +46,16 @@ constexpr Kind kKinds[] = {
 // A longer table would change the meaning of the saved corpus, so this kind has one byte value.
 constexpr uint8_t kRosterChoice = 127;
 constexpr Kind kRosterKind = {CommandKind::kRoster, conclavepb::RosterChange::descriptor};
+constexpr uint8_t kTreeChoice = 126;  // followed by a size and the command
 
 Bytes TakeCommand(std::string_view* input) {
   const uint8_t choice = TakeByte(input);
+  if (choice == kTreeChoice) {
+    const size_t size = TakeByte(input);
+    const std::string_view request = input->substr(0, size);
+    input->remove_prefix(request.size());
+    return kv::EncodeCommand({.kind = CommandKind::kTree}, request);
+  }
   const auto& [kind, type] =
       choice == kRosterChoice ? kRosterKind : kKinds[choice % std::size(kKinds)];
   const std::string request = TakeMessage(input, *type());
@@ -85,10 +94,28 @@ void Run(std::string_view input) {
   CHECK(store->KeptBytes() == other->KeptBytes() && store->Stats().keys == other->Stats().keys);
 }
 
+std::string TreeSeed() {
+  using kv::tree::Action;
+  const std::string create = kv::tree::requests::Create("/a", "1", kv::tree::requests::kEphemeral);
+  const kv::tree::Command commands[] = {
+      {.action = Action::kEnable},
+      {.action = Action::kOpen, .session = 1, .timeout_ms = 1},
+      {.session = 1, .connection = 3, .caller = {{"ip", "::1"}}, .items = {create}},
+      {.action = Action::kReap, .items = {"/a"}},
+      {.action = Action::kResume, .session = 1, .connection = 3},
+      {.action = Action::kClose, .session = 1, .connection = 5}};
+  std::string seed;
+  for (const kv::tree::Command& command : commands) {
+    const std::string bytes = kv::tree::EncodeTreeCommand(command);
+    seed += std::string{kTreeChoice, static_cast<char>(bytes.size())} + bytes;
+  }
+  return seed;
+}
+
 std::vector<std::string> Seeds() {
   const std::string grant = {1, 1, 2, 2, 1, 0};
   const std::string put = {0, 1, kTextA, 2, kTextB, 3, 1, 0};
-  std::vector<std::string> seeds;
+  std::vector<std::string> seeds = {TreeSeed()};
   for (size_t i = 0; i < std::size(kKinds); ++i) {
     seeds.push_back(grant + put + put + static_cast<char>(i) + AllFields(*kKinds[i].second()));
   }
