@@ -21,9 +21,15 @@ conclave_library(conclave_checker
     transactions.cc
     verdict.cc
     watch_rules.cc
+    zookeeper/history.cc
+    zookeeper/model.cc
+    zookeeper/notifications.cc
+    zookeeper/replay.cc
+    zookeeper/rules.cc
+    zookeeper/stored_change.cc
   APART permission_rules.cc permission_state.cc
   DEPS
-    conclave_base conclave_kv_oracle_rules conclave_protos absl::flat_hash_map absl::flat_hash_set absl::inlined_vector fmt::fmt
+    conclave_base conclave_kv_oracle_rules conclave_kv_tree_wire conclave_protos absl::flat_hash_map absl::flat_hash_set absl::inlined_vector fmt::fmt
     nlohmann_json::nlohmann_json)
 
 conclave_test(checker_test
@@ -48,3 +54,4 @@ conclave_test(checker_etcd_test
   APART lease_damage_test.cc revision_oracle_test.cc
   DEPS conclave_checker conclave_kvstore conclave_kv_store_oracle
   ONE_THREAD)
+conclave_test(checker_zookeeper_test SOURCES zookeeper/rules_test.cc DEPS conclave_checker ONE_THREAD)

@@ -15,6 +15,7 @@
 #include "jepsen-style-tests/checker/register_operation.h"
 #include "jepsen-style-tests/checker/transactions.h"
 #include "jepsen-style-tests/checker/watch_rules.h"
+#include "jepsen-style-tests/checker/zookeeper/history.h"
 
 namespace conclave::checker {
 
@@ -30,6 +31,7 @@ struct Evidence {
   std::string never_caught_up;  // describes a watch stream that did not reach the last revision
   std::vector<OnceWrite> once_writes;
   bool repeats_requests = false;  // the store keeps results, so requests were sent again
+  zk::History zookeeper;
 };
 
 }  // namespace conclave::checker

@@ -40,6 +40,7 @@ std::span<const WorkloadEntry> AllWorkloads() {
       {.name = "soup", .make = MakeSoup},
       {.name = "watch", .make = InWorld<MakeWatch>},
       {.name = "write-once", .make = InWorld<MakeWriteOnce>},
+      {.name = "zookeeper", .drawn_apart = true, .make = ZooKeeperInWorld},
   };
   return kAll;
 }

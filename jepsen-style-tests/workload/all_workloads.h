@@ -38,6 +38,8 @@ std::unique_ptr<Workload> MakeMembership(World* world, History* history, Random 
 std::unique_ptr<Workload> MakePermissions(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeReader(World* world, History* history, Random random);
 std::unique_ptr<Workload> MakeSoup(World* world, History* history, Random random);
+// Switches on the members' listeners, and returns the workload of zookeeper/zookeeper.h.
+std::unique_ptr<Workload> ZooKeeperInWorld(World* world, History* history, Random random);
 
 // A portable workload in a simulated world.
 template <std::unique_ptr<Workload> (*kMake)(Site*, History*, Random)>

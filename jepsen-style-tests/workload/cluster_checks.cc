@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "jepsen-style-tests/checker/revision_oracle.h"
+#include "jepsen-style-tests/checker/zookeeper/stored_change.h"
 #include "jepsen-style-tests/workload/requests.h"
 
 namespace conclave::sim {
@@ -73,6 +74,12 @@ checker::Report CheckRevisions(const World& world, const History& history) {
 checker::Report CheckLeases(const World& world, const History& history, const RunFacts& facts) {
   checker::LeaseHistory leases = history.leases();
   leases.ends = world.lease_ends();
+  // The end of a ZooKeeper session also updates parent nodes. Its workload checks that.
+  std::erase_if(leases.ends, [&world](const checker::LeaseEnd& end) {
+    return std::ranges::any_of(world.events().At(end.revision), [&end](const auto& event) {
+      return checker::zk::SessionOfKey(event.key) == end.lease;
+    });
+  });
   leases.healthy = facts.healthy;
   const server::NodeOptions& node = world.options().member.node;
   const auto entries =

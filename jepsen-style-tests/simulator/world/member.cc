@@ -13,12 +13,22 @@
 #include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "server/api/member.h"
+#include "server/zookeeper/service.h"
 
 namespace conclave::sim {
 
 namespace {
 
 constexpr const char* kDbDirectory = "db";
+
+server::zookeeper::Options WithRandomBytes(server::zookeeper::Options options, Random random) {
+  options.random_bytes = [random](size_t size) mutable {
+    std::string bytes(size, '\0');
+    for (char& byte : bytes) byte = static_cast<char>(random.Next());
+    return bytes;
+  };
+  return options;
+}
 
 }  // namespace
 
@@ -53,8 +63,10 @@ struct Member::Process : server::NodeObserver {
   void OnSpaceNews(server::SpaceNews news) override {
     if (news == server::SpaceNews::kDiskShort) {
       member->world_->Note("{} is short of space", member->name());
+      member->world_->OnLackOfSpace();
     } else if (news == server::SpaceNews::kQuotaReached) {
       member->world_->Note("{} has reached its quota", member->name());
+      member->world_->OnLackOfSpace();
     }
   }
   void OnRemoved() override { member->world_->OnRemoved(*member); }
@@ -264,6 +276,8 @@ absl::Status Member::StartProcess() {
        .membership = options_.membership,
        .authentication = SimulatedAuthentication(&process.lane, &process.background,
                                                  random_.Stream(fmt::format("tokens {}", runs_))),
+       .zookeeper = WithRandomBytes(world_->zookeeper_options(),
+                                    random_.Stream(fmt::format("passwords {}", runs_))),
        .observer = &process},
       executors, &process.lane, &process.storage, &process.links, &process.links);
   if (server::HasLeft(store(), id())) world_->OnRemoved(*this);
@@ -348,8 +362,10 @@ void Member::OnUnreachable(raft::NodeId peer) {
 
 void Member::Accept(const std::shared_ptr<ClientCall>& client, const CallRequest& request) {
   process_->lane.Deliver([this, client, request] {
-    process_->Remember(ServedCall::Start(process_->api->methods(), &process_->lane,
-                                         &world_->network(), client, request,
+    server::Member& api = *process_->api;
+    const bool is_zookeeper = request.path == server::zookeeper::kConnectMethod;
+    process_->Remember(ServedCall::Start(is_zookeeper ? api.zookeeper().methods() : api.methods(),
+                                         &process_->lane, &world_->network(), client, request,
                                          options_.call_window_bytes));
   });
 }

@@ -80,6 +80,16 @@ void World::StartMember(size_t position) {
   members_[position]->Start(clock);
 }
 
+void World::ServeZooKeeper(server::zookeeper::Options options) {
+  zookeeper_options_ = std::move(options);
+  zookeeper_options_.listening = true;
+  for (size_t position = 0; position < size(); ++position) {
+    if (!IsUp(position)) continue;
+    EndMember(position, EndOfProcess::kStop);
+    StartMember(position);
+  }
+}
+
 void World::OnStarted(Member& member) {
   Note("{} starts", member.name());
   unread_.erase(member.position());

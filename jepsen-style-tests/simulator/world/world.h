@@ -31,6 +31,7 @@
 #include "jepsen-style-tests/simulator/world/trace.h"
 #include "kvstore/mvcc/event.h"
 #include "raft/base/random.h"
+#include "server/zookeeper/options.h"
 
 namespace conclave::sim {
 
@@ -84,6 +85,9 @@ class World : public StoreObserver, public Site {
   // The running member that leads the newest term, or null.
   Member* leader();
   const WorldOptions& options() const { return options_; }
+  // Makes all members serve ZooKeeper's clients with these options. Restarts the running ones.
+  void ServeZooKeeper(server::zookeeper::Options options);
+  const server::zookeeper::Options& zookeeper_options() const { return zookeeper_options_; }
 
   // ---- Who is in the cluster (membership.cc). ----
 
@@ -188,6 +192,8 @@ class World : public StoreObserver, public Site {
   const std::vector<checker::MadeChange>& permission_changes() const { return permission_changes_; }
   // Returns true once any member has applied the upgrade that scopes request ids to users.
   bool auth_upgraded() const { return auth_upgraded_; }
+  // Returns true once any member has had a full disk, or has reached its quota.
+  bool lacked_space() const { return lacked_space_; }
   // When a token came about that somebody was given; 0 if it did not come from the log.
   int64_t TokenBornNs(const std::string& token) const {
     const auto born = tokens_.find(token);
@@ -204,6 +210,7 @@ class World : public StoreObserver, public Site {
   void OnStarted(Member& member);
   void OnEnded(Member& member, EndOfProcess how);
   void OnLeads(Member& member, raft::Term term);
+  void OnLackOfSpace() { lacked_space_ = true; }
   // It has applied its own removal, or was told of it.
   void OnRemoved(Member& member);
   // It may have applied the removal of others, and tells them when they connect.
@@ -234,6 +241,7 @@ class World : public StoreObserver, public Site {
   Duration Between(Duration low, Duration high);
 
   const WorldOptions options_;
+  server::zookeeper::Options zookeeper_options_;
   Random random_;
   Trace* const trace_;
   Scheduler scheduler_;
@@ -274,6 +282,7 @@ class World : public StoreObserver, public Site {
   std::vector<checker::LeaseEnd> lease_ends_;
   std::vector<checker::MadeChange> permission_changes_;
   bool auth_upgraded_ = false;
+  bool lacked_space_ = false;
   std::map<std::string, int64_t> tokens_;  // when each was born
   std::set<std::string> revokes_;          // the request ids of those that have ended a lease
   int64_t last_revision_ = 1;              // after the newest of the entries below
