@@ -151,6 +151,14 @@ class RateLimitTest(AccessTest):
         self.ctl("put", "etcd", "is not limited")
         wire.ok(Op.CLOSE)
 
+    def test_connections_that_share_a_limit_get_a_reply_before_they_would_disconnect(self) -> None:
+        self.start_limited("ZooKeeper/Read", "1/s")
+        wires = [self.session(timeout_ms=6000) for _ in range(12)]
+        for wire in wires:
+            wire.send(Op.EXISTS, read_body("/"))
+        # Only three requests fit into a third of the timeout. The others must not wait for their turn.
+        self.assertEqual({wire.reply().err for wire in wires}, {0, Error.THROTTLED})
+
     def test_limit_of_reads_spares_pings_and_writes(self) -> None:
         self.start_limited("ZooKeeper/Read", "3/h")
         wire = self.session()

@@ -2,6 +2,7 @@
 
 import time
 
+from cluster import wait_until
 from e2e.compat.zookeeper.checks.case import Case, check, equal, eventually, slow_check
 from e2e.support.zookeeper.wire import PING_XID, Error, Mode, Op, create_body, read_body, set_body
 
@@ -86,6 +87,15 @@ def close_is_answered_and_final(t: Case) -> None:
     equal(w.ok(Op.CLOSE).rest, b"")
     assert w.is_closed_next()
     equal(t.resume(w).timeout_ms, 0)
+
+
+@check
+def close_behind_a_write_counts_although_the_client_does_not_wait(t: Case) -> None:
+    w = t.wire()
+    w.ok(Op.CREATE, create_body(t.a, flags=Mode.EPHEMERAL))
+    w.socket.sendall(w.packet(Op.SET_DATA, set_body(t.p)) + w.packet(Op.CLOSE))
+    w.drop()
+    wait_until(lambda: not t.stat(t.a), w.timeout_ms / 1000 - 1, "the session to close before it expires")
 
 
 @check

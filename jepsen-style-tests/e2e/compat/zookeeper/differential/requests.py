@@ -91,7 +91,7 @@ class Generator:
             return self._pick(*self._created)
         return "/".join([self._root, *self._random.choices(NAMES, k=self._pick(0, 1, 1, 1, 2, 2, 3))])
 
-    def _path(self, system: bool = False) -> Text:
+    def _path(self, system: bool = False) -> str | bytes:
         """Returns a path that is sometimes invalid. With `system`, it may be a node that all seeds share.
 
         It is never null. Conclave reads a null string as an empty one, where ZooKeeper mostly fails with a NullPointerException."""
@@ -180,8 +180,11 @@ class Generator:
 
     def _plain_read(self) -> Request:
         op, path = self._pick(Op.GET_ACL, Op.GET_ACL, Op.COUNT_DESCENDANTS, Op.GET_EPHEMERALS, Op.SYNC), self._path(system=True)
-        # ZooKeeper counts the root as a descendant of the empty path.
-        return op, buf("/" if (op == Op.SYNC and isinstance(path, bytes)) or (op, path) == (Op.COUNT_DESCENDANTS, "") else path)
+        if op == Op.SYNC and (isinstance(path, bytes) or (self._old and not path.isascii())):  # 3.8 repeats U+1F600 as two surrogates
+            path = "/"
+        if op == Op.COUNT_DESCENDANTS and not path:  # ZooKeeper counts the root as a descendant of the empty path
+            path = "/"
+        return op, buf(path)
 
     def _add_watch(self) -> Request:
         modes = [mode for mode, kind in enumerate(("persistent", "recursive")) if self._may_watch(kind)]
