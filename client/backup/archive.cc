@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/backup/digest.h"
 #include "raft/base/coding.h"
 #include "raft/base/hash64.h"
 #include "raft/base/text.h"
+#include "server/restore/digest.h"
 
 namespace conclave::backup {
 namespace {
@@ -32,20 +32,20 @@ absl::StatusOr<std::vector<Timeline>> ListTimelines(ObjectStore& store) {
 
 absl::Status WriteObject(ObjectStore& store, const std::string& key, std::string_view content) {
   uLongf size = compressBound(content.size());
-  if (kObjectHeadBytes + size + Digest::kBytes > kObjectBytesMax) {
+  if (kObjectHeadBytes + size + server::Digest::kBytes > kObjectBytesMax) {
     return absl::FailedPreconditionError(fmt::format(
         "cannot store {}: it has {} bytes, and the limit is {}", key, size, kObjectBytesMax));
   }
   std::string bytes(kObjectMagic);
   PutFixed32(bytes, kArchiveFormat);
   PutFixed32(bytes, static_cast<uint32_t>(content.size()));
-  bytes.reserve(kObjectHeadBytes + size + Digest::kBytes);
+  bytes.reserve(kObjectHeadBytes + size + server::Digest::kBytes);
   bytes.resize(kObjectHeadBytes + size);
   CHECK(compress2(reinterpret_cast<Bytef*>(bytes.data() + kObjectHeadBytes), &size,
                   reinterpret_cast<const Bytef*>(content.data()), content.size(),
                   Z_BEST_SPEED) == Z_OK);
   bytes.resize(kObjectHeadBytes + size);
-  bytes += Digest().Add(key).Add(bytes).Finish();
+  bytes += server::Digest().Add(key).Add(bytes).Finish();
   return store.Put(key, bytes);
 }
 
@@ -60,9 +60,10 @@ absl::StatusOr<std::string> ReadObject(ObjectStore& store, const std::string& ke
   }
   if (absl::IsDataLoss(object.status())) return CorruptObject(key, MessageOf(object.status()));
   if (!object.ok()) return object.status();
-  if (object->size() < kObjectHeadBytes + Digest::kBytes) return CorruptObject(key, "truncated");
-  const std::string_view bytes(object->data(), object->size() - Digest::kBytes);
-  if (!object->ends_with(Digest().Add(key).Add(bytes).Finish())) {
+  if (object->size() < kObjectHeadBytes + server::Digest::kBytes)
+    return CorruptObject(key, "truncated");
+  const std::string_view bytes(object->data(), object->size() - server::Digest::kBytes);
+  if (!object->ends_with(server::Digest().Add(key).Add(bytes).Finish())) {
     return CorruptObject(key, "SHA-256 mismatch");
   }
   const uint32_t format = LoadFixed32(bytes.data() + kObjectMagic.size());

@@ -12,8 +12,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
-#include "client/backup/digest.h"
 #include "raft/base/text.h"
+#include "server/restore/digest.h"
 
 namespace conclave::backup {
 namespace {
@@ -69,8 +69,9 @@ struct S3Transfer {
 
 std::vector<std::string> HeadersOf(const S3Request& request, const S3Credentials& credentials) {
   // libcurl does not hash an upload by itself.
-  std::vector<std::string> headers = {fmt::format(
-      "x-amz-content-sha256: {}", absl::BytesToHexString(Digest().Add(request.body).Finish()))};
+  std::vector<std::string> headers = {
+      fmt::format("x-amz-content-sha256: {}",
+                  absl::BytesToHexString(server::Digest().Add(request.body).Finish()))};
   if (!credentials.token.empty()) {
     headers.push_back(fmt::format("x-amz-security-token: {}", credentials.token));
   }

@@ -79,8 +79,8 @@ Chosen ChooseOrExplain(const std::vector<CommandEntry>& commands,
 // Whether the command asks no member, and so has no use for a context: it must work without a sound
 // one.
 bool IsOffline(std::string_view name) {
-  if (name == "snapshot status" || name == "snapshot restore") return true;
   const std::string_view group = GroupOf(name);
+  if (group == "snapshot") return name != "snapshot save";
   if (group == "cert" || name == "auth reset-root") return true;
   return group == "context" || group == "completion" || group == "version" || group == "options";
 }

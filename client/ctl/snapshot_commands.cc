@@ -103,13 +103,43 @@ class SnapshotRestore : public Command {
   bool skip_hash_check_ = false;
 };
 
+class SnapshotImportZookeeper : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    flags.Text("--output", output_, "snapshot file to create");
+    flags.Text("--log-dir", log_directory_, "ZooKeeper's dataLogDir, if it has one");
+    flags.Switch("--allow-data-loss", allow_data_loss_,
+                 "import what is readable even if transactions are missing");
+  }
+
+  int Run(Tool&, const Words& words) override {
+    const std::vector<std::string> all = words.All();
+    if (all.size() != 1 || output_.empty()) {
+      throw Failure(kBadArguments, "snapshot import-zookeeper requires one directory and --output",
+                    "conclavectl snapshot import-zookeeper /var/lib/zookeeper --output tree.db");
+    }
+    std::vector<std::string> arguments = {"import-zookeeper", all[0], "--output=" + output_};
+    if (!log_directory_.empty()) arguments.push_back("--log-dir=" + log_directory_);
+    if (allow_data_loss_) arguments.emplace_back("--allow-data-loss");
+    ExecuteSibling(kProgram, arguments);
+  }
+
+ private:
+  std::string output_;
+  std::string log_directory_;
+  bool allow_data_loss_ = false;
+};
+
 }  // namespace
 
 std::vector<CommandEntry> SnapshotCommands() {
   return {{"snapshot status", "<filename>",
            "Verifies a snapshot file and prints its size and revision", Make<SnapshotStatus>},
           {"snapshot restore", "<filename>", "Creates a member's data directory from a snapshot",
-           Make<SnapshotRestore>}};
+           Make<SnapshotRestore>},
+          {"snapshot import-zookeeper", "<dataDir>",
+           "Converts a stopped ZooKeeper server's data to a snapshot file",
+           Make<SnapshotImportZookeeper>}};
 }
 
 }  // namespace conclave::ctl

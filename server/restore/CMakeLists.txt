@@ -2,5 +2,9 @@ conclave_library(conclave_restore
   SOURCES restore_member.cc snapshot_image.cc snapshot_input.cc
   DEPS conclave_bootstrap conclave_config conclave_kv_restore conclave_raft_wal conclave_storage fmt::fmt
   OWN OpenSSL::Crypto ZLIB::ZLIB)
-conclave_program(conclave-snapshot SOURCES snapshot_main.cc DEPS conclave_net conclave_restore nlohmann_json::nlohmann_json)
+conclave_library(conclave_snapshot_writer
+  SOURCES snapshot_writer.cc
+  DEPS conclave_kv_backup OpenSSL::Crypto absl::function_ref)
+add_subdirectory(zookeeper)
+conclave_program(conclave-snapshot SOURCES snapshot_main.cc DEPS conclave_net conclave_restore conclave_zookeeper_import nlohmann_json::nlohmann_json)
 conclave_test(restore_test SOURCES restore_member_test.cc DEPS conclave_restore conclave_kv_backup SLOW_UNDER_TSAN)

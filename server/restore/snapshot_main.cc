@@ -3,8 +3,10 @@
 //
 //   conclave-snapshot status FILE [--skip-hash-check]  prints what the file holds, as JSON
 //   conclave-snapshot restore FILE [--FLAG=X]...       makes the data directory of a new member
+//   conclave-snapshot import-zookeeper DIR --output FILE [--log-dir DIR] [--allow-data-loss]
+//                                                      converts ZooKeeper's files to a snapshot
 //
-// FILE may be compressed with gzip. "-" is standard input.
+// An input FILE may be compressed with gzip. "-" is standard input.
 // Errors are one line on standard error. Exit status: 0 done, 1 failed, 128 wrong arguments.
 #include <fmt/format.h>
 
@@ -24,6 +26,7 @@
 #include "server/net/descriptors.h"
 #include "server/restore/restore_member.h"
 #include "server/restore/snapshot_image.h"
+#include "server/restore/zookeeper/import.h"
 
 namespace conclave::server {
 namespace {
@@ -118,6 +121,48 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
   return 0;
 }
 
+absl::StatusOr<zkimport::ImportOptions> ParseImport(const std::vector<std::string>& arguments) {
+  const absl::Status usage = absl::InvalidArgumentError(
+      "expected `import-zookeeper DATA_DIR --output FILE [--log-dir DIR] [--allow-data-loss]`");
+  zkimport::ImportOptions options;
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    const std::string& argument = arguments[i];
+    const std::string name = argument.substr(0, argument.find('='));
+    if (name == "--output" || name == "--log-dir") {
+      std::string& value = name == "--output" ? options.output : options.log_directory;
+      if (name == argument && i + 1 == arguments.size()) return usage;
+      value = name == argument ? arguments[++i] : argument.substr(name.size() + 1);
+    } else if (argument == "--allow-data-loss") {
+      options.allow_data_loss = true;
+    } else if (!argument.starts_with('-') && options.data_directory.empty()) {
+      options.data_directory = argument;
+    } else {
+      return usage;
+    }
+  }
+  if (options.data_directory.empty() || options.output.empty()) return usage;
+  if (options.output == "-" || options.output.ends_with(".gz")) {
+    return absl::InvalidArgumentError(
+        "--output: the import writes an uncompressed file; name one without .gz");
+  }
+  return options;
+}
+
+int ImportZooKeeper(const std::vector<std::string>& arguments) {
+  absl::StatusOr<zkimport::ImportOptions> options = ParseImport(arguments);
+  if (!options.ok()) return Fail(options.status(), kWrongArguments);
+  options->warn = [](const std::string& line) { fmt::print(stderr, "Warning: {}\n", line); };
+  PosixFileSystem fs;
+  const absl::StatusOr<zkimport::ImportResult> result = zkimport::Import(fs, *options);
+  if (!result.ok()) return Fail(result.status());
+  fmt::print("Read {} and {} later transactions, up to zxid {:#x}\n",
+             result->snapshot.empty() ? "no snapshot" : result->snapshot, result->transactions,
+             result->last_zxid);
+  fmt::print("Wrote {}: {} nodes, revision {}; left out {} ephemeral nodes and all sessions\n",
+             options->output, result->nodes, result->revision, result->ephemerals);
+  return 0;
+}
+
 int Main(const std::vector<std::string>& arguments) {
   if (arguments.size() == 2 && arguments[0] == "status") {
     return PrintStatus(arguments[1], DigestCheck::kRequiredOfSnapshots);
@@ -128,9 +173,13 @@ int Main(const std::vector<std::string>& arguments) {
   if (arguments.size() >= 2 && arguments[0] == "restore") {
     return Restore(arguments[1], {arguments.begin() + 2, arguments.end()});
   }
-  return Fail(absl::InvalidArgumentError(
-                  "expected `status FILE` or `restore FILE`; see conclavectl snapshot --help"),
-              kWrongArguments);
+  if (!arguments.empty() && arguments[0] == "import-zookeeper") {
+    return ImportZooKeeper({arguments.begin() + 1, arguments.end()});
+  }
+  return Fail(
+      absl::InvalidArgumentError("expected `status FILE`, `restore FILE` or `import-zookeeper "
+                                 "DATA_DIR`; see conclavectl snapshot --help"),
+      kWrongArguments);
 }
 
 }  // namespace

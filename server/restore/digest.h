@@ -11,7 +11,7 @@
 
 #include "raft/base/check.h"
 
-namespace conclave::backup {
+namespace conclave::server {
 
 class Digest {
  public:
@@ -38,4 +38,4 @@ class Digest {
                                                                     EVP_MD_CTX_free};
 };
 
-}  // namespace conclave::backup
+}  // namespace conclave::server
