@@ -133,6 +133,7 @@ add("differential_random", "e2e ci", "e2e.compat.differential.random_run", SERVE
 add("differential_random_users", "e2e ci", "e2e.compat.differential.random_users", SERVER, "etcd protoc",
     arguments="--seed 1 --requests 2500")
 add("zookeeper_listener", "e2e ci", f"{ZOOKEEPER}.listener_test", SERVER)
+add("zookeeper_copies", "e2e ci", f"{ZOOKEEPER}.copies_test", f"{CTL} conclave-backup conclave-snapshot", "protoc")
 add("zookeeper_access", "e2e ci", f"{ZOOKEEPER}.access_test", CTL, "openssl")
 add("zookeeper_store", "e2e ci", f"{ZOOKEEPER}.store_test", CTL, "protoc", arguments="-k SharingTest")
 add("zookeeper_faults", "e2e ci", f"{ZOOKEEPER}.faults_test", "conclave conclave-links libconclave_faults.so",
@@ -190,6 +191,8 @@ for topic in ("store", "faults", "leader_kills"):
     add_variant(f"zookeeper_{topic}_full", "e2e full load", f"zookeeper_{topic}", arguments="")
 add("zookeeper_differential", "e2e full load", f"{ZOOKEEPER}.differential.comparison", SERVER, "java mvn", skips=True)
 add_variant("zookeeper_differential_debian", "e2e full load", "zookeeper_differential", tools="java", arguments="--reference 3.8")
+add("zookeeper_import", "e2e full load", f"{ZOOKEEPER}.importing", f"{CTL} conclave-snapshot", "java", skips=True)
+add_variant("zookeeper_import_3_9", "e2e full load", "zookeeper_import", tools="java mvn", arguments="--release 3.9 --seed 2")
 # Other projects' suites and programs, on the ZooKeeper listener.
 OUTSIDE = "e2e.compat.zookeeper.programs"
 for suite in ("kazoo", "tooz"):

@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -28,6 +29,18 @@ def run_ctl(*arguments: object, stdin: str = "", environment: Mapping[str, str] 
                           env={**tool_environment(), "XDG_CONFIG_HOME": "/nonexistent", **(environment or {})})
     assert not check or done.returncode == 0, f"{arguments}: {done.stderr}"
     return done
+
+
+def restore_snapshot(member: Member, path: object, *flags: str) -> str:
+    """Replaces the data of a cluster's only member with a snapshot file, and starts the member. Returns the notes of the restore."""
+    member.kill()
+    shutil.rmtree(member.data_dir)
+    identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
+    done = run_ctl("snapshot", "restore", path, f"--name={member.name}", f"--data-dir={member.data_dir}",
+                   f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags)
+    member.start()
+    member.wait_healthy()
+    return done.stderr
 
 
 def pause(process: subprocess.Popen) -> None:
