@@ -1,11 +1,12 @@
 # The fuzz targets (docs/internals/fuzzing.md): the files that define them, and the libraries that they need. To add one, add both here.
 set(targets
   api_calls auth_token backup_file client_request client_texts config_document config_file config_schema flag_document gateway http1 http2
-  identity_file limits_file log_commands log_record peer_call peer_frames peer_handshake raft_message snapshot srv_answer store_record store_state whole_log)
+  identity_file limits_file log_commands log_record peer_call peer_frames peer_handshake raft_message snapshot srv_answer store_record store_state whole_log zookeeper_files
+  zookeeper_frames)
 set(deps
   conclave_api_testing conclave_bootstrap conclave_client_values conclave_config conclave_config_last_good conclave_config_records conclave_config_schema conclave_config_text conclave_flags conclave_gateway conclave_http2
-  conclave_kv_backup conclave_kv_restore conclave_kvstore
-  conclave_peer conclave_protos conclave_raft_wal conclave_stages_wire)
+  conclave_kv_backup conclave_kv_restore conclave_kvstore conclave_zookeeper_import
+  conclave_peer conclave_protos conclave_raft_wal conclave_stages_wire conclave_zookeeper_port)
 set(sources front_end.cc restore_file.cc take_message.cc target.cc)
 
 list(TRANSFORM targets APPEND .cc OUTPUT_VARIABLE target_sources)
