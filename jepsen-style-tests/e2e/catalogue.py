@@ -151,6 +151,7 @@ add("chaos_power_loss", "e2e ci load", "e2e.tools.chaos.power_loss_test", CHAOS,
 add("chaos_saved_run", "e2e ci", "e2e.tools.chaos.saved_run_test", f"{CHAOS} conclavectl")
 add("chaos_clients", "e2e ci load", "e2e.tools.chaos.clients_test", "conclave conclave-chaos-clients", "protoc")
 add("chaos_verdicts", "e2e ci load", "e2e.tools.chaos.verdicts_test", "conclave conclave-chaos-clients", "protoc")
+add("chaos_zookeeper", "e2e ci load", "e2e.tools.chaos.zookeeper_test", CHAOS)
 add("crash_read_back", "e2e ci", "e2e.faults.crash.read_back_test", "conclave conclave-crash-load conclave-chaos-clients", "protoc")
 add_scenario("damage", "ci", "damage --alone", "conclave-crash-load")
 add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-load conclave-wal")

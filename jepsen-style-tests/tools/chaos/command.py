@@ -12,7 +12,7 @@ from cluster import MemberFailed
 
 from chaos import judge_command, output, security, trial_command
 from chaos.catalogue import GALLERY, gallery, scenarios, title_of
-from chaos.load import ClientsFailed, workloads_of
+from chaos.load import ZOOKEEPER, ClientsFailed, workloads_of
 from chaos.display import Display, plain, summary
 from chaos.history import History
 from chaos.kinds import KINDS
@@ -70,7 +70,7 @@ def parser() -> argparse.ArgumentParser:
     run.add_argument("--flag", dest="flags", action="append", metavar="FLAG",
                      help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated")
     run.add_argument("--env", action="append", metavar="NAME=VALUE", help="set a variable for your programs; may be repeated")
-    run.add_argument("--workload", help="workloads, separated by commas (default: all, or none with your programs)")
+    run.add_argument("--workload", help="workloads, separated by commas (default: all but zookeeper, or none with your programs)")
     run.add_argument("--rate", type=int, help="operations per second of all clients together (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="read the fault schedule from this file or text, instead of generating it")
     security.add_options(run)
@@ -152,7 +152,7 @@ def print_lists(_: argparse.Namespace) -> int:
     for kind in KINDS.values():
         print(f"  {kind.name:15} {kind.does}")
     print("workloads:")
-    for workload in workloads_of(find_clients()):
+    for workload in (*workloads_of(find_clients()), ZOOKEEPER):
         print(f"  {workload}")
     print("properties of scenarios:")
     for name, wanted in PROPERTIES.items():

@@ -16,6 +16,8 @@ from chaos.store import credentials_for
 
 LOOK_EVERY_S = 0.25
 COMPARED_WITHIN_S = 120.0
+# This workload runs only if it is named, because the members need a listener for it.
+ZOOKEEPER = "zookeeper"
 
 
 class ClientsFailed(Exception):
@@ -26,11 +28,13 @@ class Clients:
     """`heard` gets each of its lines, on a thread of its own, and at last {"is": "gone"}. A context manager."""
 
     def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int,
-                 heard: Callable[[dict[str, Any]], None], history: str | None = None):
+                 heard: Callable[[dict[str, Any]], None], history: str | None = None, zookeeper: str = ""):
         self._command = ["setpriv", "--pdeathsig", "KILL", "--", program, "--endpoints", ",".join(endpoints),
                          "--workloads", ",".join(workloads), "--seed", str(seed), "--rate", str(rate)]
         if history is not None:
             self._command += ["--history", history]
+        if zookeeper:
+            self._command += ["--zookeeper-endpoints", zookeeper]
         self._environment = os.environ | credentials_for(endpoints[0]).for_workloads()
         self._heard = heard
         self._errors: list[str] = []
@@ -86,12 +90,13 @@ class Clients:
 
 class Load:
     """Clients under way, and what they have said, as the result has it: with times since `began`. Used by one thread. A context
-    manager; entering returns when they work. With `history`, `finish` saves what the checkers read in that directory."""
+    manager; entering returns when they work. With `history`, `finish` saves what the checkers read in that directory.
+    `zookeeper` is the connect string of the members' ZooKeeper listeners, in the order of `endpoints`."""
 
     def __init__(self, program: str, endpoints: Sequence[str], workloads: Sequence[str], seed: int, rate: int, recoveries: Recoveries,
-                 history: str | None = None):
+                 history: str | None = None, zookeeper: str = ""):
         self._events: queue.Queue[dict[str, Any]] = queue.Queue()
-        self._clients = Clients(program, endpoints, workloads, seed, rate, self._events.put, history)
+        self._clients = Clients(program, endpoints, workloads, seed, rate, self._events.put, history, zookeeper)
         self._recoveries = recoveries
         self._is_over = False
         self.began = time.monotonic()
@@ -182,7 +187,7 @@ def compared(program: str, members: Mapping[str, str]) -> dict[str, Any]:
 
 
 def workloads_of(program: str) -> list[str]:
-    """The names that --list prints."""
+    """Returns the names that --list prints: the workloads that run by default."""
     done = subprocess.run([program, "--list"], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise ClientsFailed(f"{program} --list: {done.stderr.strip()}")

@@ -8,7 +8,7 @@ from typing import Any, Sequence
 
 from cluster import Binary, Member
 
-from chaos.load import LOOK_EVERY_S, Load, compared
+from chaos.load import ZOOKEEPER, LOOK_EVERY_S, Load, compared
 from chaos.display import Display
 from chaos.history import History
 from chaos.leaders import LeaderWatch
@@ -61,7 +61,7 @@ class Plan:
     def target(self) -> contextlib.AbstractContextManager[Target]:
         if self.server is None:
             return running(self.endpoints, self.security)
-        return started(self.server, self.members, self.keep, self.flags, self.security)
+        return started(self.server, self.members, self.keep, self.flags, self.security, zookeeper=ZOOKEEPER in self.workloads)
 
 
 def last_words(member: Member) -> str:
@@ -100,7 +100,7 @@ class Run:
             scenario = self._plan.scenario
             if self._plan.workloads:
                 self._load = stack.enter_context(Load(self._plan.clients, self._target.endpoints, self._plan.workloads, self._plan.seed,
-                                                      self._plan.rate, self._recoveries, self._history.next_load()))
+                                                      self._plan.rate, self._recoveries, self._history.next_load(), self._target.zookeeper))
             self._began = time.monotonic()
             stack.enter_context(self._overload.recording(self._clock))
             if self._load is not None:

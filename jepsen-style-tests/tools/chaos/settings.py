@@ -17,7 +17,7 @@ from cluster import Binary, Cluster
 from cluster.programs import find_beside
 
 from chaos.catalogue import PYTHON, path_of
-from chaos.load import workloads_of
+from chaos.load import ZOOKEEPER, workloads_of
 from chaos.kinds import KINDS, LEADING_COPY, Kind
 from chaos.run import Plan, rest_after_heal_s
 from chaos.safety import OneLeader
@@ -166,8 +166,10 @@ class Settings:
         asked = self._get("workload", [] if self.scenario is not None else None)
         known = workloads_of(clients) if asked is None or _words(asked) else []
         names = known if asked is None else _words(asked)
-        if unknown := set(names) - set(known):
-            raise Refused(f"unknown workload {', '.join(sorted(unknown))} (expected some of {', '.join(known)})")
+        if unknown := set(names) - {*known, ZOOKEEPER}:
+            raise Refused(f"unknown workload {', '.join(sorted(unknown))} (expected some of {', '.join([*known, ZOOKEEPER])})")
+        if ZOOKEEPER in names and (self.server is None or any(binary.kind != "conclave" for binary in (self.server, self.upgrade_to) if binary)):
+            raise Refused(f"the workload {ZOOKEEPER} needs Conclave members that this run starts")
         return names
 
     def schedule(self, plan: Plan) -> Schedule:

@@ -19,6 +19,8 @@ ALARMS_WITHIN_S = 10.0
 NO_ALARM_S = 1.5
 LOGIN_WITHIN_S = 10.0
 NO_SECURITY = Security()
+# The workload does not authenticate, and short runs must see containers removed.
+ZOOKEEPER_FLAGS = ("--zookeeper-require-auth=false", "--zookeeper-reap-interval=1s")
 # By a part of the error.
 REMEDIES = {
     "user name is empty": "authentication is enabled; give --user",
@@ -46,6 +48,7 @@ class Target:
     environment: Mapping[str, str]
     members: Sequence[Any] = ()
     faults: Faults | None = None
+    zookeeper: str = ""  # the connect string of the members' ZooKeeper listeners, if they have any
 
     def version(self) -> str:
         """What the server says of itself."""
@@ -71,15 +74,18 @@ def lift_alarms(addresses: Sequence[str]) -> None:
 
 
 @contextlib.contextmanager
-def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), security: Security = NO_SECURITY) -> Iterator[Target]:
+def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), security: Security = NO_SECURITY,
+            zookeeper: bool = False) -> Iterator[Target]:
     """Members of our own, all of whose links can be broken; they are gone afterwards."""
     failure: BaseException | None = None
     tls = generate_tls if security.credentials.tls else None
-    with Cluster(binary, size, keep=keep, flags=security.server_flags(flags), tls=tls, links=True) as cluster:
+    flags = (*ZOOKEEPER_FLAGS, *flags) if zookeeper else flags
+    with Cluster(binary, size, keep=keep, flags=security.server_flags(flags), tls=tls, links=True, zookeeper=zookeeper) as cluster:
         try:
             with _secured(cluster, security) as credentials:
                 yield Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
-                             cluster.directory, cluster.environment | credentials.for_programs(), cluster.members, cluster.faults)
+                             cluster.directory, cluster.environment | credentials.for_programs(), cluster.members, cluster.faults,
+                             cluster.zookeeper_connect_string)
         except BaseException as error:  # not the members' fault: the cluster would print their logs
             failure = error
     if failure is not None:

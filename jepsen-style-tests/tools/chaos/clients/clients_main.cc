@@ -11,6 +11,7 @@
 #include <future>
 #include <iostream>
 #include <memory>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -23,6 +24,7 @@
 #include "jepsen-style-tests/tools/chaos/clients/lines.h"
 #include "jepsen-style-tests/tools/chaos/clients/load.h"
 #include "jepsen-style-tests/tools/chaos/clients/run.h"
+#include "jepsen-style-tests/tools/chaos/clients/zookeeper_call.h"
 #include "raft/base/co.h"
 #include "raft/base/posix_executor.h"
 #include "raft/base/text.h"
@@ -130,11 +132,39 @@ int LoadAndSave(RunOptions options, const std::filesystem::path& directory) {
   Load(std::move(options));
 }
 
+// Returns the workloads that run by default.
+std::vector<std::string> WorkloadNames(bool with_zookeeper) {
+  std::vector<std::string> names;
+  for (const KnownWorkload& known : KnownWorkloads()) {
+    if (with_zookeeper || !known.needs_zookeeper) names.emplace_back(known.name);
+  }
+  return names;
+}
+
+// Adds the workloads and the listeners to `options`. Returns the usage error, or an empty string.
+std::string Complete(RunOptions& options, const std::vector<std::string>& workloads,
+                     const std::vector<std::string>& listeners) {
+  if (options.endpoints.empty()) return "--endpoints is required";
+  for (const std::string& listener : listeners) {
+    const std::optional<sockaddr_in> address = ParseZooKeeperEndpoint(listener);
+    if (!address) {
+      return fmt::format("invalid ZooKeeper endpoint \"{}\": expected IPv4-ADDRESS:PORT", listener);
+    }
+    options.zookeeper_endpoints.push_back(*address);
+  }
+  for (const std::string& name : workloads) {
+    options.workloads.push_back(FindWorkload(name));
+    if (options.workloads.back()->needs_zookeeper && listeners.size() != options.endpoints.size()) {
+      return "the workload zookeeper needs one of --zookeeper-endpoints for each of --endpoints";
+    }
+  }
+  return "";
+}
+
 int Main(int argc, char** argv) {
   RunOptions options;
-  std::vector<std::string> names;
-  for (const KnownWorkload& known : KnownWorkloads()) names.emplace_back(known.name);
-  std::vector<std::string> chosen = names;
+  std::vector<std::string> chosen;
+  std::vector<std::string> listeners;
   bool list = false;
   bool compare = false;
   std::string directory;
@@ -143,9 +173,12 @@ int Main(int argc, char** argv) {
       "Runs workloads on an etcd v3 cluster and checks their history. \"finish\" on standard input "
       "stops the load and starts the checks; \"abort\" or the end of the input exits at once."};
   app.add_option("--endpoints", options.endpoints, "the members, host:port,...")->delimiter(',');
+  app.add_option("--zookeeper-endpoints", listeners,
+                 "the members' ZooKeeper listeners, in the same order; adds the workload zookeeper")
+      ->delimiter(',');
   app.add_option("--workloads", chosen, "workloads to run; default: all")
       ->delimiter(',')
-      ->check(CLI::IsMember(names));
+      ->check(CLI::IsMember(WorkloadNames(/*with_zookeeper=*/true)));
   app.add_option("--seed", options.seed, "seed for the clients' random choices");
   app.add_option("--rate", options.rate, "calls per second of all workloads together")
       ->check(CLI::PositiveNumber);
@@ -165,17 +198,18 @@ int Main(int argc, char** argv) {
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kTrouble;
   }
+  const std::vector<std::string> names = WorkloadNames(!listeners.empty());
   if (list) {
     for (const std::string& name : names) fmt::print("{}\n", name);
     return 0;
   }
   if (judges->count() > 0) return JudgeSaved(directory);
-  if (options.endpoints.empty()) {
-    fmt::print(stderr, "conclave-chaos-clients: --endpoints is required\n");
+  const std::string error = Complete(options, chosen.empty() ? names : chosen, listeners);
+  if (!error.empty()) {
+    fmt::print(stderr, "conclave-chaos-clients: {}\n", error);
     return kTrouble;
   }
   if (compare) Compare(options.endpoints);
-  for (const std::string& name : chosen) options.workloads.push_back(FindWorkload(name));
   if (saves->count() > 0) return LoadAndSave(std::move(options), directory);
   Load(std::move(options));
 }

@@ -59,6 +59,16 @@ CONCLAVE_RECORD(checker::OnceWrite, id, process, called_ns, returned_ns, outcome
 CONCLAVE_RECORD(checker::WatcherHistory, id, synced_revision);
 CONCLAVE_RECORD(checker::WatchAttempt, request);
 CONCLAVE_RECORD(checker::ReceivedWatchResponse, received_ns, response);
+CONCLAVE_RECORD(checker::zk::Operation, op, path, data, mode, version, watch);
+CONCLAVE_RECORD(checker::zk::Request, op, parts, xid, sent_ns);
+CONCLAVE_RECORD(checker::zk::Stat, czxid, mzxid, pzxid, version, cversion, aversion, owner,
+                data_length, children);
+CONCLAVE_RECORD(checker::zk::Result, error, text, names, count, stat);
+CONCLAVE_RECORD(checker::zk::Frame, xid, zxid, received_ns, malformed, results, event, path);
+CONCLAVE_RECORD(checker::zk::Connection, process, opened_ns, seen_zxid, resumes, session,
+                timeout_ms, expired_ns, requests, frames);
+// Its connections follow on lines of their own.
+CONCLAVE_RECORD(checker::zk::History, root);
 CONCLAVE_RECORD(checker::KvEvent, key, value, is_delete, lease, create_revision, version);
 CONCLAVE_RECORD(LoggedRevision, revision, seen_ns, events);
 CONCLAVE_RECORD(AckedWrite, process, called_ns, returned_ns, kind, key, range_end, value, lease,
@@ -97,6 +107,7 @@ void VisitEvidenceLists(auto& evidence, const auto& list) {
   list("fenced-update", evidence.locks.updates);
   list("register-operation", evidence.registers);
   list("once-write", evidence.once_writes);
+  list("zookeeper-connection", evidence.zookeeper.connections);
 }
 
 }  // namespace conclave::chaos

@@ -63,6 +63,10 @@ std::string BytesOfText(std::string_view text) {
   return bytes;
 }
 
+// These are saved as the numbers of ZooKeeper's protocol.
+template <typename T>
+concept IsProtocolNumber = std::same_as<T, checker::zk::Op> ||
+    std::same_as<T, checker::zk::Error> || std::same_as<T, checker::zk::EventType>;
 template <typename T>
 concept IsOptional = requires(T value) {
   value.has_value();
@@ -78,7 +82,7 @@ concept IsSequence = requires(T value) {
 
 template <typename T>
 Json Encode(const T& value) {
-  if constexpr (std::is_integral_v<T>) {
+  if constexpr (std::is_integral_v<T> || IsProtocolNumber<T>) {
     return value;
   } else if constexpr (std::is_enum_v<T>) {
     return std::string(NamesOf(value).at(static_cast<size_t>(value)));
@@ -114,7 +118,7 @@ Json Encode(const T& value) {
 template <typename T>
 T Decode(const Json& json) {
   T value{};
-  if constexpr (std::is_integral_v<T>) {
+  if constexpr (std::is_integral_v<T> || IsProtocolNumber<T>) {
     json.get_to(value);
   } else if constexpr (std::is_enum_v<T>) {
     const Names names = NamesOf(value);
@@ -175,6 +179,8 @@ void WriteInstance(const InstanceHistory& instance, HistoryWriter& writer) {
     for (const auto& record : records) writer.Write(kind, Encode(record));
   };
   writer.Write("instance", Encode(instance));
+  const checker::zk::History& zookeeper = instance.evidence.zookeeper;
+  if (!zookeeper.root.empty()) writer.Write("zookeeper", Encode(zookeeper));
   VisitEvidenceLists(instance.evidence, list);
   for (const checker::WatcherHistory& watcher : instance.evidence.watchers) {
     writer.Write("watcher", Encode(watcher));
@@ -216,7 +222,9 @@ void ReadIntoInstance(const std::string& kind, const Json& line, InstanceHistory
   if (kind == "watch-response") list("watch-response", LastOf(LastOf(watchers).attempts).responses);
   if (instance.store.has_value()) list("acknowledged-write", instance.store->writes);
   if (known) return;
-  if (kind == "store") {
+  if (kind == "zookeeper") {
+    instance.evidence.zookeeper = Decode<checker::zk::History>(line);
+  } else if (kind == "store") {
     instance.store = Decode<StoreHistory>(line);
     instance.store->log = checker::EventLog(instance.store->before);
   } else if (kind == "revision" && instance.store.has_value()) {

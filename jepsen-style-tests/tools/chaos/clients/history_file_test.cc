@@ -17,6 +17,7 @@ namespace {
 // Format 1, with one record of each kind. Later releases must still read it.
 constexpr char kRecords[] = R"({"is":"history","format":1,"began_ns":5}
 {"is":"instance","workload":"watch","doubt":"","initial_balances":[["a",10]],"config_name":"app","operated_leases":[7],"never_caught_up":"","repeats_requests":true}
+{"is":"zookeeper","root":"/t"}
 {"is":"transaction","id":1,"process":2,"called_ns":3,"returned_ns":4,"outcome":"ok","micro_ops":[{"kind":"read","key":"a","value":0,"observed":[5,6]}]}
 {"is":"bank-transfer","id":1,"process":2,"called_ns":3,"returned_ns":4,"outcome":"fail","from":"a","to":"b","amount":5}
 {"is":"bank-read","id":1,"process":2,"called_ns":3,"returned_ns":4,"balances":[["a",5]]}
@@ -30,6 +31,7 @@ constexpr char kRecords[] = R"({"is":"history","format":1,"began_ns":5}
 {"is":"fenced-update","id":1,"process":2,"called_ns":3,"returned_ns":4,"outcome":"ok","lock_key":"a/7","token":5,"target":"b","value":"c","succeeded":true,"revision":6}
 {"is":"register-operation","id":1,"process":2,"called_ns":3,"returned_ns":4,"outcome":"ok","kind":"cas","key":"a","value":"\u0000\u0080\u00ff","expected":null,"succeeded":true}
 {"is":"once-write","id":1,"process":2,"called_ns":3,"returned_ns":4,"outcome":"ok","key":"a","value":"b","attempts":2,"revision":5,"response":"c","repeated":[{"same":false,"outcome":"fail","response":"","refused_as_other":true}],"rejected_for_other_user":true}
+{"is":"zookeeper-connection","process":1,"opened_ns":2,"seen_zxid":3,"resumes":true,"session":4,"timeout_ms":5,"expired_ns":0,"requests":[{"op":15,"parts":[{"op":15,"path":"/t","data":"a","mode":1,"version":-1,"watch":false}],"xid":1,"sent_ns":6}],"frames":[{"xid":1,"zxid":7,"received_ns":8,"malformed":false,"results":[{"error":-110,"text":"/t","names":["b"],"count":9,"stat":{"czxid":1,"mzxid":2,"pzxid":3,"version":4,"cversion":5,"aversion":6,"owner":7,"data_length":8,"children":9}}],"event":3,"path":"/t"}]}
 {"is":"watcher","id":1,"synced_revision":9}
 {"is":"watch-attempt","request":"key: \"a\" start_revision: 8 "}
 {"is":"watch-response","received_ns":1,"response":"header { revision: 9 } events { kv { key: \"\\377\" } } "}
@@ -87,7 +89,7 @@ TEST(HistoryFileTest, RejectsEveryTruncationAndEveryChangedByte) {
 TEST(HistoryFileTest, ErrorsNameTheCause) {
   EXPECT_EQ(ErrorOf(""), "the file is empty: the run ended before it saved its history");
   EXPECT_EQ(ErrorOf("[1]\n"), "line 1 is not the header of a history");
-  EXPECT_EQ(ErrorOf(kRecords), "the file is truncated: line 22 is not its end record");
+  EXPECT_EQ(ErrorOf(kRecords), "the file is truncated: line 24 is not its end record");
   EXPECT_EQ(ErrorOf(WithEnd(kRecords) + WithEnd(kRecords)),
             "the file is corrupt: checksum mismatch");
   EXPECT_EQ(ErrorOf(WithEnd(RecordsWith("\"format\":1", "\"format\":2"))),
@@ -95,9 +97,9 @@ TEST(HistoryFileTest, ErrorsNameTheCause) {
   EXPECT_EQ(ErrorOf(WithEnd(RecordsWith("\"watch\"", "\"queue\""))),
             "line 2 is invalid: unknown workload \"queue\"");
   EXPECT_EQ(ErrorOf(WithEnd(RecordsWith("\"bank-read\"", "\"other\""))),
-            "line 5 is invalid: unexpected record \"other\"");
+            "line 6 is invalid: unexpected record \"other\"");
   EXPECT_EQ(ErrorOf(WithEnd(RecordsWith("\"revision\":20", "\"revision\":3"))),
-            "line 22 is invalid: revisions out of order");
+            "line 24 is invalid: revisions out of order");
 }
 
 }  // namespace

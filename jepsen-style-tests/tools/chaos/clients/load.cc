@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "jepsen-style-tests/workload/zookeeper/zookeeper.h"
+
 namespace conclave::chaos {
 
 namespace {
@@ -34,6 +36,10 @@ std::unique_ptr<sim::Workload> Config(const Place& place) {
   return sim::MakeConfig(place.site, place.history, place.random, place.new_process);
 }
 
+std::unique_ptr<sim::Workload> ZooKeeper(const Place& place) {
+  return sim::MakeZooKeeper(place.site, place.history, place.random, {});
+}
+
 }  // namespace
 
 std::span<const KnownWorkload> KnownWorkloads() {
@@ -50,6 +56,12 @@ std::span<const KnownWorkload> KnownWorkloads() {
        .make = Plain<sim::MakeWriteOnce>,
        .rate_max = 400,
        .needs_events = true},
+      {.name = "zookeeper",
+       .make = ZooKeeper,
+       .rate_max = 400,
+       .needs_events = true,
+       .prefix = "zk",
+       .needs_zookeeper = true},
   };
   return kAll;
 }

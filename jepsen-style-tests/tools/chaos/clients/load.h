@@ -31,6 +31,8 @@ struct KnownWorkload {
   bool needs_events = false;
   // What those keys begin with, if it is not as the site says.
   std::string_view prefix = {};
+  // It runs only if the members' ZooKeeper listeners are known.
+  bool needs_zookeeper = false;
 };
 
 // By name.

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <string_view>
 
+#include "jepsen-style-tests/tools/chaos/clients/zookeeper_call.h"
+#include "jepsen-style-tests/workload/zookeeper/frames.h"
+
 namespace conclave::chaos {
 
 using checker::Outcome;
@@ -10,6 +13,12 @@ using checker::Outcome;
 std::shared_ptr<sim::OpenCall> RealSite::Begin(sim::End client, size_t position,
                                                const sim::CallRequest& request,
                                                sim::CallEvents events) {
+  if (request.path == sim::zk::kConnectPath) {
+    return BeginZooKeeperCall(
+        servers_.zookeeper.at(position), servers_.lane, std::move(events),
+        {.sent = [this] { limit_.Called(); },
+         .ended = [this](Outcome outcome, int64_t took_ns) { meter_.Count(outcome, took_ns); }});
+  }
   limit_.Called();
   Members::Counted counted;
   // How long a watch lasts says nothing of how fast the servers are.

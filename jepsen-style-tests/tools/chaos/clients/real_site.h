@@ -2,6 +2,8 @@
 // counted and limited. On the lane.
 #pragma once
 
+#include <netinet/in.h>
+
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -33,6 +35,8 @@ struct Servers {
   Members members;
   // Of how many writes with a request id they keep the results.
   uint64_t results_kept = 0;
+  // The ZooKeeper listener of each member. Empty unless that workload runs.
+  std::vector<sockaddr_in> zookeeper;
 };
 
 class RealSite : public sim::Site {

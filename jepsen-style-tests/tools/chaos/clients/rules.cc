@@ -9,6 +9,7 @@
 
 #include "jepsen-style-tests/checker/key_versions.h"
 #include "jepsen-style-tests/checker/linearizability.h"
+#include "jepsen-style-tests/checker/zookeeper/rules.h"
 #include "raft/base/check.h"
 
 namespace conclave::chaos {
@@ -64,6 +65,11 @@ Reports WriteOnceReports(const Evidence& evidence, const EventLog& log) {
   return {checker::CheckExactlyOnce(evidence.once_writes, log)};
 }
 
+Reports ZooKeeperReports(const Evidence& evidence, const EventLog& log) {
+  return {
+      checker::zk::CheckZooKeeper(evidence.zookeeper, log, {.clock_drift_ppm = kClockDriftPpm})};
+}
+
 // ---- What must have happened. ----
 
 bool AServiceSawAChange(const Evidence& evidence, const EventLog& /*log*/) {
@@ -107,6 +113,12 @@ bool ARepeatWasAnswered(const Evidence& evidence, const EventLog& /*log*/) {
   });
 }
 
+bool ASessionWasResumed(const Evidence& evidence, const EventLog& /*log*/) {
+  return std::ranges::any_of(evidence.zookeeper.connections, [](const auto& connection) {
+    return connection.resumes && connection.timeout_ms != 0;
+  });
+}
+
 struct WorkloadRules {
   std::string_view workload;
   Reports (*check)(const Evidence& evidence, const EventLog& log);
@@ -126,6 +138,7 @@ const WorkloadRules& RulesOf(std::string_view workload) {
       {"register", RegisterReports, AReadSawAWrite, "no read returned a written value"},
       {"watch", WatchReports},
       {"write-once", WriteOnceReports, ARepeatWasAnswered, "no repeated request was answered"},
+      {"zookeeper", ZooKeeperReports, ASessionWasResumed, "no session was resumed"},
   };
   const WorkloadRules* const found = std::ranges::find(kRules, workload, &WorkloadRules::workload);
   CHECK(found != std::end(kRules));

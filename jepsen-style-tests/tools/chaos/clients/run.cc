@@ -55,7 +55,9 @@ Run::Run(RunOptions options, Executor* lane, Events events)
       name_(DrawName()),
       root_(name_ + "/"),
       servers_(options_.endpoints, lane),
-      own_site_(&servers_, &own_meter_, root_, kOwnRate) {}
+      own_site_(&servers_, &own_meter_, root_, kOwnRate) {
+  servers_.zookeeper = options_.zookeeper_endpoints;
+}
 
 Run::~Run() { servers_.lane->CancelTimer(next_second_); }
 

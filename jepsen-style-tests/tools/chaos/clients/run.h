@@ -26,6 +26,7 @@ namespace conclave::chaos {
 
 struct RunOptions {
   std::vector<std::string> endpoints;
+  std::vector<sockaddr_in> zookeeper_endpoints;  // none, or one for each of `endpoints`
   std::vector<const KnownWorkload*> workloads;
   uint64_t seed = 1;
   double rate = 1000;               // calls a second, of all workloads together
