@@ -55,7 +55,9 @@ class WatchedConnection {
       FireUpTo(exchange.reply->zxid, &exchange);
       ChangeWatches(exchange);
     }
-    if (received_.size() > expected_.size() && !model_.events().empty()) {
+    const bool ends_with_event =
+        !received_.empty() && received_.back() == &connection_.frames.back();
+    if (ends_with_event && !model_.events().empty()) {
       FireUpTo(model_.events().rbegin()->first, nullptr);
     }
     Compare();

@@ -182,8 +182,12 @@ class Replayer {
   // Returns true if an unanswered write may have taken effect, or failed in a state since `zxid`.
   bool MayHaveRun(const Exchange& write, int64_t zxid) {
     if (may_be_applied_.contains(write.request) || lacked_space_) return true;
-    while (zxid < zxid_ && Succeeded(EffectOf(write, zxid).results)) ++zxid;
-    return zxid < zxid_;
+    for (int64_t state = zxid_ - 1; state >= zxid; --state) {
+      if (!Succeeded(EffectOf(write, state).results)) return true;
+      // The earlier states were over when the write was sent.
+      if (log_.applied_ns(state) < write.request->sent_ns) break;
+    }
+    return false;
   }
 
   // Checks that the write's connection still held its session at the current revision.

@@ -20,10 +20,9 @@ bool CannotEnableTree(World& world) {
 
 std::unique_ptr<Workload> ZooKeeperInWorld(World* world, History* history, Random random) {
   Random draws = random.Stream("server");
-  // The quota drill expects the history to stay until its client compacts it.
-  const bool compacts = draws.OneIn(4) && world->options().member.node.space.quota_bytes == 0;
+  // The revision oracle knows only the compactions that clients request.
   world->ServeZooKeeper({.reap_interval = Milliseconds(draws.OneIn(2) ? 300 : 3000),
-                         .history_kept = Seconds(compacts ? 20 : 0)});
+                         .history_kept = Duration::zero()});
   return MakeZooKeeper(world, history, random,
                        {.lacked_space = [world] { return world->lacked_space(); },
                         .cannot_enable = [world] { return CannotEnableTree(*world); }});
