@@ -180,7 +180,7 @@ class Generator:
 
     def _plain_read(self) -> Request:
         op, path = self._pick(Op.GET_ACL, Op.GET_ACL, Op.COUNT_DESCENDANTS, Op.GET_EPHEMERALS, Op.SYNC), self._path(system=True)
-        if op == Op.SYNC and (isinstance(path, bytes) or (self._old and not path.isascii())):  # 3.8 repeats U+1F600 as two surrogates
+        if op == Op.SYNC and (isinstance(path, bytes) or "\U0001f600" in path):  # ZooKeeper repeats this one as two surrogates
             path = "/"
         if op == Op.COUNT_DESCENDANTS and not path:  # ZooKeeper counts the root as a descendant of the empty path
             path = "/"
