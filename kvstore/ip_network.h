@@ -1,5 +1,5 @@
-// Addresses of clients and networks of them, as rate limits and ACLs compare them. Pure functions and plain
-// values, any lane; nothing is allocated for an address.
+// Addresses of clients and networks of them, as rate limits and ACLs compare them. Pure functions
+// and plain values, any lane; nothing is allocated for an address.
 #pragma once
 
 #include <array>

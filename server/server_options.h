@@ -1,4 +1,5 @@
 // Turns the flags into the options of a member.
+// Used by Server at start-up, when it may still block.
 #pragma once
 
 #include <cstdint>

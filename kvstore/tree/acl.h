@@ -1,4 +1,5 @@
 // ZooKeeper's access control lists: how they are validated, stored and checked. Pure functions.
+// A node has only its own ACL: nothing is inherited.
 #pragma once
 
 #include <cstddef>

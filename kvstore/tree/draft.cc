@@ -121,7 +121,7 @@ void Draft::AddChanges(std::string_view path, const Slot& slot) {
     const bool had_data = before && before->has_data_key();
     const bool has_data = after && after->has_data_key();
     // Writing the key will look it up, and must not be the first to find that it needs the disk.
-    if (had_data) source_->Data(path, Values::kMayOmit);
+    if (had_data && !source_->may_wait()) source_->Data(path, Values::kMayOmit);
     AddChange(had_data, has_data, DataKey(path), std::string(has_data ? slot.data : ""), lease);
   }
   AddChange(before.has_value(), after.has_value(), RecordKey(path), after ? EncodeNode(*after) : "",

@@ -7,7 +7,7 @@
 //   zk.format       kTreeFormat, by which a restore recognises the tree
 //
 // A path cannot contain two slashes in a row, so the children of a node share a prefix that no
-// other key has. The keys of an ephemeral node and of a session are attached to the session's lease.
+// other key has. The keys of an ephemeral node and of a session are attached to its lease.
 #pragma once
 
 #include <array>

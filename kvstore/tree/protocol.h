@@ -1,4 +1,5 @@
 // The numbers of ZooKeeper's client protocol. They are also in the log: never change one.
+// They are those of ZooKeeper 3.9.
 #pragma once
 
 #include <cstdint>

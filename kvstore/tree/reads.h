@@ -1,4 +1,5 @@
 // ZooKeeper's rules for reads: their errors and replies.
+// A read runs on the main event loop, or on a view in another thread.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
 // The values that describe a node and a session (layout.h has their keys). Pure functions.
+// docs/internals/storage.md describes the encoding.
 #pragma once
 
 #include <cstdint>

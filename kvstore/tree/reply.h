@@ -1,4 +1,5 @@
 // The result of one write of a ZooKeeper client.
+// Applying a log entry returns one for each of its requests.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
 // Parses the requests that read or write nodes. The results point into the request.
+// Pure functions. Any bytes are safe to parse.
 #pragma once
 
 #include <cstdint>

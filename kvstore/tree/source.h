@@ -1,4 +1,5 @@
 // Looks up nodes and sessions in the latest state of the keys, for one read or one log entry.
+// It belongs to the thread that may use its Latest.
 #pragma once
 
 #include <cstdint>
@@ -30,6 +31,7 @@ class Source {
   std::string_view Data(std::string_view path, Values values = Values::kRead);
   std::optional<SessionRecord> Session(int64_t id);
 
+  bool may_wait() const { return may_wait_; }
   const Latest& latest() const { return *latest_; }
   const std::vector<Miss>& misses() const { return misses_; }
 

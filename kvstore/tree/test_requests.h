@@ -1,4 +1,5 @@
 // Encodes ZooKeeper's requests, each as an opcode and its fields. For tests only.
+// The tests of the tree, of the service and the fuzz targets share them.
 #pragma once
 
 #include <optional>

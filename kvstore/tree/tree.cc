@@ -160,22 +160,24 @@ void Tree::PutSession(int64_t id, const SessionRecord& session) {
 }
 
 void Tree::DeleteLeased(int64_t lease, std::vector<std::string>& keys, WriteTxn& write) {
-  const std::string session_key = SessionKey(lease);
-  if (std::ranges::count(keys, session_key) == 0) return;
+  if (std::ranges::count(keys, SessionKey(lease)) == 0) return;
   SIM_REACHED("zookeeper.session_ended");
   session_events_.push_back({.session = lease});
   if (SEEDED_BUG(kExpiryForgetsParents)) return;
   Source source = NewSource(/*may_wait=*/true);
   Draft draft = NewDraft(source);
-  for (const std::string& key : keys) {
+  // Each key is deleted right after the draft has read it, while it is still in the cache. So only
+  // the parents are left to write from the draft.
+  for (std::string& key : std::exchange(keys, {})) {
     const std::optional<ChildKey> child = ParseChildKey(key);
     if (child && draft.Find(child->Path()) != nullptr) draft.Delete(child->Path());
+    Write({.kind = KeyChange::Kind::kDelete, .key = std::move(key)}, write);
   }
   draft.Commit();
-  for (KeyChange& change : draft.changes()) Write(std::move(change), write);
-  write.DeleteKey(session_key);
+  for (KeyChange& change : draft.changes()) {
+    if (change.kind != KeyChange::Kind::kDelete) Write(std::move(change), write);
+  }
   TakeEvents(draft);
-  std::erase_if(keys, [](const std::string& key) { return kTreeKeys.Contains(key); });
 }
 
 void Tree::Publish() {

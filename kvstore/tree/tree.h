@@ -1,5 +1,5 @@
-// ZooKeeper's tree of nodes and its sessions, kept in ordinary keys (layout.h). A zxid is a revision
-// of the store, and a session is a lease. Part of the store, and used on the main event loop.
+// ZooKeeper's tree of nodes and its sessions, kept in ordinary keys (layout.h). A zxid is a
+// revision, and a session is a lease. Part of the store, and used on the main event loop.
 #pragma once
 
 #include <cstdint>
@@ -99,7 +99,7 @@ class Tree {
   void Load(KeySpace* keys, bool enabled);
   // Creates the system nodes. Requires CheckRangeIsFree.
   void Enable();
-  // Returns the session of `command`, or nullopt unless the command's connection is the current one.
+  // Returns the session of `command`, or nullopt unless the command's connection is current.
   static std::optional<SessionRecord> SessionOf(const Command& command, Source& source);
   // Runs a kWrite or kReap on a draft. Returns the replies of a kWrite.
   static std::vector<Reply> Run(const Command& command, bool out_of_space, Draft& draft);
@@ -108,8 +108,8 @@ class Tree {
   void Write(Draft& draft);
   // Writes a session's record, which gives it a new connection number. Its lease must exist.
   void PutSession(int64_t id, const SessionRecord& session);
-  // Deletes the nodes and the session among `keys`, which are the keys of `lease`, and updates the
-  // parents. Removes all of the tree's keys from `keys`.
+  // Does nothing unless `lease` is a session. Then deletes its `keys`, empties that list, and
+  // updates the parents of its ephemeral nodes.
   void DeleteLeased(int64_t lease, std::vector<std::string>& keys, WriteTxn& write);
   // Gives the events since the last call to the listener.
   void Publish();

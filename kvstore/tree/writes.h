@@ -1,4 +1,5 @@
 // ZooKeeper's rules for writes: which error a request gets, in ZooKeeper's order, and its reply.
+// The result depends only on the log entry and the keys, so all members get the same.
 #pragma once
 
 #include <cstdint>

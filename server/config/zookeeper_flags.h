@@ -1,4 +1,5 @@
 // The flags for ZooKeeper's clients: their part of the table of flags.h, and their checks.
+// Pure functions, used at start-up.
 #pragma once
 
 #include <span>

@@ -198,11 +198,14 @@ void Connection::Reply(tree::Error error, std::string_view body, int64_t zxid) {
 }
 
 void Connection::Reply(tree::Error error, std::string_view body) {
-  Reply(error, body, context_.revision());
+  Reply(error, error == tree::Error::kOk ? body : std::string_view(), context_.revision());
 }
 
 void Connection::ReplyAndClose(tree::Error error, CloseReason reason, int64_t zxid) {
-  Reply(error, {}, zxid);
+  // Java's client reads a token from every reply to a SASL request, even from an error.
+  std::string body;
+  if (queue_.front().op == tree::Op::kSasl) tree::PutBuffer(body, std::nullopt);
+  Reply(error, body, zxid);
   closes_after_reply_ = reason;
 }
 

@@ -104,6 +104,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool Admit(Pending& pending, Duration& wait);
   // Answers the first request, and removes it.
   void Reply(tree::Error error, std::string_view body, int64_t zxid);
+  // Does the same at the current revision. Leaves out `body` after an error.
   void Reply(tree::Error error, std::string_view body = {});
   void ReplyAndClose(tree::Error error, CloseReason reason, int64_t zxid);
   void RetryAfter(Duration wait);

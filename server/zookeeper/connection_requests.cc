@@ -145,6 +145,7 @@ void Connection::ReadElsewhere(const tree::Request& request) {
         reply->error = tree::RunRead(*tree::ParseRequest(bytes),
                                      {.source = source, .caller = caller}, reply->body)
                            .error;
+        if (reply->error != Error::kOk) reply->body.clear();
       },
       [self = shared_from_this(), reply](const absl::Status& status) {
         if (!self->EndWait()) return;

@@ -1,4 +1,5 @@
 // The parts of a member that ZooKeeper's connections use. Everything runs on the main event loop.
+// Member builds it, so that this folder does not depend on the services of server/api.
 #pragma once
 
 #include <cstdint>

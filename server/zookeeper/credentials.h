@@ -1,4 +1,5 @@
 // The identities of one connection, and the requests that add to them.
+// Identities end with their connection, so a client sends them again after a reconnect.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
 // The hash functions that ZooKeeper's protocol needs. Each returns raw bytes.
+// Any thread may call them.
 #pragma once
 
 #include <string>

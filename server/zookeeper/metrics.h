@@ -1,4 +1,5 @@
 // The metrics of the ZooKeeper listener. A member without the listener has none of them.
+// Used on the executor of the registry.
 #pragma once
 
 #include <functional>

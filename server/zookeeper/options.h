@@ -1,4 +1,5 @@
 // The settings of the service for ZooKeeper's clients.
+// Plain values and callbacks, copied when a member is opened.
 #pragma once
 
 #include <cstddef>

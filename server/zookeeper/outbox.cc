@@ -48,7 +48,7 @@ void Outbox::Reply(int32_t xid, int64_t zxid, tree::Error error, std::string_vie
   if (!SEEDED_BUG(kReplyBeforeNotification)) ReleaseEvents(zxid);
   frame_.clear();
   PutHeader(frame_, xid, zxid, error);
-  if (error == tree::Error::kOk) frame_ += body;
+  frame_ += body;
   Send(frame_);
   if (frame_.capacity() > kReusedBytesMax) std::string().swap(frame_);
 }

@@ -25,7 +25,7 @@ class Outbox {
   // Returns false if the client has fallen too far behind.
   [[nodiscard]] bool AddEvent(int64_t revision, std::string frame);
   void ReleaseEvents(int64_t up_to_revision = INT64_MAX);
-  // Sends a reply after the notifications up to `zxid`. `body` is left out after an error.
+  // Sends a reply after the notifications up to `zxid`.
   void Reply(int32_t xid, int64_t zxid, kv::tree::Error error, std::string_view body);
   void Send(std::string_view frame);
 

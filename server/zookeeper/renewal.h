@@ -1,9 +1,9 @@
 // Keeps the lease of one connection's session alive, and decides when the connection may send.
 //
 // A client with the timeout T regards itself as connected, and so as the holder of its locks, until
-// it has received nothing for 2T/3. The lease lasts at least T + 1 s from the start of a renewal. So
-// the connection may send only within T/3 + 0.5 s of the start of a confirmed renewal, which leaves
-// half a second for the network.
+// it has received nothing for 2T/3. The lease lasts at least T + 1 s from the start of a renewal.
+// So the connection may send only within T/3 + 0.5 s of the start of a confirmed renewal, which
+// leaves half a second for the network.
 #pragma once
 
 #include <cstdint>

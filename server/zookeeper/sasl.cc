@@ -60,6 +60,17 @@ std::map<std::string, std::string> ParseDirectives(std::string_view text) {
 
 std::string HexMd5(std::string_view bytes) { return absl::BytesToHexString(Md5(bytes)); }
 
+// Returns the text in ISO 8859-1 if that has all its characters, and else unchanged.
+std::string Latin1IfPossible(const std::string& utf8) {
+  std::string latin1;
+  for (size_t i = 0; i < utf8.size(); ++i) {
+    const auto first = static_cast<uint8_t>(utf8[i]);
+    if (first >= 0x80 && ((first != 0xc2 && first != 0xc3) || ++i == utf8.size())) return utf8;
+    latin1 += static_cast<char>(first < 0x80 ? first : first << 6 | (utf8[i] & 0x3f));
+  }
+  return latin1;
+}
+
 // Splits a JAAS file into words, strings and the signs { } = ;. Returns nullopt if a string or a
 // comment is not closed.
 std::optional<std::vector<std::string>> JaasTokens(std::string_view text) {
@@ -104,15 +115,22 @@ std::optional<SaslSuccess> VerifyDigestResponse(std::string_view response, std::
       given["nc"] != "00000001" || given["qop"] != "auth" || given["cnonce"].empty()) {
     return std::nullopt;
   }
-  const std::string secret = HexMd5(fmt::format(
-      "{}:{}:{}{}", Md5(fmt::format("{}:{}:{}", user, given["realm"], password->second)), nonce,
-      given["cnonce"], given.contains("authzid") ? ":" + user : ""));
-  const auto proof = [&](const std::string& method) {
+  const auto proof = [&](const std::string& login, const std::string& method) {
+    const std::string secret = HexMd5(fmt::format("{}:{}:{}{}", Md5(login), nonce, given["cnonce"],
+                                                  given.contains("authzid") ? ":" + user : ""));
     return HexMd5(fmt::format("{}:{}:00000001:{}:auth:{}", secret, nonce, given["cnonce"],
                               HexMd5(method + ":" + given["digest-uri"])));
   };
-  if (!SameSecret(given["response"], proof("AUTHENTICATE"))) return std::nullopt;
-  return SaslSuccess{.user = user, .token = "rspauth=" + proof("")};
+  // Java converts the name and the password as the RFC says, but kazoo does not.
+  const std::string realm = ":" + given["realm"] + ":";
+  for (const std::string& login :
+       {Latin1IfPossible(user) + realm + Latin1IfPossible(password->second),
+        user + realm + password->second}) {
+    if (SameSecret(given["response"], proof(login, "AUTHENTICATE"))) {
+      return SaslSuccess{.user = user, .token = "rspauth=" + proof(login, "")};
+    }
+  }
+  return std::nullopt;
 }
 
 absl::StatusOr<SaslUsers> ParseJaas(std::string_view text) {

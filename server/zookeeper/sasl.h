@@ -1,4 +1,5 @@
 // The server's side of SASL DIGEST-MD5 (RFC 2831), without a security layer. Pure functions.
+// Also reads the users from the JAAS file of a ZooKeeper server.
 #pragma once
 
 #include <optional>

@@ -21,6 +21,15 @@ TEST(Sasl, AcceptsTheExampleOfTheRfc) {
   EXPECT_EQ(success->token, "rspauth=ea40f60335c427b5527b84dbabcdfffd");
 }
 
+TEST(Sasl, AcceptsAPasswordHashedInLatin1OrInUtf8) {
+  for (const char* hash :
+       {"d42ad65a3bcf5572827df9ba512661c3", "5937c1975b0697bc4f38d51c098ced31"}) {
+    const std::string response =
+        absl::StrReplaceAll(kResponse, {{"d388dad90d4bbd760a152321f2143af7", hash}});
+    EXPECT_TRUE(VerifyDigestResponse(response, kNonce, {{"chris", "p\u00e4ssw\u00f6rd"}})) << hash;
+  }
+}
+
 TEST(Sasl, RejectsAWrongPasswordAReplayAndAChangedResponse) {
   const SaslUsers users = {{"chris", "secret"}, {"", ""}};
   EXPECT_FALSE(VerifyDigestResponse(kResponse, kNonce, {{"chris", "Secret"}}));

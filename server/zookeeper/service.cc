@@ -16,6 +16,9 @@ constexpr Duration kWarningInterval = Seconds(10);
 
 // A long read counts with its largest possible reply until it is done.
 constexpr size_t kLongReplyBytesMax = 6 * tree::kReplyBytesMax;
+// While that memory is used up, a client that does not take its reply is disconnected.
+constexpr size_t kStalledBytesMin = 256 << 10;
+constexpr Duration kStalledAfter = Seconds(5);
 
 class CallEvents final : public StreamHandler {
  public:
@@ -99,14 +102,22 @@ void Service::CloseAllWhenQuarantined() {
 
 bool Service::AdmitLongRead(const Connection& connection) {
   size_t bytes = 0;
-  absl::erase_if(long_readers_, [&](ConnectionId id) {
-    const Connection& reader = *connections_.at(id);
-    const size_t held = reader.in_long_read() ? tree::kReplyBytesMax : reader.unsent_bytes();
-    bytes += held;
-    return held == 0;
+  Connection* stalled = nullptr;
+  std::erase_if(long_readers_, [&](const auto& entry) {
+    Connection& reader = *connections_.at(entry.first);
+    const size_t unsent = reader.unsent_bytes();
+    if (unsent >= kStalledBytesMin && context_.Now() - entry.second > kStalledAfter &&
+        &reader != &connection) {
+      stalled = &reader;
+    }
+    bytes += reader.in_long_read() ? tree::kReplyBytesMax : unsent;
+    return !reader.in_long_read() && unsent == 0;
   });
-  if (bytes >= kLongReplyBytesMax) return false;
-  long_readers_.insert(connection.id());
+  if (bytes >= kLongReplyBytesMax) {
+    if (stalled != nullptr) stalled->Close(CloseReason::kLimit);
+    return false;
+  }
+  long_readers_[connection.id()] = context_.Now();
   return true;
 }
 

@@ -22,7 +22,7 @@
 
 namespace conclave::server::zookeeper {
 
-// A bidirectional call of this method is one connection. Each message is a frame without its length.
+// A call of this method is one connection. Each message is a frame without its length.
 inline constexpr std::string_view kConnectMethod = "/zookeeper.ZooKeeper/Connect";
 
 class Service : private ConnectionOwner, private tree::Listener {
@@ -66,8 +66,9 @@ class Service : private ConnectionOwner, private tree::Listener {
   Upkeep upkeep_;
   Connections connections_;
   std::set<std::pair<int64_t, ConnectionId>> by_session_;
-  absl::btree_set<ConnectionId> notified_;      // since the last SendNotifications
-  absl::btree_set<ConnectionId> long_readers_;  // whose replies may still be in memory
+  absl::btree_set<ConnectionId> notified_;  // since the last SendNotifications
+  // The start of each connection's last long read, while its reply may still be in memory.
+  std::map<ConnectionId, Instant> long_readers_;
   ConnectionId last_id_ = 0;
   Instant next_warning_ = Instant::min();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -100,7 +100,7 @@ TEST_F(ZooKeeperService, LongListOfChildrenIsCompleteAndSetsItsWatch) {
   EXPECT_EQ(client.call->sent()[3].size(), 16 + 4 + kChildren * 14);
 }
 
-TEST_F(ZooKeeperService, LongReadWaitsWhileUnreadRepliesTakeTooMuchMemory) {
+TEST_F(ZooKeeperService, LongReadWaitsForMemoryUntilAStalledReaderIsClosed) {
   Start(1);
   const std::string read = requests::Multi(
       std::vector<std::string>(1500, requests::Read(Op::kGetData, "/")), Op::kMultiRead);
@@ -112,8 +112,9 @@ TEST_F(ZooKeeperService, LongReadWaitsWhileUnreadRepliesTakeTooMuchMemory) {
     api().Run(Milliseconds(100));
   }
   EXPECT_EQ(other.Heard(), "");
-  stalled.call->UnblockOutput();
-  api().Run(Milliseconds(100));
+  EXPECT_TRUE(stalled.call->open());
+  api().Run(Seconds(5));
+  EXPECT_TRUE(stalled.call->abandoned());
   EXPECT_EQ(other.Heard(), "1:0 ");
 }
 
@@ -126,6 +127,18 @@ TEST_F(ZooKeeperService, SessionEndsIfTheClientLeavesRightAfterItsClose) {
   client.call->Close();
   api().Run(Milliseconds(100));
   EXPECT_EQ(store().lessor().size(), 0);
+}
+
+TEST_F(ZooKeeperService, FailedSaslReplyHasANullToken) {
+  Options options = Listening();
+  options.sasl_users = {{"ann", "secret"}};
+  Start(1, options);
+  Client client(api(), 0);
+  client.Send(requests::OnPath(Op::kSasl, ""));
+  client.Send(requests::OnPath(Op::kSasl, "username=ann"));
+  ASSERT_EQ(client.Heard(), "1:0 2:-115 ");
+  EXPECT_EQ(client.call->sent().back().substr(16), "\xff\xff\xff\xff");
+  EXPECT_FALSE(client.call->open());
 }
 
 TEST_F(ZooKeeperService, ClientThatDoesNotReadIsPausedAndLosesNothing) {

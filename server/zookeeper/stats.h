@@ -1,4 +1,5 @@
 // Counts for the metrics and the four-letter commands, since the member started.
+// Plain values, updated on the main event loop.
 #pragma once
 
 #include <array>

@@ -1,4 +1,5 @@
 // The requests that only set, check or remove watches. Each reads its fields from `in`.
+// They need only the current nodes, and no history.
 #pragma once
 
 #include <string>

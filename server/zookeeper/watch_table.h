@@ -1,4 +1,5 @@
 // The watches of one member's connections, by path.
+// Watches are not replicated, and end with their connection. On the main event loop.
 #pragma once
 
 #include <cstddef>

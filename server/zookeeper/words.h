@@ -1,4 +1,5 @@
-// ZooKeeper's four-letter commands. Programs parse their answers, so the lines keep ZooKeeper's form.
+// ZooKeeper's four-letter commands. Programs parse their answers, so the lines keep ZooKeeper's
+// form and order. On the main event loop.
 #pragma once
 
 #include <cstdint>
