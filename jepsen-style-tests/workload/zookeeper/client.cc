@@ -45,7 +45,8 @@ void Client::Connect() {
   if (ticket_.session == 0) {
     old_link_.reset();
     const Duration timeout = Milliseconds(kTimeoutsMs[random_.Below(std::size(kTimeoutsMs))]);
-    ticket_ = {static_cast<int32_t>(ToMilliseconds(std::min(timeout, options_.timeout_max)))};
+    ticket_ = {static_cast<int32_t>(
+        ToMilliseconds(std::clamp(timeout, options_.timeout_min, options_.timeout_max)))};
   }
   const std::vector<size_t> serving = site_.Serving();
   const size_t member = serving.empty() ? 0 : serving[random_.Below(serving.size())];

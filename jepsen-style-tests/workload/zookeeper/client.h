@@ -19,7 +19,9 @@ class Client {
  public:
   struct Options {
     End client = 0;
-    Duration timeout_max{};  // each session has a random timeout of 2 s or more
+    // Each session has a random timeout between these.
+    Duration timeout_min{};
+    Duration timeout_max{};
     // Gets every frame. `request` is null for a notification.
     std::function<void(const Request* request, const Frame& frame)> received;
   };

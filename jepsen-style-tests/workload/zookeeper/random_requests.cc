@@ -87,6 +87,10 @@ Request RandomRequests::Write() {
   return multi;
 }
 
+Request RandomRequests::SetRoot() {
+  return RequestOf({.op = Op::kSetData, .path = root_, .data = std::to_string(++last_value_)});
+}
+
 Operation RandomRequests::ReadNode() {
   return {.op = Choose(random_, kNodeReads), .path = AnyPath(), .watch = !random_.OneIn(3)};
 }

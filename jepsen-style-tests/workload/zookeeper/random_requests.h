@@ -16,6 +16,8 @@ class RandomRequests {
   RandomRequests(std::string root, Random random);
 
   Request Write();
+  // Returns a setData that succeeds whenever the root exists.
+  Request SetRoot();
   // Returns a read, a sync or a request about watches.
   Request Read();
   // Learns the names of sequential nodes, so that later requests hit them.

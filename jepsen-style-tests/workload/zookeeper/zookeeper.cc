@@ -26,6 +26,7 @@ constexpr uint64_t kNotificationsMin = 5;
 constexpr uint64_t kPipelineMax = 6;
 constexpr size_t kUnansweredMax = 16;
 constexpr int kLockHolders = 3;
+constexpr int kPatientWriters = 4;
 constexpr Duration kPoll = Milliseconds(100);
 // A client changes its connection or session at random intervals of up to this length.
 constexpr uint64_t kStableMaxMs = 6000;
@@ -60,6 +61,7 @@ class ZooKeeperWorkload : public Workload {
   void Start() override {
     SpawnClients(&ZooKeeperWorkload::Application);
     for (int i = 0; i < kLockHolders; ++i) Spawn(LockHolder(NewSession()));
+    for (int i = 0; i < kPatientWriters; ++i) Spawn(PatientWriter(NewSession()));
     Spawn(EtcdClient(NewSession()));
   }
   bool Enough() const override {
@@ -75,13 +77,14 @@ class ZooKeeperWorkload : public Workload {
 
  private:
   checker::zk::History& frames() { return evidence().zookeeper; }
-  std::unique_ptr<zk::Client>& NewClient(Session& session);
+  std::unique_ptr<zk::Client>& NewClient(Session& session, bool patient = false);
   void OnFrame(const zk::Request* request, const zk::Frame& frame);
 
   Co<void> Application(Session& session);
   void SendPipeline(zk::Client& client, Random& random);
   void Disrupt(zk::Client& client, Random& random);
   Co<void> LockHolder(Session& session);
+  Co<void> PatientWriter(Session& session);
   Co<void> EtcdClient(Session& session);
 
   Co<void> AwaitSessionEnds(Session& session);
@@ -97,10 +100,12 @@ class ZooKeeperWorkload : public Workload {
   uint64_t notifications_ = 0;
 };
 
-std::unique_ptr<zk::Client>& ZooKeeperWorkload::NewClient(Session& session) {
+std::unique_ptr<zk::Client>& ZooKeeperWorkload::NewClient(Session& session, bool patient) {
   // On real servers, a person waits for the last session to expire.
+  const Duration longest = Seconds(site().is_simulated() ? 20 : 4);
   zk::Client::Options options{.client = session.client(),
-                              .timeout_max = Seconds(site().is_simulated() ? 20 : 4),
+                              .timeout_min = patient ? longest : Duration::zero(),
+                              .timeout_max = longest,
                               .received = std::bind_front(&ZooKeeperWorkload::OnFrame, this)};
   return clients_[session.client()] = std::make_unique<zk::Client>(
              &site(), &frames(), std::move(options), Random(session.random().Next()));
@@ -166,6 +171,17 @@ Co<void> ZooKeeperWorkload::LockHolder(Session& session) {
   while (loading()) {
     if (!client->has_watches() && client->unanswered() == 0) client->Send(watch);
     co_await session.Sleep(5 * kPoll);
+  }
+  client.reset();
+}
+
+// Has one write in flight, and waits for longer than a proposal may take. So its connection is
+// still open when the member gives up on a write whose outcome is unknown.
+Co<void> ZooKeeperWorkload::PatientWriter(Session& session) {
+  std::unique_ptr<zk::Client>& client = NewClient(session, /*patient=*/true);
+  while (loading()) {
+    if (client->unanswered() == 0) client->Send(requests_.SetRoot());
+    co_await session.SleepUpTo(6 * kPoll);
   }
   client.reset();
 }
