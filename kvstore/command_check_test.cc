@@ -6,6 +6,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/command.h"
 #include "kvstore/random_requests.h"
+#include "kvstore/tree/tree_command.h"
 #include "raft/base/text.h"
 
 namespace conclave::kv {
@@ -63,12 +64,15 @@ TEST(CommandCheckTest, SaysWhatCannotBeRead) {
   member.set_name("m1");
   EXPECT_EQ(CheckRequest(CommandKind::kMemberAdd, member.SerializeAsString()), absl::OkStatus());
   EXPECT_FALSE(CheckRequest(CommandKind::kMemberAdd, "\x12\x02\xff\xff").ok()) << "no name";
+  EXPECT_FALSE(CheckRequest(CommandKind::kTree, tree::EncodeTreeCommand({}) + "x").ok());
 }
 
 // Every kind is one that the store applies.
 TEST(CommandCheckTest, NoKindIsForgotten) {
   for (int kind = 0; kind < 128; ++kind) {
-    const Bytes payload = EncodeCommand({.kind = static_cast<CommandKind>(kind)}, "");
+    const bool is_tree = static_cast<CommandKind>(kind) == CommandKind::kTree;
+    const Bytes payload = EncodeCommand({.kind = static_cast<CommandKind>(kind)},
+                                        is_tree ? tree::EncodeTreeCommand({}) : "");
     EXPECT_EQ(CheckCommand(payload.view()).ok(), DecodeCommand(payload.view()).ok()) << kind;
   }
 }
