@@ -16,7 +16,7 @@ class Clock {
   virtual Instant Now() const = 0;
 
   // Milliseconds since the Unix epoch. Only for what people and other systems read (log lines,
-  // generated ids): no decision may depend on it.
+  // generated ids): no decision may depend on it, except the removal of ZooKeeper's TTL nodes.
   virtual int64_t WallMilliseconds() const = 0;
 };
 
