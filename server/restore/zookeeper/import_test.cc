@@ -401,13 +401,30 @@ TEST(ZooKeeperImportTest, FollowsEpochsAndStartsInTheNextOne) {
   EXPECT_THAT(zk.Run(), HasSubstr("between zxid 0x300000001 and 0x400000002"));
 }
 
-TEST(ZooKeeperImportTest, IgnoresATornEndOfTheLog) {
+TEST(ZooKeeperImportTest, SnapshotRevealsAGapAtTheEndOfAnEpoch) {
+  Directory zk;
+  zk.Add("log.100000001", Log(kEpoch + 1, Creates(4, 4)));
+  zk.Add("snapshot.3", "corrupt");
+  EXPECT_THAT(zk.Run(), HasSubstr("between zxid 0x0 and 0x100000001"));
+  zk.Add("log.2", Log(2, Creates(2, 2)));
+  zk.Add("snapshot.1", SnapshotAfter(1));
+  EXPECT_THAT(zk.Run(), HasSubstr("between zxid 0x2 and 0x100000001"));
+  ASSERT_TRUE(zk.fs.Remove("/zk/version-2/snapshot.3").ok());
+  zk.Add("snapshot.1", SnapshotAfter(3));
+  EXPECT_THAT(zk.Run(), HasSubstr("between zxid 0x2 and 0x100000001"));
+  zk.Add("log.3", Log(3, Creates(3, 3)));
+  EXPECT_EQ(zk.Run(), "");
+}
+
+TEST(ZooKeeperImportTest, IgnoresATornEndOfTheLogButNotATruncatedFile) {
   Directory zk;
   zk.Add("snapshot.0", SnapshotAfter(0));
   const std::string log = Log(1, Creates(1, 2));
   // The first bytes of an entry are zeros.
   for (size_t size = Log(1, Creates(1, 1)).size() + 6; size < log.size(); ++size) {
-    zk.Add("log.1", log.substr(0, size) + std::string(size % 2 * 1000, '\0'));
+    zk.Add("log.1", log.substr(0, size));
+    ASSERT_THAT(zk.Run(), HasSubstr("log.1 is corrupt at byte")) << size;
+    zk.Add("log.1", log.substr(0, size) + std::string(1000, '\0'));
     ASSERT_EQ(zk.Run(), "") << size;
     ASSERT_EQ(zk.result.last_zxid, 1);
     ASSERT_THAT(zk.warnings, ElementsAre(HasSubstr("ignoring an incomplete write")));

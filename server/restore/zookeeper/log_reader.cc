@@ -61,7 +61,9 @@ absl::StatusOr<LogEnd> ReadEntries(FileStream& stream, VisitTransaction visit) {
     if (length < 0) return LogEnd{kCorrupt, offset};
     const auto size = static_cast<size_t>(length);
     const std::string_view entry = stream.Read(size + 1);
-    if (entry.size() <= size || entry.back() == '\0') {
+    // ZooKeeper extends the file ahead of its writes, so this is usually an interrupted copy.
+    if (entry.size() <= size) return LogEnd{kCorrupt, offset};
+    if (entry.back() == '\0') {
       const bool torn = !HidesNextEntry(entry) && OnlyZerosFollow(stream);
       return LogEnd{torn ? kTorn : kCorrupt, offset};
     }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -88,15 +89,15 @@ class Recovery {
     if (status.ok()) status = CheckEnd();
     if (!status.ok()) return status;
     state_.result.last_zxid = zxid_;
-    state_.epoch =
-        std::max({EpochOf(zxid_), EpochOf(newest_known_), ReadCurrentEpoch(fs_, data_directory_)});
+    state_.epoch = std::max(
+        {EpochOf(zxid_), EpochOf(*known_.rbegin()), ReadCurrentEpoch(fs_, data_directory_)});
     return std::move(state_);
   }
 
  private:
   absl::Status LoadSnapshot(const std::vector<SourceFile>& snapshots) {
     for (auto file = snapshots.rbegin(); file != snapshots.rend(); ++file) {
-      newest_known_ = std::max(newest_known_, file->zxid);
+      known_.insert(file->zxid);
       absl::StatusOr<SourceSnapshot> snapshot = ReadSnapshot(fs_, file->path);
       if (absl::IsDataLoss(snapshot.status())) {
         options_.warn(fmt::format("skipping {}: {}", file->path, MessageOf(snapshot.status())));
@@ -106,7 +107,7 @@ class Recovery {
       state_.tree = std::move(snapshot->tree);
       state_.result.snapshot = file->path;
       zxid_ = file->zxid;
-      newest_known_ = std::max(newest_known_, snapshot->newest_zxid);
+      known_.insert(snapshot->newest_zxid);
       break;
     }
     return absl::OkStatus();
@@ -167,6 +168,15 @@ class Recovery {
     return absl::OkStatus();
   }
 
+  // Returns the last transaction before `end` that a snapshot shows and the tree lacks, or 0.
+  int64_t MissingBefore(int64_t end) const {
+    for (auto zxid = std::make_reverse_iterator(known_.lower_bound(end));
+         zxid != known_.rend() && *zxid > zxid_; ++zxid) {
+      if (CounterOf(*zxid) != 0) return *zxid;
+    }
+    return 0;
+  }
+
   absl::Status Replay(const std::string& path, const SourceTree::Header& header,
                       std::string_view body) {
     last_logged_ = std::max(last_logged_, header.zxid);
@@ -174,7 +184,8 @@ class Recovery {
     const bool begins_epoch = EpochOf(header.zxid) > EpochOf(zxid_) && CounterOf(header.zxid) <= 1;
     // CheckBeginning has reported a gap before the first log.
     const bool is_first = state_.result.snapshot.empty() && state_.result.transactions == 0;
-    if (header.zxid != zxid_ + 1 && !begins_epoch && !is_first) {
+    const bool may_jump = (begins_epoch || is_first) && MissingBefore(header.zxid) == 0;
+    if (header.zxid != zxid_ + 1 && !may_jump) {
       absl::Status status = ReportLoss(
           options_, fmt::format("the transactions between zxid {:#x} and {:#x} are missing in or "
                                 "before {}",
@@ -191,10 +202,10 @@ class Recovery {
   }
 
   absl::Status CheckEnd() const {
-    if (newest_known_ > zxid_ && CounterOf(newest_known_) != 0) {
+    if (const int64_t missing = MissingBefore(INT64_MAX); missing != 0) {
       return ReportLoss(options_, fmt::format("the logs in {} end at zxid {:#x}, but a snapshot "
                                               "shows that ZooKeeper reached {:#x}",
-                                              log_directory_, zxid_, newest_known_));
+                                              log_directory_, zxid_, missing));
     }
     if (last_logged_ > 0 && last_logged_ < zxid_ && CounterOf(zxid_) != 0) {
       options_.warn(
@@ -210,8 +221,8 @@ class Recovery {
   const std::string data_directory_;
   const std::string log_directory_;
   Recovered state_;
-  int64_t zxid_ = 0;          // all transactions up to it are in the tree
-  int64_t newest_known_ = 0;  // in the name or the content of a snapshot
+  int64_t zxid_ = 0;               // all transactions up to it are in the tree
+  std::set<int64_t> known_ = {0};  // the zxids in the names and the contents of snapshots
   int64_t last_logged_ = 0;
 };
 
