@@ -14,6 +14,7 @@
 #include "kvstore/mvcc/write_txn.h"
 #include "kvstore/mvcc_store.h"
 #include "kvstore/proto/roster.pb.h"
+#include "kvstore/tree/layout.h"
 #include "kvstore/validate.h"
 #include "raft/base/check.h"
 #include "raft/base/probe.h"
@@ -277,14 +278,22 @@ absl::Status MvccStore::RevokeLease(int64_t id) {
     SIM_REACHED("lease.revoked_twice");
     return ErrLeaseNotFound();
   }
+  // Many sessions may end together. The main event loop gets a turn between their steps.
+  cold_ = !may_wait_ && tree_.HasDeletedStep();
+  if (cold_) return absl::OkStatus();
   if (!keys_->drain.empty()) SIM_REACHED("lease.revoked_amid_drain");
   if (!SEEDED_BUG(kRevokeMissesDrain)) {
     WriteOut();  // the lessor reads the attached keys from the engine
   }
   WriteTxn write(keys_.get(), &lessor_);
-  std::vector<std::string> attached = lessor_.Keys(id);
-  if (tree_.enabled()) tree_.DeleteLeased(id, attached, write);
-  for (const std::string& key : attached) write.DeleteKey(key);
+  if (tree_.enabled() && !tree_.EndSession(id, write)) {
+    write.Finish();
+    lessor_.Expire(id, keys_->drain.batch());
+    return absl::OkStatus();
+  }
+  for (const std::string& key : lessor_.Keys(id)) {
+    if (!tree_.enabled() || !tree::OverlapsTree(KeySpan::Of(key, ""))) write.DeleteKey(key);
+  }
   write.Finish();
   return lessor_.Revoke(id, keys_->drain.batch());
 }

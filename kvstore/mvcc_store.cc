@@ -107,7 +107,8 @@ MvccStore::MvccStore(Engine* engine, const StoreOptions& options)
       engine_(engine),
       keys_(std::make_unique<KeySpace>(engine, options.record_cache_bytes)),
       lessor_(engine),
-      tree_(keys_.get(), &lessor_, {options.long_txn_keys, options.long_txn_bytes}),
+      tree_(keys_.get(), &lessor_, {options.long_txn_keys, options.long_txn_bytes},
+            options.session_end_nodes_max),
       results_(options.results),
       watches_(WatchHub::New(options.watch, this, options.seed)) {}
 

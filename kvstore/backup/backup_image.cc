@@ -43,7 +43,7 @@ void MakeLease(std::string_view key, std::string_view value, BucketRecord out) {
   leasepb::Lease lease;
   lease.set_id(stored.id);
   lease.set_ttl(stored.ttl_seconds);
-  lease.set_remainingttl(stored.checkpoint_seconds);
+  lease.set_remainingttl(std::max<int64_t>(stored.checkpoint_seconds, 0));
   lease.AppendToString(&out.value);
 }
 

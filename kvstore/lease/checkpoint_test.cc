@@ -111,6 +111,18 @@ TEST_F(CheckpointTest, TheNextLeaderGivesWhatIsLeft) {
   EXPECT_EQ(lessor_->GrantedTtl(1), 100);
 }
 
+TEST_F(CheckpointTest, NoLeaderRenewsALeaseAfterExpire) {
+  Grant(1, 100, At(0));
+  lessor_->Expire(1, batch_);
+  EXPECT_FALSE(lessor_->Renew(1, At(1)).ok());
+  Apply(lessor_->FullAgain(1));
+  Restart();
+  Promote(At(2));
+  EXPECT_FALSE(lessor_->Renew(1, At(2)).ok());
+  EXPECT_EQ(lessor_->Remaining(1, At(50)), 0);
+  EXPECT_THAT(lessor_->TakeExpired(At(2), kAll), ElementsAre(1));
+}
+
 TEST_F(CheckpointTest, SurvivesARestart) {
   Grant(1, 100, At(0));
   Grant(2, 100, At(0));

@@ -14,8 +14,9 @@ namespace conclave::kv {
 namespace {
 
 // In the engine: a lease is `l` id -> TTL, log index of its grant, seconds of its checkpoint (0 if
-// it has none); an attachment is `a` id key -> nothing. Numbers are big-endian, ids with the sign
-// bit flipped, so that the engine's order is theirs.
+// it has none, or kExpired); an attachment is `a` id key -> nothing. Numbers are big-endian, ids
+// with the sign bit flipped, so that the engine's order is theirs.
+constexpr int64_t kExpired = -1;
 constexpr char kLeasePrefix = 'l';
 constexpr char kAttachmentPrefix = 'a';
 constexpr size_t kNumberBytes = 8;
@@ -148,6 +149,13 @@ absl::Status Lessor::Revoke(int64_t id, WriteBatch& batch) {
   return absl::OkStatus();
 }
 
+void Lessor::Expire(int64_t id, WriteBatch& batch) {
+  Lease& lease = leases_.at(id);
+  lease.checkpoint_seconds = kExpired;
+  Write(id, lease, batch);
+  if (promoted_) SetEnd(id, lease, promoted_at_);
+}
+
 void Lessor::Attach(int64_t id, std::string_view key, WriteBatch& batch) {
   CHECK(Exists(id));
   batch.Put(AttachmentKey(id, key), {});
@@ -162,7 +170,7 @@ void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) 
   for (const LeaseCheckpoint& checkpoint : checkpoints.leases) {
     shorter |= checkpoint.remaining_seconds > 0;
     const auto found = leases_.find(checkpoint.id);
-    if (found == leases_.end()) continue;
+    if (found == leases_.end() || found->second.checkpoint_seconds == kExpired) continue;
     Lease& lease = found->second;
     if (lease.granted_at > checkpoints.newest_grant && !SEEDED_BUG(kLeaseCheckpointInherited)) {
       SIM_REACHED("lease.checkpoint_of_an_earlier_lease");
@@ -187,12 +195,14 @@ bool Lessor::Exists(int64_t id) const {
   return !SEEDED_BUG(kLocalTimeInApply) || found->second.due == found->second.expiry;
 }
 
-std::vector<std::string> Lessor::Keys(int64_t id) const {
+std::vector<std::string> Lessor::Keys(int64_t id, std::string_view from, size_t limit) const {
   std::vector<std::string> keys;
   const std::string prefix = IdKey(kAttachmentPrefix, id);
   const std::unique_ptr<Iterator> it = engine_->NewIterator();
-  for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
+  for (it->Seek(AttachmentKey(id, from)); it->Valid() && it->key().starts_with(prefix);
+       it->Next()) {
     keys.emplace_back(it->key().substr(prefix.size()));
+    if (keys.size() == limit) break;
   }
   return keys;
 }
@@ -259,6 +269,10 @@ void Lessor::Promote(Instant now, Duration extend, const CheckpointPace& pace) {
   expiries.reserve(leases_.size());
   for (auto& [id, lease] : leases_) {
     if (SEEDED_BUG(kLeaseClocksNotRestarted) && lease.expiry != kNever) continue;
+    if (lease.checkpoint_seconds == kExpired) {
+      SetEnd(id, lease, now);
+      continue;
+    }
     const bool checkpointed =
         lease.checkpoint_seconds != 0 && !SEEDED_BUG(kLeaseCheckpointNotApplied);
     if (checkpointed) SIM_REACHED("lease.promoted_with_checkpoint");
@@ -314,6 +328,7 @@ std::optional<int64_t> Lessor::Remaining(int64_t id, Instant now) const {
   const auto found = leases_.find(id);
   if (found == leases_.end() || !promoted_) return std::nullopt;
   const Lease& lease = found->second;
+  if (lease.checkpoint_seconds == kExpired) return 0;
   if (lease.expiry == kNever) return lease.ttl_seconds;
   return std::chrono::duration_cast<std::chrono::seconds>(lease.expiry - now).count();
 }
@@ -344,7 +359,8 @@ bool Lessor::Expiring(int64_t id, Instant now) const {
 void Lessor::StartClocks(Instant now) {
   for (const int64_t id : not_started_) {
     const auto found = leases_.find(id);
-    if (found == leases_.end()) continue;  // revoked meanwhile
+    // It may have been revoked meanwhile.
+    if (found == leases_.end() || found->second.checkpoint_seconds == kExpired) continue;
     Lease& lease = found->second;
     SetEnd(id, lease, Later(now, Seconds(lease.ttl_seconds)));
     SetLook(id, lease, CheckpointDue(lease));
@@ -357,7 +373,7 @@ Instant Lessor::NextExpiry() const { return by_due_.empty() ? kNever : by_due_.b
 // ---- Checkpoints. ----
 
 Instant Lessor::CheckpointDue(const Lease& lease) const {
-  if (lease.end == kNever) return kNever;
+  if (lease.end == kNever || lease.checkpoint_seconds == kExpired) return kNever;
   const bool first = lease.checkpoint_seconds == 0;
   const Duration ttl = Seconds(lease.ttl_seconds);
   const Duration known = first ? ttl : Seconds(lease.checkpoint_seconds);

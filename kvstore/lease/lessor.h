@@ -87,6 +87,9 @@ class Lessor {
   // Forgets the lease and its attachments; the caller deletes the keys first. Error: lease not
   // found. Sees attachments as Keys does.
   absl::Status Revoke(int64_t id, WriteBatch& batch);
+  // Makes an existing lease run out for good, also under later leaders. So the leader proposes
+  // another revoke, which continues one that has deleted only some of the keys.
+  void Expire(int64_t id, WriteBatch& batch);
   void Attach(int64_t id, std::string_view key, WriteBatch& batch);  // the lease must exist
   void Detach(int64_t id, std::string_view key, WriteBatch& batch);
   // What the next Promote gives these leases. Skips those that are gone, also if granted anew.
@@ -95,9 +98,10 @@ class Lessor {
   // ---- Reads. ----
 
   bool Exists(int64_t id) const;
-  // Keys attached to the lease, ascending. Sees only what the engine holds: commit pending batches
-  // first.
-  std::vector<std::string> Keys(int64_t id) const;
+  // Up to `limit` keys attached to the lease, ascending, beginning at `from`. Sees only what the
+  // engine holds: commit pending batches first.
+  std::vector<std::string> Keys(int64_t id, std::string_view from = {},
+                                size_t limit = SIZE_MAX) const;
   // Those of all leases, until `each` says no; false if it has. Any lane that may wait for the
   // disk.
   static bool EachKey(const EngineReader& engine,

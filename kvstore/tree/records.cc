@@ -79,6 +79,7 @@ std::string EncodeSession(const SessionRecord& session) {
   std::string bytes;
   PutInt(bytes, session.timeout_ms);
   PutString(bytes, session.password_hash);
+  bytes += session.next_to_delete;
   return bytes;
 }
 
@@ -86,7 +87,8 @@ std::optional<SessionRecord> DecodeSession(std::string_view bytes, int64_t mod_r
   JuteReader in(bytes);
   SessionRecord session{.timeout_ms = in.Int(),
                         .password_hash = std::string(in.String()),
-                        .connection = mod_revision};
+                        .connection = mod_revision,
+                        .next_to_delete = std::string(in.Rest())};
   if (!in.ok() || session.timeout_ms <= 0) return std::nullopt;
   return session;
 }

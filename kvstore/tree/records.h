@@ -55,6 +55,11 @@ struct SessionRecord {
   // Identifies the session's current connection. It is the revision at which the record was last
   // written, and is not part of the encoding.
   int64_t connection = 0;
+  // Empty while the session is alive. Afterwards it is the record key of the first ephemeral node
+  // that is still to be deleted.
+  std::string next_to_delete = {};
+
+  bool has_ended() const { return !next_to_delete.empty(); }
 };
 
 std::string EncodeSession(const SessionRecord& session);

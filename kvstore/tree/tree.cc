@@ -87,7 +87,8 @@ void Tree::Enable() {
 
 std::optional<SessionRecord> Tree::SessionOf(const Command& command, Source& source) {
   std::optional<SessionRecord> session = source.Session(command.session);
-  if (!session || session->connection == command.connection) return session;
+  if (!session || session->has_ended()) return std::nullopt;
+  if (session->connection == command.connection) return session;
   SIM_REACHED("zookeeper.old_connection_fenced");
   return SEEDED_BUG(kOldConnectionWrites) ? session : std::nullopt;
 }
@@ -159,28 +160,47 @@ void Tree::PutSession(int64_t id, const SessionRecord& session) {
   session_events_.push_back({.session = id, .connection = keys_->revision});
 }
 
-void Tree::DeleteLeased(int64_t lease, std::vector<std::string>& keys, WriteTxn& write) {
-  if (std::ranges::count(keys, SessionKey(lease)) == 0) return;
+bool Tree::EndSession(int64_t lease, WriteTxn& write) {
+  Source source = NewSource(/*may_wait=*/true);
+  std::optional<SessionRecord> session = source.Session(lease);
+  if (!session) return true;
   SIM_REACHED("zookeeper.session_ended");
   session_events_.push_back({.session = lease});
-  if (SEEDED_BUG(kExpiryForgetsParents)) return;
-  Source source = NewSource(/*may_wait=*/true);
+  // Beginning with the first key each time would pass over the tombstones of all earlier steps.
+  const std::string from = std::exchange(session->next_to_delete, {});
   Draft draft = NewDraft(source);
-  // Each key is deleted right after the draft has read it, while it is still in the cache. So only
-  // the parents are left to write from the draft.
-  for (std::string& key : std::exchange(keys, {})) {
+  size_t deleted = 0;
+  for (const std::string& key :
+       lessor_->Keys(lease, from.empty() ? kRecordKeys.begin : from, step_nodes_ + 1)) {
     const std::optional<ChildKey> child = ParseChildKey(key);
-    if (child && draft.Find(child->Path()) != nullptr) draft.Delete(child->Path());
-    Write({.kind = KeyChange::Kind::kDelete, .key = std::move(key)}, write);
+    if (!child) break;
+    if (deleted == step_nodes_) {
+      SIM_REACHED("zookeeper.session_ends_in_steps");
+      session->next_to_delete = key;
+      break;
+    }
+    if (const std::string path = child->Path(); draft.Find(path) != nullptr) draft.Delete(path);
+    ++deleted;
   }
+  deleted_nodes_ += deleted;
   draft.Commit();
+  using enum KeyChange::Kind;
   for (KeyChange& change : draft.changes()) {
-    if (change.kind != KeyChange::Kind::kDelete) Write(std::move(change), write);
+    if (change.kind == kDelete || !SEEDED_BUG(kExpiryForgetsParents)) {
+      Write(std::move(change), write);
+    }
   }
   TakeEvents(draft);
+  Write({.kind = session->has_ended() ? kReplace : kDelete,
+         .key = SessionKey(lease),
+         .value = EncodeSession(*session),
+         .lease = lease},
+        write);
+  return !session->has_ended();
 }
 
 void Tree::Publish() {
+  deleted_nodes_ = 0;
   if (node_events_.empty() && session_events_.empty()) return;
   const std::vector<NodeEvent> nodes = std::exchange(node_events_, {});
   const std::vector<SessionEvent> sessions = std::exchange(session_events_, {});

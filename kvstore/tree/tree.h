@@ -71,8 +71,9 @@ class Tree {
     size_t bytes_max = 0;
   };
 
-  Tree(KeySpace* keys, Lessor* lessor, const ShortRead& short_read)
-      : keys_(keys), lessor_(lessor), short_read_(short_read) {}
+  // The end of a session deletes `step_nodes` ephemeral nodes in each log entry.
+  Tree(KeySpace* keys, Lessor* lessor, const ShortRead& short_read, size_t step_nodes)
+      : keys_(keys), lessor_(lessor), short_read_(short_read), step_nodes_(step_nodes) {}
 
   // `listener` may be null. It must stay alive until it is replaced.
   void SetListener(Listener* listener) { listener_ = listener; }
@@ -108,9 +109,11 @@ class Tree {
   void Write(Draft& draft);
   // Writes a session's record, which gives it a new connection number. Its lease must exist.
   void PutSession(int64_t id, const SessionRecord& session);
-  // Does nothing unless `lease` is a session. Then deletes its `keys`, empties that list, and
-  // updates the parents of its ephemeral nodes.
-  void DeleteLeased(int64_t lease, std::vector<std::string>& keys, WriteTxn& write);
+  // If `lease` is a session, ends it and deletes one step of its ephemeral nodes. Returns true if
+  // the lease has no more keys in the tree. The engine must hold all earlier entries.
+  bool EndSession(int64_t lease, WriteTxn& write);
+  // Returns true if the ends of sessions have deleted a step of nodes since the last Publish.
+  bool HasDeletedStep() const { return deleted_nodes_ >= step_nodes_; }
   // Gives the events since the last call to the listener.
   void Publish();
 
@@ -121,6 +124,8 @@ class Tree {
   KeySpace* keys_;
   Lessor* const lessor_;
   const ShortRead short_read_;
+  const size_t step_nodes_;
+  size_t deleted_nodes_ = 0;
   Listener* listener_ = nullptr;
   bool enabled_ = false;
   ChildCache children_;

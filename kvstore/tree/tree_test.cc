@@ -125,6 +125,53 @@ TEST(Tree, RevokingTheLeaseEndsTheSessionInOneRevision) {
             "");
 }
 
+std::string CreateEphemerals(size_t count) {
+  return Multi({count, Create("/n", "1", requests::kEphemeral | requests::kSequential)});
+}
+
+TEST(Tree, LargeSessionEndsAtOnceAndItsNodesAreDeletedInSteps) {
+  TreeStore store;
+  store.Start();
+  const std::string keys_before = store.Read("zk/", "zk0");
+  ASSERT_EQ(store.Write(CreateEphemerals(3000)), Error::kOk);
+  ASSERT_TRUE(store.Put("plain", "1", kSession).ok());
+  for (const int left : {2000, 1000}) {
+    ASSERT_TRUE(store.Revoke(kSession).ok());
+    store.Restart();
+    EXPECT_EQ(store.Node("/")->children, 1 + left);
+    EXPECT_EQ(CheckTree(store->tree().NewSource(true).latest(), store->lessor(), store->revision()),
+              absl::OkStatus());
+    const Command resume{
+        .action = Action::kResume, .session = kSession, .connection = store->revision()};
+    EXPECT_EQ(store.RunTree(resume).status, ErrSessionLost());
+    store->lessor().Promote(Instant(), Seconds(5));
+    EXPECT_EQ(store->lessor().NextExpiry(), Instant()) << "a new leader continues";
+  }
+  ASSERT_TRUE(store.Revoke(kSession).ok());
+  EXPECT_FALSE(store->lessor().Exists(kSession));
+  EXPECT_EQ(store.Read("zk/", "zk0") + store.Read("plain") + store.Read(SessionKey(kSession)),
+            keys_before);
+}
+
+TEST(Tree, BatchEndsAfterOneStepOfDeletedNodes) {
+  TreeStore store;
+  store.Start();
+  ASSERT_EQ(store.Write(CreateEphemerals(1001)), Error::kOk);
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(kSession);
+  const Bytes entry =
+      EncodeCommand({.kind = CommandKind::kLeaseRevoke}, revoke.SerializeAsString());
+  const auto apply = [&] {
+    return store->ApplyIfCached(store->applied_index() + 1, TestStore::kTerm, entry.view(), true);
+  };
+  EXPECT_TRUE(apply());
+  EXPECT_FALSE(apply());
+  store->Commit();
+  EXPECT_TRUE(apply());
+  store->Commit();
+  EXPECT_FALSE(store->lessor().Exists(kSession));
+}
+
 TEST(Tree, MultiChecksTheAclOfANodeThatItHasReplaced) {
   TreeStore store;
   store.Start();

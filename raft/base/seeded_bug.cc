@@ -412,6 +412,8 @@ constexpr Story kStories[] = {
      "a connection stays open although a snapshot has skipped its events", "zookeeper: lost-event"},
     {kReplyWithoutRenewal, "a member answers a client whose session it cannot renew",
      "zookeeper: early-expiry"},
+    {kCloseAnsweredEarly, "closeSession is answered while the session still has nodes",
+     "zookeeper: survived-close"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

@@ -243,7 +243,8 @@
   BUG(kReplyBeforeNotification, 225)    \
   BUG(kMissedEventNotSent, 226)         \
   BUG(kConnectionOutlivesSnapshot, 227) \
-  BUG(kReplyWithoutRenewal, 228)
+  BUG(kReplyWithoutRenewal, 228)        \
+  BUG(kCloseAnsweredEarly, 229)
 
 namespace conclave {
 

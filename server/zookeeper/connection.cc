@@ -109,7 +109,7 @@ void Connection::OnSessionResult(const ConnectRequest& request, absl::StatusOr<S
 
 void Connection::OnRenewalFailed(CloseReason reason) {
   const bool expected = reason == CloseReason::kSessionEnded && waiting_ == Waiting::kClose;
-  if (!expected) Close(reason);
+  if (!expected && !session_closed_) Close(reason);
 }
 
 void Connection::Advance() {

@@ -124,6 +124,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Sync(const Pending& first);
   void Authenticate(const Pending& first);
   void CloseSession(const Pending& request);
+  void ReplyWhenNodesAreGone();
   tree::Command NewCommand(tree::Action action) const;
 
   const Context& context_;
@@ -143,6 +144,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Waiting waiting_ = Waiting::kHandshake;
   std::optional<CloseReason> closes_after_reply_;
   bool handshake_received_ = false;
+  bool session_closed_ = false;  // by this connection, which has not replied yet
   bool advancing_ = false;
   bool advance_posted_ = false;
   bool reading_paused_ = false;

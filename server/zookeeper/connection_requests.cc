@@ -25,6 +25,7 @@ constexpr size_t kBatchBytesMax = 1 << 20;
 constexpr uint64_t kStoredPerByte = 2;
 constexpr uint64_t kStoredPerRequest = 512;
 
+constexpr Duration kSessionEndPoll = Milliseconds(10);
 constexpr Duration kOverloadPause = Milliseconds(10);
 // After so many rounds of disk reads a request waits for the disk itself, or it might never end.
 constexpr int kDiskRoundsMax = 2;
@@ -240,12 +241,23 @@ void Connection::CloseSession(const Pending& request) {
         }
         AuditSession(self->context_, self->credentials_, "CloseSession", self->session_.id,
                      result.status, received);
-        if (!self->EndWait()) return;
-        if (!result.status.ok()) return self->Close(CloseReason::kSessionEnded);
-        self->Reply(Error::kOk, {}, result.tree_replies.front().revision);
-        self->outbox_->Flush();
-        self->Close(CloseReason::kClient);
+        result.status.ok() ? self->ReplyWhenNodesAreGone()
+                           : self->Close(CloseReason::kSessionEnded);
       });
+}
+
+// A session with many ephemeral nodes ends in several log entries, which the leader proposes.
+void Connection::ReplyWhenNodesAreGone() {
+  if (call_ == nullptr) return;
+  session_closed_ = true;
+  if (context_.node->store().lessor().Exists(session_.id) && !SEEDED_BUG(kCloseAnsweredEarly)) {
+    context_.executor().RunAt(context_.Now() + kSessionEndPoll,
+                              [self = shared_from_this()] { self->ReplyWhenNodesAreGone(); });
+    return;
+  }
+  Reply(Error::kOk);
+  outbox_->Flush();
+  Close(CloseReason::kClient);
 }
 
 }  // namespace conclave::server::zookeeper

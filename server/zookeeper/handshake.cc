@@ -64,6 +64,10 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
     if (!record || !SameSecret(record->password_hash, Sha256(request_.password))) {
       return done_(ErrExpired());
     }
+    // A client that learns of the expiry creates its ephemeral nodes again, so they must be gone.
+    if (record->has_ended()) {
+      return done_(absl::UnavailableError("the nodes of its expired session are being deleted"));
+    }
     session_ = {.id = request_.session,
                 .connection = record->connection,
                 .timeout_ms = record->timeout_ms,

@@ -129,6 +129,27 @@ TEST_F(ZooKeeperService, SessionEndsIfTheClientLeavesRightAfterItsClose) {
   EXPECT_EQ(store().lessor().size(), 0);
 }
 
+TEST_F(ZooKeeperService, CloseIsAnsweredWhenTheLeaderHasDeletedAllNodes) {
+  NodeOptions nodes;
+  nodes.leases.scan_interval_min = Seconds(1);  // so that the client's renewal times out meanwhile
+  Start(3, Listening(), nodes);
+  Client client(api(), api().follower(), 2000);
+  client.Send(requests::Multi(
+      {2001, requests::Create("/n", std::nullopt, requests::kEphemeral | requests::kSequential)}));
+  api().Run(Milliseconds(100));
+  ASSERT_EQ(client.Heard(), "1:0 ");
+  const int64_t revision = store().revision();
+  client.Send(requests::Bare(Op::kCloseSession));
+  api().Run(Milliseconds(600));
+  client.Send(requests::Bare(Op::kPing));
+  api().Run(Seconds(3));
+  ASSERT_EQ(client.Heard(), "2:0 ");
+  tree::JuteReader reply(client.call->sent().back());
+  reply.Int();
+  EXPECT_EQ(reply.Long(), revision + 3);
+  EXPECT_EQ(store().lessor().size(), 0);
+}
+
 TEST_F(ZooKeeperService, FailedSaslReplyHasANullToken) {
   Options options = Listening();
   options.sasl_users = {{"ann", "secret"}};

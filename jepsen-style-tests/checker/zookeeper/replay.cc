@@ -119,7 +119,15 @@ class Replayer {
   void ReplaySessionEnd() {
     const int64_t session = change_.ended_session;
     replayed_.session_ends.emplace(session, zxid_);
-    const Effect expected = model().Delete(model().Ephemerals(session, zxid_ - 1), zxid_ - 1);
+    std::vector<std::string> paths = model().Ephemerals(session, zxid_ - 1);
+    if (change_.is_last_step) {
+      replayed_.last_steps.emplace(session, zxid_);
+    } else {
+      std::erase_if(paths, [this](const std::string& path) {
+        return !change_.footprint.records.contains(path);
+      });
+    }
+    const Effect expected = model().Delete(paths, zxid_ - 1);
     if (!Matches(expected)) {
       return report_.Fail("wrong-session-end",
                           fmt::format("session {:x} ended, but {}", session, Difference(expected)));

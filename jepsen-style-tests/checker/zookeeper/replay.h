@@ -15,7 +15,9 @@ namespace conclave::checker::zk {
 
 struct Replayed {
   Model model;
-  std::map<int64_t, int64_t> session_ends;  // the zxid, by session
+  // By session, the zxid at which it ended, and the one that deleted the last of its nodes.
+  std::map<int64_t, int64_t> session_ends;
+  std::map<int64_t, int64_t> last_steps;
 };
 
 // Returns the model with all revisions. It is incomplete if `report` has failed. The replies of

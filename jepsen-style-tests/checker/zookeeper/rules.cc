@@ -135,9 +135,10 @@ class Rules {
       }
     }
     for (const Exchange& exchange : answered_) {
-      const auto end = replayed_.session_ends.find(exchange.connection->session);
-      const bool ended = end != replayed_.session_ends.end() && end->second <= exchange.reply->zxid;
       const bool closes = exchange.request->op == Op::kCloseSession;
+      const auto& ends = closes ? replayed_.last_steps : replayed_.session_ends;
+      const auto end = ends.find(exchange.connection->session);
+      const bool ended = end != ends.end() && end->second <= exchange.reply->zxid;
       if (closes && !ended) Reject("survived-close", exchange, "the session still existed");
       if (closes || !ended) continue;
       Reject("served-after-end", exchange, fmt::format("the session ended at {}", end->second));

@@ -42,7 +42,7 @@ struct RulesOptions {
 //   early-expiry          a session expired within 2/3 of its timeout of an answered request,
 //                         so its client could still regard itself as connected
 //   served-after-end      a reply has a zxid at which its session no longer existed
-//   survived-close        a session outlived an acknowledged closeSession
+//   survived-close        a session or one of its nodes outlived an acknowledged closeSession
 //
 //   wrong-watch-reply     checkWatches or removeWatches disagrees with the connection's watches
 //   wrong-event           a notification matches no watch and change

@@ -298,6 +298,26 @@ TEST_F(ZooKeeperRulesTest, TheEndOfASessionDeletesItsNodesAndUpdatesTheirParents
   EXPECT_EQ(Anomaly(), "survived-close");
 }
 
+TEST_F(ZooKeeperRulesTest, ACloseIsAnsweredAfterTheLastStepOfTheSessionsEnd) {
+  CreateChild("x", kEphemeral);
+  CreateChild("y", kEphemeral);
+  CreateChild("z");
+  Send(*a_, {.op = Op::kCloseSession});
+  const auto first_step = [](const std::string& name) {
+    std::vector<KvEvent> events = Ended(kSessionA, Deleted(name));
+    events.back().is_delete = false;
+    return events;
+  };
+  Store(first_step("x"));
+  Store(Ended(kSessionA, Deleted("y")));
+  Frame& reply = Reply(*a_);
+  EXPECT_EQ(Anomaly(), "none");
+  --reply.zxid;
+  EXPECT_EQ(Anomaly(), "survived-close");
+  std::prev(revisions_.end(), 2)->first = first_step("z");
+  EXPECT_EQ(Anomaly(), "wrong-session-end");
+}
+
 TEST_F(ZooKeeperRulesTest, ASessionOutlastsAnAnsweredRequestByTwoThirdsOfItsTimeout) {
   Call(*b_, {.op = Op::kPing});
   Send(*b_, {.op = Op::kPing});

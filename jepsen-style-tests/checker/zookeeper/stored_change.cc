@@ -28,9 +28,11 @@ int64_t SessionOfKey(std::string_view key) {
 
 StoredChange StoredChangeOf(const std::vector<KvEvent>& events, const std::string& root) {
   StoredChange change;
+  int64_t changed_session = 0;
   for (const KvEvent& event : events) {
-    if (const int64_t session = SessionOfKey(event.key); session != 0 && event.is_delete) {
-      change.ended_session = session;
+    if (const int64_t session = SessionOfKey(event.key); session != 0) {
+      changed_session = session;
+      change.is_last_step = event.is_delete;
     }
     if (const std::string path = PathOfKey(event.key, kDataKeyPrefix, root); !path.empty()) {
       change.footprint.data[path] = event.is_delete ? std::nullopt : std::optional(event.value);
@@ -40,6 +42,7 @@ StoredChange StoredChangeOf(const std::vector<KvEvent>& events, const std::strin
       if (event.is_delete) change.deleted.push_back(path);
     }
   }
+  if (change.is_last_step || !change.deleted.empty()) change.ended_session = changed_session;
   return change;
 }
 

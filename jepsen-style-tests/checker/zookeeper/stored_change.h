@@ -31,7 +31,9 @@ struct Footprint {
 struct StoredChange {
   Footprint footprint;
   std::vector<std::string> deleted;  // the paths of deleted nodes, in the store's order
+  // A session with many nodes ends in steps. Each step but the last rewrites the session's key.
   int64_t ended_session = 0;
+  bool is_last_step = false;
 };
 
 // Returns the session that a key stands for, or 0 for any other key.

@@ -10,7 +10,7 @@ import time
 from cluster import Member
 from e2e.compat.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
-    PING_XID, SET_WATCHES_XID, Event, Mode, Op, Wire, create_body, i64, read_body, set_body, strings, version_body)
+    PING_XID, SET_WATCHES_XID, Event, Mode, Op, Wire, buf, create_body, i64, multi_body, read_body, set_body, strings, version_body)
 
 SHORT_TIMEOUT_MS = 3000
 PING_INTERVAL_S = 0.05
@@ -83,6 +83,23 @@ class FaultsTest(ListenerTest):
         self.eventually(lambda: wire.stat("/lock") is None, "the session that was not resumed to expire")
         wire.ok(Op.CLOSE)
         self.assertIsNone(self.session().stat("/kept"))
+
+    def test_next_leader_deletes_the_remaining_nodes_of_a_large_session(self) -> None:
+        self.start(size=3)
+        leader, follower = self.cluster.leader(), self.cluster.followers()[0]
+        owner, watcher = self.session(leader), self.session(follower)
+        watcher.ok(Op.CREATE, create_body("/p"))
+        for _ in range(50):
+            owner.ok(Op.MULTI, multi_body(*[(Op.CREATE, create_body("/p/", flags=Mode.EPHEMERAL_SEQUENTIAL))] * 1000))
+        watcher.ok(Op.SYNC, buf("/"))
+        watcher.ok(Op.EXISTS, read_body("/p/0000000000", True))
+        owner.send(Op.CLOSE)
+        self.assertEqual(watcher.receive().event(), (Event.DELETED, "/p/0000000000"))
+        leader.kill()
+        # The handshake gets no answer until the client may create its nodes again.
+        self.assertEqual(self.session(follower, session=owner.session, password=owner.password).timeout_ms, 0)
+        parent = self.session(follower).stat("/p")
+        self.assertEqual((parent.children, parent.cversion), (0, 100_000))
 
     def test_resume_on_another_member_closes_the_old_connection(self) -> None:
         self.start(size=3, steady=True)
