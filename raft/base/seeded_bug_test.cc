@@ -74,6 +74,20 @@ TEST(SeededBugTest, AUnitTestThatFindsOneIsThere) {
   }
 }
 
+TEST(SeededBugTest, ZooKeeperMutantsNameAnAnomalyOfTheirChecker) {
+  constexpr std::string_view kChecker = "zookeeper: ";
+  std::ifstream file(CONCLAVE_SOURCE_DIR "/jepsen-style-tests/checker/zookeeper/rules.h");
+  const std::string rules{std::istreambuf_iterator<char>(file), {}};
+  int checked = 0;
+  for (const SeededBugEntry& entry : SeededBugs()) {
+    if (!entry.checker.starts_with(kChecker)) continue;
+    const std::string anomaly(entry.checker.substr(kChecker.size()));
+    EXPECT_THAT(rules, HasSubstr("//   " + anomaly + " ")) << entry.name;
+    ++checked;
+  }
+  EXPECT_GT(checked, 0);
+}
+
 // All that can have a bug switched on, one file after the other: the product, and what its clients
 // do.
 std::string SourceWithBugs() {
