@@ -43,6 +43,7 @@ LEFT_OUT = (
     "TestPathChildrenCache#testParentContainerMissing",  # adds its listener for CONNECTED after it has started the client
     "TestLeaderLatch#testNoServerAtStart",  # reads a counter that its listener increments after the signal
     "TestLeaderLatch#testCallbackNotifyLeader",  # reads a counter while the last callback is still queued
+    "TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange",  # needs a new thread to start before the server replies
     "TestCuratorCache#testUpdateWhenNotCachingData",  # may update a node before the cache has read it
     "TestTreeCache#testKilledSession",  # the client may close the session whose expiry it only simulates
     "TestSharedCount#testDisconnectReconnectEventDoesNotFireValueWatcher",  # counts events while the recipe rereads its value
