@@ -435,6 +435,15 @@ TEST(ZooKeeperImportTest, IgnoresATornEndOfTheLogButNotATruncatedFile) {
   EXPECT_EQ(zk.result.last_zxid, 2);
 }
 
+TEST(ZooKeeperImportTest, IgnoresATornWriteThatIsLargerThanThePadding) {
+  Directory zk;
+  zk.Add("snapshot.0", SnapshotAfter(0));
+  const std::string log = Log(1, {Create("/a", 1), Create("/b", 2, std::string(100'000, 'v'))});
+  zk.Add("log.1", log.substr(0, 8192) + std::string(4096, '\0'));
+  ASSERT_EQ(zk.Run(), "");
+  EXPECT_THAT(zk.warnings, ElementsAre(HasSubstr("ignoring an incomplete write")));
+}
+
 TEST(ZooKeeperImportTest, CorruptionWithinTheLogIsNotTakenForItsEnd) {
   Directory zk;
   zk.Add("snapshot.0", SnapshotAfter(0));

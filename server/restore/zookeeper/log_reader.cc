@@ -26,6 +26,11 @@ bool OnlyZerosFollow(FileStream& stream) {
   }
 }
 
+bool EndsWithPadding(std::string_view bytes) {
+  constexpr size_t kPaddingBytesMin = 64;
+  return bytes.size() >= kPaddingBytesMin && IsZeros(bytes.substr(bytes.size() - kPaddingBytesMin));
+}
+
 // Returns true if the next transaction is stored within `record`. Then the record is not the torn
 // end of the log, but its length is corrupt.
 bool HidesNextEntry(std::string_view record) {
@@ -61,8 +66,8 @@ absl::StatusOr<LogEnd> ReadEntries(FileStream& stream, VisitTransaction visit) {
     if (length < 0) return LogEnd{kCorrupt, offset};
     const auto size = static_cast<size_t>(length);
     const std::string_view entry = stream.Read(size + 1);
-    // ZooKeeper extends the file ahead of its writes, so this is usually an interrupted copy.
-    if (entry.size() <= size) return LogEnd{kCorrupt, offset};
+    // A log ends with zeros even if a large write is torn, so this is an interrupted copy.
+    if (entry.size() <= size && !EndsWithPadding(entry)) return LogEnd{kCorrupt, offset};
     if (entry.back() == '\0') {
       const bool torn = !HidesNextEntry(entry) && OnlyZerosFollow(stream);
       return LogEnd{torn ? kTorn : kCorrupt, offset};
