@@ -29,6 +29,10 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
 
   // The linearizable read keeps a lagging member from taking a live session for an expired one.
   void Start() {
+    // The read may wait for a backlog of entries, and the session must not expire meanwhile.
+    if (request_.session != 0 && request_.seen_zxid <= context_.revision() && FindRequested()) {
+      context_.renew(request_.session, [](const absl::StatusOr<bool>&) {});
+    }
     context_.node->Read([self = shared_from_this()](const absl::Status& status) {
       if (!self->wanted_()) return;
       if (!status.ok()) return self->done_(status);
@@ -43,6 +47,13 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
  private:
   std::optional<tree::SessionRecord> Find(int64_t id) const {
     return context_.nodes().NewSource(/*may_wait=*/true).Session(id);
+  }
+
+  // Returns the session that the client wants to resume, unless its password is wrong.
+  std::optional<tree::SessionRecord> FindRequested() const {
+    std::optional<tree::SessionRecord> record = Find(request_.session);
+    if (record && !SameSecret(record->password_hash, Sha256(request_.password))) record.reset();
+    return record;
   }
 
   void Open() {
@@ -60,10 +71,8 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
   }
 
   void Renew() {
-    const std::optional<tree::SessionRecord> record = Find(request_.session);
-    if (!record || !SameSecret(record->password_hash, Sha256(request_.password))) {
-      return done_(ErrExpired());
-    }
+    const std::optional<tree::SessionRecord> record = FindRequested();
+    if (!record) return done_(ErrExpired());
     // A client that learns of the expiry creates its ephemeral nodes again, so they must be gone.
     if (record->has_ended()) {
       return done_(absl::UnavailableError("the nodes of its expired session are being deleted"));
