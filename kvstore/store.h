@@ -84,9 +84,9 @@ struct StoreOptions {
   // enough.
   size_t answer_memory_max = 512 << 20;
   size_t record_cache_bytes = 16 << 20;  // of latest records in memory (record_cache.h)
-  // The ephemeral nodes that one log entry deletes at the end of a ZooKeeper session. It must be
-  // the same on all members.
-  size_t session_end_nodes_max = 1000;
+  // The ephemeral nodes that one log entry deletes at the end of a ZooKeeper session, in about
+  // 5 ms. It must be the same on all members.
+  size_t session_end_nodes_max = 200;
   ResultTableOptions results = {};
   uint64_t seed = 0;  // spreads progress notifications
   // Told of the events of each drain once they are visible, before watchers are; for those who

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kvstore/backup/tree_check.h"
 #include "kvstore/members.h"
@@ -11,6 +12,8 @@
 #include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/mvcc/key_change.h"
 #include "kvstore/store_state.h"
+#include "kvstore/tree/layout.h"
+#include "kvstore/tree/records.h"
 #include "raft/base/check.h"
 #include "raft/base/coding.h"
 #include "raft/base/hash64.h"
@@ -117,6 +120,15 @@ absl::StatusOr<bool> StoreBuilder::EnableTree(int64_t bump) {
   if (!HasTreeMarker(keys_.latest)) return false;
   const absl::Status status = CheckTree(keys_.latest, lessor_, keys_.revision + bump);
   if (!status.ok()) return status;
+  // A backup does not record that the lease of an ended session has run out.
+  std::vector<int64_t> ended;
+  keys_.latest.Scan(tree::kSessionKeys, Values::kRead,
+                    [&ended](std::string_view, const RecordView& record) {
+                      const auto session = tree::DecodeSession(record.value, record.mod.main);
+                      if (session && session->has_ended()) ended.push_back(record.lease);
+                      return true;
+                    });
+  for (const int64_t lease : ended) lessor_.Expire(lease, keys_.drain.batch());
   Sum(0, kFormatWithTree);
   has_tree_ = true;
   return true;

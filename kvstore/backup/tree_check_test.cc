@@ -49,6 +49,9 @@ struct TreeKeys {
   // Returns the store's format, and the error if there is one.
   std::string Build(int64_t bump = 0) const {
     MemoryEngine engine;
+    return BuildIn(engine, bump);
+  }
+  std::string BuildIn(Engine& engine, int64_t bump = 0) const {
     StoreBuilder builder(&engine, {});
     for (const int64_t lease : leases) builder.AddLease(lease, 3);
     int64_t sub = 0;
@@ -75,6 +78,19 @@ TEST(TreeCheckTest, OnlyATreeWithItsMarkerRaisesTheFormat) {
   EXPECT_EQ(keys.Build(), "10 ");
   keys.rows.erase("zk.format");
   EXPECT_EQ(keys.Build(), "6 ");
+}
+
+TEST(TreeCheckTest, LeaseOfAnEndedSessionHasRunOut) {
+  for (const std::string& next : {std::string(), RecordKey("/a/lock")}) {
+    TreeKeys keys;
+    keys.rows[SessionKey(kOwner)].value =
+        EncodeSession({.timeout_ms = 2000, .next_to_delete = next});
+    MemoryEngine engine;
+    ASSERT_EQ(keys.BuildIn(engine), "10 ");
+    Lessor leases(&engine);
+    leases.Promote(Instant(), Duration());
+    EXPECT_EQ(leases.Expiring(kOwner, Instant()), !next.empty());
+  }
 }
 
 TEST(TreeCheckTest, EveryKeyOfTheTreeIsNeededAndKeepsItsLease) {

@@ -12,6 +12,12 @@
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::kv::tree {
+namespace {
+
+// A node with a long path takes longer to delete, so it counts as several in a step.
+constexpr size_t kKeyBytesPerNode = 512;
+
+}  // namespace
 
 absl::Status ErrSessionLost() {
   return absl::FailedPreconditionError(
@@ -174,13 +180,13 @@ bool Tree::EndSession(int64_t lease, WriteTxn& write) {
        lessor_->Keys(lease, from.empty() ? kRecordKeys.begin : from, step_nodes_ + 1)) {
     const std::optional<ChildKey> child = ParseChildKey(key);
     if (!child) break;
-    if (deleted == step_nodes_) {
+    if (deleted >= step_nodes_) {
       SIM_REACHED("zookeeper.session_ends_in_steps");
       session->next_to_delete = key;
       break;
     }
     if (const std::string path = child->Path(); draft.Find(path) != nullptr) draft.Delete(path);
-    ++deleted;
+    deleted += 1 + key.size() / kKeyBytesPerNode;
   }
   deleted_nodes_ += deleted;
   draft.Commit();

@@ -125,17 +125,17 @@ TEST(Tree, RevokingTheLeaseEndsTheSessionInOneRevision) {
             "");
 }
 
-std::string CreateEphemerals(size_t count) {
-  return Multi({count, Create("/n", "1", requests::kEphemeral | requests::kSequential)});
+std::string CreateEphemerals(size_t count, const std::string& prefix = "/n") {
+  return Multi({count, Create(prefix, "1", requests::kEphemeral | requests::kSequential)});
 }
 
 TEST(Tree, LargeSessionEndsAtOnceAndItsNodesAreDeletedInSteps) {
   TreeStore store;
   store.Start();
   const std::string keys_before = store.Read("zk/", "zk0");
-  ASSERT_EQ(store.Write(CreateEphemerals(3000)), Error::kOk);
+  ASSERT_EQ(store.Write(CreateEphemerals(600)), Error::kOk);
   ASSERT_TRUE(store.Put("plain", "1", kSession).ok());
-  for (const int left : {2000, 1000}) {
+  for (const int left : {400, 200}) {
     ASSERT_TRUE(store.Revoke(kSession).ok());
     store.Restart();
     EXPECT_EQ(store.Node("/")->children, 1 + left);
@@ -153,10 +153,18 @@ TEST(Tree, LargeSessionEndsAtOnceAndItsNodesAreDeletedInSteps) {
             keys_before);
 }
 
+TEST(Tree, StepDeletesFewerNodesWithLongPaths) {
+  TreeStore store;
+  store.Start();
+  ASSERT_EQ(store.Write(CreateEphemerals(5, "/" + std::string(60'000, 'n'))), Error::kOk);
+  ASSERT_TRUE(store.Revoke(kSession).ok());
+  EXPECT_EQ(store.Node("/")->children, 1 + 3);
+}
+
 TEST(Tree, BatchEndsAfterOneStepOfDeletedNodes) {
   TreeStore store;
   store.Start();
-  ASSERT_EQ(store.Write(CreateEphemerals(1001)), Error::kOk);
+  ASSERT_EQ(store.Write(CreateEphemerals(201)), Error::kOk);
   etcdserverpb::LeaseRevokeRequest revoke;
   revoke.set_id(kSession);
   const Bytes entry =

@@ -135,7 +135,7 @@ TEST_F(ZooKeeperService, CloseIsAnsweredWhenTheLeaderHasDeletedAllNodes) {
   Start(3, Listening(), nodes);
   Client client(api(), api().follower(), 2000);
   client.Send(requests::Multi(
-      {2001, requests::Create("/n", std::nullopt, requests::kEphemeral | requests::kSequential)}));
+      {401, requests::Create("/n", std::nullopt, requests::kEphemeral | requests::kSequential)}));
   api().Run(Milliseconds(100));
   ASSERT_EQ(client.Heard(), "1:0 ");
   const int64_t revision = store().revision();
@@ -148,6 +148,27 @@ TEST_F(ZooKeeperService, CloseIsAnsweredWhenTheLeaderHasDeletedAllNodes) {
   reply.Int();
   EXPECT_EQ(reply.Long(), revision + 3);
   EXPECT_EQ(store().lessor().size(), 0);
+}
+
+TEST_F(ZooKeeperService, HandshakeThatWaitsForTheLogKeepsItsSessionAlive) {
+  Start(3);
+  const size_t follower = api().follower();
+  Client client(api(), follower, 10'000);
+  tree::JuteReader granted(client.call->sent().front());
+  granted.Skip(8);
+  const int64_t session = granted.Long();
+  const auto remaining_after_resume = [&](std::string_view password) {
+    const auto call = FakeCall::Start(api().member(follower).zookeeper().methods(), kConnectMethod);
+    call->Receive(requests::Connect(10'000, session, password));
+    api().Run(Milliseconds(100));
+    EXPECT_TRUE(call->sent().empty());
+    call->Close();
+    return store().lessor().Remaining(session, api().member(follower).node().lane()->Now());
+  };
+  api().Run(Seconds(5));
+  api().cluster().Isolate(follower);  // stops only Raft's messages
+  EXPECT_EQ(remaining_after_resume("wrong"), 5);
+  EXPECT_EQ(remaining_after_resume(granted.String()), 10);
 }
 
 TEST_F(ZooKeeperService, FailedSaslReplyHasANullToken) {

@@ -104,7 +104,7 @@ void DrawStore(Random random, MemberOptions& member) {
   Random cache = random.Stream("cache");
   store.record_cache_bytes = OneOf<size_t>(cache, {0, 2'000, 16 << 20});
   Random sessions = random.Stream("sessions");
-  store.session_end_nodes_max = OneOf<size_t>(sessions, {1, 1, 2, 1000});
+  store.session_end_nodes_max = OneOf<size_t>(sessions, {1, 1, 2, 200});
   // So few that they go all the time, or more than a run makes.
   Random results = random.Stream("results");
   if (results.OneIn(3)) store.results = {.results_max = 8, .response_bytes_max = 60};
