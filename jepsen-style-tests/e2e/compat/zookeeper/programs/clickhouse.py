@@ -14,6 +14,7 @@ from e2e.compat.zookeeper.programs.workspace import Workspace, skips_if_unavaila
 
 ROWS_PER_INSERT = 100
 TABLE_PATH = "/clickhouse/events"
+UNKNOWN_STATUS = "Code: 319,"  # the connection was lost while an insert was being committed
 CONFIGURATION = """\
 <yandex>
   <logger><console>1</console><level>warning</level></logger>
@@ -49,6 +50,8 @@ class Replica:
         nodes = "".join("<node><host>{}</host><port>{}</port></node>".format(*address.split(":")) for address in servers.connect_string.split(","))
         directory = workspace.directory / name
         directory.mkdir()
+        self._detached = directory / "data/default/events/detached"
+        self._unknown_commits = 0
         (directory / "config.xml").write_text(CONFIGURATION.format(
             host=HOST, http_port=self._port, tcp_port=tcp_port, replication_port=replication_port, directory=directory, nodes=nodes))
         self._process = workspace.start(name, ["/usr/sbin/clickhouse-server", f"--config-file={directory}/config.xml"])
@@ -68,6 +71,7 @@ class Replica:
         finally:
             connection.close()
         if response.status != http.HTTPStatus.OK:
+            self._unknown_commits += text.startswith(UNKNOWN_STATUS)
             raise QueryError(text)
         return text
 
@@ -79,6 +83,17 @@ class Replica:
             except QueryError:
                 return []
         return wait_until(attempt, HANG_LIMIT_S, f"{self.name} to accept {sql}", every_s=0.2)[0]
+
+    def discard_uncommitted_parts(self) -> None:
+        """Reloads the table if the outcome of a commit was unknown. Raises AssertionError if that discards any further part.
+
+        ClickHouse keeps the part of such an insert even if the commit failed, also with ZooKeeper. The retry then duplicates its rows."""
+        if self._unknown_commits == 0:
+            return
+        self.retry("SYSTEM RESTART REPLICA events")
+        discarded = sorted(part.name for part in self._detached.iterdir())
+        assert len(discarded) <= self._unknown_commits, f"{self.name} discarded {discarded} after {self._unknown_commits} unknown commits"
+        print(f"{self.name} discarded {len(discarded)} parts after {self._unknown_commits} commits with an unknown outcome")
 
 
 def insert(number: int) -> str:
@@ -118,6 +133,8 @@ def main(options: argparse.Namespace) -> None:
                 replica.retry(insert(number))
 
         rows = kill_leaders_during(servers, step) * ROWS_PER_INSERT
+        for replica in replicas:
+            replica.discard_uncommitted_parts()
         wait_for_rows(replicas, range(rows))
         wait_for_merge(replicas)
         replicas[1].retry("ALTER TABLE events DELETE WHERE id % 2 = 1")
