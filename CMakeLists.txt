@@ -1,5 +1,10 @@
 cmake_minimum_required(VERSION 3.25)
-project(conclave VERSION 0.1.0 LANGUAGES CXX)
+
+# The Helm chart holds the version of the whole project.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS packaging/helm/Chart.yaml)
+file(STRINGS packaging/helm/Chart.yaml version REGEX "^version:")
+string(REGEX MATCH "[0-9.]+" version "${version}")
+project(conclave VERSION ${version} LANGUAGES CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 if(NOT PROJECT_IS_TOP_LEVEL)

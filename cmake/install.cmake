@@ -50,7 +50,8 @@ foreach(form IN ITEMS static shared)
 endforeach()
 configure_package_config_file("${packaging}/conclave-config.cmake.in" "${PROJECT_BINARY_DIR}/packaging/conclave-config.cmake"
   INSTALL_DESTINATION "${config_dir}" NO_SET_AND_CHECK_MACRO)
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/packaging/conclave-config-version.cmake" COMPATIBILITY SameMinorVersion)
+# Every release serves the programs of earlier ones, which ask for 0.1.
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/packaging/conclave-config-version.cmake" COMPATIBILITY SameMajorVersion)
 install(FILES "${PROJECT_BINARY_DIR}/packaging/conclave-config.cmake" "${PROJECT_BINARY_DIR}/packaging/conclave-config-version.cmake"
   DESTINATION "${config_dir}" COMPONENT development)
 

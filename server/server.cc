@@ -10,9 +10,9 @@
 
 #include "absl/strings/ascii.h"
 #include "raft/base/text.h"
+#include "raft/base/version.h"
 #include "server/api/http_routes.h"
 #include "server/api/probes.h"
-#include "server/config/version.h"
 #include "server/console/console.h"
 #include "server/gateway/gateway.h"
 #include "server/http2/listen_urls.h"

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "raft/base/version.h"
 #include "server/config/validate.h"
-#include "server/config/version.h"
 #include "server/logging/log.h"
 #include "server/logging/log_session.h"
 #include "server/metrics/process_metrics.h"
@@ -46,7 +46,8 @@ Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, c
       server_(registry_,
               {.member = node->id(),
                .reported_version = config.reported_version,
-               .conclave_version = std::string(ConclaveVersion())},
+               .conclave_version = std::string(ConclaveVersion()),
+               .commit = std::string(ConclaveCommit())},
               [this] { return Read(); }),
       slow_requests_(lane, config.warning_unary_request_duration, WarnOfSlowRequest) {
   grpc_.WarnOfSlow(&slow_requests_);
@@ -74,6 +75,7 @@ HttpRoute Telemetry::MetricsRoute() {
 
 void Telemetry::AddVitals(conclavepb::MemberVitals& vitals) const {
   vitals.set_version(std::string(ConclaveVersion()));
+  vitals.set_commit(std::string(ConclaveCommit()));
   auto sorted = latest_syncs_;
   std::ranges::sort(sorted);
   vitals.set_median_sync_microseconds(sorted[sorted.size() / 2] / std::chrono::microseconds(1));

@@ -98,7 +98,6 @@ conclave_library(conclave_ctl
     backup_commands.cc
   DEPS conclave_client_library conclave_ctl_guard conclave_ctl_line conclave_ctl_live conclave_ctl_migrate conclave_ctl_print conclave_ctl_work
     conclave_ctl_doctor conclave_ctl_render conclave_credentials conclave_ctl_reset CLI11::CLI11 absl::strings fmt::fmt
-  OWN conclave_ctl_roster nlohmann_json::nlohmann_json)
-set_source_files_properties(run_tool.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
+  OWN conclave_ctl_roster conclave_version nlohmann_json::nlohmann_json)
 conclave_test(ctl_commands_test SOURCES help/help_test.cc member_names_test.cc DEPS conclave_ctl ONE_THREAD)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)

@@ -18,6 +18,7 @@
 #include "client/ctl/sibling_program.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
+#include "raft/base/version.h"
 
 namespace conclave::ctl {
 namespace {
@@ -25,7 +26,8 @@ namespace {
 constexpr char kApiVersion[] = "3.7";  // of etcd, whose commands and formats these are
 
 std::string VersionLines() {
-  return fmt::format("conclavectl version: {}\nAPI version: {}\n", CONCLAVE_VERSION, kApiVersion);
+  return fmt::format("conclavectl version: {}\nAPI version: {}\nGit SHA: {}\n", ConclaveVersion(),
+                     kApiVersion, ConclaveCommit());
 }
 
 class Version : public Command {
@@ -98,7 +100,7 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
     Complete(commands, {arguments.begin() + 1, arguments.end()});
   }
   if (arguments == std::vector<std::string>{"__manual"}) {
-    Print(ManualPage(commands, CONCLAVE_VERSION));
+    Print(ManualPage(commands, ConclaveVersion()));
     return kDone;
   }
   std::string help_for;

@@ -2,7 +2,8 @@ apiVersion: v2
 name: conclave
 description: A Conclave cluster that forms and heals itself, with optional read replicas and continuous backup
 type: application
-version: 0.1.0
-appVersion: "0.1.0"
+# The version of all of Conclave. The build reads it from here, because Helm cannot read it from another file.
+version: &version "0.4.0"
+appVersion: *version
 kubeVersion: ">=1.27.0-0"
 keywords: [etcd, raft, coordination]

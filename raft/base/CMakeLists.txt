@@ -10,6 +10,18 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()  # other programs' builds have no tests of ours
 endif()
 
+# Every build checks the commit. It has a library of its own, so that a new commit recompiles one small file.
+set(version_source "${PROJECT_BINARY_DIR}/generated/raft/base/version.cc")
+add_custom_target(conclave_version_source
+  COMMAND "${CMAKE_COMMAND}" "-DSOURCE_DIR=${PROJECT_SOURCE_DIR}" -DVERSION=${PROJECT_VERSION} "-DOUTPUT=${version_source}"
+    -P "${PROJECT_SOURCE_DIR}/cmake/write_version.cmake"
+  BYPRODUCTS "${version_source}"
+  COMMENT "Reading the commit"
+  VERBATIM)
+add_library(conclave_version STATIC "${version_source}")
+add_dependencies(conclave_version conclave_version_source)
+target_include_directories(conclave_version PUBLIC "${PROJECT_SOURCE_DIR}")
+
 conclave_test(base_test
   SOURCES after_test.cc bytes_test.cc check_test.cc coding_test.cc crc32c_test.cc file_system_test.cc hash64_test.cc manual_executor_test.cc
     memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc

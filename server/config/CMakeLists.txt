@@ -1,11 +1,10 @@
 conclave_library(conclave_config
   SOURCES
     check_auth.cc command_line.cc config_file.cc config_text.cc duration.cc feature_gates.cc flag_table.cc flags.cc help.cc load_yaml.cc problems.cc
-    same_urls.cc security_flags.cc url.cc validate.cc version.cc yaml_keys.cc
+    same_urls.cc security_flags.cc url.cc validate.cc yaml_keys.cc
   APART check_tls.cc join_flags.cc retired_flags.cc zookeeper_flags.cc
-  DEPS conclave_base absl::status absl::statusor absl::strings fmt::fmt
+  DEPS conclave_base conclave_version absl::status absl::statusor absl::strings fmt::fmt
   OWN conclave_config_text yaml-cpp)
-set_source_files_properties(version.cc PROPERTIES COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 
 conclave_test(config_test
   SOURCES

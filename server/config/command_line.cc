@@ -8,6 +8,7 @@
 
 #include "fmt/format.h"
 #include "raft/base/text.h"
+#include "raft/base/version.h"
 #include "server/config/check_auth.h"
 #include "server/config/check_tls.h"
 #include "server/config/config_file.h"
@@ -15,7 +16,6 @@
 #include "server/config/help.h"
 #include "server/config/problems.h"
 #include "server/config/validate.h"
-#include "server/config/version.h"
 
 namespace conclave::server {
 namespace {
@@ -153,8 +153,8 @@ void Apply(const Settings& settings, ServerConfig& config, std::vector<std::stri
 }
 
 std::string VersionText(const ServerConfig& config) {
-  return fmt::format("etcd Version: {}\nconclave Version: {}\n", config.reported_version,
-                     ConclaveVersion());
+  return fmt::format("etcd Version: {}\nconclave Version: {}\nGit SHA: {}\n",
+                     config.reported_version, ConclaveVersion(), ConclaveCommit());
 }
 
 // Whether --version is there and not false.

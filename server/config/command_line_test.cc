@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "raft/base/version.h"
 #include "server/config/flags.h"
 
 namespace conclave::server {
@@ -178,7 +179,8 @@ TEST(CommandLineTest, HelpAndVersionArePrinted) {
     EXPECT_THAT(Parse({argument}).print, StartsWith("Usage: conclave"));
   }
   EXPECT_EQ(Parse({"--version"}, {{"ETCD_NAME", "x"}, {"ETCD_MAX_TXN_OPS", "bad"}}).print,
-            "etcd Version: 3.6.14\nconclave Version: 0.1.0\n");
+            "etcd Version: 3.6.14\nconclave Version: " + std::string(ConclaveVersion()) +
+                "\nGit SHA: " + std::string(ConclaveCommit()) + "\n");
   EXPECT_THAT(Parse({"--version", "--reported-version=3.5.1"}).print,
               StartsWith("etcd Version: 3.5.1\n"));
   EXPECT_THAT(Parse({"--version=false"}).print, IsEmpty());

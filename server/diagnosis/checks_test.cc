@@ -111,6 +111,14 @@ TEST(DiagnosisTest, AnEarlierReleaseIsVersionSkewAndLeavesChecksUnknown) {
   EXPECT_EQ(CheckOf(facts, "lag").result(), Check::OK);
 }
 
+TEST(DiagnosisTest, AnotherCommitOfTheSameVersionIsVersionSkew) {
+  ClusterFacts facts = Healthy(3);
+  for (MemberFacts& member : facts.members) member.vitals->set_commit("11111111");
+  EXPECT_EQ(CheckOf(facts, "versions").result(), Check::OK);
+  facts.members[2].vitals->set_commit("22222222");
+  EXPECT_THAT(Found(facts), ElementsAre("versions"));
+}
+
 TEST(DiagnosisTest, CertificatesWarnAt21DaysAndAreCriticalWhenExpired) {
   ClusterFacts facts = Healthy(1);
   conclavepb::MemberVitals::Certificate& certificate = *facts.members[0].vitals->add_certificates();

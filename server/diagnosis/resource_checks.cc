@@ -130,8 +130,9 @@ Check CheckVersions(const ClusterFacts& facts) {
   std::map<std::string, std::vector<std::string>> members_by_version;
   for (const MemberFacts& member : facts.members) {
     if (member.status && member.vitals) {
-      members_by_version[fmt::format("Conclave {} with API {}", member.vitals->version(),
-                                     member.status->version())]
+      std::string build = member.vitals->version();
+      if (!member.vitals->commit().empty()) build += fmt::format(" ({})", member.vitals->commit());
+      members_by_version[fmt::format("Conclave {} with API {}", build, member.status->version())]
           .push_back(member.name);
     } else if (member.is_earlier_release) {
       members_by_version["an earlier release"].push_back(member.name);

@@ -36,6 +36,10 @@ ServerMetrics::ServerMetrics(MetricRegistry& registry, const Constants& constant
                 {{"version", constants.conclave_version}})
       ->Set(1);
   registry_
+      .AddGauge("conclave_build_info", "Always 1. The label is the commit of this build.",
+                {{"commit", constants.commit}})
+      ->Set(1);
+  registry_
       .AddGauge("etcd_server_go_version",
                 "Always 1. The label is the C++ compiler of this build, in place of a Go version.",
                 {{"server_go_version", "GCC " __VERSION__}})

@@ -100,6 +100,7 @@ class ServerMetrics {
     raft::NodeId member;
     std::string reported_version;  // of etcd: "3.6.14"
     std::string conclave_version;
+    std::string commit;
   };
   using Read = std::function<ServerReading()>;
 

@@ -18,10 +18,11 @@ class ServerMetricsTest : public ::testing::Test {
   MetricRegistry registry_;
   ServerReading reading_;
   int reads_ = 0;
-  ServerMetrics metrics_{registry_, {raft::NodeId(0x8e9e05c52164694d), "3.6.14", "0.1.0"}, [this] {
-                           ++reads_;
-                           return reading_;
-                         }};
+  ServerMetrics metrics_{
+      registry_, {raft::NodeId(0x8e9e05c52164694d), "3.6.14", "0.1.0", "0a9ce963"}, [this] {
+        ++reads_;
+        return reading_;
+      }};
 };
 
 TEST_F(ServerMetricsTest, TheServerIsReadOncePerRender) {
@@ -108,6 +109,7 @@ TEST_F(ServerMetricsTest, VersionsAndIdsAreLabels) {
   EXPECT_THAT(text, HasSubstr("etcd_server_version{server_version=\"3.6.14\"} 1\n"));
   EXPECT_THAT(text, HasSubstr("etcd_cluster_version{cluster_version=\"3.6\"} 1\n"));
   EXPECT_THAT(text, HasSubstr("etcd_server_go_version{server_go_version=\"GCC "));
+  EXPECT_THAT(text, HasSubstr("conclave_build_info{commit=\"0a9ce963\"} 1\n"));
   EXPECT_THAT(text, HasSubstr("conclave_version{version=\"0.1.0\"} 1\n"));
 }
 

@@ -48,7 +48,7 @@ std::vector<MetricFamily> AllMetricFamilies() {
   MetricRegistry registry;
   const Method method = {.path = "/service/Method", .on_request = {}, .on_start = {}};
   const GrpcMetrics grpc(registry, {&method}, /*histograms=*/true);
-  const ServerMetrics server(registry, {raft::NodeId(1), "3.6.14", "0.1.0"}, [] {
+  const ServerMetrics server(registry, {raft::NodeId(1), "3.6.14", "0.1.0", "0a9ce963"}, [] {
     ServerReading reading;
     reading.peers = {{.peer = raft::NodeId(2)}};
     return reading;

@@ -8,7 +8,7 @@
 #include "fmt/format.h"
 #include "raft/base/check.h"
 #include "raft/base/text.h"
-#include "server/config/version.h"
+#include "raft/base/version.h"
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
 #include "server/zookeeper/metrics.h"

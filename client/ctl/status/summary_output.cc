@@ -13,6 +13,10 @@
 namespace conclave::ctl {
 namespace {
 
+bool HasCommit(const MemberSample& sample) {
+  return sample.counts && !sample.counts->commit.empty();
+}
+
 std::string HealthName(ClusterHealth health) {
   constexpr const char* kNames[] = {"healthy", "degraded", "unavailable", "unknown"};
   return kNames[static_cast<int>(health)];
@@ -43,7 +47,9 @@ std::string MemberTable(const std::vector<MemberView>& members) {
         (sample.is_replica && !sample.status ? "replica, " : "") + SummaryRole(member);
     rows.push_back({Visible(DisplayName(sample)), role, Visible(sample.endpoint)});
     if (!sample.status) continue;
-    rows.back().push_back(Visible(ServerVersionOf(sample)));
+    std::string version = ServerVersionOf(sample);
+    if (HasCommit(sample)) version += fmt::format(" ({})", sample.counts->commit);
+    rows.back().push_back(Visible(version));
     rows.back().push_back(std::to_string(member.lag));
     rows.back().push_back(UsageText(StoreUsageOf(sample)));
   }
@@ -123,6 +129,7 @@ std::string SummaryJson(const ClusterSummary& summary) {
     if (sample.status) {
       const StoreUsage usage = StoreUsageOf(sample);
       row["version"] = ServerVersionOf(sample);
+      row["commit"] = HasCommit(sample) ? Json(sample.counts->commit) : Json();
       row["lag"] = member.lag;
       row["store_bytes"] = usage.bytes;
       row["quota_bytes"] = usage.quota ? Json(*usage.quota) : Json();

@@ -40,15 +40,18 @@ std::optional<MemberCounts> ParseMetrics(std::string_view page) {
       {"etcd_debugging_mvcc_watcher_total", &MemberCounts::watchers},
       {"etcd_mvcc_db_total_size_in_bytes", &MemberCounts::store_bytes},
       {"etcd_server_quota_backend_bytes", &MemberCounts::quota_bytes}};
-  constexpr std::string_view kVersion = "conclave_version{version=\"";
+  static const std::map<std::string_view, std::string MemberCounts::*> kLabels{
+      {"conclave_version{version=\"", &MemberCounts::conclave_version},
+      {"conclave_build_info{commit=\"", &MemberCounts::commit}};
   MemberCounts counts;
   bool any = false;
   while (!page.empty()) {
     const std::string_view line = page.substr(0, page.find('\n'));
     page.remove_prefix(std::min(page.size(), line.size() + 1));
-    if (line.starts_with(kVersion)) {
-      const std::string_view rest = line.substr(kVersion.size());
-      counts.conclave_version = rest.substr(0, rest.find('"'));
+    for (const auto& [start, label] : kLabels) {
+      if (!line.starts_with(start)) continue;
+      const std::string_view rest = line.substr(start.size());
+      counts.*label = rest.substr(0, rest.find('"'));
     }
     const auto series = kSeries.find(line.substr(0, line.find(' ')));
     if (series == kSeries.end()) continue;

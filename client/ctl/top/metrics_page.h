@@ -21,6 +21,7 @@ struct MemberCounts {
   double quota_bytes = 0;
   double is_replica = 0;
   std::string conclave_version = "";  // empty for etcd
+  std::string commit = "";            // empty for etcd, and before Conclave 0.4.0
 };
 
 // None if it is no such page.

@@ -1,0 +1,31 @@
+# Writes the source that defines the functions of raft/base/version.h. An unchanged file is not touched.
+#
+#   cmake -DSOURCE_DIR=<checkout> -DVERSION=<version> -DOUTPUT=<file> -P write_version.cmake
+
+set(commit "$Format:%H$")  # `git archive` replaces this (.gitattributes)
+set(changes "")
+# Without the test, git would report on another repository that contains an unpacked archive.
+if(EXISTS "${SOURCE_DIR}/.git")
+  set(git git -C "${SOURCE_DIR}" --no-optional-locks)
+  execute_process(COMMAND ${git} rev-parse HEAD OUTPUT_VARIABLE head OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET RESULT_VARIABLE status)
+  if(status EQUAL 0)
+    set(commit "${head}")
+    execute_process(COMMAND ${git} status --porcelain --untracked-files=no OUTPUT_VARIABLE changes ERROR_QUIET)
+  endif()
+endif()
+
+if(commit MATCHES "^[0-9a-f]+$")
+  string(SUBSTRING "${commit}" 0 8 commit)
+else()
+  set(commit unknown)
+endif()
+if(NOT changes STREQUAL "")
+  string(APPEND commit -dirty)
+endif()
+
+file(CONFIGURE OUTPUT "${OUTPUT}" @ONLY CONTENT [[
+#include "raft/base/version.h"
+
+std::string_view conclave::ConclaveVersion() { return "@VERSION@"; }
+std::string_view conclave::ConclaveCommit() { return "@commit@"; }
+]])
