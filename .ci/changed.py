@@ -1,38 +1,82 @@
-"""Lists the files that changed since the last commit whose C++ files all passed .ci/lint and .ci/alone.
+"""Lists the C++ files that are new or changed since the last landed commit.
 
-.ci/clean-commit names that commit, and .ci/record-clean advances it.
+No ref of CI's clone names that commit, so .ci/base-commit does. The first commit of new work advances it. A stale value only selects
+more files. A value that was advanced after the last C++ change would select none, so the file's previous value applies instead.
 """
 
 import pathlib
+import re
 import subprocess
 
-RECORD = pathlib.Path(".ci/clean-commit")
+RECORD = pathlib.Path(".ci/base-commit")
 OLD_FILES = ".ci/lint-old-files"
 CHECKS = ".clang-tidy"
+CPP = ("*.cc", "*.h")
+INCLUDE = re.compile(r'^#include [<"](?:[^>"\n]*/)?([^>"\n]+)[>"].*', re.MULTILINE)
 
 
-def git(*arguments: str) -> str | None:
-    """Returns the output of git, or None if it fails."""
-    done = subprocess.run(["git", *arguments], capture_output=True, text=True, check=False)
-    return done.stdout if done.returncode == 0 else None
+def git(*arguments: str) -> str:
+    """Returns the output of git. Raises CalledProcessError."""
+    return subprocess.run(["git", *arguments], stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def is_ancestor(commit: str) -> bool:
+    """Returns true for the hash of a commit in HEAD's history. A name such as HEAD~1 moves with the work, and is rejected."""
+    command = ["git", "merge-base", "--is-ancestor", commit, "HEAD"]
+    return bool(re.fullmatch("[0-9a-f]{7,}", commit)) and subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def diff(commit: str, *options: str) -> set[str]:
+    return set(git("diff", "--name-only", "--no-renames", "-z", commit, *options).split("\0")) - {""}
+
+
+def differing_cpp(commit: str) -> set[str]:
+    """Returns the C++ files that differ from the commit, including deleted and untracked ones."""
+    untracked = git("ls-files", "-z", "--others", "--exclude-standard", "--", *CPP).split("\0")
+    return diff(commit, "--", *CPP) | set(untracked) - {""}
+
+
+def find_base() -> str | None:
+    """Returns the newest value of the record that a C++ change follows, or None if there is no such commit in this clone."""
+    if not RECORD.exists():
+        return None
+    updates = git("rev-list", "HEAD", "--", str(RECORD)).split()
+    earlier = [git("show", f"{update}:{RECORD}") for update in updates if git("ls-tree", update, str(RECORD))]
+    for commit in dict.fromkeys(value.strip() for value in (RECORD.read_text(), *earlier)):
+        if not is_ancestor(commit):
+            return None
+        if differing_cpp(commit):
+            return commit
+        print(f"{RECORD}: no C++ change follows {commit[:8]}, so it may have been advanced too late; using its previous value", flush=True)
+    return None
+
+
+def without_include_paths(text: str) -> tuple[str, ...]:
+    """Returns the lines of a file in a form that ignores the folders, order and grouping of its includes."""
+    return (*sorted(INCLUDE.findall(text)), "", *filter(None, INCLUDE.sub("", text).splitlines()))
 
 
 def among(paths: list[str]) -> list[str]:
-    """Returns the paths that need a new check: changed, untracked, or taken off the list of old files.
+    """Returns the paths that need a check: new, changed, or taken off the list of old files.
 
-    Returns all of them if the recorded commit cannot vouch for any, as in a shallow clone.
+    Leaves out files that only moved or changed include paths. Returns all paths if there is no base, as in a shallow clone.
     """
-    commit = RECORD.read_text().strip() if RECORD.exists() else ""
-    differing = git("diff", "--name-only", "--no-renames", "-z", f"{commit}^{{commit}}", "--") if commit else None
-    if differing is None:
-        print(f"{RECORD} names no commit of this clone, so every file counts as changed", flush=True)
+    base = find_base()
+    if base is None:
+        print(f"{RECORD} names no usable commit of this clone, so every file counts as changed", flush=True)
         return paths
-    changed = set(differing.split("\0"))
-    if CHECKS in changed:
+    if diff(base, "--", CHECKS):
         print(f"{CHECKS} has changed, so every file counts as changed", flush=True)
         return paths
-    changed.update((git("ls-files", "-z", "--others", "--exclude-standard") or "").split("\0"))
-    if OLD_FILES in changed:
-        old_before = set((git("show", f"{commit}:{OLD_FILES}") or "").splitlines())
-        changed.update(old_before - set(pathlib.Path(OLD_FILES).read_text().splitlines()))
-    return [path for path in paths if path in changed]
+    old_before = set(git("show", f"{base}:{OLD_FILES}").splitlines())
+    old_now = set(pathlib.Path(OLD_FILES).read_text().splitlines())
+    differing = differing_cpp(base)
+    origins = {without_include_paths(git("show", f"{base}:{path}")): path for path in sorted(diff(base, "--diff-filter=MD", "--", *CPP))}
+
+    def needs_check(path: str) -> bool:
+        origin = origins.get(without_include_paths(pathlib.Path(path).read_text())) if path in differing else path
+        return origin is None or (origin in old_before and path not in old_now)
+
+    chosen = list(filter(needs_check, paths))
+    print(f"{len(chosen)} of {len(paths)} C++ files are new or changed since {base[:8]}", flush=True)
+    return chosen

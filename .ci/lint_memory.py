@@ -50,7 +50,8 @@ class CleanUnits:
         # The unit itself only names sources, by their place on this machine.
         unit_file = os.path.abspath(unit["file"])
         facts = [self._tool, unit["command"].replace(unit["file"], "")]
-        facts += [f"{path} {sum_of(path)} {path in wanted}" for path in files if path != unit_file]
+        # Sorted without the checkout's path, which can come before or after that of the system's headers.
+        facts += sorted(f"{path.removeprefix(os.getcwd())} {sum_of(path)} {path in wanted}" for path in files if path != unit_file)
         return hashlib.sha256("\n".join(facts).replace(os.getcwd(), "").encode()).hexdigest()
 
     def has(self, name: str | None) -> bool:
