@@ -6,32 +6,18 @@ Addresses are part of the data, so its ports are always the same: no other test 
 """
 
 import base64
-import os
-import tarfile
 
 import grpc
 
 from cluster import Binary, Member
 from cluster.ports import RELEASED_PORTS
+from e2e.compat.released import users
 from e2e.support import rpc
 
-FOLDER = os.path.dirname(os.path.abspath(__file__))
-ARCHIVE = "data.tar.xz"
 CLUSTERS = {"alone": ["alone"], "cluster": ["c1", "c2", "c3"]}
 FIRST_PEER_PORT = RELEASED_PORTS.start
 FIRST_CLIENT_PORT = RELEASED_PORTS.start + 10
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
-
-
-def releases() -> list[str]:
-    """The releases whose data is here."""
-    return sorted(name for name in os.listdir(FOLDER) if os.path.exists(os.path.join(FOLDER, name, ARCHIVE)))
-
-
-def unpack(release: str, directory: str) -> None:
-    """Puts a release's data into a directory."""
-    with tarfile.open(os.path.join(FOLDER, release, ARCHIVE)) as archive:
-        archive.extractall(directory)
 
 
 def members_of(binary: Binary, cluster: str, directory: str) -> list[Member]:
@@ -75,4 +61,5 @@ def answers(member: Member, revision: int, past: list[int]) -> dict[str, object]
                               for each in connection.call_until_served("Cluster.MemberList", linearizable=True).members),
             "revision": latest.header.revision,
             "hashkv": connection.call_until_served("Maintenance.HashKV", revision=revision).hash,
+            **users.answers(connection),
         }

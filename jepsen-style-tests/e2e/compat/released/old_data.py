@@ -1,7 +1,7 @@
 """Opens the data of every released version with this one, and compares all that it answers.
 
-What a release has stored must open whole: every key of today and of the past, leases with their keys, members, HashKV.
-Then a write must succeed, and every member must end with status 0 when it is asked to.
+What a release has stored must open whole: every key of today and of the past, leases with their keys, members, HashKV, users and roles.
+Then a write must succeed, the stored passwords must work, and every member must end with status 0 when it is asked to.
 
     python3 -m e2e released [--release 52b0e14]
 
@@ -15,7 +15,7 @@ import tempfile
 
 from cluster import Binary, Member
 from cluster.ports import hold_released_ports
-from e2e.compat.released import data
+from e2e.compat.released import data, releases, users
 from e2e.support import rpc
 from e2e.support.settings import SERVER
 
@@ -29,9 +29,10 @@ def differences(member: Member, expected: dict) -> list[str]:
 def check(binary: Binary, release: str, cluster: str) -> list[str]:
     """What is wrong once this program has opened the data; nothing if all is well."""
     with tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory:
-        data.unpack(release, directory)
+        releases.unpack(release, releases.DATA, directory)
         with open(os.path.join(directory, f"{cluster}.json"), encoding="utf-8") as file:
             expected = json.load(file)
+        passwords = expected.pop("passwords", {})  # the first release had no users
         members = data.members_of(binary, cluster, directory)
         try:
             for member in members:
@@ -47,6 +48,8 @@ def check(binary: Binary, release: str, cluster: str) -> list[str]:
                 written = connection.call_until_served("KV.Range", key=key).kvs[0].mod_revision
             if written != expected["revision"] + 1:
                 faults.append(f"a write got revision {written} after {expected['revision']}")
+            if passwords:
+                faults += users.check_passwords(members[0], passwords)
             for member in members:
                 if status := member.terminate():
                     faults.append(f"{member.name}: status {status} after SIGTERM")
@@ -62,11 +65,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     binary = Binary.of(SERVER)
-    releases = options.release or data.releases()
-    assert releases, "there is no data of any release"
     well = True
     with hold_released_ports():
-        for release in releases:
+        for release in options.release or releases.having(releases.DATA):
             for cluster in data.CLUSTERS:
                 faults = check(binary, release, cluster)
                 well &= not faults

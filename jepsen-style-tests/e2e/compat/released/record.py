@@ -2,18 +2,17 @@
 
     python3 -m e2e released_record --release COMMIT
 
-Run it with the program of the commit that is released, and add the folder to the tree.
+Run it with the program of the commit that is released, add the folder to the tree, and list the release in releases.py.
 """
 
 import argparse
 import json
 import os
-import tarfile
 import tempfile
 
 from cluster import Binary, Member
 from cluster.ports import hold_released_ports
-from e2e.compat.released import data
+from e2e.compat.released import data, releases, users
 from e2e.support import rpc
 from e2e.support.settings import SERVER
 
@@ -54,7 +53,7 @@ def fill(connection: rpc.Connection) -> tuple[int, list[int]]:
 def write_answers(member: Member, path: str, revision: int, past: list[int]) -> None:
     """What the member answers, as old_data.py expects it."""
     with open(path, "w", encoding="utf-8") as file:
-        json.dump(data.answers(member, revision, past), file, sort_keys=True)
+        json.dump(data.answers(member, revision, past) | {"passwords": users.PASSWORDS}, file, sort_keys=True)
 
 
 def record(binary: Binary, cluster: str, directory: str) -> None:
@@ -66,6 +65,7 @@ def record(binary: Binary, cluster: str, directory: str) -> None:
         for member in members:
             member.wait_healthy()
         with rpc.Connection(members[0].client_address) as connection:
+            users.add(connection)
             revision, past = fill(connection)
         write_answers(members[-1], os.path.join(directory, f"{cluster}.json"), revision, past)
         if len(members) == 1:
@@ -85,10 +85,5 @@ def main(options: argparse.Namespace) -> int:
     with hold_released_ports(), tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory:
         for cluster in data.CLUSTERS:
             record(binary, cluster, directory)
-        folder = os.path.join(data.FOLDER, options.release)
-        os.makedirs(folder)
-        archive_path = os.path.join(folder, data.ARCHIVE)
-        with tarfile.open(archive_path, "w:xz") as archive:
-            archive.add(directory, arcname=".")
-    print(f"{archive_path}: {os.path.getsize(archive_path)} bytes")
+        releases.pack(options.release, releases.DATA, directory)
     return 0

@@ -1,0 +1,38 @@
+"""Lists the releases and their archives. The list is explicit, so that a lost archive fails a test instead of removing it."""
+
+import pathlib
+import tarfile
+
+FOLDER = pathlib.Path(__file__).resolve().parent
+DATA = "data.tar.xz"  # see data.py
+MANAGED = "managed.tar.xz"  # see managed.py
+# By commit, the oldest first.
+ARCHIVES = {"52b0e14": (DATA,), "437198c": (DATA,), "0a9ce963": (DATA, MANAGED)}
+LATEST = list(ARCHIVES)[-1]
+
+
+def having(archive: str) -> list[str]:
+    """Returns the releases that must have the archive. Fails if a release's folder or archive is not in the list."""
+    listed = [release for release, archives in ARCHIVES.items() if archive in archives]
+    folders = {path.name for path in FOLDER.glob("[0-9a-f]*") if path.is_dir()}
+    stored = {path.parent.name for path in FOLDER.glob(f"*/{archive}")}
+    unlisted = (folders - set(ARCHIVES)) | (stored - set(listed))
+    assert not unlisted, f"no test opens {archive} of {', '.join(sorted(unlisted))}; add it to ARCHIVES in {__file__}"
+    return listed
+
+
+def unpack(release: str, archive: str, directory: str) -> None:
+    """Extracts an archive into the directory. Raises FileNotFoundError if the archive is missing."""
+    with tarfile.open(FOLDER / release / archive) as packed:
+        packed.extractall(directory)
+
+
+def pack(release: str, archive: str, directory: str) -> None:
+    """Writes the directory as a new archive. Raises FileExistsError if the release already has it."""
+    for reserve in pathlib.Path(directory).glob("*/member/wal/reserve"):
+        reserve.write_bytes(bytes(reserve.stat().st_size))  # random filler that is never read, and would not compress
+    path = FOLDER / release / archive
+    path.parent.mkdir(exist_ok=True)
+    with tarfile.open(path, "x:xz", preset=2) as packed:
+        packed.add(directory, arcname=".")
+    print(f"{path}: {path.stat().st_size} bytes")
