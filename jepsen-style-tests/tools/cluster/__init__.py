@@ -11,7 +11,8 @@ from cluster.certificates import Authority, Pair, Tls
 from cluster.cluster import Cluster
 from cluster.faults import FaultRefused, Faults
 from cluster.member import Member, MemberFailed
+from cluster.production import ProductionCluster
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
-__all__ = ["HANG_LIMIT_S", "Authority", "Binary", "Cluster", "FaultRefused", "Faults", "Member", "MemberFailed", "Pair", "Tls",
-           "wait_until"]
+__all__ = ["HANG_LIMIT_S", "Authority", "Binary", "Cluster", "FaultRefused", "Faults", "Member", "MemberFailed", "Pair",
+           "ProductionCluster", "Tls", "wait_until"]

@@ -4,9 +4,10 @@ import hashlib
 import signal
 import shutil
 import socket
+import ssl
 import sys
 import tempfile
-from typing import Callable
+from typing import Callable, Self
 
 from cluster.binary import Binary
 from cluster.certificates import Tls
@@ -26,11 +27,12 @@ def member_id(peer_url: str) -> int:
     return int.from_bytes(hashlib.sha1((peer_url + TOKEN).encode()).digest()[:8], "big")
 
 
-def _serves_zookeeper(port: int) -> bool:
+def _serves_zookeeper(port: int, tls: ssl.SSLContext | None) -> bool:
     try:
-        with socket.create_connection((HOST, port), POLL_TIMEOUT_S) as connection:
+        with (socket.create_connection((HOST, port), POLL_TIMEOUT_S) as plain,
+              plain if tls is None else tls.wrap_socket(plain, server_hostname=HOST) as connection):
             connection.sendall(b"isro")
-            return connection.recv(2, socket.MSG_WAITALL) == b"rw"
+            return connection.recv(1) + connection.recv(1) == b"rw"
     except OSError:
         return False
 
@@ -56,6 +58,7 @@ class Cluster:
         self.binary = binary
         self.size = size
         self.members: list[Member] = []
+        self.replica: Member | None = None  # the member that is a read replica
         self.directory = ""
         self._keep = keep
         self._parent = parent
@@ -70,9 +73,10 @@ class Cluster:
         self._steady = steady
         self._with_zookeeper = zookeeper
         self._zookeeper_ports: list[int] = []
+        self._zookeeper_tls: ssl.SSLContext | None = None
         self.faults = Faults(self.members, binary, links)
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         # SIGTERM is how a test runner ends a test: it must unwind as Ctrl-C does.
         signal.signal(signal.SIGTERM, _raise_exit)
         try:
@@ -82,11 +86,9 @@ class Cluster:
                 self._add_zookeeper_listeners()
             for member in self.members if self._prepare is not None else ():
                 self._prepare(member)
-            if self._steady:
-                start_steady(self.members)
-            else:
-                self.start()
-            wait_until(lambda: all(map(_serves_zookeeper, self._zookeeper_ports)), HANG_LIMIT_S, "all members to serve ZooKeeper clients")
+            self._start_new()
+            wait_until(lambda: all(_serves_zookeeper(port, self._zookeeper_tls) for port in self._zookeeper_ports), HANG_LIMIT_S,
+                       "all members to serve ZooKeeper clients")
         except BaseException:
             self.close()
             raise
@@ -98,6 +100,12 @@ class Cluster:
                 print(f"-- the end of {self.binary.kind} {member.name}'s log:\n{member.log_tail()}", file=sys.stderr)
         self.close()
 
+    def _start_new(self) -> None:
+        if self._steady:
+            start_steady(self.members)
+        else:
+            self.start()
+
     def _lay_out(self) -> None:
         self.directory = tempfile.mkdtemp(prefix=f"conclave-test-{self.binary.kind}-", dir=self._parent)
         self._guard = None if self._keep else Guard(self.directory)
@@ -105,7 +113,10 @@ class Cluster:
             self._tls = self._make_tls(self.directory)
         self._ports = reserve_ports(2 * self.size)
         numbers = [port.number for port in self._ports]
-        pairs = list(zip(numbers[: self.size], numbers[self.size:]))
+        self._make_members(list(zip(numbers[: self.size], numbers[self.size:])))
+
+    def _make_members(self, pairs: list[tuple[int, int]]) -> None:
+        """Creates a member, with its flags, for each client port and peer port."""
         # Lists of members are sorted by id; named in that order they look alike on any ports.
         scheme = "https" if self._tls is not None and self._tls.peers else "http"
         pairs.sort(key=lambda pair: member_id(f"{scheme}://127.0.0.1:{pair[1]}"))
@@ -126,8 +137,9 @@ class Cluster:
         ports = reserve_ports(self.size)
         self._ports += ports
         self._zookeeper_ports = [port.number for port in ports]
+        scheme = "http" if self._zookeeper_tls is None else "https"
         for member, port in zip(self.members, self._zookeeper_ports, strict=True):
-            member.cluster_flags = [*member.cluster_flags, f"--listen-zookeeper-urls=http://{HOST}:{port}"]
+            member.cluster_flags = [*member.cluster_flags, f"--listen-zookeeper-urls={scheme}://{HOST}:{port}"]
 
     def _add_faults(self) -> None:
         self.faults = Faults(self.members, self.binary, self._with_links)

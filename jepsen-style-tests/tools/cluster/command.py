@@ -17,6 +17,7 @@ from cluster.control import ALL_OTHERS, COMMANDS, ONE_WAY, OTHERS, Command
 from cluster.control_socket import END, Server, ask, running_clusters
 from cluster.guard import VARIABLE
 from cluster.member import MemberFailed
+from cluster.production import ProductionCluster
 from cluster.programs import find_beside
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
@@ -29,10 +30,11 @@ FAILED_ITSELF, NOT_EXECUTABLE, NOT_FOUND = 125, 126, 127
 EPILOG = """examples:
   conclave-cluster run -- ctest                      run the tests on a temporary cluster of three members
   conclave-cluster run --server etcd -- sh           open a shell with a temporary etcd cluster
+  conclave-cluster run --production -- ctest         run the tests with mutual TLS, authentication and a replica
   eval "$(conclave-cluster start)"                   start a cluster that runs until `conclave-cluster stop`
   conclave-cluster cut leader; conclave-cluster heal
 Member commands find the cluster automatically inside `run`, or if only one cluster is running.
-A member is m0, m1, ..., leader or follower."""
+A member is m0, m1, ..., leader, follower or, with --production, replica."""
 
 
 class Trouble(Exception):
@@ -49,8 +51,15 @@ def _cluster_of(options: argparse.Namespace) -> Cluster:
         raise Trouble(f"{missing}; --server takes the path of conclave or etcd") from None
     if not 1 <= options.members <= MEMBERS_MAX:
         raise Trouble(f"a cluster has 1 to {MEMBERS_MAX} members, not {options.members}")
-    if options.port != 0 and not 1024 <= options.port <= 65536 - options.members:
+    if options.port != 0 and not 1024 <= options.port <= 65536 - options.members - int(options.production):
         raise Trouble(f"cannot use client ports from {options.port}: choose one above 1023")
+    if options.production:
+        if options.zookeeper:
+            raise Trouble("cannot combine --zookeeper with --production, which already serves ZooKeeper clients, but only with TLS")
+        try:
+            return ProductionCluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port)
+        except ValueError as error:
+            raise Trouble(str(error)) from None
     if options.zookeeper and binary.kind != "conclave":
         raise Trouble(f"--zookeeper needs conclave as the server, not {binary.kind}")
     return Cluster(binary, options.members, options.keep, tuple(options.flag), links=True, client_port=options.port,
@@ -93,8 +102,9 @@ def _pass_on_signals(child: subprocess.Popen[bytes]) -> None:
 
 def _first_line(cluster: Cluster) -> str:
     zookeeper = {"zookeeper": cluster.zookeeper_connect_string} if cluster.zookeeper_connect_string else {}
-    return json.dumps({"endpoints": cluster.client_endpoints, "members": [member.name for member in cluster.members],
-                       "directory": cluster.directory} | zookeeper)
+    environment = {name: value for name, value in cluster.environment.items() if name != VARIABLE}
+    return json.dumps({"endpoints": environment["CONCLAVE_ENDPOINTS"].split(","), "members": [member.name for member in cluster.members],
+                       "directory": cluster.directory, "environment": environment} | zookeeper)
 
 
 def _serve(options: argparse.Namespace) -> int:
@@ -125,11 +135,14 @@ def _hold(options: argparse.Namespace) -> int:
 
 def _start(options: argparse.Namespace) -> int:
     if options.member is not None:
+        if options.production:
+            raise Trouble(f"cannot restart {options.member} with --production: that option is for a new cluster")
         return _tell(options, {"do": "start", "member": options.member})
     given = ["hold", f"--members={options.members}", f"--port={options.port}", *(f"--flag={flag}" for flag in options.flag)]
     given += [f"--server={options.server}"] if options.server else []
     given += ["--keep"] if options.keep else []
     given += ["--zookeeper"] if options.zookeeper else []
+    given += ["--production"] if options.production else []
     with subprocess.Popen([sys.executable, sys.argv[0], *given], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           start_new_session=True) as holder:
         assert holder.stdout is not None
@@ -137,13 +150,8 @@ def _start(options: argparse.Namespace) -> int:
         if not line:
             return holder.wait() or 1
         holder.returncode = 0  # it goes on without this process
-    said = json.loads(line)
-    endpoints = ",".join(said["endpoints"])
-    for name, value in (("CONCLAVE_CLUSTER", said["directory"]), ("CONCLAVE_ENDPOINTS", endpoints),
-                        ("ETCDCTL_ENDPOINTS", endpoints), ("ETCDCTL_API", "3")):
+    for name, value in json.loads(line)["environment"].items():
         print(f"export {name}={shlex.quote(value)}")
-    if options.zookeeper:
-        print(f"export CONCLAVE_ZOOKEEPER={shlex.quote(said['zookeeper'])}")
     return 0
 
 
@@ -189,8 +197,8 @@ def _status(options: argparse.Namespace) -> int:
     members, faults = said["members"], said["faults"]
     assert isinstance(members, list) and isinstance(faults, list)
     for member in members:
-        leads = "  leader" if member["name"] == said["leader"] else ""
-        print(f"{member['name']}  {member['endpoint']:<15}  {member['state']}{leads}")
+        role = "".join(f"  {role}" for role in ("leader", "replica") if member["name"] == said.get(role))
+        print(f"{member['name']}  {member['endpoint']:<15}  {member['state']}{role}")
     print("\n".join(faults) or "no faults of links, disks or clocks")
     return 0
 
@@ -214,6 +222,8 @@ def _add_cluster_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--port", type=int, default=0, help="first client port (default: free ports)")
     parser.add_argument("--flag", action="append", default=[], help="pass a flag to each server, as in --flag=--quota-backend-bytes=1000000")
     parser.add_argument("--zookeeper", action="store_true", help="also serve ZooKeeper clients, at the addresses in CONCLAVE_ZOOKEEPER")
+    parser.add_argument("--production", action="store_true",
+                        help="use --join, mutual TLS, authentication and I/O threads, and add a replica and the ZooKeeper port")
     parser.add_argument("--keep", action="store_true", help="keep the data and logs, and print their directory")
 
 

@@ -161,6 +161,8 @@ class Control:
 
     def _member(self, name: str) -> Member:
         by_name = {member.name: member for member in self._cluster.members}
+        if self._cluster.replica is not None:
+            by_name["replica"] = self._cluster.replica
         if name in by_name:
             return by_name[name]
         if name not in ("leader", "follower"):
@@ -169,7 +171,7 @@ class Control:
         assert leader is not None
         if name == "leader":
             return leader
-        followers = [member for member in by_name.values() if member is not leader and member.is_running()]
+        followers = [member for member in by_name.values() if member not in (leader, self._cluster.replica) and member.is_running()]
         if not followers:
             raise BadRequest("no follower is running")
         return followers[0]
@@ -181,5 +183,6 @@ class Control:
             {"name": member.name, "endpoint": endpoint, "pid": member.pid if member.is_running() else None,
              "state": "dead" if not member.is_running() else "paused" if member.is_paused() else "running"}
             for member, endpoint in zip(self._cluster.members, self._cluster.client_endpoints, strict=True)]
+        replica = {} if self._cluster.replica is None else {"replica": self._cluster.replica.name}
         return {"leader": None if leader is None else leader.name, "members": members,
-                "faults": self._cluster.faults.in_force()}
+                "faults": self._cluster.faults.in_force(), **replica}
