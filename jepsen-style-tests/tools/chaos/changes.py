@@ -7,6 +7,7 @@ import time
 from typing import Any, Sequence
 
 from cluster import HANG_LIMIT_S, Binary, Member
+from cluster.production import ProductionMember
 
 from chaos.store import NoAnswer, ask, ask_any, encoded
 
@@ -72,7 +73,13 @@ def wait_for_election(members: Sequence[Member]) -> None:
 
 
 def replace(member: Member, others: Sequence[Member]) -> None:
-    """As for a machine that is lost: removed, and added again without data."""
+    """As for a machine that is lost: removed, and added again without data. With --join, the cluster does both by itself."""
+    if isinstance(member, ProductionMember):
+        member.kill()
+        shutil.rmtree(member.data_dir)
+        member.start()
+        member.wait_healthy()
+        return
     _change(others, member.peer_url, wanted=False)
     member.kill()
     shutil.rmtree(member.data_dir)

@@ -60,6 +60,8 @@ def parser() -> argparse.ArgumentParser:
         command.add_argument("--server", help="conclave (default), etcd, or the path of either")
         command.add_argument("--upgrade-to", metavar="PATH", help="another version of the server, to upgrade members to and roll back from")
         command.add_argument("--members", type=int, help="number of members (default: 3)")
+        command.add_argument("--production", action="store_true", default=None,
+                             help="use the cluster of `conclave-cluster --production`, which adds a replica; implies --tls and --auth")
         command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, longer with your programs)")
         command.add_argument("--faults", help="kinds of faults, separated by commas (default: all that the server supports; none: no faults)")
         command.add_argument("--seed", type=int, help="seed for the fault schedule and the workloads (default: random)")

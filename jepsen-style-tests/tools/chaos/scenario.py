@@ -62,7 +62,8 @@ class Scenario:
         return dataclasses.replace(self, programs=tuple(dataclasses.replace(spec, env={**spec.env, **env}) for spec in self.programs))
 
 
-SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags", "tls", "auth", "user", "grants")
+SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags", "production",
+            "tls", "auth", "user", "grants")
 
 
 def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...]) -> dict[str, Any]:

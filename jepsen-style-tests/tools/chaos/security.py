@@ -37,7 +37,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def command_words(arguments: argparse.Namespace) -> list[str]:
     """Returns the options that were given on the command line, without the password."""
     given = vars(arguments)
-    words = [f"--{name}" for name in ("tls", "auth") if given.get(name)]
+    words = [f"--{name}" for name in ("production", "tls", "auth") if given.get(name)]
     words += [f"--user={given['user'].partition(':')[0]}"] if given.get("user") else []
     words += [f"--grant={grant}" for grant in given.get("grants") or ()]
     return words + [f"--{name}={given[name]}" for name in FILES if given.get(name)]
@@ -49,11 +49,17 @@ class Security:
 
     credentials: Credentials = Credentials()
     grants: tuple[tuple[str, str], ...] = ()  # permission and prefix
+    production: bool = False  # a ProductionCluster provides the certificates and enables authentication
 
     @staticmethod
     def of(setting: Callable[[str, Any], Any], starts_cluster: bool, has_programs: bool) -> "Security":
         """Returns what the options say, which `setting` looks up by name and default. Raises ValueError."""
-        tls, auth = _switch(setting, "tls"), _switch(setting, "auth")
+        production = _switch(setting, "production")
+        tls, auth = _switch(setting, "tls", production), _switch(setting, "auth", production)
+        if production and not starts_cluster:
+            raise ValueError("--production starts a cluster and --endpoints names one that runs: give one of them")
+        if production and not (tls and auth):
+            raise ValueError("--production always uses TLS and authentication: remove `tls: false` and `auth: false` from the scenario")
         files = {name: _file(name, setting(name, None)) for name in FILES}
         grants = _grants(setting("grants", []))
         user, password = _user(setting("user", ROOT if auth and starts_cluster else None), starts_cluster)
@@ -68,17 +74,21 @@ class Security:
         if grants and not has_programs:
             raise ValueError("--grant limits your programs, but the run has none: give a --scenario")
         credentials = Credentials(tls or any(files.values()), files["cacert"], files["cert"], files["key"], user=user, password=password)
-        return Security(credentials, grants)
+        return Security(credentials, grants, production)
 
     def server_flags(self, given: Sequence[str]) -> tuple[str, ...]:
         """Returns the flags for the servers. Cheap password checks keep logins from delaying the recovery after a fault."""
         is_cheap = self.credentials.user and not any("bcrypt-cost" in flag for flag in given)
         return (*given, "--bcrypt-cost=4") if is_cheap else tuple(given)
 
-    def enable_authentication(self, address: str) -> Credentials:
+    def new_root(self) -> Credentials:
+        """Returns credentials for root, with a new password unless the user's programs are root."""
+        own = self.credentials
+        return own if own.user == ROOT else dataclasses.replace(own, user=ROOT, password=secrets.token_hex(16))
+
+    def enable_authentication(self, address: str, root: Credentials) -> Credentials:
         """Creates the users, enables authentication, and returns a user with the role root. Raises TimeoutError."""
         own = self.credentials
-        root = own if own.user == ROOT else dataclasses.replace(own, user=ROOT, password=secrets.token_hex(16))
         role = own.user if self.grants else ROOT
         for name in dict.fromkeys((ROOT, role)):
             insist(address, "auth/role/add", name=name)
@@ -112,8 +122,8 @@ def insist(address: str, method: str, **fields: Any) -> None:
         time.sleep(0.1)
 
 
-def _switch(setting: Callable[[str, Any], Any], name: str) -> bool:
-    value = setting(name, False)
+def _switch(setting: Callable[[str, Any], Any], name: str, default: bool = False) -> bool:
+    value = setting(name, default)
     if not isinstance(value, bool):
         raise ValueError(f"`{name}` is {value!r}: expected true or false")
     return value

@@ -14,6 +14,7 @@ import sys
 from typing import Any
 
 from cluster import Binary, Cluster
+from cluster.production import check_options
 from cluster.programs import find_beside
 
 from chaos.catalogue import PYTHON, path_of
@@ -79,6 +80,8 @@ class Settings:
         self.rate = int(self._get("rate", 1000))
         self.security = Security.of(self._get, self.server is not None, bool(self.program_names))
         self.flags = server_flags(self._get("flags", []))
+        for binary in filter(None, (self.server, self.upgrade_to)) if self.security.production else ():
+            check_options(binary, self.flags)
         if self.server is None and self.flags:
             raise Refused("cannot pass server flags with --endpoints: that cluster is already running")
         if not 1 <= self.members <= MEMBERS_MAX:
@@ -123,7 +126,8 @@ class Settings:
 
     @property
     def member_names(self) -> list[str]:
-        return [f"m{number}" for number in range(self.members)]
+        replicas = 1 if self.security.production else 0
+        return [f"m{number}" for number in range(self.members + replicas)]
 
     def _why_not(self, kind: Kind) -> str | None:
         """The reason why this run cannot have faults of the kind; None if it can."""
@@ -170,6 +174,8 @@ class Settings:
             raise Refused(f"unknown workload {', '.join(sorted(unknown))} (expected some of {', '.join([*known, ZOOKEEPER])})")
         if ZOOKEEPER in names and (self.server is None or any(binary.kind != "conclave" for binary in (self.server, self.upgrade_to) if binary)):
             raise Refused(f"the workload {ZOOKEEPER} needs Conclave members that this run starts")
+        if ZOOKEEPER in names and self.security.production:
+            raise Refused(f"cannot run the workload {ZOOKEEPER} with --production: its clients do not support TLS")
         return names
 
     def schedule(self, plan: Plan) -> Schedule:
@@ -201,6 +207,7 @@ class Settings:
             _check_executable(program.command[0], program.name)
         endpoints = _words(self._arguments.endpoints or "")
         who = f"{self.members} members of {self.server.kind}" if self.server is not None else f"the cluster at {endpoints[0]}"
+        who += " and a replica, with production settings" if self.security.production else ""
         what = f"{self.scenario.title}: " if self.scenario is not None else ""
         return Plan(what + who, self.server, tuple(endpoints), self.members, clients, tuple(workloads),
                     self.seed, self.rate, self.recovery_max_s, self.scenario, self._arguments.keep, self.upgrade_to,

@@ -9,7 +9,7 @@ import time
 import urllib.parse
 from typing import Any, Iterator, Mapping, Sequence
 
-from cluster import Binary, Cluster, Faults
+from cluster import Binary, Cluster, Faults, ProductionCluster
 from cluster.guard import VARIABLE, Guard
 
 from chaos.security import ROOT, Security, generate_tls, insist
@@ -48,7 +48,7 @@ class Target:
     environment: Mapping[str, str]
     members: Sequence[Any] = ()
     faults: Faults | None = None
-    zookeeper: str = ""  # the connect string of the members' ZooKeeper listeners, if they have any
+    zookeeper: str = ""  # the connect string of the members' ZooKeeper listeners, if the workloads use them
 
     def version(self) -> str:
         """What the server says of itself."""
@@ -80,12 +80,15 @@ def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), 
     failure: BaseException | None = None
     tls = generate_tls if security.credentials.tls else None
     flags = (*ZOOKEEPER_FLAGS, *flags) if zookeeper else flags
-    with Cluster(binary, size, keep=keep, flags=security.server_flags(flags), tls=tls, links=True, zookeeper=zookeeper) as cluster:
+    flags = security.server_flags(flags)
+    cluster = (ProductionCluster(binary, size, keep, flags, links=True, root_password=security.new_root().password) if security.production
+               else Cluster(binary, size, keep=keep, flags=flags, tls=tls, links=True, zookeeper=zookeeper))
+    with cluster:
         try:
             with _secured(cluster, security) as credentials:
                 yield Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
                              cluster.directory, cluster.environment | credentials.for_programs(), cluster.members, cluster.faults,
-                             cluster.zookeeper_connect_string)
+                             cluster.zookeeper_connect_string if zookeeper else "")
         except BaseException as error:  # not the members' fault: the cluster would print their logs
             failure = error
     if failure is not None:
@@ -96,12 +99,17 @@ def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), 
 def _secured(cluster: Cluster, security: Security) -> Iterator[Credentials]:
     """Enables authentication if it is wanted, gives the tool's own calls their credentials, and yields those of the user's programs."""
     if (tls := cluster.members[0].client_tls) is not None:
+        # A program that presented root's certificate would bypass its grants.
+        client = cluster.issue_certificate(security.credentials.user) if isinstance(cluster, ProductionCluster) else tls.client
         security = dataclasses.replace(security, credentials=dataclasses.replace(
-            security.credentials, cacert=tls.authority, cert=tls.client.cert, key=tls.client.key))
+            security.credentials, cacert=tls.authority, cert=client.cert, key=client.key))
     own = security.credentials
     if own.user:
-        with using(dataclasses.replace(own, user=""), cluster.endpoints):
-            own = security.enable_authentication(cluster.endpoints[0])
+        root, caller = security.new_root(), dataclasses.replace(own, user="")
+        if isinstance(cluster, ProductionCluster):
+            root = caller = dataclasses.replace(root, password=cluster.root_password)
+        with using(caller, cluster.endpoints):
+            own = security.enable_authentication(cluster.endpoints[0], root)
     with using(own, [*cluster.endpoints, *cluster.client_endpoints]):
         for address in cluster.endpoints if own.user else ():
             insist(address, "kv/range", key=encoded("chaos"))  # succeeds once the member has enabled authentication too

@@ -102,6 +102,8 @@ def run(path: str, words: Sequence[str], parser: argparse.ArgumentParser) -> int
     parser.description = module.__doc__
     parser.add_argument("--scenario", required=True, help="the name or the file")
     add_options(parser, getattr(module, "options", None), "conclave")
+    if "--production" in parser.parse_known_args(words)[1]:
+        raise Refused("cannot use --production with a scenario in Python, because it starts its own clusters")
     options = parser.parse_args(words)
     server = find_server(options.server)
     return run_all(f"{title_of(path)}: {server.kind}", module.run, server, sys.argv[0], options, ["conclave-chaos", "run", *words], sys.stdout)

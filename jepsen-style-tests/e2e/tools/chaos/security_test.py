@@ -17,9 +17,12 @@ from e2e.support.settings import BIN, CHAOS, SERVER
 
 PASSWORD = "open:sesame"
 TROUBLE = 3
+# The tool replaces a member of a static cluster itself, so tier 3 repeats the run on one.
+CLUSTER_OPTION, MEMBERS = ("--auth", 3) if os.environ.get("E2E_STATIC_CLUSTER") else ("--production", 4)
 # Succeeds if the programs' environment lets conclavectl write below jobs/ and read below settings/, and nothing else.
 LIMITED = """
 ctl() { conclavectl --command-timeout=60s --dial-timeout=60s "$@" 2>&1; }
+(unset ETCDCTL_USER; ctl get jobs0) | grep -E 'permission denied|user name is empty' || exit 1  # by the certificate alone
 ctl put jobs/a 1 && ctl get settings/a && ctl put settings/a 1 | grep 'permission denied' && ctl get jobs0 | grep 'permission denied'
 """
 
@@ -40,20 +43,25 @@ class StartedClusterTest(unittest.TestCase):
             json.dump({"programs": {"idle": {"command": ["sleep", "1000"]}}, "properties": [{"command": {"run": ["sh", "-c", LIMITED]}}],
                        "tls": True, "grants": ["read:settings/", "read:jobs/", "write:jobs/"], "workload": ["register"],
                        "schedule": {"seconds": 2, "faults": [{"kind": "replace", "at_s": 1, "for_s": 0.5, "members": ["follower1"]}]}}, file)
-        done = run("--scenario", scenario, "--user", f"app:{PASSWORD}", "--result", result, ETCDCTL_PASSWORD="unused")
+        done = run(CLUSTER_OPTION, "--scenario", scenario, "--user", f"app:{PASSWORD}", "--result", result, ETCDCTL_PASSWORD="unused")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         with open(result, encoding="utf-8") as file:
             text = file.read()
         self.assertNotIn("sesame", text + done.stdout + done.stderr)
         said = json.loads(text)
-        self.assertIn(" --user=app ", said["command"])
+        self.assertIn(f" {CLUSTER_OPTION} --user=app ", said["command"])
         self.assertNotEqual(said["server"]["version"], "unknown")
-        self.assertIn("all members hold the same", [one["name"] for one in said["properties"]])
+        self.assertIn(("all members hold the same", MEMBERS), [(one["name"], one["checked"]) for one in said["properties"]])
 
     def test_options_that_cannot_apply_are_rejected(self) -> None:
         for words, error in ((["--cacert", __file__], "are for --endpoints"), (["--grant", "read:a"], "needs --user"),
                              (["--user", "app", "--grant", "read:a"], "the run has none"), (["--user", "app", "--grant", "a/"], "invalid grant"),
-                             (["--user", "app:" + "x" * 73], "at most 72 bytes")):
+                             (["--user", "app:" + "x" * 73], "at most 72 bytes"),
+                             (["--production", "--endpoints", "127.0.0.1:1"], "give one of them"),
+                             (["--production", "--flag=--replica"], "cannot pass --replica"),
+                             (["--production", "--upgrade-to", "true"], "choose a later release"),
+                             (["--production", "--workload", "zookeeper"], "do not support TLS"),
+                             (["--production", "--scenario", "failover"], "starts its own clusters")):
             done = run(*words)
             self.assertEqual(done.returncode, TROUBLE, words)
             self.assertIn(error, done.stderr)
