@@ -1,17 +1,12 @@
 """Read replicas serve every client call, and the voters keep serving while all replicas are paused, full or cut off."""
 
-import contextlib
 import os
 from collections.abc import Iterator, Sequence
 
 import grpc
 
-from cluster import Binary
-from cluster.faults import Faults
-from cluster.ports import reserve_ports
 from e2e.support.joining import Node, Nodes
 from e2e.support.rpc import Connection, pb
-from e2e.support.settings import SERVER
 
 MIB = 1 << 20
 
@@ -19,9 +14,9 @@ MIB = 1 << 20
 class Scene:
     """Three voters and two replicas, with injectable faults."""
 
-    def __init__(self, nodes: Nodes, faults: Faults):
+    def __init__(self, nodes: Nodes):
         self.nodes = nodes
-        self.faults = faults
+        self.faults = nodes.faults
         self.voters = nodes.form()
         self.replicas = nodes.members[3:]
         for replica in self.replicas:
@@ -44,19 +39,6 @@ class Scene:
         self.nodes.start(self.replicas)
         for replica in self.replicas:
             assert read(replica, b"last") == last_value, replica.name
-
-
-@contextlib.contextmanager
-def open_scene() -> Iterator[Scene]:
-    with contextlib.ExitStack() as stack:
-        nodes = stack.enter_context(Nodes(5, size=3, flags=("--snapshot-catchup-entries=10", "--snapshot-count=10")))
-        ports = reserve_ports(2 * len(nodes.members))
-        faults = Faults(list(nodes), Binary.of(SERVER), with_links=True)
-        for port in ports:
-            stack.callback(port.release)
-        faults.equip(nodes.directory, [port.number for port in ports])
-        stack.callback(faults.close)
-        yield Scene(nodes, faults)
 
 
 def read(node: Node, key: bytes) -> bytes:
@@ -166,7 +148,8 @@ def check_authentication(scene: Scene) -> None:
 
 
 def main() -> None:
-    with open_scene() as scene:
+    with Nodes(5, size=3, flags=("--snapshot-catchup-entries=10", "--snapshot-count=10"), links=True) as nodes:
+        scene = Scene(nodes)
         for check in (check_calls, check_min_revision_arguments, check_paused, check_full, check_partitioned, check_authentication):
             check(scene)
             print(f"ok: {check.__name__}", flush=True)

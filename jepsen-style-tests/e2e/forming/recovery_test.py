@@ -184,7 +184,7 @@ class RestoreTest(unittest.TestCase):
         with Nodes(3) as nodes:
             nodes.form()
             archive = pathlib.Path(nodes.directory, "archive")
-            agent = Started([CTL, "backup", "run", "--to", str(archive), "--interval", "1s"], nodes.environment())
+            agent = Started([CTL, "backup", "run", "--to", str(archive), "--interval", "1s"], nodes.ctl_environment())
             self.addCleanup(agent.close)
 
             def archived(wanted):

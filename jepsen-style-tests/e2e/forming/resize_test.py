@@ -29,7 +29,7 @@ class ResizeTest(unittest.TestCase):
 
             self.assertIn("Start 1 more node with --join", nodes.ctl("cluster", "resize", "3", "--remove", "n3,n4"))
             self.assertIn("timed out after 1s", nodes.ctl("cluster", "resize", "3", "--wait", "--timeout", "1s", status=1))
-            waiting = Started([CTL, "cluster", "resize", "3", "--wait"], nodes.environment([first]))
+            waiting = Started([CTL, "cluster", "resize", "3", "--wait"], nodes.ctl_environment([first]))
             self.addCleanup(waiting.close)
             waiting.expect("Waiting for voter 3 of 3")
             nodes[2].start()
@@ -79,7 +79,7 @@ class ResizeTest(unittest.TestCase):
             for node in down:
                 node.kill()
             nodes.ctl("put", "k", "v")
-            resize = Started([CTL, "cluster", "resize", "4", "--remove", removed.name], nodes.environment([endpoint]))
+            resize = Started([CTL, "cluster", "resize", "4", "--remove", removed.name], nodes.ctl_environment([endpoint]))
             self.addCleanup(resize.close)
             resize.expect("unhealthy cluster")
             self.assertEqual(len(endpoint.roster()["voters"]), 5)

@@ -10,17 +10,13 @@ import http.client
 import json
 import os
 import shutil
-import signal
 import subprocess
-import sys
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
-from cluster import HANG_LIMIT_S, Binary, Member, wait_until
-from cluster.guard import Guard
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
 from cluster.member import POLL_TIMEOUT_S
-from cluster.ports import ReservedPort, reserve_ports
+from cluster.production import join_flags
 from cluster.status import leader_among, status_of
 from e2e.support.ctl import tool_environment
 from e2e.support.http_json import exchange
@@ -96,41 +92,24 @@ class Node(Member):
         return self.exit_status
 
 
-class Nodes:
+class Nodes(Cluster):
     """`count` nodes named n0, n1, ..., none of them started. --join lists the first `size`, so n0 creates the cluster.
 
-    A context manager: leaving kills the nodes and removes their directory."""
+    For tests that control how a cluster forms. Others use ProductionCluster."""
 
-    def __init__(self, count: int, size: int = 3, flags: Sequence[str] = (), server: Binary | None = None):
-        self.members: list[Node] = []
-        self.directory = ""
-        self._server = server or Binary.of(SERVER)
-        self._count = count
-        self._size = size
-        self._flags = flags
-        self._ports: list[ReservedPort] = []
+    members: list[Node]
 
-    def __enter__(self) -> Self:
-        signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-        self._ports = reserve_ports(2 * self._count)
-        self.directory = tempfile.mkdtemp(prefix="conclave-test-join-")
-        self._guard = Guard(self.directory)
-        numbers = [port.number for port in self._ports]
-        self.members = [Node(self._server, f"n{i}", self.directory, *numbers[2 * i:2 * i + 2]) for i in range(self._count)]
-        join = ",".join(node.peer_address for node in self.members[:self._size])
+    def __init__(self, count: int, size: int = 3, flags: Sequence[str] = (), server: Binary | None = None, links: bool = False):
+        super().__init__(server or Binary.of(SERVER), count, flags=tuple(flags), links=links)
+        self._voters = size
+
+    def _make_members(self, pairs: list[tuple[int, int]]) -> None:
+        self.members = [Node(self.binary, f"n{i}", self.directory, *pair) for i, pair in enumerate(pairs)]
         for node in self.members:
-            node.cluster_flags = [f"--join={join}", f"--cluster-size={self._size}", "--join-insecure", *self._flags]
-        return self
+            node.cluster_flags = [*join_flags(self.members[:self._voters]), "--join-insecure", *self._flags]
 
-    def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
-        for node in self.members:
-            node.kill()
-            if failure is not None:
-                print(f"-- the end of {node.name}'s log:\n{node.log_tail()}", file=sys.stderr)
-        for port in self._ports:
-            port.release()
-        shutil.rmtree(self.directory, ignore_errors=True)
-        self._guard.close()
+    def _start_new(self) -> None:
+        """Leaves the start to the test."""
 
     def __getitem__(self, index: int) -> Node:
         return self.members[index]
@@ -152,7 +131,7 @@ class Nodes:
 
     def form(self) -> list[Node]:
         """Starts the nodes of --join, blocks until they vote, and returns them."""
-        voters = self.members[:self._size]
+        voters = self.members[:self._voters]
         self.start(voters)
         self.wait_voters(voters)
         return voters
@@ -183,13 +162,13 @@ class Nodes:
             return status == 200 or "member not found" in text
         other.wait(removed, f"the removal of {node.name}", every_s=0.25)
 
-    def environment(self, via: Sequence[Node] = ()) -> dict[str, str]:
+    def ctl_environment(self, via: Sequence[Node] = ()) -> dict[str, str]:
         """Returns an environment in which conclavectl connects to `via`, by default to the running nodes."""
         return tool_environment() | {"ETCDCTL_ENDPOINTS": ",".join(node.client_url for node in via or self.running())}
 
     def ctl(self, *arguments: str, via: Sequence[Node] = (), status: int = 0) -> str:
         """Runs conclavectl and checks its exit status. Returns its standard output, followed by its standard error."""
-        done = subprocess.run([CTL, *arguments], env=self.environment(via), text=True, capture_output=True, check=False,
+        done = subprocess.run([CTL, *arguments], env=self.ctl_environment(via), text=True, capture_output=True, check=False,
                               stdin=subprocess.DEVNULL, timeout=2 * HANG_LIMIT_S)
         assert done.returncode == status, f"{arguments}: exit status {done.returncode}, expected {status}\n{done.stdout}{done.stderr}"
         return done.stdout + done.stderr

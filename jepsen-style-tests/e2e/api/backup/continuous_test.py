@@ -13,12 +13,11 @@ import unittest
 
 import yaml
 
-from cluster import HANG_LIMIT_S, Binary, Cluster
+from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster
 from e2e import REPOSITORY
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member, timelines
 from e2e.support.caller import add_users, password_of
-from e2e.support.certs_dir import give_member_folder, tls_of
 from e2e.support.ctl import run_ctl
 from e2e.support.joining import Nodes
 from e2e.support.settings import SERVER
@@ -205,10 +204,8 @@ class ContinuousBackupTest(unittest.TestCase):
         backup(*run, status=1)
 
     def test_connects_with_a_certificate_folder(self):
-        certs = pathlib.Path(self.cluster.directory, "certs")
-        run_ctl("cert", "init", "--dir", certs)
-        with (Cluster(Binary.of(SERVER), tls=tls_of(certs), prepare=lambda member: give_member_folder(certs, member)) as secure,
-              Agent(self.archive, secure.endpoints, f"--certs-dir={certs}/clients/root") as agent):
+        with (ProductionCluster(Binary.of(SERVER), voters=1) as secure,
+              Agent(self.archive, secure.endpoints, f"--certs-dir={secure.certs}/clients/root") as agent):
             agent.wait_above("verified_timestamp_seconds")
 
     def test_waits_for_a_cluster_that_is_down(self):

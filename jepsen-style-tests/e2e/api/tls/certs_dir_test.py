@@ -15,13 +15,13 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, ProductionCluster, Tls, wait_until
 from cluster.ports import reserve_ports
 from cluster.preload import Preload
+from cluster.production import join_flags
 from e2e.support.certs_dir import give_member_folder, tls_of
 from e2e.support.ctl import run_ctl
 from e2e.support.http_json import exchange
-from e2e.support.joining import Nodes
 from e2e.support.settings import FAULTS_LIBRARY, SERVER
 from e2e.support.shell import Shell, code_blocks
 
@@ -187,16 +187,13 @@ class CertsTest(unittest.TestCase):
         self.ask(member, "user", "list", "--user=root:found", user="ada")
 
     def test_joined_cluster_names_the_join_hosts_and_recovers_roots_password(self):
-        run_ctl("cert", "init", "--dir", self.certs)
-        nodes = self.enterContext(Nodes(3))
-        nodes[2].peer_address = f"127.0.0.2:{nodes[2].peer_port}"
-        nodes[2].set_flag("--listen-peer-urls", f"https://{nodes[2].peer_address}")
-        for node in nodes:
-            node.client_tls, node.peer_scheme = tls_of(self.certs), "https"
-            node.set_flag("--join-insecure", None)
-            node.set_flag("--join", ",".join(each.peer_address for each in nodes))
-            give_member_folder(self.certs, node)
-        nodes.start(nodes.members)
+        def move_third_voter(member: Member) -> None:
+            third = cluster.members[2]
+            third.peer_address = f"127.0.0.2:{third.peer_port}"
+            member.cluster_flags += [*join_flags(cluster.members[:3]), f"--listen-peer-urls={member.peer_url}"]
+        cluster = ProductionCluster(Binary.of(SERVER), prepare=move_third_voter)
+        nodes = self.enterContext(cluster).members
+        self.certs = cluster.certs
         self.assertIn(("IP Address", "127.0.0.2"), served_certificate(nodes[0])["subjectAltName"])
         self.assertIn("user name is empty", str(exchange(nodes[0].http_connection(), "/v3/kv/put", KEY)))
         self.ask(nodes[1], "user", "passwd", "root", "--interactive=false", stdin="first\n")
