@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from cluster import HANG_LIMIT_S, Cluster
+from cluster import HANG_LIMIT_S, Cluster, ProductionCluster
 from e2e.support.ctl import tool_environment
 
 
@@ -21,6 +21,8 @@ class Tool:
         self.endpoints = ",".join(cluster.endpoints)
         self.folder = folder
         self.environment = tool_environment() | {"ETCDCTL_ENDPOINTS": self.endpoints}
+        if isinstance(cluster, ProductionCluster):
+            self.environment |= cluster.environment
 
     def run(self, *words: str, status: int = 0, **variables: str) -> str:
         """What the command prints, the standard error too."""

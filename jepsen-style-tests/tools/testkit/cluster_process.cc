@@ -31,21 +31,28 @@ std::string ProgramOf(const ClusterOptions& options) {
   return named == nullptr || *named == '\0' ? kProgram : named;
 }
 
-std::vector<std::string> ArgumentsOf(const ClusterOptions& options) {
+std::vector<std::string> ArgumentsOf(const ClusterOptions& options, bool production) {
   std::vector<std::string> arguments = {"serve", "--members=" + std::to_string(options.members)};
   if (!options.server.empty()) arguments.push_back("--server=" + options.server);
   for (const std::string& flag : options.flags) arguments.push_back("--flag=" + flag);
+  if (production) arguments.emplace_back("--production");
   return arguments;
 }
 
 }  // namespace
 
-ClusterProcess::ClusterProcess(const ClusterOptions& options) {
-  Start(ProgramOf(options), ArgumentsOf(options));
+ClusterProcess::ClusterProcess(const ClusterOptions& options, bool production) {
+  Start(ProgramOf(options), ArgumentsOf(options, production));
   try {
     const nlohmann::json first = Read();
     endpoints_ = first.at("endpoints").get<std::vector<std::string>>();
     members_ = first.at("members").get<std::vector<std::string>>();
+    if (production) {
+      const nlohmann::json& environment = first.at("environment");
+      tls_ = {.ca_file = environment.at("ETCDCTL_CACERT").get<std::string>(),
+              .cert_file = environment.at("ETCDCTL_CERT").get<std::string>(),
+              .key_file = environment.at("ETCDCTL_KEY").get<std::string>()};
+    }
   } catch (...) {
     End();
     throw;

@@ -16,13 +16,15 @@ namespace conclave::testing {
 class ClusterProcess {
  public:
   // Throws std::runtime_error, as the rest: the text says what is missing.
-  explicit ClusterProcess(const ClusterOptions& options);
+  explicit ClusterProcess(const ClusterOptions& options, bool production = false);
   ~ClusterProcess();
   ClusterProcess(const ClusterProcess&) = delete;
   ClusterProcess& operator=(const ClusterProcess&) = delete;
 
   const std::vector<std::string>& endpoints() const { return endpoints_; }
   const std::vector<std::string>& members() const { return members_; }
+  // Returns the files that a client of a production cluster needs.
+  const TlsOptions& tls() const { return tls_; }
 
   // Returns the answer once it is done.
   nlohmann::json Ask(const nlohmann::json& request);
@@ -39,6 +41,7 @@ class ClusterProcess {
   std::string read_;  // and not yet taken
   std::vector<std::string> endpoints_;
   std::vector<std::string> members_;
+  TlsOptions tls_;
 };
 
 }  // namespace conclave::testing

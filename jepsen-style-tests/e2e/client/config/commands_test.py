@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster, wait_until
 from e2e import REPOSITORY
 from e2e.support.settings import BIN, CTL, SERVER
 from e2e.support.tool import Tool
@@ -54,6 +54,10 @@ class StoreTest(unittest.TestCase):
 
 
 class ApplyTest(StoreTest):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(ProductionCluster(Binary.of(SERVER), voters=1))
+
     def apply(self, *words, **options):
         return self.config("apply", str(self.folder / "git"), *words, **options)
 

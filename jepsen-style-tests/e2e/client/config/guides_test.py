@@ -1,9 +1,10 @@
-"""Runs the shell commands of the configuration guides that no other test runs, each page on an empty store."""
+"""Runs the shell commands of the configuration guides that no other test runs, on a production cluster."""
 
 import pathlib
 import tempfile
 
-from cluster import Binary, Cluster
+from cluster import Binary, ProductionCluster
+from cluster.steady import LONG_ELECTION_TIMEOUT
 from e2e import REPOSITORY
 from e2e.support.settings import CTL, SERVER
 from e2e.support.shell import Shell, code_blocks
@@ -22,7 +23,10 @@ def output_of(tool, page):
 
 
 def main():
-    for page, expected in PAGES.items():
-        with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster:
-            text = output_of(Tool(CTL, cluster, pathlib.Path(folder)), page)
+    with ProductionCluster(Binary.of(SERVER), flags=(LONG_ELECTION_TIMEOUT,)) as cluster:
+        for page, expected in PAGES.items():
+            with tempfile.TemporaryDirectory() as folder:
+                tool = Tool(CTL, cluster, pathlib.Path(folder))
+                tool.run("del", "--prefix", "config")
+                text = output_of(tool, page)
             assert expected in text, f"{page}\n{text}"

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import tempfile
 
-from cluster import HANG_LIMIT_S, Binary, Cluster
+from cluster import HANG_LIMIT_S, Binary, ProductionCluster
 from e2e import REPOSITORY
 from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
@@ -86,7 +86,7 @@ def validate_and_apply_take_refs(tool):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster:
+    with tempfile.TemporaryDirectory() as folder, ProductionCluster(Binary.of(SERVER), voters=1) as cluster:
         tool = Tool(CTL, cluster, pathlib.Path(folder))
         for test in (guide, schema_before_its_document, files_are_converted, references_are_embedded, validate_and_apply_take_refs):
             test(tool)

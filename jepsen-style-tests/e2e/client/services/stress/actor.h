@@ -25,7 +25,7 @@ inline constexpr std::chrono::hours kLongTtl{24};
 
 // What all actors share.
 struct World {
-  std::vector<std::string> endpoints;
+  ClientOptions connection;  // the endpoints and certificates, for further clients
   Client client;
   Audit audit{client};
   Timers canceller = {};

@@ -16,7 +16,7 @@ namespace conclave::stress {
 namespace {
 
 Client OpenExtraClient(Actor& actor, bool namespaced = false) {
-  ClientOptions options{.endpoints = actor.world().endpoints};
+  ClientOptions options = actor.world().connection;
   if (actor.random().OneIn(3)) {
     options.executor = [executor = &actor.world().executor](absl::AnyInvocable<void()> task) {
       executor->After({}, std::move(task));

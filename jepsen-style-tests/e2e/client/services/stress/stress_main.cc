@@ -1,5 +1,5 @@
 // The stress test of the client library (testing.md): 64 threads share one client and mix all
-// of its operations, while real servers are killed, restarted and paused.
+// of its operations, while the members of a production cluster are killed, restarted and paused.
 //
 //   CONCLAVE_CLUSTER_PROGRAM  conclave-cluster, which runs the server that is beside it
 //   CONCLAVE_STRESS_SECONDS   how long faults are injected; default 4
@@ -21,9 +21,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
-#include "conclave/testing/cluster.h"
 #include "jepsen-style-tests/e2e/client/services/stress/failures.h"
 #include "jepsen-style-tests/e2e/client/services/stress/scenarios.h"
+#include "jepsen-style-tests/tools/testkit/cluster_process.h"
 
 namespace conclave::stress {
 namespace {
@@ -54,7 +54,7 @@ std::vector<Scenario> AllScenarios() {
 
 // Kills and pauses members in turn, at least once each. The victim is the leader, the member that
 // the shared client uses, or all members.
-void InjectFaults(const testing::Cluster& cluster, const std::atomic<int>& member_in_use,
+void InjectFaults(testing::ClusterProcess& cluster, const std::atomic<size_t>& member_in_use,
                   Random random, std::chrono::seconds duration) {
   const auto sleep = [&random](uint64_t least_ms, uint64_t most_ms) {
     std::this_thread::sleep_for(std::chrono::milliseconds(random.Between(least_ms, most_ms)));
@@ -63,14 +63,17 @@ void InjectFaults(const testing::Cluster& cluster, const std::atomic<int>& membe
   int faults = 0;
   for (; faults < 2 || Clock::now() < end; ++faults) {
     sleep(500, faults < 2 ? 1000 : 3000);
-    std::vector<testing::ClusterMember> victims = {cluster.member(member_in_use)};
-    if (random.OneIn(2)) victims = {cluster.leader()};
-    if (random.OneIn(6)) victims = {cluster.member(0), cluster.member(1), cluster.member(2)};
+    std::vector<std::string> victims = {cluster.members()[member_in_use]};
+    if (random.OneIn(2)) victims = {"leader"};
+    if (random.OneIn(6)) victims = cluster.members();
     const bool kills = faults % 2 == 0;
-    for (const testing::ClusterMember& victim : victims) kills ? victim.Kill() : victim.Pause();
+    for (const std::string& victim : victims) {
+      cluster.Ask({{"do", kills ? "kill" : "pause"}, {"member", victim}});
+    }
     // The longer pauses exceed the client's limit for a silent member, and the short TTL.
     kills ? sleep(0, 1000) : sleep(1000, 3000);
-    cluster.Heal();
+    cluster.Ask({{"do", "heal"}});
+    cluster.Ask({{"do", "wait"}});
   }
   fmt::print("{} faults injected\n", faults);
 }
@@ -124,7 +127,7 @@ void RunActors(Actors& actors, const std::atomic<bool>& faulty,
                  actors[i].progress().style.load(),
                  (Clock::now() - threads[i].since) / std::chrono::seconds(1));
     }
-    const Client fresh(ClientOptions{.endpoints = actors[0].world().endpoints});
+    const Client fresh(actors[0].world().connection);
     fmt::print(stderr, "keys in the store:{}\n", HeldKeys(fresh));
     ReportFailures();
     std::abort();
@@ -155,14 +158,17 @@ void CheckEachOperationSucceeded(const Actors& actors) {
 }
 
 void Stress(uint64_t seed, std::chrono::seconds duration) {
-  const testing::Cluster cluster({.members = 3});
-  std::atomic<int> member_in_use = 0;
-  const auto observer = [&](const CallRecord& call) {
-    for (int i = 0; i < cluster.size(); ++i) {
+  testing::ClusterProcess cluster({.members = 3}, /*production=*/true);
+  std::atomic<size_t> member_in_use = 0;
+  const ClientOptions connection{.endpoints = cluster.endpoints(), .tls = cluster.tls()};
+  ClientOptions shared = connection;
+  shared.timeout = kHangLimit;
+  shared.observer = [&](const CallRecord& call) {
+    for (size_t i = 0; i < cluster.endpoints().size(); ++i) {
       if (call.endpoint.ends_with(cluster.endpoints()[i])) member_in_use = i;
     }
   };
-  World world{cluster.endpoints(), cluster.Connect({.timeout = kHangLimit, .observer = observer})};
+  World world{connection, Client(shared)};
   Actors actors;
   for (int i = 0; i < kThreads; ++i) {
     actors.emplace_back(&world, i, seed).lasting_session =
