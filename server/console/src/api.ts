@@ -88,7 +88,7 @@ export function memberUrl(path: string): string {
 export function send(method: string, body: string, caller: User | null, signal: AbortSignal): Promise<Response> {
   // Pages of other origins cannot send Conclave-Console, so it identifies the console when a proxy has rewritten Host.
   const headers: Record<string, string> = { "Content-Type": "application/json", "Conclave-Console": "1" };
-  if (caller !== null) headers["Authorization"] = caller.token;
+  if (caller !== null) headers.Authorization = caller.token;
   return fetch(memberUrl(`v3/${method}`), { method: "POST", body, headers, signal });
 }
 

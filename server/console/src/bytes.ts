@@ -59,7 +59,7 @@ function escaped(key: Bytes): string {
   for (const char of text) {
     if (!HIDDEN.test(char)) shown += char;
     else if (char === "\\") shown += "\\\\";
-    else shown += toBytes(char).replace(/[^]/g, (byte) => `\\x${hex(byte.charCodeAt(0))}`);
+    else shown += toBytes(char).replace(/./gs, (byte) => `\\x${hex(byte.charCodeAt(0))}`);
   }
   return shown;
 }

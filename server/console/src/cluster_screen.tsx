@@ -45,8 +45,8 @@ export function ClusterScreen(): JSX.Element {
         <div class="bar">
           <h2>{isOutdated ? "Members, as last reported" : "Members"}</h2>
           <div class="buttons">
-            {may.isRoot && !isOutdated && <button onClick={() => setChange({ kind: "snapshot" })}>Download a snapshot</button>}
-            {mayChange && <button onClick={() => setChange({ kind: "add" })}>Add a member</button>}
+            {may.isRoot && !isOutdated && <button type="button" onClick={() => setChange({ kind: "snapshot" })}>Download a snapshot</button>}
+            {mayChange && <button type="button" onClick={() => setChange({ kind: "add" })}>Add a member</button>}
           </div>
         </div>
         <MemberTable now={now} onChange={mayChange ? setChange : null} />
@@ -150,7 +150,7 @@ function AdviceNotice({ advice }: { advice: Advice }): JSX.Element {
     <Notice mood={advice.mood} title={advice.title}>
       <p>{advice.text}</p>
       {advice.alarm && may.canAdminister && (
-        <button disabled={action.busy} onClick={() => action.run(disarm)}>
+        <button type="button" disabled={action.busy} onClick={() => action.run(disarm)}>
           Disarm the alarm
         </button>
       )}
@@ -232,9 +232,9 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
       <td data-label="etcd API">{status?.version ?? "–"}</td>
       {onChange && (
         <td class="buttons end">
-          {!isVoter(of) && <button onClick={() => onChange({ kind: "promote", of })}>Promote</button>}
-          {mayLead && <button onClick={() => onChange({ kind: "lead", of })}>Make leader</button>}
-          <button aria-label={`Remove ${nameOf(member)}`} onClick={() => onChange({ kind: "remove", of })}>
+          {!isVoter(of) && <button type="button" onClick={() => onChange({ kind: "promote", of })}>Promote</button>}
+          {mayLead && <button type="button" onClick={() => onChange({ kind: "lead", of })}>Make leader</button>}
+          <button type="button" aria-label={`Remove ${nameOf(member)}`} onClick={() => onChange({ kind: "remove", of })}>
             Remove
           </button>
         </td>

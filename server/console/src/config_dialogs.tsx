@@ -173,7 +173,7 @@ interface RollbackProps {
   onClose: () => void;
 }
 
-export function RollbackDialog({ reading, version, onClose }: RollbackProps): JSX.Element {
+export function RollbackDialog({ reading, version, onClose }: RollbackProps): JSX.Element | null {
   const action = useAction();
   const [shown] = useState(reading); // what the difference is of
   const [wanted, setWanted] = useState<Pick<Version, "number" | "documents"> | null>(version);
@@ -181,7 +181,7 @@ export function RollbackDialog({ reading, version, onClose }: RollbackProps): JS
     if (version !== null) return;
     action.run(async () => setWanted(await previousVersion(shown)));
   }, []);
-  if (wanted === null && action.error === "") return <></>; // it takes a moment
+  if (wanted === null && action.error === "") return null; // it takes a moment
   const number = wanted?.number ?? "";
   return (
     <ChangeForm

@@ -72,9 +72,9 @@ export function TextEditor({ label, text, onInput, faults }: EditorProps): JSX.E
   const lines = text.split(/\r\n?|\n/);
   const goTo = (line: number): void => {
     const element = area.current;
-    if (element === null || line === 0) return element?.focus();
+    element?.focus();
+    if (element === null || line === 0) return;
     const begin = lines.slice(0, line - 1).reduce((sum, each) => sum + each.length + 1, 0);
-    element.focus();
     element.setSelectionRange(begin, begin + (lines[line - 1] ?? "").length);
     element.scrollTop = (element.scrollHeight / lines.length) * Math.max(0, line - 4);
   };

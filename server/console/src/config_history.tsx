@@ -44,7 +44,7 @@ export function ConfigHistory({ reading, onRestore }: HistoryProps): JSX.Element
       <Failure text={error} />
       {versions.length > wanted && (
         <div>
-          <button onClick={() => setWanted(wanted + VERSIONS_AT_A_TIME)}>
+          <button type="button" onClick={() => setWanted(wanted + VERSIONS_AT_A_TIME)}>
             Older versions
           </button>
         </div>
@@ -76,7 +76,7 @@ function VersionItem({ version, before, isPresent, onRestore }: ItemProps): JSX.
           {deleted && <span class="tag">deleted</span>}
           {restores !== 0 && <span class="tag">restores version {restores}</span>}
           {abandoned && <span class="tag bad">abandoned</span>}
-          {onRestore && !abandoned && !deleted && <button onClick={() => onRestore(version)}>Roll back to {number}…</button>}
+          {onRestore && !abandoned && !deleted && <button type="button" onClick={() => onRestore(version)}>Roll back to {number}…</button>}
         </div>
       </div>
       {reason && <p class="break">{reason}</p>}

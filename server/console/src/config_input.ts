@@ -12,6 +12,7 @@ export const FORMATS = ["json", "jsonc", "yaml", "toml", "properties", "env", "t
 export function nameFault(name: string): string {
   if (name === "") return "It needs a name.";
   if (name.includes("@")) return "A name has no @: that is for layers.";
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: it looks for control characters
   return /[\x00-\x1f\x7f]/.test(name) ? "A name has no control characters." : "";
 }
 
@@ -27,7 +28,7 @@ export function changesOf(texts: Changes, stored: Documents): Changes {
   const changes = Object.entries(texts).flatMap(([document, text]): [string, string | null][] => {
     const before = Object.hasOwn(stored, document) ? stored[document]! : null;
     if (withLf(text) === withLf(before)) return [];
-    const hasCrlf = before !== null && before.includes("\r\n") && !/(^|[^\r])\n/.test(before);
+    const hasCrlf = before?.includes("\r\n") && !/(^|[^\r])\n/.test(before);
     return [[document, hasCrlf && text !== null ? text.replace(/\r?\n/g, "\r\n") : text]];
   });
   return Object.fromEntries(changes);

@@ -119,7 +119,7 @@ function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
       <div class="bar">
         <h2>Version {version.number} is being rolled out</h2>
         {onGiveUp && (
-          <button class="danger" onClick={onGiveUp}>
+          <button type="button" class="danger" onClick={onGiveUp}>
             Abandon rollout…
           </button>
         )}

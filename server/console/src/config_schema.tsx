@@ -56,19 +56,20 @@ export function SchemaView({ reading, mayWrite, draft, onDraft }: SchemaProps): 
         <Notice mood="warn" title="The schema was changed after you started editing">
           <p>Setting your schema would make these changes:</p>
           <LineDifference before={present} after={text} />
-          <button onClick={() => onDraft({ text, basedOn: reading.schema })}>Keep my edit</button>
+          <button type="button" onClick={() => onDraft({ text, basedOn: reading.schema })}>Keep my edit</button>
         </Notice>
       )}
       {mayWrite && (
         <div class="buttons">
           <button
+            type="button"
             class="primary"
             disabled={draft === null || text === present || isOvertaken || faults.length > 0}
             onClick={() => setIsAsking(true)}
           >
             Set the schema…
           </button>
-          {draft && <button onClick={() => onDraft(null)}>Discard changes</button>}
+          {draft && <button type="button" onClick={() => onDraft(null)}>Discard changes</button>}
           <Verdict findings={findings} />
         </div>
       )}

@@ -59,7 +59,7 @@ function ConfigList(): JSX.Element {
       <div class="bar">
         <h1>Configuration</h1>
         <TextField label="Name prefix" value={prefix} onInput={setPrefix} type="search" mono />
-        {includesConfigs(may.editable) && <button onClick={() => setIsAdding(true)}>New configuration</button>}
+        {includesConfigs(may.editable) && <button type="button" onClick={() => setIsAdding(true)}>New configuration</button>}
       </div>
       <Failure text={error} />
       {list?.rows.length === 0 && !error && (
@@ -163,7 +163,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
           <h1 class="mono break">{name}</h1>
         </div>
         {mayChange && reading?.exists && !stage && reading.latest && (
-          <button onClick={() => setQuestion({ kind: "roll back", version: null })}>Roll back…</button>
+          <button type="button" onClick={() => setQuestion({ kind: "roll back", version: null })}>Roll back…</button>
         )}
       </div>
       <Failure text={error} />

@@ -109,7 +109,7 @@ interface TabsProps {
 function Tabs({ name, shown, draft, faults, tab, mayWrite, isSchemaEdited, onTab, onLayer }: TabsProps): JSX.Element {
   const button = (key: string, text: string, isMarked: boolean): JSX.Element => (
     <button key={key} type="button" class={Object.hasOwn(shown, key) ? "mono" : ""} aria-pressed={tab === key} onClick={() => onTab(key)}>
-      {isMarked && <span aria-label="with errors">✕ </span>}
+      {isMarked && <span role="img" aria-label="with errors">✕ </span>}
       {text}
     </button>
   );
@@ -165,7 +165,7 @@ function Overtaken({ reading, draft }: { reading: Reading; draft: Draft }): JSX.
     <Notice mood="warn" title="The configuration was changed after you started editing">
       <p>{version ? `Version ${version} is now in force.` : "It was changed without a publish."} Publishing your edit would make these changes:</p>
       {draft.documents && <DocumentsDifference before={reading.documents} after={draft.documents} />}
-      <button onClick={draft.goOn}>Keep my edit</button>
+      <button type="button" onClick={draft.goOn}>Keep my edit</button>
     </Notice>
   );
 }
@@ -180,10 +180,10 @@ interface BarProps {
 function PublishBar({ draft, findings, mayPublish, onPublish }: BarProps): JSX.Element {
   return (
     <div class="buttons">
-      <button class="primary" disabled={!mayPublish} onClick={onPublish}>
+      <button type="button" class="primary" disabled={!mayPublish} onClick={onPublish}>
         Publish…
       </button>
-      {draft.isUnsaved && <button onClick={draft.discard}>Discard changes</button>}
+      {draft.isUnsaved && <button type="button" onClick={draft.discard}>Discard changes</button>}
       <Verdict findings={findings} />
     </div>
   );
@@ -206,7 +206,7 @@ function DocumentText({ label, text, isLayer, mayWrite, faults, onWrite }: Docum
       <TextEditor label={label} text={text} faults={faults} {...(mayWrite ? { onInput: onWrite } : {})} />
       {isLayer && mayWrite && (
         <div>
-          <button onClick={() => onWrite(null)}>Delete this layer</button>
+          <button type="button" onClick={() => onWrite(null)}>Delete this layer</button>
         </div>
       )}
     </>
@@ -289,7 +289,7 @@ function ServiceValue({ candidate }: { candidate: Candidate }): JSX.Element {
         </Notice>
       )}
       {checked?.value !== undefined && (
-        <pre class="mono wrap" tabIndex={0} aria-label="Value">
+        <pre class="mono wrap" role="group" tabIndex={0} aria-label="Value">
           {indentJson(checked.value) ?? checked.value}
         </pre>
       )}

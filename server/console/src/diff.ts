@@ -44,8 +44,10 @@ function diffMiddle(a: string[], b: string[]): DiffLine[] {
       }
     }
     while (i < a.length && j < b.length) {
-      if (a[i] === b[j]) lines.push({ mark: " ", text: a[i++]! }), j++;
-      else if (at(i + 1, j) >= at(i, j + 1)) lines.push({ mark: "-", text: a[i++]! });
+      if (a[i] === b[j]) {
+        lines.push({ mark: " ", text: a[i++]! });
+        j++;
+      } else if (at(i + 1, j) >= at(i, j + 1)) lines.push({ mark: "-", text: a[i++]! });
       else lines.push({ mark: "+", text: b[j++]! });
     }
   }

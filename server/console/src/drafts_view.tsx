@@ -30,7 +30,7 @@ export function UnsavedEdits(): JSX.Element | null {
   if (count === 0) return null;
   return (
     <>
-      <button class="unsaved" onClick={() => setIsOpen(true)}>
+      <button type="button" class="unsaved" onClick={() => setIsOpen(true)}>
         {plural(count, "unsaved edit")}
       </button>
       {isOpen && (
@@ -39,8 +39,9 @@ export function UnsavedEdits(): JSX.Element | null {
           <p class="quiet">They are kept until you close this tab or sign out.</p>
           <DraftsOverflow />
           <div class="buttons end">
-            <button onClick={close}>Close</button>
+            <button type="button" onClick={close}>Close</button>
             <button
+              type="button"
               class="danger"
               onClick={() => {
                 close();
@@ -71,7 +72,7 @@ export function SignOutButton(): JSX.Element {
   };
   return (
     <>
-      <button onClick={() => (ownDrafts().length > 0 ? setIsAsking(true) : void leave())}>Sign out</button>
+      <button type="button" onClick={() => (ownDrafts().length > 0 ? setIsAsking(true) : void leave())}>Sign out</button>
       {isAsking && (
         <DialogForm title="Discard unsaved edits?" submit="Discard and sign out" danger action={action} onSubmit={leave} onClose={close}>
           <DraftLinks onFollow={close} />

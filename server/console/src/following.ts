@@ -68,7 +68,7 @@ export function useFollowing<T>(read: () => Promise<T>, places: Place[], inputs:
       isOver = true;
       window.clearTimeout(timer);
       window.clearTimeout(beginning);
-      ends.forEach((end) => end());
+      for (const end of ends) end();
     };
   }, [isSilent, begun, ...inputs]);
   return [found, error];

@@ -59,7 +59,7 @@ export function KeyChanges({ prefix, ranges, onClose }: { prefix: Bytes; ranges:
     const timer = window.setInterval(() => render({}), SHOW_EVERY_MS);
     return () => {
       window.clearInterval(timer);
-      ends.forEach((endWatch) => endWatch());
+      for (const endWatch of ends) endWatch();
     };
   }, [prefix, ended, isSilent]);
   return (
@@ -68,12 +68,12 @@ export function KeyChanges({ prefix, ranges, onClose }: { prefix: Bytes; ranges:
         <h2>
           Changes {prefix ? <span class="mono">{showKey(prefix)}</span> : "of all keys"}
         </h2>
-        <button onClick={onClose}>Close</button>
+        <button type="button" onClick={onClose}>Close</button>
       </div>
       {ended ? (
         <Notice mood="warn">
           <p>{ended}</p>
-          <button onClick={() => setEnded("")}>Watch again</button>
+          <button type="button" onClick={() => setEnded("")}>Watch again</button>
         </Notice>
       ) : (
         <p class="quiet">

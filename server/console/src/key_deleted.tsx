@@ -55,7 +55,13 @@ export function DeletedKeys({ ranges }: { ranges: KeyRange[] }): JSX.Element {
         {deletions?.isComplete === false && ` ${INCOMPLETE}`}
       </p>
       <Failure text={job.error} />
-      <div class="buttons">{job.busy ? <button onClick={job.stop}>Stop looking</button> : <button onClick={find}>Find deleted keys</button>}</div>
+      <div class="buttons">
+        {job.busy ? (
+          <button type="button" onClick={job.stop}>Stop looking</button>
+        ) : (
+          <button type="button" onClick={find}>Find deleted keys</button>
+        )}
+      </div>
       <ol class="changes">
         {deletions?.found.map(({ key, revision }) => (
           <li key={`${revision} ${key}`}>
@@ -120,7 +126,7 @@ export function MissingKey({ name }: { name: Bytes }): JSX.Element {
         {past?.isComplete === false && <p>{INCOMPLETE}</p>}
         {last?.lease && mayRestore && <p>The key had a lease. It is restored without one, so it will not expire.</p>}
         {last && mayRestore && (
-          <button class="primary" disabled={restoring.busy} onClick={() => restoring.run(restore)}>
+          <button type="button" class="primary" disabled={restoring.busy} onClick={() => restoring.run(restore)}>
             Restore this value
           </button>
         )}

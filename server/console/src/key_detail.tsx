@@ -84,7 +84,7 @@ export function KeyDetail({ name, onClose }: { name: Bytes; onClose: () => void 
   return (
     <article class="detail" aria-label={showKey(name)}>
       <div class="bar">
-        <button class="back" onClick={onClose}>
+        <button type="button" class="back" onClick={onClose}>
           ← Keys
         </button>
         <h2 class="mono">{showKey(name)}</h2>
@@ -134,8 +134,8 @@ function ReadableKey({ name }: { name: Bytes }): JSX.Element {
             />
             {mayEdit && (
               <div class="buttons">
-                <button onClick={() => edit()}>Edit</button>
-                <button onClick={() => setDeleting(found)}>Delete</button>
+                <button type="button" onClick={() => edit()}>Edit</button>
+                <button type="button" onClick={() => setDeleting(found)}>Delete</button>
               </div>
             )}
           </div>

@@ -28,15 +28,16 @@ interface ValueText {
 
 function textOf(value: Bytes): ValueText {
   const text = toText(value);
-  const hasReturns = text !== null && text.includes("\r");
-  const isUneven = hasReturns && /\r(?!\n)|(?<!\r)\n/.test(text);
+  const hasReturns = text?.includes("\r");
+  const isUneven = text !== null && hasReturns && /\r(?!\n)|(?<!\r)\n/.test(text);
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: it looks for control characters
   if (text === null || isUneven || /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/.test(text)) {
     return { form: "bytes", text: toHex(value), newline: "\n" };
   }
   return { form: "text", text: text.replaceAll("\r\n", "\n"), newline: hasReturns ? "\r\n" : "\n" };
 }
 
-function valueOf(draft: ValueText): Bytes | null {
+function bytesOfDraft(draft: ValueText): Bytes | null {
   if (draft.form === "bytes") return fromHex(draft.text);
   return toBytes(draft.newline === "\n" ? draft.text : draft.text.replaceAll("\n", draft.newline));
 }
@@ -114,7 +115,7 @@ export function KeyEditor({ keyName, start, current, onSaved, onCancel }: Editor
     // During a save, the change may be this editor's own.
     if (current !== undefined && !action.busy) setConflict(baseOf(current).revision === draft.base.revision ? null : { other: current });
   }, [current]);
-  const value = useMemo(() => valueOf(draft), [draft]);
+  const value = useMemo(() => bytesOfDraft(draft), [draft]);
   const fault = draft.wasJson && draft.form === "text" ? jsonFault(draft.text) : "";
   const key = keyName ?? readKey(draft.name);
   const denied = whyNotWritable(usePermissions(), key);
@@ -157,7 +158,7 @@ export function KeyEditor({ keyName, start, current, onSaved, onCancel }: Editor
       <DraftsOverflow />
       <Failure text={action.error} />
       <div class="buttons">
-        <button class="primary" disabled={!canSave}>
+        <button type="submit" class="primary" disabled={!canSave}>
           Save
         </button>
         <button type="button" onClick={discard}>

@@ -37,14 +37,14 @@ export function KeyFolder({ prefix, onClose }: { prefix: Bytes; onClose: () => v
   return (
     <article class="detail" aria-label="Folder">
       <div class="bar">
-        <button class="back" onClick={onClose}>
+        <button type="button" class="back" onClick={onClose}>
           ← Keys
         </button>
         <h2>
           {prefix ? "Prefix " : "All keys"}
           <span class="mono">{showKey(prefix)}</span>
         </h2>
-        {mayDelete && <button onClick={() => setIsDeleting(true)}>Delete folder…</button>}
+        {mayDelete && <button type="button" onClick={() => setIsDeleting(true)}>Delete folder…</button>}
       </div>
       {deleted && <Notice mood="good">{deleted}</Notice>}
       {ranges.length === 0 ? (
@@ -109,9 +109,9 @@ function FolderSize({ ranges }: { ranges: KeyRange[] }): JSX.Element {
       <Failure text={job.error} />
       <div class="buttons">
         {job.busy ? (
-          <button onClick={job.stop}>Stop measuring</button>
+          <button type="button" onClick={job.stop}>Stop measuring</button>
         ) : (
-          <button onClick={() => run(!isPart)}>{isPart ? "Measure all keys" : "Refresh"}</button>
+          <button type="button" onClick={() => run(!isPart)}>{isPart ? "Measure all keys" : "Refresh"}</button>
         )}
       </div>
     </section>
@@ -164,7 +164,11 @@ function Export({ prefix, ranges }: { prefix: Bytes; ranges: KeyRange[] }): JSX.
       </p>
       <Failure text={job.error} />
       <div class="buttons">
-        {job.busy ? <button onClick={job.stop}>Cancel export</button> : <button onClick={() => job.run(run)}>Export as JSON</button>}
+        {job.busy ? (
+          <button type="button" onClick={job.stop}>Cancel export</button>
+        ) : (
+          <button type="button" onClick={() => job.run(run)}>Export as JSON</button>
+        )}
         <span class="verdict quiet" role="status">
           {job.busy ? progress : done}
         </span>

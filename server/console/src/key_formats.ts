@@ -6,7 +6,7 @@ import type { Header, KeyValue } from "./messages";
 const EXCERPT_BEFORE = 30;
 const EXCERPT_BYTES = 120;
 
-const escaped = (bytes: Bytes): string => bytes.replace(/[^]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+const escaped = (bytes: Bytes): string => bytes.replace(/./gs, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
 
 /** Returns a pattern that finds the bytes literally. If they are UTF-8, it ignores case. It matches bytes, so values need no decoding. */
 export function searchPattern(wanted: Bytes): RegExp {

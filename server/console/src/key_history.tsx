@@ -66,7 +66,7 @@ export function History({ newest, onRestore }: { newest: KeyValue; onRestore?: (
       <li>
         <Failure text={action.error} />
         {end === "" && (
-          <button disabled={action.busy} onClick={() => action.run(() => readOlder(versions))}>
+          <button type="button" disabled={action.busy} onClick={() => action.run(() => readOlder(versions))}>
             Older versions
           </button>
         )}
@@ -93,7 +93,7 @@ function Version({ kv, before, isFirst, onRestore }: VersionProps): JSX.Element 
         <h3>
           Revision {showCount(Number(kv.mod_revision))} <small>version {kv.version}, {showSize(value.length)}</small>
         </h3>
-        {onRestore && <button onClick={() => onRestore(value)}>Edit this version</button>}
+        {onRestore && <button type="button" onClick={() => onRestore(value)}>Edit this version</button>}
       </div>
       {before && <Difference before={fromBase64(before.value)} after={value} />}
       {isFirst && <Difference before="" after={value} />}

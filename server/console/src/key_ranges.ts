@@ -41,6 +41,7 @@ export function merge(ranges: KeyRange[]): KeyRange[] {
 /** Returns the parts of the merged ranges that are inside `wanted`. */
 export function intersect(merged: KeyRange[], wanted: KeyRange): KeyRange[] {
   return merged
+    // biome-ignore lint/complexity/useMathMinMax: keys are strings
     .map(({ from, end }) => ({ from: from > wanted.from ? from : wanted.from, end: earlierEnd(end, wanted.end) }))
     .filter(({ from, end }) => isBeforeEnd(from, end));
 }

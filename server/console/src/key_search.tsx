@@ -90,9 +90,11 @@ export function KeySearch({ selected, linkOf, ...query }: SearchProps): JSX.Elem
           {summaryOf(progress, query.inValues, !isPaused)}
           {earlier > 0 && ` This page starts at match ${showCount(earlier + 1)}.`}
         </p>
-        {job.busy && <button onClick={job.stop}>Stop</button>}
-        {isPaused && !isFull && <button onClick={() => run(progress)}>Continue searching</button>}
-        {isPaused && isFull && <button onClick={() => run({ ...progress, matches: [], earlier: earlier + matches.length })}>Next page</button>}
+        {job.busy && <button type="button" onClick={job.stop}>Stop</button>}
+        {isPaused && !isFull && <button type="button" onClick={() => run(progress)}>Continue searching</button>}
+        {isPaused && isFull && (
+          <button type="button" onClick={() => run({ ...progress, matches: [], earlier: earlier + matches.length })}>Next page</button>
+        )}
       </div>
       <Failure text={job.error} />
       <ul>

@@ -29,7 +29,7 @@ export function KeysScreen(): JSX.Element {
   const selected = key ? readKey(key) : null;
   const show = (chosen: Params): void => goTo("keys", { prefix, search, values, ...chosen });
   const startSearch = (query: Params): void => {
-    if (query["search"] === search && query["values"] === values) setSearches(searches + 1);
+    if (query.search === search && query.values === values) setSearches(searches + 1);
     goTo("keys", { ...params, ...query });
   };
   // The lists start again when the prefix or the permissions change.
@@ -43,13 +43,13 @@ export function KeysScreen(): JSX.Element {
           <div class="buttons">
             {ranges.length > 0 && (
               <>
-                <button aria-pressed={view === "changes"} onClick={() => show(view === "changes" ? {} : { view: "changes" })}>
+                <button type="button" aria-pressed={view === "changes"} onClick={() => show(view === "changes" ? {} : { view: "changes" })}>
                   Live changes
                 </button>
-                <button onClick={() => show({ view: "folder", folder: prefix })}>Size and export</button>
+                <button type="button" onClick={() => show({ view: "folder", folder: prefix })}>Size and export</button>
               </>
             )}
-            {may.editable.length > 0 && <button onClick={() => show({ view: "new" })}>New key</button>}
+            {may.editable.length > 0 && <button type="button" onClick={() => show({ view: "new" })}>New key</button>}
           </div>
           {!may.canRead(ALL_KEYS) && <Permitted may={may} />}
         </div>
@@ -156,7 +156,7 @@ function SearchForm({ search, inValues, onSearch }: { search: string; inValues: 
         <input type="checkbox" checked={inValues} onChange={(event) => start(text, event.currentTarget.checked)} />
         Values too
       </label>
-      <button>Search</button>
+      <button type="submit">Search</button>
     </form>
   );
 }

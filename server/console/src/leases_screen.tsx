@@ -125,7 +125,7 @@ function LeaseCells(props: { lease: Lease | undefined; showsAllKeys: boolean; on
       </td>
       <td class="buttons">
         {canRevoke && (
-          <button aria-label={`Revoke lease ${leaseToHex(lease.id)}`} onClick={() => props.onRevoke(lease)}>
+          <button type="button" aria-label={`Revoke lease ${leaseToHex(lease.id)}`} onClick={() => props.onRevoke(lease)}>
             Revoke…
           </button>
         )}

@@ -78,7 +78,7 @@ function HowToStart(props: { member: Member; members: Member[]; onClose: () => v
           "  --advertise-client-urls CLIENT_URL --listen-client-urls CLIENT_URL"}
       </pre>
       <div class="buttons end">
-        <button class="primary" onClick={props.onClose}>
+        <button type="button" class="primary" onClick={props.onClose}>
           Done
         </button>
       </div>

@@ -100,7 +100,7 @@ export async function readQueue(name: Bytes, may: Permissions): Promise<Queue> {
   const reads = (place: Place): boolean => place.key.startsWith(`${name}/read/`);
   const writes = (place: Place): boolean => place.key.startsWith(`${name}/write/`);
   const firstWriter = places.findIndex(writes);
-  places.forEach((place, i) => (place.holds = reads(place) ? firstWriter < 0 || i < firstWriter : i < capacity));
+  for (const [i, place] of places.entries()) place.holds = reads(place) ? firstWriter < 0 || i < firstWriter : i < capacity;
   const isReadWrite = places.some((place) => place.lease !== "" && (reads(place) || writes(place)));
   const holders = Math.max(places.filter((place) => place.holds).length, Math.min(capacity, length));
   return {

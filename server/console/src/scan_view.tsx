@@ -20,7 +20,7 @@ export function ScanStatus({ scan, keyScope = "" }: { scan: Scan & { restart: ()
       <span class="quiet">
         Checked {plural(checked, unit)}{scope} at {scan.completeAsOf.toLocaleTimeString()}.
       </span>
-      <button onClick={scan.restart}>Refresh</button>
+      <button type="button" onClick={scan.restart}>Refresh</button>
     </div>
   );
 }
@@ -32,7 +32,7 @@ export function usePages<T>(items: T[], size: number, query: string): { shown: T
   const page = chosen.query === query ? Math.min(chosen.page, last) : 0;
   const shown = items.slice(page * size, (page + 1) * size);
   const button = (text: string, target: number): JSX.Element => (
-    <button disabled={target === page || target < 0 || target > last} onClick={() => setChosen({ query, page: target })}>
+    <button type="button" disabled={target === page || target < 0 || target > last} onClick={() => setChosen({ query, page: target })}>
       {text}
     </button>
   );

@@ -39,7 +39,7 @@ export function SignIn(): JSX.Element {
         required
       />
       <Failure text={action.error} />
-      <button class="primary" disabled={action.busy}>
+      <button type="submit" class="primary" disabled={action.busy}>
         Sign in
       </button>
       <p class="quiet">Your roles decide what you can see and change.</p>

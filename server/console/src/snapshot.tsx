@@ -97,7 +97,7 @@ function Received({ name, onClose }: { name: string; onClose: () => void }): JSX
       <p>Your browser is saving the file. To verify its checksum, run:</p>
       <pre class="mono wrap">conclavectl snapshot status {name}</pre>
       <div class="buttons end">
-        <button class="primary" onClick={onClose}>
+        <button type="button" class="primary" onClick={onClose}>
           Done
         </button>
       </div>

@@ -102,7 +102,8 @@ export function useJob(): Job {
     ...state,
     run: (work) => {
       running.current?.abort();
-      const { signal } = (running.current = new AbortController());
+      running.current = new AbortController();
+      const { signal } = running.current;
       setState({ busy: true, hasEnded: false, error: "" });
       work(signal).then(
         () => signal.aborted || end(""),

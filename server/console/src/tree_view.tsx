@@ -153,6 +153,8 @@ function TreeRow({ row, index, isActive, isSelected, onClick, onFolderDetails }:
   const { entry, isOpen } = row;
   const classes = ["row", isActive && "active", isSelected && "selected", entry.isFresh && "fresh"].filter(Boolean).join(" ");
   return (
+    // biome-ignore lint/a11y/useFocusableInteractive: the tree has the focus, and names its row with aria-activedescendant
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the tree handles the keyboard
     <div
       id={`row-${index}`}
       class={classes}
@@ -171,6 +173,7 @@ function TreeRow({ row, index, isActive, isSelected, onClick, onFolderDetails }:
       <span class={entry.isFolder ? "name folder" : "name"}>{showKey(row.name) || "(empty name)"}</span>
       {entry.isFolder && (
         <button
+          type="button"
           class="folder-details"
           aria-label={`Details of ${showKey(entry.key)}`}
           title="Size, export and deletion"

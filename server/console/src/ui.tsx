@@ -126,7 +126,7 @@ export function DialogForm(props: {
           <button type="button" onClick={props.onClose}>
             Cancel
           </button>
-          <button class={props.danger ? "danger" : "primary"} disabled={props.action.busy || props.isBlocked}>
+          <button type="submit" class={props.danger ? "danger" : "primary"} disabled={props.action.busy || props.isBlocked}>
             {props.submit}
           </button>
         </div>

@@ -61,7 +61,7 @@ function PrefixUsage({ prefix }: { prefix: Bytes }): JSX.Element {
         <h1>Usage</h1>
         <form class="usage-form" onSubmit={submit}>
           <TextField label="Prefix" value={typed} onInput={setTyped} mono />
-          <button>Measure</button>
+          <button type="submit">Measure</button>
         </form>
       </div>
       <Parents prefix={prefix} />

@@ -59,7 +59,7 @@ export function UsersScreen(): JSX.Element {
   usePolling(read, READ_EVERY_MS, [may, change === null]);
   const button = (text: string, wanted: UserChange, label = text): JSX.Element | null =>
     may.canAdminister ? (
-      <button aria-label={label} onClick={() => setChange(wanted)}>
+      <button type="button" aria-label={label} onClick={() => setChange(wanted)}>
         {text}
       </button>
     ) : null;

@@ -45,10 +45,10 @@ export function ValueView({ value }: { value: Bytes }): JSX.Element {
         />
         <span class="quiet">{showSize(value.length)}</span>
       </div>
-      <pre class={format === "bytes" ? "mono" : "mono wrap"} tabIndex={0} aria-label="Value">
+      <pre class={format === "bytes" ? "mono" : "mono wrap"} role="group" tabIndex={0} aria-label="Value">
         {whole.slice(0, most) || <span class="quiet">(empty)</span>}
       </pre>
-      {isCut && <button onClick={() => setShowAll(true)}>Show all of it</button>}
+      {isCut && <button type="button" onClick={() => setShowAll(true)}>Show all of it</button>}
     </div>
   );
 }

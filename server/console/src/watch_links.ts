@@ -19,7 +19,9 @@ export interface LinkListener {
 export function openSocket(listener: LinkListener): Link {
   // A WebSocket has no custom headers, so the gateway takes the token from the list of protocols.
   const socket = new WebSocket(memberUrl("v3/watch").replace(/^http/, "ws"), user.value === null ? [] : ["Bearer", user.value.token]);
-  socket.onopen = () => listener.requests().forEach((request) => socket.send(JSON.stringify(request)));
+  socket.onopen = () => {
+    for (const request of listener.requests()) socket.send(JSON.stringify(request));
+  };
   socket.onmessage = (message) => listener.onMessage(String(message.data));
   socket.onclose = listener.onClose;
   return {

@@ -175,9 +175,15 @@ class Watching {
     delivery.set(this.kind);
     // A rejected creation has the id -1, like a progress response.
     const watch = this.watches.get(Number(result.created ? this.unconfirmed.shift() : result.watch_id));
-    if (result.watch_id === "-1" && !result.canceled) return this.onProgress(Number(result.header?.revision ?? 0));
+    if (result.watch_id === "-1" && !result.canceled) {
+      this.onProgress(Number(result.header?.revision ?? 0));
+      return;
+    }
     if (watch === undefined) return;
-    if (result.canceled) return this.onCanceled(watch, result);
+    if (result.canceled) {
+      this.onCanceled(watch, result);
+      return;
+    }
     if (result.created) {
       watch.watcher.from ||= Number(result.header?.revision ?? 0) + 1;
       watch.watcher.onBegin?.();
@@ -199,7 +205,8 @@ class Watching {
     this.watches.delete(watch.id);
     if (result.compact_revision === undefined) {
       const reason = result.cancel_reason?.replace(/^rpc error: .*? desc = /, "") ?? "the member has cancelled the watch";
-      return watch.watcher.onEnd(inWords(reason));
+      watch.watcher.onEnd(inWords(reason));
+      return;
     }
     this.goOnFromNow(watch);
   }
