@@ -26,6 +26,12 @@ LOADER.exec_module(lint)
 MOVED = "namespace std { template <class T> T&& move(T& t) { return static_cast<T&&>(t); } }\n" \
         "struct Text { Text(Text&&); int size() const; };\n"
 USED = "inline int Size(Text a) {\n  Text b = std::move(a);\n  return a.size();\n}\n"
+PAGE = "jepsen-style-tests/tools/chaos/page"
+CONSOLE = {
+    "server/console/biome.jsonc": (ROOT / "server/console/biome.jsonc").read_text(),
+    "server/console/tsconfig.json": json.dumps({
+        "extends": str(ROOT / "server/console/tsconfig.json"), "compilerOptions": {"types": []}, "include": ["src", "test"]}),
+}
 
 
 class LintTest(unittest.TestCase):
@@ -75,6 +81,29 @@ class LintTest(unittest.TestCase):
                 self.assertIn("To mend: ", said)
                 self.assertEqual(1, status)
 
+    def test_the_console_and_its_tests_are_linted_and_type_checked(self) -> None:
+        for path, text, finding in (
+            ("src/a.ts", 'export const a: number = "1";\n', "src/a.ts(1,14): error TS2322"),
+            ("src/a.tsx", "export const a = (b: number) => b === b;\n", "src/a.tsx:1: lint/suspicious/noSelfCompare"),
+            ("test/a.ts", "export async function a() {}\na();\n", "test/a.ts:2: lint/nursery/noFloatingPromises"),
+        ):
+            with self.subTest(path=path):
+                status, said = self.said({**CONSOLE, f"server/console/{path}": text})
+                self.assertIn(finding, said)
+                self.assertEqual(1, status)
+
+    def test_the_scripts_of_the_report_share_their_names(self) -> None:
+        files = {**CONSOLE, str(lint.lint_web.REPORT): 'SCRIPTS = ("b.js", "a.js")\n', f"{PAGE}/b.js": "const shared = 1;\n"}
+        self.assertEqual(0, self.said({**files, f"{PAGE}/a.js": "alert(shared);\n"})[0])
+        status, said = self.said({**files, f"{PAGE}/a.js": "\nalert(misspelt);\n"})
+        self.assertIn("page/a.js:2: lint/correctness/noUndeclaredVariables", said)
+        self.assertIn("page/b.js:1: lint/correctness/noUnusedVariables", said)
+        self.assertEqual(1, status)
+
+    def test_the_lock_file_names_no_package_host(self) -> None:
+        packages = json.loads((ROOT / "server/console/package-lock.json").read_text())["packages"]
+        self.assertEqual([], [name for name, package in packages.items() if "resolved" in package])
+
     def test_a_header_is_reported_with_the_source_that_includes_it(self):
         _, said = self.said({"a/a.h": "#pragma once\n" + MOVED + USED, "a/a.cc": '#include "a/a.h"\n'})
         self.assertEqual(1, said.count("used after it was moved"))
@@ -87,7 +116,7 @@ class LintTest(unittest.TestCase):
             "a/a_test.py": "def f(x):\n    return x\n",
             "a/a.txt": "rm $1/*\n",
         })
-        self.assertEqual((0, "lint: nothing found in the new files (1 c++, 1 shell, 2 python)\n"), (status, said))
+        self.assertEqual((0, "lint: nothing found in the new files (1 c++, 1 shell, 2 python, 0 web)\n"), (status, said))
 
     def test_what_has_not_changed_is_not_looked_at_again(self):
         files = {"a/a.h": "#pragma once\n" + MOVED, "a/a.cc": '#include "a/a.h"\nint Size(Text a) { return a.size(); }\n'}
@@ -101,6 +130,16 @@ class LintTest(unittest.TestCase):
             for _ in range(2):
                 self.assertEqual(1, self.said({**files, "a/a.cc": files["a/a.cc"] + USED})[0])
             self.assertEqual(["clang-tidy-16"] * 4, looked)
+
+    def test_the_cache_hits_in_a_clone_at_any_path(self) -> None:
+        system = pathlib.Path(self.memory, "m.h")
+        system.touch()
+        with mock.patch.object(lint, "run", wraps=lint.run) as run:
+            for parent in (system.with_name("a"), system.with_name("z")):
+                parent.mkdir()
+                with mock.patch.object(tempfile, "tempdir", str(parent)):
+                    self.assertEqual(0, self.said({"a/a.cc": f'#include "{system}"\n'})[0])
+        self.assertEqual(1, run.call_count)
 
     def test_changed_leaves_out_only_unchanged_cpp(self):
         files = {"a/a.cc": MOVED + USED, "a/b.cc": MOVED + USED, "a/a.py": "print(a)\n"}
