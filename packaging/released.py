@@ -15,16 +15,18 @@ import shutil
 import tempfile
 from collections.abc import Callable
 
+from e2e.compat.released import releases
 from e2e.support.settings import BUILD
 from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
 
 RELEASED = os.path.join(SOURCE, "jepsen-style-tests/e2e/compat/released")
-# For each release, a library that its project must build, and one that only the other release needs.
+# For each release, a library that its project must build, and one that only another release needs.
 LIBRARIES = {
     "52b0e14": ("libconclave_client.a", "libconclave_client_protos.a"),
     "437198c": ("libconclave_client_core.a", "libconclave_protos.a"),
+    "0a9ce963": ("libconclave_client_core.a", "libconclave_protos.a"),
 }
-INSTALLED_RELEASE = os.path.join(RELEASED, "437198c")
+INSTALLED_RELEASES = list(LIBRARIES)[1:]  # the first release installed nothing
 FORMS = ("shared", "static")
 
 
@@ -56,7 +58,8 @@ def install_library(build: str, folder: str) -> Installation:
 
 def way_in_tree(build: str, folder: str) -> None:
     """Runs the programs of our build, and checks what each project would compile as a parent of the source."""
-    run(os.path.join(build, "bin", "released-437198c-kit"), timeout_s=RUN_MAX_S)
+    for release in INSTALLED_RELEASES:
+        run(os.path.join(build, "bin", f"released-{release}-kit"), timeout_s=RUN_MAX_S)
     for release, (needed, unneeded) in LIBRARIES.items():
         must_run(build, os.path.join(build, "bin", f"released-{release}"))
         project = f"{folder}/{release}"
@@ -78,15 +81,16 @@ def way_installed(build: str, folder: str) -> None:
     installed = install_library(build, folder)
     checks = copy_checks(folder)
     settings = (f"-DCMAKE_PREFIX_PATH={installed.prefix}", f"-DEXPECT_ROOT={checks}")
-    programs = [
-        [configure_and_build(INSTALLED_RELEASE, f"{folder}/{form}", f"-DFORM={form}", *settings, target=target)
-         for target in ("program", "kit_program")]
-        for form in FORMS
-    ]
-    kit_source = f"{INSTALLED_RELEASE}/kit_program.cc"
-    sources = sorted(set(glob.glob(f"{INSTALLED_RELEASE}/*.cc")) - {kit_source})
-    programs.append([installed.build_with_pkg_config(f"{folder}/pkg-config", package, f"-I{checks}", *inputs)
-                     for package, inputs in (("conclave", sources), ("conclave-testing", [kit_source]))])
+    programs = []
+    for release in INSTALLED_RELEASES:
+        project = f"{RELEASED}/{release}"
+        for form in FORMS:
+            programs.append([configure_and_build(project, f"{folder}/{release}-{form}", f"-DFORM={form}", *settings, target=target)
+                             for target in ("program", "kit_program")])
+        kit_source = f"{project}/kit_program.cc"
+        sources = sorted(set(glob.glob(f"{project}/*.cc")) - {kit_source})
+        programs.append([installed.build_with_pkg_config(f"{folder}/{release}-pkg-config", package, f"-I{checks}", *inputs)
+                         for package, inputs in (("conclave", sources), ("conclave-testing", [kit_source]))])
     for program, kit_program in programs:
         must_run(build, program, installed.libraries)
         run(kit_program, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": installed.libraries})
@@ -100,6 +104,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> None:
+    assert list(LIBRARIES) == list(releases.ARCHIVES), "each release needs programs, and an entry in LIBRARIES"
     with tempfile.TemporaryDirectory(prefix="conclave-released-") as folder:
         WAYS[options.way](BUILD, folder)
     print(f"{options.way}: ok", flush=True)
