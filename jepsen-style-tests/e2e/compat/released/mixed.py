@@ -9,7 +9,7 @@ The upgrade is then repeated with values of mixed sizes under overwrites and com
 snapshot from the other. A previous version without value files must reject the upgraded data directory, so on the way back
 each member is removed and added again. Last, a single member with large values is upgraded while it is killed repeatedly.
 
-    python3 -m e2e released_mixed --previous OLD/conclave
+    python3 -m e2e released_mixed [--previous RELEASE_OR_PROGRAM]
 """
 
 import argparse
@@ -21,6 +21,7 @@ import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed, wait_until
 from cluster.cluster import member_id
+from e2e.compat.released import releases, servers
 from e2e.support import rpc
 from e2e.support.churn import Churn
 from e2e.support.crash_load import CrashTest, now_us
@@ -174,13 +175,13 @@ def upgrade_alone(previous: Binary, server: Binary, keep: bool) -> None:
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--previous", required=True, help="server program that the cluster begins with")
+    parser.add_argument("--previous", default=releases.LATEST, help="the release or the server program to begin with (default: %(default)s)")
     parser.add_argument("--one-way", action="store_true", help="do not go back to the previous one")
     parser.add_argument("--keep", action="store_true", help="keep the cluster's directory")
 
 
 def main(options: argparse.Namespace) -> int:
-    previous, server = Binary.of(options.previous), Binary.of(SERVER)
+    previous, server = Binary.of(servers.find(options.previous)), Binary.of(SERVER)
     for upgrade in (with_small_values, with_large_values):
         with GrpcCluster(previous, 3, options.keep, SHORT_LOGS) as cluster:
             test = MixedTest(cluster, f"{BIN}/conclave-crash-load")
