@@ -1,7 +1,6 @@
 // Users and logins for tests.
 import type { Page } from "playwright-core";
-import { base64, newCluster, post } from "./browser";
-import { fill, press } from "./doing";
+import { base64, newCluster, post, signInWith } from "./browser";
 
 export const PASSWORD = "secret";
 
@@ -29,11 +28,7 @@ export async function enableAuthentication(): Promise<string> {
 }
 
 export async function signIn(page: Page, name: string): Promise<void> {
-  await page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await fill(page, "Name", name);
-  await fill(page, "Password", PASSWORD);
-  await press(page, "Sign in");
-  await page.getByRole("button", { name: "Sign out" }).waitFor();
+  await signInWith(page, name, PASSWORD);
 }
 
 export async function visit(page: Page, hash: string): Promise<void> {

@@ -3,6 +3,8 @@
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
 import type { Browser, Page } from "playwright-core";
+import { postWithCertificate } from "./production";
+import type { Root } from "./production";
 
 export interface Settings {
   chromium: string;
@@ -12,6 +14,8 @@ export interface Settings {
   folder: string;
   /** The client URLs, in the order of the members' names m0, m1, m2. */
   members: string[];
+  /** Set on a production cluster, whose last member is a replica. Calls and pages then authenticate as root. */
+  root: Root | null;
   /** Where screenshots go; empty: none are taken. */
   screenshots: string;
   /** The only task to do, as run.ts or tasks.ts names it; empty: all. */
@@ -32,10 +36,14 @@ export async function order(text: string): Promise<void> {
   await answers.next();
 }
 
+let rootToken = "";
+
 /** Replaces the cluster with an empty one, and updates `settings`. `flags` are for every member. With `tlsName`, clients use TLS and the certificate has that name. */
-export async function newCluster({ size = 3, links = true, flags = [] as string[], tlsName = "" } = {}): Promise<void> {
-  console.log(`@new ${JSON.stringify({ size, links, flags, tls_name: tlsName })}`);
+export async function newCluster({ size = 3, links = true, flags = [] as string[], tlsName = "", production = false } = {}): Promise<void> {
+  console.log(`@new ${JSON.stringify({ size, links, flags, tls_name: tlsName, production })}`);
   Object.assign(settings, JSON.parse((await answers.next()).value as string));
+  rootToken = "";
+  if (settings.root) rootToken = (await post<{ token: string }>("auth/authenticate", { name: "root", password: settings.root.password })).token;
 }
 
 /** Starts the nginx of jepsen-style-tests/e2e/support/nginx.py in front of member 0, and returns its URL. It ends with the cluster. */
@@ -46,11 +54,11 @@ export async function startNginx(): Promise<string> {
 
 /** A call of the gateway, as a program that is no browser makes it. */
 export async function post<R>(method: string, request: object, token = "", member = settings.members[0]!): Promise<R> {
-  const response = await fetch(`${member}/v3/${method}`, {
-    method: "POST",
-    body: JSON.stringify(request),
-    headers: token ? { Authorization: token } : {},
-  });
+  const url = `${member}/v3/${method}`;
+  const body = JSON.stringify(request);
+  const authorization = token || rootToken;
+  const headers: Record<string, string> = authorization ? { Authorization: authorization } : {};
+  const response = await (settings.root ? postWithCertificate(settings.root, url, body, headers) : fetch(url, { method: "POST", body, headers }));
   if (!response.ok) throw new Error(`${method}: ${await response.text()}`);
   return (await response.json()) as R;
 }
@@ -87,12 +95,14 @@ interface Look {
 
 /** A page of that member, in a session of its own. */
 export async function openPage(browser: Browser, member: number, hash: string, look: Look = {}): Promise<Page> {
+  const { root } = settings;
   const context = await browser.newContext({
     viewport: { width: look.width ?? 1280, height: look.height ?? 800 },
     colorScheme: look.dark ? "dark" : "light",
     reducedMotion: "reduce",
     locale: "en-GB",
     ignoreHTTPSErrors: true,
+    clientCertificates: root ? settings.members.map((origin) => ({ origin, certPath: root.cert, keyPath: root.key })) : [],
   });
   for (const name of settings.site ? ["console.js", "console.css"] : []) {
     await context.route(`**/${name}*`, (route) => route.fulfill({ path: `${settings.site}/${name}` }));
@@ -111,5 +121,15 @@ export async function openPage(browser: Browser, member: number, hash: string, l
     }).observe(document, { childList: true, subtree: true });
   });
   await page.goto(`${settings.members[member]!}/console/${hash}`);
+  if (root) await signInWith(page, "root", root.password);
   return page;
+}
+
+/** Waits for the sign-in form, and submits it. */
+export async function signInWith(page: Page, name: string, password: string): Promise<void> {
+  await page.getByRole("heading", { name: "Sign in" }).waitFor();
+  await page.getByRole("textbox", { name: "Name", exact: true }).fill(name);
+  await page.getByRole("textbox", { name: "Password", exact: true }).fill(password);
+  await page.getByRole("button", { name: "Sign in", exact: true }).click();
+  await page.getByRole("button", { name: "Sign out" }).waitFor();
 }

@@ -15,6 +15,7 @@ export async function warnsOnACutOffMember(browser: Browser): Promise<void> {
   await see(page, "old-host");
   await order("cut 2 0");
   await order("cut 2 1");
+  await order("cut 2 3"); // the replica would report the leader
   const warning = page.locator(".banner[role=alert]", { hasText: "m2 cannot reach a quorum" });
   await see(warning, "may show stale data");
   await retried(() => put("primary", "new-host"));

@@ -1,7 +1,7 @@
 // Does by hand, so to speak, what the console is for. Started by jepsen-style-tests/e2e/api/console/in_browser.py.
 import assert from "node:assert/strict";
 import type { Browser } from "playwright-core";
-import { base64, faults, firstView, newCluster, openBrowser, openPage, order, post, put, settings, STRANGE_NAME } from "./browser";
+import { base64, faults, firstView, newCluster, openBrowser, openPage, order, post, put, settings, signInWith, STRANGE_NAME } from "./browser";
 import { changesConfigurations } from "./config";
 import { fill, press, retried, screenshot, see } from "./doing";
 import { takeFigures } from "./figures";
@@ -125,9 +125,10 @@ async function outlivesItsMember(browser: Browser): Promise<void> {
   await see(page, "smtp.example:25");
   await order(`kill ${leader}`);
   await see(page, `m${leader} does not answer`);
-  assert.equal(await page.getByRole("alert").getByRole("link").count(), 2);
+  assert.equal(await page.getByRole("alert").getByRole("link").count(), 3);
   await retried(() => post("kv/put", { key: base64("config/mail"), value: base64("smtp.example:587") }, "", other));
   await order(`start ${leader}`);
+  await signInWith(page, "root", settings.root!.password); // a restarted member has forgotten its tokens
   await page.getByRole("alert").waitFor({ state: "detached" });
   await see(page, "smtp.example:587");
   await page.context().close();
@@ -210,27 +211,29 @@ async function timed(task: Task, browser: Browser): Promise<void> {
 
 const isWanted = (task: Task): boolean => settings.task === "" || settings.task === task.name;
 
-/** These share a cluster. The tasks of a group run at the same time; the last two change what the others need. */
-const SHARING: Task[][] = [
-  [looksAtTheCluster, editsAKey, findsKeys, seesWhoHolds],
-  [changesConfigurations],
-  [outlivesItsMember],
-  [asksForUsers],
+/** The groups of each entry share a cluster, in this order. The tasks of a group run at the same time. */
+const SHARING: { production: boolean; groups: Task[][] }[] = [
+  { production: true, groups: [[editsAKey, findsKeys, seesWhoHolds], [outlivesItsMember]] },
+  // These add a member by hand, start a service that has no TLS, and enable authentication.
+  { production: false, groups: [[looksAtTheCluster], [changesConfigurations], [asksForUsers]] },
 ];
 
+/** The tasks of tasks.ts that get a production cluster. */
+const ON_PRODUCTION: Task[] = [tasks.listsAndRevokesLeases, tasks.tellsQueuesApart, tasks.warnsOnACutOffMember];
+
 async function runTasks(browser: Browser): Promise<void> {
+  const sharing = SHARING.filter(({ groups }) => groups.flat().some(isWanted));
   const separate = Object.values<Task>(tasks).filter(isWanted);
-  if (SHARING.flat().some(isWanted)) {
-    await newCluster({ links: false });
+  assert.notEqual(sharing.length + separate.length, 0, `there is no task ${settings.task}`);
+  for (const { production, groups } of sharing) {
+    await newCluster({ links: false, production });
     await fillStore();
-    await takesPictures(browser);
-    for (const group of SHARING) await Promise.all(group.filter(isWanted).map((task) => timed(task, browser)));
-  } else {
-    assert.notEqual(separate.length, 0, `there is no task ${settings.task}`);
+    if (!production) await takesPictures(browser);
+    for (const group of groups) await Promise.all(group.filter(isWanted).map((task) => timed(task, browser)));
   }
   for (const task of separate) {
     for (const context of browser.contexts()) await context.close();
-    await newCluster();
+    await newCluster({ production: ON_PRODUCTION.includes(task) });
     await timed(task, browser);
   }
   assert.deepEqual(faults, []);

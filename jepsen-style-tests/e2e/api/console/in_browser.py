@@ -17,7 +17,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import Authority, Binary, Cluster, Tls
+from cluster import Authority, Binary, Cluster, ProductionCluster, Tls
 from e2e import REPOSITORY, SKIPPED
 from e2e.support.browser import find_chromium
 from e2e.support.nginx import nginx_before
@@ -48,7 +48,9 @@ def node(*arguments: str) -> None:
         sys.exit(f"console: node {' '.join(arguments)} has failed")
 
 
-def new_cluster(running: contextlib.ExitStack, binary: Binary, size: int, links: bool, flags: list[str], tls_name: str) -> Cluster:
+def new_cluster(running: contextlib.ExitStack, binary: Binary, size: int, links: bool, flags: list[str], tls_name: str, production: bool) -> Cluster:
+    if production:
+        return running.enter_context(ProductionCluster(binary, size, flags=tuple(flags), links=links))
     tls = None
     if tls_name:
         authority = Authority(os.path.join(running.enter_context(tempfile.TemporaryDirectory()), "ca"))
@@ -56,6 +58,13 @@ def new_cluster(running: contextlib.ExitStack, binary: Binary, size: int, links:
         tls = Tls(authority.cert, pair, pair, peers=False)
         flags = [*flags, "--client-cert-auth=false", "--trusted-ca-file="]  # the browser has no certificate
     return running.enter_context(Cluster(binary, size, flags=tuple(flags), links=links, tls=tls))
+
+
+def root_of(cluster: Cluster) -> dict[str, str] | None:
+    """Returns root's credentials, as Settings of test/browser.ts has them."""
+    if not isinstance(cluster, ProductionCluster):
+        return None
+    return {name: cluster.environment[f"ETCDCTL_{name.upper()}"] for name in ("cacert", "cert", "key")} | {"password": cluster.root_password}
 
 
 def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
@@ -77,7 +86,7 @@ def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
             else:
                 getattr(cluster.faults, order)(*(cluster.members[int(number)] for number in arguments.split()))
             members = [member.client_url for member in cluster.members]
-            print(json.dumps({"folder": cluster.directory, "members": members}), file=test.stdin, flush=True)
+            print(json.dumps({"folder": cluster.directory, "members": members, "root": root_of(cluster)}), file=test.stdin, flush=True)
 
 
 def use(binary: Binary, settings: dict[str, str]) -> int:
