@@ -27,6 +27,7 @@ class Test:
     cost: int = 0  # seconds; CTest starts the costly tests first
     skips: bool = False  # a missing tool skips the test instead of failing it
     old_kernel: bool = False  # system calls that Linux 5.10 lacks fail
+    io_threads: bool = False  # the servers that inherit the test's environment have two I/O threads
 
     @property
     def tier(self) -> int:
@@ -74,6 +75,7 @@ for topic in ("schedule", "nemesis", "judging", "properties", "aim", "run", "tri
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
 add("e2e_runner_test", "unit", "e2e.runner_test")
+add("build_scripts_test", "unit", "cmake/scripts_test", tools="cmake ccache git")
 
 # ---- tier 1: real processes ----
 
@@ -140,8 +142,10 @@ add("zookeeper_faults", "e2e ci", f"{ZOOKEEPER}.faults_test", "conclave conclave
     arguments="-k isolated_follower")
 add("zookeeper_leader_kills", "e2e ci load", f"{ZOOKEEPER}.leader_kills", SERVER, arguments="--kills 2")
 add("cluster_faults", "e2e ci", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
+add("cluster_production", "e2e ci", "e2e.tools.cluster.production_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so",
+    "etcd etcdctl curl")
 add("chaos_link_faults", "e2e ci", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
-add("chaos_security", "e2e ci load", "e2e.tools.chaos.security_test", CHAOS, "openssl")
+add("chaos_security", "e2e ci load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
 add("replicas", "e2e ci load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
 add("bench_smoke", "e2e ci load", "benchmarks.smoke", BENCH, old_kernel=True)
 add("chaos", "e2e ci load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
@@ -164,6 +168,7 @@ add("released_programs", "e2e ci packaging", "packaging/released", "conclave rel
 # ---- tier 3 ----
 
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
+add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
 add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
 for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
@@ -174,11 +179,9 @@ add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsente
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
 add("instructions", "e2e full load", "benchmarks.instructions", BENCH, "valgrind")
-# Clients must see no difference where connections have threads of their own, which few test machines have cores for.
-LANES = "CONCLAVE_IO_LANES=2"
-add_variant("hostile_lanes", "e2e full", "hostile", environment=LANES)
-add_variant("differential_lanes", "e2e full", "differential", environment=LANES)
-add_variant("differential_random_fresh", "e2e full", "differential_random", environment=LANES, arguments="--requests 4000")
+add_variant("hostile_lanes", "e2e full", "hostile")
+add_variant("differential_lanes", "e2e full", "differential")
+add_variant("differential_random_fresh", "e2e full", "differential_random", arguments="--requests 4000")
 # Most of the time goes into the subprojects, which build the client without optimisation.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
     add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
@@ -224,3 +227,24 @@ add("released_mixed", "", "e2e.compat.released.mixed", "conclave conclave-crash-
 add("released_record", "", "e2e.compat.released.record", SERVER, "protoc")
 add("zookeeper_upgrade", "", f"{ZOOKEEPER}.upgrade", SERVER, "protoc")
 add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
+
+# ---- I/O threads ----
+
+# Servers have I/O threads by default from four cores, which few test machines have. At least half of the real-process tests
+# therefore ask for them, and the others keep the default. A variant does not inherit this. ProductionCluster always has I/O threads.
+WITH_IO_THREADS = """
+    services services_following config_formats dynamic_config config_rollouts config_render console_server config_http crash
+
+    ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls restore
+    forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
+    gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
+    chaos chaos_service chaos_saved_run crash_read_back backup_revisions zookeeper_leader_kills zookeeper_listener
+
+    hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 chaos_verdicts_full reset_root_users console
+    client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings ofrep_provider
+    ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
+    zookeeper_import zookeeper_import_3_9 zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
+    zookeeper_shells chaos_security_static
+"""
+for test in WITH_IO_THREADS.split():
+    TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

@@ -61,7 +61,8 @@ def print_for_cmake() -> None:
         if test.tier:
             labels = f"{test.labels} script" if test.module else test.labels
             environment = ["PYTHONDONTWRITEBYTECODE=1", *test.environment.split()] if test.module else test.environment.split()
-            print(test.name, "LABELS", labels, *(("COST", test.cost) if test.cost else ()), "ENVIRONMENT", *environment)
+            print(test.name, "LABELS", labels, *(("COST", test.cost) if test.cost else ()), "ENVIRONMENT", *environment,
+                  "NEEDS", *test.programs.split())
 
 
 def report_missing(test: Test, options: argparse.Namespace) -> int:
@@ -132,6 +133,8 @@ def run_one(test: Test, options: argparse.Namespace, words: Sequence[str]) -> in
     server = os.path.abspath(shutil.which(options.server) or options.server) if options.server else f"{options.bin}/conclave"
     os.environ.update(E2E_BIN=options.bin, E2E_SERVER=server, E2E_TIMING=str(int(options.timing or "timing" in test.labels.split())))
     os.environ.update(setting.split("=", 1) for setting in test.environment.split())
+    if test.io_threads:
+        os.environ["CONCLAVE_IO_LANES"] = "2"
     words = [*(word.format(bin=options.bin) for word in test.arguments.split()), *words]
     if test.old_kernel:
         forbid_newer_calls()

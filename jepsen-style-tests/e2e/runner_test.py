@@ -64,6 +64,11 @@ class LayoutTest(unittest.TestCase):
             for path in (ROOT / folder).rglob("*_test.py"):
                 self.assertIn(".".join(path.relative_to(ROOT).with_suffix("").parts).removeprefix("tools."), declared)
 
+    def test_half_of_the_real_process_tests_have_io_threads(self) -> None:
+        for tiers in ({1}, {2}, {1, 2, 3}):
+            tests = [test for test in TESTS.values() if test.tier in tiers and "e2e" in test.labels.split()]
+            self.assertGreaterEqual(sum(test.io_threads for test in tests), len(tests) / 2, f"add tests of tiers {tiers} to WITH_IO_THREADS")
+
     def test_suites_share_code_only_through_support(self):
         for path in (*(ROOT / "e2e").glob("*/**/*.py"), *(ROOT / "benchmarks").rglob("*.py")):
             own = pathlib.Path(*path.relative_to(ROOT).parts[:3])

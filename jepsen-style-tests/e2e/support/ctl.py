@@ -18,7 +18,8 @@ LONG_TTL_S = 1000
 
 def tool_environment() -> dict[str, str]:
     """Returns an environment without the user's settings, in which conclavectl times out only after the hang limit."""
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "CONCLAVE_"))}
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "CONCLAVE_"))
+                 or name == "CONCLAVE_IO_LANES"}  # for servers that a script starts
     return inherited | {"ETCDCTL_COMMAND_TIMEOUT": f"{HANG_LIMIT_S}s", "ETCDCTL_DIAL_TIMEOUT": f"{HANG_LIMIT_S}s"}
 
 

@@ -16,6 +16,7 @@ import unittest
 from cluster import HANG_LIMIT_S, Binary, Cluster, FaultRefused, Member, wait_until
 from cluster.status import status_of
 from e2e.support.settings import BIN, SERVER
+from e2e.support.threads import io_threads_of
 from e2e.support.zookeeper.wire import four_letters
 
 COMMAND = f"{BIN}/conclave-cluster"
@@ -75,6 +76,10 @@ class FaultsTest(unittest.TestCase):
             states = [status_of(member) for member in self.cluster.members]
             return None not in states and len({(state.applied_index, state.leader) for state in states if state}) == 1
         wait_until(equal, HANG_LIMIT_S, "all members have applied the same", every_s=0.01)
+
+    def test_members_have_the_io_threads_of_the_catalogue(self) -> None:
+        for member in self.cluster.members:
+            self.assertEqual(io_threads_of(member.pid), 2 if member.binary.kind == "conclave" else 0)
 
     def test_a_leader_that_is_cut_off_is_replaced_and_catches_up(self) -> None:
         old = self._leader()
