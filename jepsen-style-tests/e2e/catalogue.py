@@ -80,7 +80,7 @@ add("build_scripts_test", "unit", "cmake/scripts_test", tools="cmake ccache git"
 # ---- tier 1: real processes ----
 
 add("differential", "e2e", "e2e.compat.differential.comparison", SERVER, f"{ETCD} openssl", cost=60)
-add("released", "e2e", "e2e.compat.released.old_data", SERVER, "protoc")
+add("released", "e2e", "e2e.compat.released.old_data", SERVER, "etcdctl protoc")
 add("services", "e2e load", "e2e.client.services.recipes", "conclave conclave-client-driver", "etcd etcdctl")
 add("services_following", "e2e", "e2e.client.services.following", f"{CTL} conclave-client-driver")
 add("config_formats", "e2e", "e2e.client.config.formats_test", CTL, cost=3)
@@ -162,8 +162,9 @@ add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-
 add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
 add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
-add("released_programs", "e2e ci packaging", "packaging/released", "conclave released-52b0e14 released-437198c released-437198c-kit",
-    "cmake ninja", arguments="in-tree")
+add("released_managed", "e2e ci", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
+add("released_programs", "e2e ci packaging", "packaging/released",
+    "conclave released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit", "cmake ninja", arguments="in-tree")
 
 # ---- tier 3 ----
 
@@ -187,6 +188,11 @@ for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-c
     add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
 for way in ("subproject", "installed"):
     add(f"released_programs_{way}", "e2e slow full packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
+# The first run of these builds the server of an earlier release.
+OLD_SERVER = "git cmake ninja protoc"
+add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "conclave conclave-crash-load conclave-chaos-clients", OLD_SERVER)
+add_variant("released_mixed_437198c", "e2e slow full load", "released_mixed", arguments="--previous 437198c")
+add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
 # These two look for helm and Kubernetes' programs themselves, also in build/kubernetes.
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
 add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
@@ -223,9 +229,7 @@ add_scenario("catchup_timing", "timing", "catchup", "conclave-crash-load conclav
 
 # ---- by name only: these need files that the repository does not have, or write to it ----
 
-add("released_mixed", "", "e2e.compat.released.mixed", "conclave conclave-crash-load", "protoc")
 add("released_record", "", "e2e.compat.released.record", SERVER, "protoc")
-add("zookeeper_upgrade", "", f"{ZOOKEEPER}.upgrade", SERVER, "protoc")
 add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 
 # ---- I/O threads ----
@@ -238,12 +242,12 @@ WITH_IO_THREADS = """
     ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls restore
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
-    chaos chaos_service chaos_saved_run crash_read_back backup_revisions zookeeper_leader_kills zookeeper_listener
+    chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
 
     hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
-    zookeeper_import zookeeper_import_3_9 zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
+    zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
     zookeeper_shells chaos_security_static
 """
 for test in WITH_IO_THREADS.split():

@@ -1,12 +1,13 @@
 """A cluster enables the ZooKeeper tree only when its last member of an earlier release has been upgraded, and says why until then.
 
-    python3 -m e2e zookeeper_upgrade --previous OLD/conclave
+    python3 -m e2e zookeeper_upgrade [--previous RELEASE_OR_PROGRAM]
 """
 
 import argparse
 import pathlib
 
 from cluster import HANG_LIMIT_S, Binary, Member, wait_until
+from e2e.compat.released import servers
 from e2e.support import rpc
 from e2e.support.settings import SERVER
 from e2e.support.zookeeper.listening import ListeningCluster
@@ -37,11 +38,11 @@ def expect_rejection(cluster: ListeningCluster, member: Member, *reason: str) ->
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--previous", required=True, metavar="PROGRAM", help="a server without the ZooKeeper listener")
+    parser.add_argument("--previous", default="437198c", help="a release or a server program without the ZooKeeper listener (default: %(default)s)")
 
 
 def main(options: argparse.Namespace) -> None:
-    previous, current = Binary.of(options.previous), Binary.of(SERVER)
+    previous, current = Binary.of(servers.find(options.previous)), Binary.of(SERVER)
     with ListeningCluster(binary=previous, listening=False) as cluster:
         first, second, old = cluster.members
         for member in (first, second):
