@@ -36,7 +36,7 @@ export async function visit(page: Page, hash: string): Promise<void> {
 }
 
 /** Returns the stored value as text, or undefined if the key does not exist. */
-export async function valueOf(key: string, token = ""): Promise<string | undefined> {
+export async function storedValue(key: string, token = ""): Promise<string | undefined> {
   const { kvs } = await post<{ kvs?: { value?: string }[] }>("kv/range", { key: base64(key) }, token);
   return kvs && Buffer.from(kvs[0]!.value ?? "", "base64").toString();
 }

@@ -1,7 +1,7 @@
 // Unsaved edits survive navigation, a reload and an expired login. They stay with their user, and never overwrite a newer value unnoticed.
 import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
-import { addUser, enableAuthentication, grant, newMember, PASSWORD, signIn, valueOf, visit } from "./accounts";
+import { addUser, enableAuthentication, grant, newMember, PASSWORD, signIn, storedValue, visit } from "./accounts";
 import { openPage, post, put } from "./browser";
 import { fill, press, screenshot, see } from "./doing";
 
@@ -61,17 +61,17 @@ async function meetsNewerValues(page: Page): Promise<void> {
   await page.getByRole("link", { name: "Key motd" }).click();
   await expectConflict(page, "The key was changed after you started editing", "their motd", "Save");
   await screenshot(page, "draft-conflict");
-  assert.equal(await valueOf("motd"), "their motd");
+  assert.equal(await storedValue("motd"), "their motd");
   await press(page, "Keep my edit");
   await press(page, "Save");
   await see(page, "3 unsaved edits");
-  assert.equal(await valueOf("motd"), "my motd");
+  assert.equal(await storedValue("motd"), "my motd");
 
   await visit(page, "#/keys?view=new");
   await press(page, "Save");
   await expectConflict(page, "This key already exists", "their key", "Save");
   await press(page, "Discard changes");
-  assert.equal(await valueOf("fresh"), "their key");
+  assert.equal(await storedValue("fresh"), "their key");
 
   await visit(page, "#/config?name=shop");
   await expectConflict(page, "The configuration was changed after you started editing", "theirs", "Publish…");
@@ -87,7 +87,7 @@ async function meetsNewerValues(page: Page): Promise<void> {
   await press(page, "Set the schema…");
   await press(page, "Set schema");
   await page.getByRole("button", { name: /unsaved edit/ }).waitFor({ state: "detached" });
-  assert.equal(await valueOf("config.schema/mail"), '{"title": "mine"}');
+  assert.equal(await storedValue("config.schema/mail"), '{"title": "mine"}');
 }
 
 async function warnsOfFullStorage(page: Page): Promise<void> {

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import type { Browser, Page, Route } from "playwright-core";
-import { newMember, valueOf, visit } from "./accounts";
+import { newMember, storedValue, visit } from "./accounts";
 import { base64, openPage, post, put, settings } from "./browser";
 import { fill, press, screenshot, see } from "./doing";
 
@@ -143,7 +143,7 @@ export async function managesFolders(browser: Browser): Promise<void> {
   await press(page, "Delete 152 keys");
   await see(page, "Nothing was deleted, because keys were added");
   await screenshot(page, "delete-folder");
-  assert.equal(await valueOf("app/late"), "not counted");
+  assert.equal(await storedValue("app/late"), "not counted");
   await page.route("**/v3/kv/txn", (route) => route.fulfill({ status: 503, json: { message: "etcdserver: request timed out", code: 14 } }), { times: 1 });
   await press(page, "Delete 153 keys");
   await see(page, "Request timed out. The change may still take effect.");

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { ALL_KEYS, covers, intersect, merge, prefixRange, singleKey } from "../src/key_ranges";
-import { addUser, enableAuthentication, grant, newMember, signIn, valueOf, visit } from "./accounts";
+import { addUser, enableAuthentication, grant, newMember, signIn, storedValue, visit } from "./accounts";
 import { openPage, post, put, settings } from "./browser";
 import { fill, press, screenshot, see } from "./doing";
 
@@ -50,7 +50,7 @@ async function writesKeys(page: Page, root: string): Promise<void> {
   await fill(page, "Value", "mine");
   await press(page, "Save");
   await page.getByRole("button", { name: "Edit", exact: true }).waitFor();
-  assert.equal(await valueOf("team/new", root), "mine");
+  assert.equal(await storedValue("team/new", root), "mine");
   await press(page, "Live changes");
   await see(page, "Waiting for changes");
   await post("kv/put", { key: btoa("b"), value: btoa("watched") }, root);
