@@ -8,6 +8,7 @@
 #include <csignal>
 #include <optional>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/choose_command.h"
 #include "client/ctl/completion/look_up.h"
 #include "client/ctl/completion/shell_line.h"
@@ -102,7 +103,7 @@ Typed Read(const std::vector<std::string>& arguments) {
   typed.last = line.last;
   if (arguments.size() > 2 && line.last_written.ends_with(arguments[2])) {
     const std::string_view written(line.last_written);
-    const ShellText kept = Unquoted(written.substr(0, written.size() - arguments[2].size()));
+    const ShellText kept = ShellUnquoted(written.substr(0, written.size() - arguments[2].size()));
     typed.kept = kept.text;
     typed.quote = kept.quote;
   }

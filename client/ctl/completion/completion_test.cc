@@ -115,9 +115,9 @@ TEST(ShellLineTest, CutsAsShellsDo) {
 
 TEST(ShellLineTest, WhatIsQuotedIsOneWordAgain) {
   const std::string nasty = R"(a b'c"d$(e)`f`;g|h&i*j?k~l#m!n\o{p}<q>[r])";
-  EXPECT_EQ(Unquoted(QuotedFor(0, nasty)).text, nasty);
-  EXPECT_EQ(Unquoted("'" + QuotedFor('\'', nasty)).text, nasty);
-  EXPECT_EQ(Unquoted("\"" + QuotedFor('"', nasty)).text, nasty);
+  EXPECT_EQ(ShellUnquoted(QuotedFor(0, nasty)).text, nasty);
+  EXPECT_EQ(ShellUnquoted("'" + QuotedFor('\'', nasty)).text, nasty);
+  EXPECT_EQ(ShellUnquoted("\"" + QuotedFor('"', nasty)).text, nasty);
   EXPECT_EQ(QuotedFor(0, "a/b-c_d:e=f,g"), "a/b-c_d:e=f,g");
   EXPECT_EQ(QuotedFor(0, "$(x)"), "\\$\\(x\\)");
 }

@@ -38,7 +38,7 @@ void TakeCharacter(std::string_view written, std::size_t& at, ShellText& into) {
 
 }  // namespace
 
-ShellText Unquoted(std::string_view written) {
+ShellText ShellUnquoted(std::string_view written) {
   ShellText text;
   for (std::size_t at = 0; at < written.size();) TakeCharacter(written, at, text);
   return text;

@@ -23,7 +23,7 @@ struct ShellText {
   std::string text;
   char quote = 0;
 };
-ShellText Unquoted(std::string_view written);
+ShellText ShellUnquoted(std::string_view written);
 
 // As it must be typed where that quote is open. Never expands or runs anything.
 std::string QuotedFor(char quote, std::string_view text);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"

@@ -24,9 +24,9 @@ namespace conclave::ctl {
 namespace {
 
 // A file that only its owner can read; it goes unless it is kept.
-class Draft {
+class DraftFile {
  public:
-  Draft(const std::string& name, std::string_view format, std::string_view text) {
+  DraftFile(const std::string& name, std::string_view format, std::string_view text) {
     std::string folder = (std::filesystem::temp_directory_path() / "conclavectl.XXXXXX").string();
     if (mkdtemp(folder.data()) == nullptr) {
       throw Failure(kIo, fmt::format("{}: {}", folder, std::strerror(errno)));
@@ -42,12 +42,12 @@ class Draft {
       throw Failure(kIo, fmt::format("cannot write {}: {}", path(), std::strerror(errno)));
     }
   }
-  ~Draft() {
+  ~DraftFile() {
     std::error_code ignored;
     if (!kept_) std::filesystem::remove_all(folder_, ignored);
   }
-  Draft(const Draft&) = delete;
-  Draft& operator=(const Draft&) = delete;
+  DraftFile(const DraftFile&) = delete;
+  DraftFile& operator=(const DraftFile&) = delete;
 
   std::string path() const { return path_.string(); }
   void Keep() {
@@ -120,7 +120,7 @@ class Edit : public ChangingCommand {
     const auto found = contents->documents.find(document);
     std::string before = format.starts_with(config::kJsonFormat) ? "{\n}\n" : "";
     if (found != contents->documents.end()) before = found->second;
-    Draft draft(document, format, before);
+    DraftFile draft(document, format, before);
     try {
       const std::string now = EditUntilValid(store, draft, document, format, update);
       const std::string diff =
@@ -139,7 +139,7 @@ class Edit : public ChangingCommand {
 
  private:
   // Runs the editor until a publish would accept the text. Puts it into `update` and returns it.
-  std::string EditUntilValid(const ConfigStore& store, const Draft& draft,
+  std::string EditUntilValid(const ConfigStore& store, const DraftFile& draft,
                              const std::string& document, const std::string& format,
                              ConfigUpdate& update) const {
     while (true) {

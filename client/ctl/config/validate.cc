@@ -105,7 +105,7 @@ class ConfigValidate : public Command {
       }
       if (document != name) continue;
       if (schema_.has_value()) update.schemas = {{name, schema_}};
-      absl::StatusOr<config::Draft> draft = config::MakeDraft({.name = name}, update, {});
+      absl::StatusOr<config::VersionDraft> draft = config::MakeDraft({.name = name}, update, {});
       if (!draft.ok()) {
         AddError(draft.status());
         continue;

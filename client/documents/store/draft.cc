@@ -114,7 +114,7 @@ absl::StatusOr<std::string> FormatAfter(const Reading& reading, const ConfigUpda
       fmt::format("cannot record the format {}: no permission for {}", format, FormatKey(name)));
 }
 
-absl::Status Validate(Draft& draft) {
+absl::Status Validate(VersionDraft& draft) {
   ConfigResult& result = draft.result;
   if (result.schema_changed && draft.schema.has_value()) {
     if (const std::optional<Fault> fault = FaultOfSchema(*draft.schema)) {
@@ -153,7 +153,7 @@ std::optional<ConfigLogEntry> HandWork(const Reading& reading, const std::string
 }
 
 // Numbers the log entries of a valid draft.
-void AddEntries(const ConfigUpdate& update, const Origin& origin, Draft& draft) {
+void AddEntries(const ConfigUpdate& update, const Origin& origin, VersionDraft& draft) {
   const Reading& reading = draft.reading;
   const ConfigChange& change = update.change;
   std::int64_t number = NextVersion(reading);
@@ -220,7 +220,8 @@ absl::Status CheckUpdate(const ConfigUpdate& update) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, const Origin& origin) {
+absl::StatusOr<VersionDraft> MakeDraft(Reading reading, const ConfigUpdate& update,
+                                       const Origin& origin) {
   const std::string& name = reading.name;
   const auto seen = update.based_on.find(name);
   const bool outdated =
@@ -238,10 +239,10 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
   }
   absl::StatusOr<ConfigTexts> after = TextsAfter(reading, update);
   if (!after.ok()) return after.status();
-  Draft draft{.result = {.name = name,
-                         .version = VersionInForce(reading),
-                         .before = TextsOf(reading),
-                         .after = *std::move(after)}};
+  VersionDraft draft{.result = {.name = name,
+                                .version = VersionInForce(reading),
+                                .before = TextsOf(reading),
+                                .after = *std::move(after)}};
   ConfigResult& result = draft.result;
   absl::StatusOr<std::string> format = FormatAfter(reading, update, result);
   if (!format.ok()) return format.status();
@@ -269,7 +270,7 @@ absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, con
   return draft;
 }
 
-void AddWrites(const Draft& draft, Txn& txn) {
+void AddWrites(const VersionDraft& draft, Txn& txn) {
   const std::string& name = draft.reading.name;
   const auto log = [&](const ConfigLogEntry& entry) {
     txn.Then(PutOp(LogEntryKey(name, entry.number), ToJson(entry)));

@@ -22,7 +22,7 @@ struct Origin {
   std::string id = {};
 };
 
-struct Draft {
+struct VersionDraft {
   Reading reading = {};
   ConfigResult result = {};
   std::optional<std::string> schema = {};  // after the update
@@ -38,10 +38,11 @@ absl::Status CheckUpdate(const ConfigUpdate& update);
 
 // Applies the update to `reading`, which comes from ReadWhole, and validates the result. May take
 // seconds. Fails as ConfigStore::Apply does.
-absl::StatusOr<Draft> MakeDraft(Reading reading, const ConfigUpdate& update, const Origin& origin);
+absl::StatusOr<VersionDraft> MakeDraft(Reading reading, const ConfigUpdate& update,
+                                       const Origin& origin);
 
 // Adds the operations that commit the draft. An unchanged one has none.
-void AddWrites(const Draft& draft, Txn& txn);
+void AddWrites(const VersionDraft& draft, Txn& txn);
 
 // Returns Aborted, with the change that an update conflicts with.
 absl::Status Conflict(const Reading& reading);

@@ -19,7 +19,7 @@
 namespace conclave::config {
 namespace {
 
-using Drafts = std::vector<Draft>;
+using Drafts = std::vector<VersionDraft>;
 
 // How often an update is retried after conflicts with configurations that it does not name.
 constexpr int kAttemptsMax = 10;
@@ -37,7 +37,7 @@ std::set<std::string> NamesOf(const ConfigUpdate& update) {
   return names;
 }
 
-std::size_t BytesOf(const Draft& draft) {
+std::size_t BytesOf(const VersionDraft& draft) {
   std::size_t bytes = draft.schema.has_value() ? draft.schema->size() : 0;
   for (const auto& [name, text] : draft.result.before) bytes += name.size() + text.size();
   for (const auto& [name, text] : draft.result.after) bytes += name.size() + text.size();
@@ -55,7 +55,7 @@ Co<absl::StatusOr<Drafts>> Prepare(Backend& backend, std::shared_ptr<const Confi
     Co<absl::StatusOr<Reading>> read = ReadWhole(backend, name);
     absl::StatusOr<Reading> reading = co_await read;
     if (!reading.ok()) co_return reading.status();
-    const auto draft = std::make_shared<absl::StatusOr<Draft>>();
+    const auto draft = std::make_shared<absl::StatusOr<VersionDraft>>();
     Co<absl::Status> check =
         backend.RunInBackground([draft, update, origin, found = *std::move(reading)] {
           *draft = MakeDraft(found, *update, origin);
@@ -88,7 +88,7 @@ struct Receipt {
 };
 
 std::optional<Receipt> ReceiptOf(const Drafts& drafts) {
-  for (const Draft& draft : drafts) {
+  for (const VersionDraft& draft : drafts) {
     if (!draft.version.has_value() || draft.version->id.empty()) continue;
     const std::string& name = draft.reading.name;
     return Receipt{draft.stage ? StageKey(name) : LogEntryKey(name, draft.version->number),
@@ -100,7 +100,7 @@ std::optional<Receipt> ReceiptOf(const Drafts& drafts) {
 absl::StatusOr<Txn> TxnOf(const Drafts& drafts) {
   Txn txn;
   std::vector<const Reading*> readings;
-  for (const Draft& draft : drafts) {
+  for (const VersionDraft& draft : drafts) {
     // An unchanged configuration is part of the update too: it must still be unchanged.
     readings.push_back(&draft.reading);
     AddWrites(draft, txn);
@@ -134,7 +134,7 @@ Co<absl::StatusOr<bool>> CommitDrafts(Backend& backend, const Drafts& drafts, Tx
 
 // Returns Aborted if the texts or the rollout of a draft have changed since it was read.
 Co<absl::Status> FindConflict(Backend& backend, const Drafts& drafts) {
-  for (const Draft& draft : drafts) {
+  for (const VersionDraft& draft : drafts) {
     Co<absl::StatusOr<Reading>> read = ReadWhole(backend, draft.reading.name);
     const absl::StatusOr<Reading> now = co_await read;
     if (!now.ok()) co_return now.status();
@@ -151,7 +151,7 @@ Co<absl::Status> FindConflict(Backend& backend, const Drafts& drafts) {
 
 std::vector<ConfigResult> ResultsOf(Drafts drafts) {
   std::vector<ConfigResult> results;
-  for (Draft& draft : drafts) results.push_back(std::move(draft.result));
+  for (VersionDraft& draft : drafts) results.push_back(std::move(draft.result));
   return results;
 }
 
