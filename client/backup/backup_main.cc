@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include <CLI/CLI.hpp>
 #include "client/backup/catalog.h"
 #include "client/backup/commands.h"
 #include "client/ctl/use_context.h"

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/options.h"
 
 namespace conclave::ctl {

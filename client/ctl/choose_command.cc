@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/help/typos.h"
 
 namespace conclave::ctl {

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/choose_command.h"
 
 namespace conclave::ctl {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/str_split.h"
 #include "client/ctl/command.h"
 #include "client/ctl/config/texts.h"

@@ -1,5 +1,6 @@
 #include <cstdint>
 
+#include <CLI/CLI.hpp>
 #include "client/core/read_at_least.h"
 #include "client/core/runtime.h"
 #include "client/ctl/command.h"

@@ -24,6 +24,7 @@
 #include "client/ctl/use_context.h"
 
 extern char** environ;
+#include <CLI/CLI.hpp>
 
 namespace conclave::ctl {
 namespace {

@@ -3,7 +3,6 @@
 // ETCDCTL_* variables, which flags override.
 #pragma once
 
-#include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -11,6 +10,12 @@
 #include <vector>
 
 #include "conclave/client.h"
+
+// CLI11 is slow to compile, and most commands need only these names.
+namespace CLI {
+class App;
+class Option;
+}  // namespace CLI
 
 namespace conclave::ctl {
 

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/backup_flags.h"
 #include "client/ctl/cert_commands.h"
 #include "client/ctl/choose_command.h"

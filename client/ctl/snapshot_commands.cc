@@ -4,6 +4,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/command.h"
 #include "client/ctl/sibling_program.h"
 
@@ -37,12 +38,12 @@ class SnapshotStatus : public Command {
     Printer& printer = tool.printer();
     std::string output;
     if (const int status = RunSibling(kProgram, arguments, output); status != kDone) return status;
-    const nlohmann::json json = nlohmann::json::parse(output);
-    printer.Snapshot({.hash = json.at("hash"),
-                      .revision = json.at("revision"),
-                      .keys = json.at("totalKey"),
-                      .size = json.at("totalSize"),
-                      .version = json.at("version")});
+    const nlohmann::json file = nlohmann::json::parse(output);
+    printer.Snapshot({.hash = file.at("hash"),
+                      .revision = file.at("revision"),
+                      .keys = file.at("totalKey"),
+                      .size = file.at("totalSize"),
+                      .version = file.at("version")});
     return kDone;
   }
 

@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <string_view>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/ascii.h"
 #include "client/ctl/command.h"
 #include "client/ctl/key_requests.h"

@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/context_file.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"

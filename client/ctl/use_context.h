@@ -2,7 +2,6 @@
 // have set. One thread.
 #pragma once
 
-#include <CLI/CLI.hpp>
 #include <string>
 
 #include "client/ctl/options.h"

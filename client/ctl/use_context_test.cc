@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/failure.h"
 
 namespace conclave::ctl {

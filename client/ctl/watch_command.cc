@@ -26,6 +26,7 @@
 #include "raft/base/text.h"
 
 extern char** environ;
+#include <CLI/CLI.hpp>
 
 namespace conclave::ctl {
 namespace {

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "client/ctl/config/changing_command.h"

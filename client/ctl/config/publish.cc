@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/str_split.h"
 #include "client/config/tally.h"
 #include "client/ctl/config/changing_command.h"

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/guard/signals.h"
@@ -118,28 +119,28 @@ class ConductAll : public Command {
     std::set<std::pair<std::string, std::int64_t>> rollouts;  // names and versions
   };
 
-  static void Log(bool json, const std::string& name, const std::string& text) {
+  static void Log(bool as_json, const std::string& name, const std::string& text) {
     const nlohmann::json event{{"name", name}, {"message", text}};
-    Print(json ? config::JsonText(event) + "\n"
-               : fmt::format("{}: {}\n", Visible(name), Visible(text)));
+    Print(as_json ? config::JsonText(event) + "\n"
+                  : fmt::format("{}: {}\n", Visible(name), Visible(text)));
   }
 
-  void Begin(const ConfigStore& store, const KeyValue& pair, bool json) {
+  void Begin(const ConfigStore& store, const KeyValue& pair, bool as_json) {
     const std::string name = pair.key.substr(config::StageKey("").size());
     const absl::StatusOr<config::Stage> stage = config::ParseStage(pair.value);
-    if (!stage.ok()) return Log(json, name, Tool::TextOf(stage.status()));
+    if (!stage.ok()) return Log(as_json, name, Tool::TextOf(stage.status()));
     const std::pair rollout(name, stage->version.number);
     {
       const std::lock_guard lock(running_->mutex);
       if (!running_->rollouts.insert(rollout).second) return;
     }
-    Log(json, name, "conducting");
-    const auto waiting = [json, name](const std::string& reason) {
-      Log(json, name, reason.empty() ? "continuing" : "waiting: " + reason);
+    Log(as_json, name, "conducting");
+    const auto waiting = [as_json, name](const std::string& reason) {
+      Log(as_json, name, reason.empty() ? "continuing" : "waiting: " + reason);
     };
     store.RunRollout(name, {.version = rollout.second, .wait = std::nullopt, .waiting = waiting})
-        .Then([running = running_, rollout, json](const absl::StatusOr<std::string>& outcome) {
-          Log(json, rollout.first,
+        .Then([running = running_, rollout, as_json](const absl::StatusOr<std::string>& outcome) {
+          Log(as_json, rollout.first,
               !outcome.ok()      ? Tool::TextOf(outcome.status())
               : outcome->empty() ? "all instances take it now"
                                  : "given up: " + *outcome);

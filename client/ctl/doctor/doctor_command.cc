@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/doctor/commands.h"
 #include "client/ctl/doctor/local_checks.h"
 #include "client/ctl/doctor/report.h"

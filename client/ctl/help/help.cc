@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 
+#include <CLI/CLI.hpp>
 #include "client/ctl/choose_command.h"
 #include "client/ctl/help/option_help.h"
 #include "client/ctl/help/topics.h"

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/str_split.h"
 #include "client/ctl/choose_command.h"
 #include "client/ctl/completion/shell_line.h"
