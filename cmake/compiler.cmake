@@ -34,19 +34,32 @@ if(CONCLAVE_SANITIZE)
   add_link_options(-fsanitize=${CONCLAVE_SANITIZE})
 endif()
 
+# GCC compiles faster if it collects no garbage below 1 GiB. The generated code is the same.
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  add_compile_options(--param=ggc-min-heapsize=1048576)
+endif()
+# Ninja would start two more compilers than there are cores, however little memory there is.
+cmake_host_system_information(RESULT machine QUERY NUMBER_OF_LOGICAL_CORES TOTAL_PHYSICAL_MEMORY)
+list(POP_FRONT machine cores memory_mib)
+math(EXPR compilers "(${memory_mib} + 512) / 2048")
+if(compilers GREATER cores)
+  set(compilers ${cores})
+elseif(compilers LESS 1)
+  set(compilers 1)
+endif()
+set(CONCLAVE_COMPILERS ${compilers} CACHE STRING "The most compilers that run at once. Each needs up to 2 GiB of memory")
+set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${CONCLAVE_COMPILERS})
+set(CMAKE_JOB_POOL_COMPILE compilers)
+
 find_program(MOLD_PROGRAM mold)
 if(CONCLAVE_MOLD AND MOLD_PROGRAM)
   add_link_options(-fuse-ld=mold)
 endif()
 
 # Joined sources are included by their full paths. In __FILE__ those would make every checkout compile them again.
-set(relative_file_names "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
-string(APPEND CMAKE_CXX_FLAGS " \"${relative_file_names}\"")
+string(APPEND CMAKE_CXX_FLAGS " \"-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=\"")
 
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # Paths count from the checkout, so that checkouts and build folders beside each other share what they have compiled.
-  set(CMAKE_CXX_COMPILER_LAUNCHER
-    "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
-    CCACHE_SLOPPINESS=pch_defines,time_macros "CCACHE_IGNOREOPTIONS=${relative_file_names}" "${CCACHE_PROGRAM}")
+  set(CMAKE_CXX_COMPILER_LAUNCHER "${PROJECT_SOURCE_DIR}/cmake/compile" "${PROJECT_SOURCE_DIR}" "${CCACHE_PROGRAM}")
 endif()

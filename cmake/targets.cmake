@@ -1,23 +1,24 @@
-# conclave_library(<name> SOURCES a.cc ... [APART b.cc ...] DEPS lib ... [OWN lib ...]): a static library whose includes start at
-# the repository root. APART are sources that cannot be compiled together with others.
+include(joined_sources)
+
+# conclave_library(<name> SOURCES a.cc ... DEPS lib ... [OWN lib ...]): a static library whose includes start at the repository root.
+# SOURCES may contain APART (cmake/joined_sources.cmake).
 # <name>_sim is the same library for the simulator, with the seeded bugs and probes that do not exist in production
 # (raft/base/seeded_bug.h, raft/base/probe.h). It is built only where something links it, and links the _sim form of each
 # dependency that has one, so a program holds either form of all of them and never a mix. OWN is what its headers do not show. With SIMULATION the plain form,
 # too, is built only where something links it.
 function(conclave_library name)
-  cmake_parse_arguments(ARG "SIMULATION" "" "SOURCES;APART;DEPS;OWN" ${ARGN})
+  cmake_parse_arguments(ARG "SIMULATION" "" "SOURCES;DEPS;OWN" ${ARGN})
   set(only_linked "")
   if(ARG_SIMULATION)
     set(only_linked EXCLUDE_FROM_ALL)
   endif()
-  conclave_split_sources(two_forms one_form ${ARG_SOURCES} ${ARG_APART})
-  set_source_files_properties(${ARG_APART} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  conclave_split_sources(two_forms one_form ${ARG_SOURCES})
   set(same_objects "")
   if(one_form)
     add_library(${name}_same OBJECT EXCLUDE_FROM_ALL ${one_form})
     target_include_directories(${name}_same PUBLIC "${PROJECT_SOURCE_DIR}")
     target_link_libraries(${name}_same PRIVATE ${ARG_DEPS} ${ARG_OWN})
-    conclave_join_sources(${name}_same 6)
+    conclave_join_sources(${name}_same ${ARG_SOURCES})
     conclave_precompile(${name}_same KIND library DEPS ${ARG_DEPS})
     set(same_objects $<TARGET_OBJECTS:${name}_same>)
   endif()
@@ -34,7 +35,7 @@ function(conclave_library name)
   target_link_libraries(${name}_sim PUBLIC ${sim_deps} PRIVATE ${sim_own})
   foreach(form IN ITEMS ${name} ${name}_sim)
     set_target_properties(${form} PROPERTIES LINKER_LANGUAGE CXX)  # all of its sources may be in ${name}_same
-    conclave_join_sources(${form} 6)
+    conclave_join_sources(${form} ${ARG_SOURCES})
     conclave_precompile(${form} KIND library DEPS ${ARG_DEPS})
   endforeach()
 endfunction()
@@ -42,6 +43,7 @@ endfunction()
 # conclave_split_sources(<two_forms> <one_form> a.cc ...): into those that have a form of their own for the simulator and those
 # that are the same in both, most of them, which are compiled once. A header must never make the difference (tidy sees to it).
 function(conclave_split_sources two_forms one_form)
+  list(REMOVE_ITEM ARGN APART)
   set(two "")
   set(one "")
   foreach(source IN LISTS ARGN)
@@ -66,11 +68,19 @@ function(conclave_tools_folder)
   endif()
 endfunction()
 
+# conclave_executable(<name> a.cc ...): an executable whose sources are joined.
+function(conclave_executable name)
+  set(sources ${ARGN})
+  list(REMOVE_ITEM sources APART)
+  add_executable(${name} ${sources})
+  conclave_join_sources(${name} ${ARGN})
+endfunction()
+
 # conclave_program(<name> SOURCES a_main.cc ... DEPS lib ...): an executable in bin. Its allocations are jemalloc's, but a
 # sanitizer must see them itself.
 function(conclave_program name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
-  add_executable(${name} ${ARG_SOURCES})
+  conclave_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_DEPS})
   if(NOT CONCLAVE_SANITIZE)
     target_link_libraries(${name} PRIVATE PkgConfig::jemalloc)
@@ -81,22 +91,13 @@ function(conclave_program name)
   endif()
 endfunction()
 
-# Most of what a source costs to compile is what it includes, and GoogleTest's templates, the same in every file of a target. So
-# the files are compiled some at a time. The debug preset goes without: each must also compile by itself.
-option(CONCLAVE_JOINED_SOURCES "Compile the sources of a target some at a time" ON)
-
-function(conclave_join_sources target batch_size)
-  if(CONCLAVE_JOINED_SOURCES)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${batch_size})
-  endif()
-endfunction()
-
 # The headers of all messages, and nothing compiled: enough for tools that read the sources (.ci/lint).
 add_custom_target(conclave_generated_headers)
 
 # conclave_generated_code(<target>): compiles protoc's output without warnings. Sanitizers check its memory accesses only.
 function(conclave_generated_code target)
   target_compile_options(${target} PRIVATE -w)
+  conclave_join_messages(${target})
   if(CONCLAVE_SANITIZE)
     target_compile_options(${target} PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
   endif()

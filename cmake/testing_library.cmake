@@ -21,7 +21,7 @@ list(REMOVE_DUPLICATES CONCLAVE_TESTING_LINKS)
 set(testing_library "${PROJECT_BINARY_DIR}/lib/libconclave-testing.a")
 set(join "${PROJECT_SOURCE_DIR}/packaging/join_testing_library")
 # How callbacks run is no part of the client's interface.
-set(callbacks "$<FILTER:$<TARGET_OBJECTS:conclave_client_threads_same>,INCLUDE,/callbacks[.]>")
+set(callbacks "$<FILTER:$<TARGET_OBJECTS:conclave_client_threads_same>,INCLUDE,/(unity_)?callbacks[._]>")
 add_custom_command(
   OUTPUT "${testing_library}"
   COMMAND "${CMAKE_COMMAND}" -E env "CXX=${CMAKE_CXX_COMPILER}"

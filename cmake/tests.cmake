@@ -5,8 +5,9 @@
 #   timing                 tier 3 only: it checks real latency, and runs alone
 #   load                   it keeps the machine busy, and runs alone
 
-# Targets that build what the tests need: the unit tests, those of them that CI runs under TSan, and all other tests.
+# Targets that build what the tests need: tier 1, the unit tests, those of them that CI runs under TSan, and all but the unit tests.
 if(PROJECT_IS_TOP_LEVEL)
+  add_custom_target(tier1_tests)
   add_custom_target(unit_tests)
   add_custom_target(thread_tests)
   add_custom_target(system_tests)
@@ -18,11 +19,19 @@ set(CONCLAVE_SANITIZER_ENVIRONMENT
   "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/tsan.supp:suppress_equal_addresses=0"
   "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/cmake/lsan.supp:print_suppressions=0")
 
-# conclave_add_test(<name> LABELS label ... [COST seconds] [ENVIRONMENT NAME=value ...] COMMAND program argument ...): a ctest entry.
-# Tests with a high COST start first. A test that cannot run here exits with 77.
+# conclave_add_test(<name> LABELS label ... [COST seconds] [ENVIRONMENT NAME=value ...] [NEEDS target ...] COMMAND program argument ...):
+# a ctest entry. NEEDS are the other programs that it runs. Tests with a high COST start first. A test that cannot run here exits with 77.
 function(conclave_add_test name)
-  cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;COMMAND" ${ARGN})
+  cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;NEEDS;COMMAND" ${ARGN})
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
+  if(NOT ";${ARG_LABELS};" MATCHES ";(ci|full|timing);")
+    list(GET ARG_COMMAND 0 program)
+    foreach(needed IN LISTS program ARG_NEEDS)
+      if(TARGET ${needed})
+        add_dependencies(tier1_tests ${needed})
+      endif()
+    endforeach()
+  endif()
   # The time limit only ends a test that hangs. It must never fail a test on a slow machine.
   set_tests_properties(${name} PROPERTIES
     LABELS "${ARG_LABELS}" ENVIRONMENT "${ARG_ENVIRONMENT}" SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -36,20 +45,18 @@ endfunction()
 
 # conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
 # [ONE_THREAD | SLOW_UNDER_TSAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
-#   APART             sources whose names would collide with those of the others
+#   APART             starts another unit of joined sources (cmake/joined_sources.cmake)
 #   ONE_THREAD        it starts no thread, so the TSan build leaves it out
 #   SLOW_UNDER_TSAN   it takes long to build or to run with TSan, so only tier 3 and `scripts/test --tsan` do that
 # Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
 function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN" "COST;SHARDS" "SOURCES;APART;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN" "COST;SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
   if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
     return()
   endif()
-  add_executable(${name} ${ARG_SOURCES} ${ARG_APART})
+  conclave_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_DEPS} GTest::gmock GTest::gtest_main)
   target_compile_options(${name} PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
-  conclave_join_sources(${name} 12)
-  set_source_files_properties(${ARG_APART} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   conclave_precompile(${name} KIND test DEPS ${ARG_DEPS})
 
   if(NOT ARG_LABELS)
@@ -79,7 +86,7 @@ function(conclave_test name)
       COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
   endforeach()
   foreach(ending IN ITEMS Timing Full)
-    conclave_has_suite(${ending} found ${ARG_SOURCES} ${ARG_APART})
+    conclave_has_suite(${ending} found ${ARG_SOURCES})
     if(found)
       string(TOLOWER ${ending} label)
       conclave_add_test(${name}_${label} LABELS ${label} ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} COMMAND ${name} --gtest_filter=*${ending}.*)
@@ -90,6 +97,7 @@ endfunction()
 # conclave_has_suite(<ending> <variable> a_test.cc ...): returns true if the name of a suite in the sources has this ending.
 function(conclave_has_suite ending variable)
   set(${variable} FALSE PARENT_SCOPE)
+  list(REMOVE_ITEM ARGN APART)
   foreach(source IN LISTS ARGN)
     file(REAL_PATH "${source}" source)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${source}")

@@ -1,8 +1,3 @@
-# In sources that are joined, a coroutine's frame that holds a local class looks like a fault of a header.
-if(CONCLAVE_JOINED_SOURCES AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-  add_compile_options(-Wno-subobject-linkage)
-endif()
-
 add_subdirectory(checker)
 add_subdirectory(simulator/world)
 add_subdirectory(simulator/runner)
@@ -19,8 +14,8 @@ add_subdirectory(tools/links)
 add_subdirectory(tools/preload)
 add_subdirectory(tools/testkit)
 
-include(script_tests.cmake)
 add_subdirectory(e2e/client/config)
 add_subdirectory(e2e/client/schema)
 add_subdirectory(e2e/client/services)
 add_subdirectory(e2e/faults/crash)
+include(script_tests.cmake)  # last, because its tests need the targets above

@@ -15,8 +15,13 @@ block()
   foreach(line IN LISTS lines)
     string(REPLACE " " ";" declaration "${line}")
     list(POP_FRONT declaration name)
+    list(TRANSFORM declaration REPLACE "^examples/" "")  # from the files after NEEDS to their targets
+    list(TRANSFORM declaration REPLACE "^lib(.+)\\.so$" "\\1")
     if(NOT (CONCLAVE_SANITIZE AND "packaging" IN_LIST declaration))  # users' programs cannot link a sanitized library
       conclave_add_test(${name} ${declaration} COMMAND ${CONCLAVE_PYTHON} "${e2e}" --bin "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}" ${name})
     endif()
   endforeach()
 endblock()
+
+# The first run of these tests builds the server of an earlier release.
+set_tests_properties(released_mixed released_mixed_437198c zookeeper_upgrade PROPERTIES TIMEOUT 7200)

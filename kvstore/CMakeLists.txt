@@ -2,9 +2,6 @@ conclave_library(conclave_kv_ip SOURCES ip_network.cc DEPS absl::status absl::st
 conclave_library(conclave_kv_common
   SOURCES errors.cc command.cc command_check.cc kv_encoding.cc request_identity.cc
   DEPS conclave_base conclave_kv_tree_wire conclave_protos absl::status absl::statusor fmt::fmt)
-conclave_test(conclave_kv_common_test
-  SOURCES errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
-  DEPS conclave_kv_common ONE_THREAD)
 
 conclave_library(conclave_kvstore
   SOURCES alarms.cc apply_command.cc apply_tree.cc chain.cc judge_command.cc members.cc mvcc_store.cc result_table.cc store_state.cc validate.cc
@@ -17,13 +14,12 @@ conclave_library(conclave_kv_store_oracle
   DEPS conclave_kv_common conclave_kv_mvcc conclave_kv_oracle_rules)
 conclave_test(conclave_kvstore_test
   SOURCES
-    adopt_test.cc chain_test.cc compaction_test.cc judge_command_test.cc key_layout_test.cc kv_encoding_test.cc members_test.cc mvcc_store_test.cc
-    result_table_test.cc
-    store_crash_test.cc store_model_test.cc
-    txn_test.cc
-  APART large_values_test.cc range_test.cc range_view_test.cc txn_read_test.cc validate_test.cc
+    adopt_test.cc chain_test.cc compaction_test.cc judge_command_test.cc key_layout_test.cc kv_encoding_test.cc mvcc_store_test.cc
+    result_table_test.cc store_crash_test.cc store_model_test.cc txn_test.cc large_values_test.cc range_view_test.cc usage_test.cc
+    errors_test.cc command_check_test.cc command_test.cc request_identity_test.cc
+  APART members_test.cc range_test.cc validate_test.cc
+  APART txn_read_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN)
-conclave_test(kvstore_usage_test SOURCES usage_test.cc DEPS conclave_kvstore ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
   SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc

@@ -12,6 +12,6 @@ conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings
 
 conclave_library(conclave_backup_commands
   SOURCES archive_commands.cc cluster_source.cc invocation.cc metrics.cc run_command.cc
-  DEPS conclave_backup_archive conclave_client_library conclave_ctl_errors conclave_ctl_line conclave_ctl_snapshot_file absl::cleanup
+  DEPS conclave_backup_archive conclave_client_library conclave_ctl_common absl::cleanup
   OWN nlohmann_json::nlohmann_json)
 conclave_program(conclave-backup SOURCES backup_main.cc DEPS conclave_backup_commands conclave_net)

@@ -5,9 +5,9 @@ conclave_library(conclave_client_wire SOURCES wire.cc DEPS conclave_base conclav
 # Without threads and network: what the simulator runs, too.
 conclave_library(conclave_client_core
   SOURCES
-    calls.cc client.cc connection_monitor.cc core.cc endpoints.cc feed_handles.cc follow_members.cc key_calls.cc
-    key_namespace.cc lease.cc operation.cc outcome.cc page_reader.cc runtime.cc shared_keepalive_stream.cc
-    shared_watch_stream.cc sign_in.cc stream.cc unary_call.cc update.cc watch.cc read_at_least.cc
+    calls.cc client.cc connection_monitor.cc core.cc endpoints.cc feed_handles.cc follow_members.cc key_calls.cc key_namespace.cc lease.cc
+    operation.cc page_reader.cc runtime.cc shared_keepalive_stream.cc shared_watch_stream.cc sign_in.cc stream.cc unary_call.cc update.cc
+    watch.cc read_at_least.cc outcome.cc
   DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_values conclave_client_wire
   OWN fmt::fmt)
 # The same for a real process.

@@ -28,7 +28,8 @@ void ExecuteSibling(const char* program, const std::vector<std::string>& argumen
   execvp(program, pointers.data());
   fmt::print(
       stderr,
-      "Error: cannot start {}: {}; it must be installed in the same directory as conclavectl\n",
+      "Error: cannot start {0}: {1}; it must be installed in the same directory as conclavectl\n"
+      "In a checkout, build it with: cmake --build --preset release --target {0}\n",
       program, std::strerror(errno));
   std::fflush(stderr);
   _exit(kError);

@@ -13,7 +13,7 @@ add_executable(testing_snippets testing_snippets.cc)
 target_link_libraries(testing_snippets PRIVATE conclave_testing_kit)
 set_target_properties(testing_snippets PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")
 add_dependencies(system_tests testing_snippets)
-conclave_add_test(testing_snippets LABELS e2e
+conclave_add_test(testing_snippets LABELS e2e NEEDS conclave conclave-links conclave_faults
   ENVIRONMENT "CONCLAVE_CLUSTER_PROGRAM=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/conclave-cluster"
   COMMAND testing_snippets --cluster)
 conclave_test(backups_test SOURCES backups_test.cc DEPS conclave_testing_kit SLOW_UNDER_TSAN)

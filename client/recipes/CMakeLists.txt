@@ -1,8 +1,6 @@
 conclave_library(conclave_client_recipes
-  SOURCES cache.cc election.cc group.cc hold.cc key_watch.cc late_key.cc locks.cc membership.cc observer.cc place.cc
-  APART
-    queue.cc  # its coroutines hold classes of its own
-    released_constructors.cc
+  SOURCES cache.cc election.cc group.cc hold.cc key_watch.cc late_key.cc locks.cc membership.cc observer.cc place.cc queue.cc
+  APART released_constructors.cc
   DEPS conclave_client_core
   OWN fmt::fmt)
 conclave_test(client_rounds_test SOURCES rounds_test.cc DEPS conclave_client_recipes conclave_client_threads)

@@ -1,7 +1,6 @@
 # Every order of events of the Raft core in small worlds: docs/internals/raft-core.md.
 conclave_library(conclave_explore SIMULATION
-  SOURCES judge.cc member.cc moves.cc narration.cc rest.cc search.cc
-  APART state_space.cc useless_mail.cc world.cc
+  SOURCES judge.cc member.cc moves.cc narration.cc rest.cc search.cc state_space.cc useless_mail.cc world.cc
   DEPS
     conclave_raft_core_testing absl::flat_hash_map absl::flat_hash_set absl::function_ref absl::hash absl::inlined_vector fmt::fmt)
 

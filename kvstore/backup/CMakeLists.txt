@@ -1,5 +1,6 @@
 conclave_library(conclave_kv_backup
-  SOURCES backup_image.cc bolt_writer.cc
+  SOURCES backup_image.cc
+  APART bolt_writer.cc
   DEPS conclave_base conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_protos absl::status absl::statusor fmt::fmt)
 conclave_test(conclave_kv_backup_test
   SOURCES backup_image_test.cc bolt_writer_test.cc
@@ -7,7 +8,8 @@ conclave_test(conclave_kv_backup_test
   ONE_THREAD)
 
 conclave_library(conclave_kv_restore
-  SOURCES bolt_reader.cc restore_store.cc snapshot_status.cc store_builder.cc tree_check.cc
+  SOURCES bolt_reader.cc snapshot_status.cc store_builder.cc tree_check.cc
+  APART restore_store.cc
   DEPS conclave_base conclave_kvstore absl::function_ref absl::status absl::statusor fmt::fmt
   OWN absl::flat_hash_set absl::strings)
 conclave_test(conclave_kv_restore_test

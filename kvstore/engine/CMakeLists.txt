@@ -2,15 +2,17 @@
 set_target_properties(leveldb::leveldb PROPERTIES INTERFACE_LINK_LIBRARIES Threads::Threads)
 
 conclave_library(conclave_kv_engine
-  SOURCES cached_only.cc corrupt_entry.cc leveldb_compaction.cc leveldb_engine.cc leveldb_home.cc leveldb_manifest.cc leveldb_reader.cc memory_engine.cc
-    memory_home.cc merged_iterator.cc persistent_map.cc read_ahead.cc separated_reader.cc separated_writer.cc snapshot.cc sorted_run.cc
-    value_collector.cc value_file.cc value_files.cc value_pointer.cc write_batch.cc write_buffer.cc
-  APART leveldb_env.cc
+  SOURCES
+    cached_only.cc corrupt_entry.cc leveldb_compaction.cc leveldb_engine.cc leveldb_home.cc leveldb_manifest.cc leveldb_reader.cc
+    memory_engine.cc memory_home.cc merged_iterator.cc persistent_map.cc read_ahead.cc separated_reader.cc separated_writer.cc snapshot.cc
+    sorted_run.cc value_collector.cc value_file.cc value_files.cc value_pointer.cc write_batch.cc write_buffer.cc leveldb_env.cc
   DEPS conclave_base absl::strings absl::time fmt::fmt leveldb::leveldb)
 conclave_test(kv_engine_test
-  SOURCES cached_only_test.cc engine_home_test.cc engine_test.cc leveldb_compaction_test.cc leveldb_damage_test.cc leveldb_engine_test.cc leveldb_full_disk_test.cc
+  SOURCES
+    cached_only_test.cc engine_home_test.cc engine_test.cc leveldb_compaction_test.cc leveldb_engine_test.cc leveldb_full_disk_test.cc
     leveldb_manifest_test.cc leveldb_room_test.cc memory_engine_test.cc read_ahead_test.cc value_collector_test.cc write_buffer_test.cc
-  APART leveldb_home_test.cc snapshot_test.cc
+    leveldb_home_test.cc
+  APART leveldb_damage_test.cc snapshot_test.cc
   DEPS conclave_kv_engine)
 # On a drained engine, whose threads take turns with the caller's.
 conclave_test(engine_crash_images_test SOURCES leveldb_crash_images_test.cc DEPS conclave_kv_engine ONE_THREAD)

@@ -23,11 +23,12 @@ add_dependencies(conclave_version conclave_version_source)
 target_include_directories(conclave_version PUBLIC "${PROJECT_SOURCE_DIR}")
 
 conclave_test(base_test
-  SOURCES after_test.cc bytes_test.cc check_test.cc coding_test.cc crc32c_test.cc file_system_test.cc hash64_test.cc manual_executor_test.cc
-    memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc
-    random_test.cc seeded_bug_test.cc text_test.cc pem_test.cc wildcard_name_test.cc
-  APART co_test.cc types_test.cc
-  DEPS conclave_base)
+  SOURCES
+    after_test.cc bytes_test.cc check_test.cc coding_test.cc crc32c_test.cc file_system_test.cc hash64_test.cc manual_executor_test.cc
+    memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc random_test.cc
+    seeded_bug_test.cc text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
+  APART co_test.cc version_test.cc
+  DEPS conclave_base conclave_version)
 # The same headers as the simulator has them.
 conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD)
 foreach(test IN ITEMS base_test simulation_hooks_test)

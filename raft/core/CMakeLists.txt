@@ -15,14 +15,16 @@ conclave_library(conclave_raft_core_testing
   DEPS conclave_raft_core_checker)
 
 conclave_test(raft_core_test
-  SOURCES core_election_test.cc core_reads_test.cc core_replication_test.cc
-  APART core_contract_test.cc
-  DEPS conclave_raft_core_testing
-  ONE_THREAD)
-conclave_test(raft_core_thesis_test
   SOURCES
-    thesis_3_elections_test.cc thesis_3_log_test.cc thesis_4_membership_test.cc thesis_5_compaction_test.cc
-    thesis_6_clients_test.cc thesis_9_10_test.cc
+    core_contract_test.cc configurations_test.cc memory_log_test.cc progress_test.cc invariants_test.cc progress_property_test.cc
+    membership_property_test.cc log_property_test.cc
+  APART cluster_checker_test.cc append_property_test.cc
+  APART quorum_test.cc durability_property_test.cc commit_property_test.cc
+  APART quorum_property_test.cc message_check_property_test.cc
+  APART
+    core_election_test.cc core_reads_test.cc core_replication_test.cc thesis_3_elections_test.cc thesis_3_log_test.cc
+    thesis_4_membership_test.cc thesis_5_compaction_test.cc thesis_6_clients_test.cc thesis_9_10_test.cc votes_property_test.cc
+  APART strange_messages_property_test.cc
   DEPS conclave_raft_core_testing
   ONE_THREAD)
 conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD)
@@ -34,22 +36,7 @@ endif()
 # With the seeded bugs, so that each test of a classical bug can show that it would notice it.
 conclave_test(raft_core_bugs_test
   SOURCES
-    classical_bugs_disks_test.cc classical_bugs_elections_test.cc classical_bugs_membership_test.cc
-    classical_bugs_reads_test.cc classical_bugs_replication_test.cc
+    classical_bugs_disks_test.cc classical_bugs_elections_test.cc classical_bugs_membership_test.cc classical_bugs_reads_test.cc
+    classical_bugs_replication_test.cc
   DEPS conclave_raft_core_testing_sim
-  ONE_THREAD)
-conclave_test(raft_core_parts_test
-  SOURCES
-    cluster_checker_test.cc configurations_test.cc memory_log_test.cc progress_test.cc quorum_test.cc
-  APART invariants_test.cc
-  DEPS conclave_raft_core_testing
-  ONE_THREAD)
-conclave_test(raft_core_property_test
-  SOURCES
-    append_property_test.cc durability_property_test.cc
-    membership_property_test.cc progress_property_test.cc
-  APART
-    commit_property_test.cc log_property_test.cc message_check_property_test.cc quorum_property_test.cc strange_messages_property_test.cc
-    votes_property_test.cc
-  DEPS conclave_raft_core_checker
   ONE_THREAD)

@@ -12,8 +12,9 @@ target_link_libraries(conclave-wal PRIVATE conclave_raft_wal_dump)
 conclave_test(wal_test
   SOURCES
     record_test.cc wal_crash_images_test.cc wal_crash_test.cc wal_posix_test.cc wal_recovery_test.cc wal_reserve_test.cc
-    wal_round_trip_test.cc wal_test.cc
-  APART replay_test.cc wal_failed_sync_test.cc wal_segments_test.cc wal_unreadable_test.cc
+    wal_round_trip_test.cc wal_test.cc replay_test.cc wal_failed_sync_test.cc
+  APART wal_segments_test.cc
+  APART wal_unreadable_test.cc
   DEPS conclave_raft_wal SLOW_UNDER_TSAN)
 target_compile_definitions(wal_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 conclave_test(wal_damage_test SOURCES wal_damage_test.cc DEPS conclave_raft_wal ONE_THREAD SHARDS 3)

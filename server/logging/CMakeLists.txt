@@ -1,6 +1,5 @@
 conclave_library(conclave_logging
-  SOURCES log_output.cc log_record.cc log_rotation.cc old_logs.cc rotating_file.cc
-  APART log_session.cc
+  SOURCES log_output.cc log_record.cc log_rotation.cc old_logs.cc rotating_file.cc log_session.cc
   DEPS conclave_base conclave_net absl::status absl::statusor fmt::fmt
   OWN nlohmann_json::nlohmann_json spdlog::spdlog ZLIB::ZLIB)
 

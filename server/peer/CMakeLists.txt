@@ -6,9 +6,5 @@ conclave_library(conclave_peer
 # The unit tests of the pieces, and the network over loopback.
 conclave_test(conclave_peer_test
   SOURCES call_table_test.cc frame_test.cc handshake_test.cc
-  DEPS conclave_peer ONE_THREAD)
-conclave_test(conclave_peer_network_test
-  SOURCES
-    peer_network_calls_test.cc peer_network_hostile_test.cc peer_network_members_test.cc peer_network_test.cc
-    peer_test_members.cc
+  APART peer_network_calls_test.cc peer_network_hostile_test.cc peer_network_members_test.cc peer_network_test.cc peer_test_members.cc
   DEPS conclave_peer ONE_THREAD)

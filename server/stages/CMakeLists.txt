@@ -16,10 +16,17 @@ conclave_library(conclave_stages_testing
 
 conclave_test(conclave_stages_test
   SOURCES
-    apply_stage_test.cc backlog_test.cc burst_test.cc catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc disk_reads_test.cc integrity_test.cc log_keeper_test.cc log_watchdog_test.cc lost_state_test.cc node_test.cc
-    read_gate_test.cc read_lanes_test.cc recovery_test.cc snapshot_cluster_test.cc
-    snapshot_wire_test.cc space_watch_test.cc unapplied_members_test.cc
-  APART auto_compactor_test.cc lease_stage_test.cc payload_check_test.cc proposer_test.cc snapshot_fetcher_test.cc snapshot_source_test.cc
+    apply_stage_test.cc backlog_test.cc burst_test.cc catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc
+    disk_reads_test.cc integrity_test.cc log_keeper_test.cc log_watchdog_test.cc lost_state_test.cc node_test.cc read_gate_test.cc
+    read_lanes_test.cc recovery_test.cc snapshot_cluster_test.cc snapshot_wire_test.cc space_watch_test.cc unapplied_members_test.cc
+    payload_check_test.cc
+  APART auto_compactor_test.cc
+  APART lease_stage_test.cc
+  APART proposer_test.cc
+  APART snapshot_fetcher_test.cc
+  APART snapshot_source_test.cc
   DEPS conclave_stages_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
-conclave_test(stages_seeded_bugs_test SOURCES integrity_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc APART flow_control_test.cc DEPS conclave_stages_testing_sim ONE_THREAD)
+conclave_test(stages_seeded_bugs_test
+  SOURCES integrity_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc flow_control_test.cc
+  DEPS conclave_stages_testing_sim ONE_THREAD)

@@ -1,8 +1,8 @@
 # Sessions, order and watches. This part runs in the simulator.
 conclave_library(conclave_zookeeper
   SOURCES
-    audit.cc connection.cc connection_requests.cc credentials.cc digests.cc handshake.cc outbox.cc renewal.cc sasl.cc service.cc upkeep.cc
-    watch_requests.cc watch_table.cc
+    audit.cc connection.cc connection_requests.cc digests.cc handshake.cc outbox.cc renewal.cc sasl.cc service.cc upkeep.cc watch_table.cc
+  APART credentials.cc watch_requests.cc
   DEPS conclave_audit conclave_limits conclave_rpc conclave_stages absl::btree absl::node_hash_map absl::strings fmt::fmt
   OWN OpenSSL::Crypto)
 

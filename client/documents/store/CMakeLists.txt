@@ -1,7 +1,6 @@
 # Reading and publishing through any Backend: without a client, for servers too.
 conclave_library(conclave_config_store
-  SOURCES preview.cc reading.cc version_txn.cc
-  APART draft.cc history.cc publisher.cc queries.cc  # their coroutines hold classes of their own
+  SOURCES preview.cc reading.cc version_txn.cc draft.cc history.cc publisher.cc queries.cc
   DEPS conclave_base conclave_client_values conclave_config_check conclave_config_records
   OWN conclave_config_text fmt::fmt)
 

@@ -1,8 +1,8 @@
 conclave_library(conclave_config_text
   SOURCES
-    diff.cc document.cc duration.cc encoding.cc fault.cc format.cc json_fault.cc json_reader.cc key_values.cc profiles.cc
-    yaml_events.cc yaml_reader.cc yaml_stream.cc
-    edit/editors.cc edit/json_editor.cc edit/key_values_editor.cc edit/set_value.cc edit/toml_editor.cc edit/yaml_editor.cc
+    diff.cc document.cc duration.cc encoding.cc fault.cc format.cc json_fault.cc json_reader.cc key_values.cc profiles.cc yaml_events.cc
+    yaml_reader.cc yaml_stream.cc
+  APART edit/editors.cc edit/json_editor.cc edit/key_values_editor.cc edit/set_value.cc edit/toml_editor.cc edit/yaml_editor.cc
   APART toml_reader.cc  # it configures toml++ with macros
   DEPS nlohmann_json::nlohmann_json absl::statusor
   OWN absl::cleanup absl::strings fmt::fmt yaml yaml-cpp)

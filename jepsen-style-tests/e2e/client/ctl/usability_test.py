@@ -15,10 +15,11 @@ import tempfile
 import threading
 import time
 
+import yaml
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Pair, Tls
 from cluster.ports import reserve_ports
 from e2e.support.ctl import ToolTest, tool_environment
-from e2e.support.settings import CTL, SERVER
+from e2e.support.settings import CTL, REPOSITORY, SERVER
 
 CLOSED_PORTS = reserve_ports(2)
 CLOSED, OTHER_CLOSED = (f"127.0.0.1:{port.number}" for port in CLOSED_PORTS)
@@ -162,7 +163,8 @@ class StatusTest(UsabilityTest):
             self.output(*arguments.split())
         self.environment["ETCDCTL_USER"] = "ada:p"  # has no role
         self.until("Authentication:  enabled\n", "status")
-        self.assertRegex(self.until(f" {product} ", "status").stdout, rf"\nm\d +\w+ +\S+ +{product} \d\S+ +\d+ +.*B of 2.1 GB \(0%\)\n")
+        commit = r" \(\S+\)" if product == "Conclave" else ""
+        self.assertRegex(self.until(f" {product} ", "status").stdout, rf"\nm\d +\w+ +\S+ +{product} \d\S+{commit} +\d+ +.*B of 2.1 GB \(0%\)\n")
         first.kill()
         degraded = self.status('"health":"degraded"', 7)
         self.assertIn("unreachable", [member["role"] for member in degraded["members"] if member["name"] == first.name])
@@ -179,6 +181,18 @@ class StatusTest(UsabilityTest):
         self.check_loss_of_members(cluster, "Conclave")
         survivor = next(member for member in cluster.members if member.is_running())
         self.until("started, m2", "member", "list", "--consistency=s", "--endpoints", survivor.client_address)
+
+    def test_every_program_reports_the_version_of_the_chart_and_one_commit(self) -> None:
+        chart = yaml.safe_load((REPOSITORY / "packaging/helm/Chart.yaml").read_text())
+        version, commit = chart["version"], self.output("--version").split("\nGit SHA: ")[1].strip()
+        self.assertEqual(chart["appVersion"], version)
+        self.assertIn(f"conclavectl version: {version}\n", self.output("--version"))
+        self.assertEqual(subprocess.check_output([SERVER, "--version"], text=True),
+                         f"etcd Version: 3.6.14\nconclave Version: {version}\nGit SHA: {commit}\n")
+        self.cluster()
+        self.until(f" Conclave {version} ({commit}) ", "status")
+        self.until(f'"version":"Conclave {version}","commit":"{commit}"', "status", "-w", "json")
+        self.until(f"All members run Conclave {version} ({commit}) ", "doctor")
 
     def test_etcd(self) -> None:
         self.check_loss_of_members(self.cluster(3, "etcd", steady=True, flags=("--bcrypt-cost=4",)), "etcd")

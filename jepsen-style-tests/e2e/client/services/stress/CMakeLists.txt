@@ -2,10 +2,9 @@
 conclave_program(conclave-client-stress
   SOURCES
     actor.cc audit.cc client_scenarios.cc config_scenarios.cc failures.cc holding.cc key_scenarios.cc lock_scenarios.cc replica.cc
-    session_scenarios.cc stress_main.cc timers.cc watch_scenarios.cc ${PROJECT_SOURCE_DIR}/jepsen-style-tests/tools/testkit/cluster.cc ${PROJECT_SOURCE_DIR}/jepsen-style-tests/tools/testkit/cluster_process.cc
+    session_scenarios.cc stress_main.cc timers.cc watch_scenarios.cc ${PROJECT_SOURCE_DIR}/jepsen-style-tests/tools/testkit/cluster_process.cc
   DEPS conclave_client_library)
 target_compile_options(conclave-client-stress PRIVATE ${CONCLAVE_UNOPTIMISED_OPTIONS})
-conclave_join_sources(conclave-client-stress 20)
 
 # Under a sanitizer, the caller's CONCLAVE_CLUSTER_PROGRAM names the programs of a build without one.
 set(environment ${CONCLAVE_SANITIZER_ENVIRONMENT})

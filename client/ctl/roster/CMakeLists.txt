@@ -1,9 +1,0 @@
-conclave_client_proto_library(conclave_ctl_roster_protos member_status roster)
-
-conclave_library(conclave_ctl_removal_plan SOURCES removal_plan.cc)
-conclave_test(ctl_removal_plan_test SOURCES removal_plan_test.cc DEPS conclave_ctl_removal_plan ONE_THREAD)
-
-conclave_library(conclave_ctl_roster
-  SOURCES resize_command.cc roster_commands.cc
-  DEPS conclave_ctl_live conclave_ctl_removal_plan conclave_ctl_roster_protos
-  OWN nlohmann_json::nlohmann_json)

@@ -1,0 +1,82 @@
+"""Tests the scripts that the build runs: the compiler launcher, and the one that records the commit."""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+CMAKE = pathlib.Path(__file__).resolve().parent
+
+
+class InFolder(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="conclave build ")))
+        self.environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder)}
+
+    def execute(self, *command, check=True):
+        return subprocess.run(command, cwd=self.folder, env=self.environment, capture_output=True, text=True, check=check)
+
+
+class CompileTest(InFolder):
+    def compile(self, code, *options):
+        (self.folder / "a b.cc").write_text(code)
+        return self.execute(CMAKE / "compile", self.folder, "ccache", "c++", "-Wall", *options, "-c", "a b.cc", check=False)
+
+    def assert_compiled_once(self):
+        self.assertIn("cache_miss\t1", self.execute("ccache", "--print-stats").stdout.splitlines())
+
+    def test_builds_with_and_without_werror_share_an_object(self):
+        for options in ([], ["-Werror"]):
+            self.assertEqual(self.compile("void F() {}", *options).returncode, 0)
+        self.assert_compiled_once()
+
+    def test_a_warning_fails_only_with_werror_even_if_it_is_cached(self):
+        for options, status in ((["-Werror"], 1), ([], 0), (["-Werror"], 1)):
+            done = self.compile("void F() { int unused; }", *options)
+            self.assertEqual(done.returncode, status)
+            self.assertIn("unused variable", done.stderr)
+        self.assert_compiled_once()
+
+    def test_an_error_always_fails(self):
+        for options in ([], ["-Werror"]):
+            done = self.compile("void F() { G(); }", *options)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("not declared", done.stderr)
+
+
+class VersionTest(InFolder):
+    def setUp(self):
+        super().setUp()
+        (self.folder / "cmake").mkdir()
+        script = re.sub(r'set\(commit "[0-9a-f]{40}"', 'set(commit "$Format:%H$"', (CMAKE / "write_version.cmake").read_text())
+        (self.folder / "cmake/write_version.cmake").write_text(script)  # as in a checkout, even if this is an archive
+        shutil.copy(CMAKE.parent / ".gitattributes", self.folder)
+        self.execute("git", "init")
+        self.execute("git", "add", ".")
+        self.execute("git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-m", "first")
+        self.head = self.execute("git", "rev-parse", "HEAD").stdout[:8]
+        self.output = self.folder / "version.cc"
+
+    def commit_of(self, source):
+        self.execute("cmake", f"-DSOURCE_DIR={source}", "-DVERSION=1.2.3", f"-DOUTPUT={self.output}", "-P", source / "cmake/write_version.cmake")
+        return re.search(r'ConclaveCommit\(\) { return "(.*)"', self.output.read_text())[1]
+
+    def test_the_file_changes_only_with_the_checkout(self):
+        self.assertEqual(self.commit_of(self.folder), self.head)
+        os.utime(self.output, (1, 1))
+        self.assertEqual(self.commit_of(self.folder), self.head)
+        self.assertEqual(self.output.stat().st_mtime, 1)
+        (self.folder / ".gitattributes").write_text("")
+        self.assertEqual(self.commit_of(self.folder), f"{self.head}-dirty")
+
+    def test_an_archive_knows_its_commit(self):
+        self.execute("git", "archive", "--prefix=unpacked/", "--output=source.tar", "HEAD")
+        self.execute("tar", "xf", "source.tar")
+        self.assertEqual(self.commit_of(self.folder / "unpacked"), self.head)
+
+    def test_a_copy_does_not_take_the_commit_of_the_repository_around_it(self):
+        shutil.copytree(self.folder / "cmake", self.folder / "copy/cmake")
+        self.assertEqual(self.commit_of(self.folder / "copy"), "unknown")
