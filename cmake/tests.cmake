@@ -5,12 +5,12 @@
 #   timing                 tier 3 only: it checks real latency, and runs alone
 #   load                   it keeps the machine busy, and runs alone
 
-# Targets that build what the tests need: tier 1, the unit tests, those of them that CI runs under TSan, and all but the unit tests.
+# Targets that build what the tests need: the unit tests, those of them that CI runs under TSan, all other tests, and those of them in tier 1.
 if(PROJECT_IS_TOP_LEVEL)
-  add_custom_target(tier1_tests)
   add_custom_target(unit_tests)
   add_custom_target(thread_tests)
   add_custom_target(system_tests)
+  add_custom_target(tier1_system_tests)
 endif()
 
 # The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
@@ -24,11 +24,11 @@ set(CONCLAVE_SANITIZER_ENVIRONMENT
 function(conclave_add_test name)
   cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;NEEDS;COMMAND" ${ARGN})
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
-  if(NOT ";${ARG_LABELS};" MATCHES ";(ci|full|timing);")
+  if(NOT ";${ARG_LABELS};" MATCHES ";(unit|ci|full|timing);")
     list(GET ARG_COMMAND 0 program)
     foreach(needed IN LISTS program ARG_NEEDS)
       if(TARGET ${needed})
-        add_dependencies(tier1_tests ${needed})
+        add_dependencies(tier1_system_tests ${needed})
       endif()
     endforeach()
   endif()
