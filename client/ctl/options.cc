@@ -269,7 +269,12 @@ void AddGlobalFlags(CLI::App& app, GlobalOptions& options) {
   app.get_option("--context")->envname("CONCLAVE_CONTEXT");  // etcdctl has none
 }
 
-void WarnOfUnknownVariables(const CLI::App& app) {
+void WarnOfIgnoredVariables(const CLI::App& app) {
+  if (PrecedenceOf(app, "--certs-dir") == 1 && PrecedenceOf(app, "--cert") == 1) {
+    PrintError(
+        "Warning: ETCDCTL_CERT overrides ETCDCTL_CERTS_DIR; to use the folder, unset "
+        "ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY\n");
+  }
   for (char** variable = environ; *variable != nullptr; ++variable) {
     const std::string_view text(*variable);
     const std::string_view name = text.substr(0, text.find('='));

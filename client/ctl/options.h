@@ -84,8 +84,9 @@ class Flags {
 Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments);
 
 void AddGlobalFlags(CLI::App& app, GlobalOptions& options);
-// Names each ETCDCTL_* variable that is no flag, as etcdctl does.
-void WarnOfUnknownVariables(const CLI::App& app);
+// Names each ETCDCTL_* variable that is no flag, as etcdctl does, and ETCDCTL_CERTS_DIR if another
+// variable overrides it.
+void WarnOfIgnoredVariables(const CLI::App& app);
 
 // As they were written.
 std::vector<std::string> EndpointsOf(const GlobalOptions& options);

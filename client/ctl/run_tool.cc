@@ -120,7 +120,7 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
   AddGlobalFlags(app, options);
   try {
     const Words words = ParseFlags(app, chosen.arguments);
-    WarnOfUnknownVariables(app);
+    WarnOfIgnoredVariables(app);
     if (GroupOf(chosen.command->name) == "backup") StartBackupProgram(chosen);
     if (!IsOffline(chosen.command->name)) UseContext(app, options);
     Tool tool(std::move(options));

@@ -82,7 +82,8 @@ ErrorText ExplainFailedHandshake(bool tls, std::string_view reason, const Server
   }
   if (MentionsAny(reason, {"may have rejected"})) {
     return {"the server closed the connection; it may have rejected the client certificate",
-            "Check that --cert is current, and signed by a CA that the server trusts."};
+            "Check that the member is running, and that --cert is current and signed by a CA that "
+            "the server trusts."};
   }
   return {IsClosedConnection(reason) ? "the server closed the connection"
                                      : "the server does not speak etcd's protocol",
