@@ -11,6 +11,7 @@ from typing import Any, Iterator, Mapping, Sequence
 
 from cluster import Binary, Cluster, Faults, ProductionCluster
 from cluster.guard import VARIABLE, Guard
+from cluster.stale_variables import remove_stale_variables
 
 from chaos.security import ROOT, Security, generate_tls, insist
 from chaos.store import Credentials, NoAnswer, ask, encoded, using
@@ -77,6 +78,7 @@ def lift_alarms(addresses: Sequence[str]) -> None:
 def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), security: Security = NO_SECURITY,
             zookeeper: bool = False) -> Iterator[Target]:
     """Members of our own, all of whose links can be broken; they are gone afterwards."""
+    remove_stale_variables()
     failure: BaseException | None = None
     tls = generate_tls if security.credentials.tls else None
     flags = (*ZOOKEEPER_FLAGS, *flags) if zookeeper else flags
@@ -86,8 +88,9 @@ def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), 
     with cluster:
         try:
             with _secured(cluster, security) as credentials:
+                environment = cluster.environment_of(credentials.user) if isinstance(cluster, ProductionCluster) else cluster.environment
                 yield Target({member.name: member.client_address for member in cluster.members}, cluster.client_endpoints,
-                             cluster.directory, cluster.environment | credentials.for_programs(), cluster.members, cluster.faults,
+                             cluster.directory, environment | credentials.for_programs(), cluster.members, cluster.faults,
                              cluster.zookeeper_connect_string if zookeeper else "")
         except BaseException as error:  # not the members' fault: the cluster would print their logs
             failure = error

@@ -19,6 +19,7 @@ from cluster.guard import VARIABLE
 from cluster.member import MemberFailed
 from cluster.production import ProductionCluster
 from cluster.programs import find_beside
+from cluster.stale_variables import remove_stale_variables
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
 NAME = "conclave-cluster"
@@ -71,6 +72,7 @@ def _run(options: argparse.Namespace) -> int:
     command = options.command[1:] if options.command[:1] == ["--"] else options.command
     if not command:
         raise Trouble("run needs a command, as in: conclave-cluster run -- ctest")
+    remove_stale_variables(identities=options.production)
     with _cluster_of(options) as cluster:
         server = Server(cluster)
         try:
@@ -146,10 +148,17 @@ def _start(options: argparse.Namespace) -> int:
     with subprocess.Popen([sys.executable, sys.argv[0], *given], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           start_new_session=True) as holder:
         assert holder.stdout is not None
-        line = holder.stdout.readline()
+        try:
+            line = holder.stdout.readline()
+        except KeyboardInterrupt:  # Ctrl-C does not reach the holder's session
+            holder.terminate()
+            holder.wait()
+            raise
         if not line:
             return holder.wait() or 1
         holder.returncode = 0  # it goes on without this process
+    if stale := remove_stale_variables(identities=options.production):
+        print("unset", *stale)
     for name, value in json.loads(line)["environment"].items():
         print(f"export {name}={shlex.quote(value)}")
     return 0

@@ -98,11 +98,16 @@ class ProductionCluster(Cluster):
 
     @property
     def environment(self) -> dict[str, str]:
-        root = self._tls_of("root")
-        return super().environment | {
-            "ETCDCTL_CACERT": root.authority, "ETCDCTL_CERT": root.client.cert, "ETCDCTL_KEY": root.client.key,
-            "CONCLAVE_ROOT_PASSWORD": self.root_password, "CONCLAVE_METRICS_URLS": ",".join(one.metrics_url for one in self._monitored),
-            "CONCLAVE_ZOOKEEPER_KEYSTORE": str(self.certs / "root.pem")}
+        return self.environment_of("root")
+
+    def environment_of(self, user: str) -> dict[str, str]:
+        """Returns the variables for the programs of a user who has a certificate. Only root gets root's password."""
+        tls = self._tls_of(user)
+        password = {"CONCLAVE_ROOT_PASSWORD": self.root_password} if user == "root" else {}
+        return super().environment | password | {
+            "ETCDCTL_CACERT": tls.authority, "ETCDCTL_CERT": tls.client.cert, "ETCDCTL_KEY": tls.client.key,
+            "CONCLAVE_METRICS_URLS": ",".join(one.metrics_url for one in self._monitored),
+            "CONCLAVE_ZOOKEEPER_KEYSTORE": str(self._keystore_of(user))}
 
     def leader_now(self) -> Member | None:
         leaders = {term: member for member in self._monitored if (term := member.term_as_leader())}
@@ -111,7 +116,16 @@ class ProductionCluster(Cluster):
     def issue_certificate(self, user: str) -> Pair:
         """Returns a new client certificate that authenticates as the user. Raises OSError."""
         self._ctl("cert", "client", f"--dir={self.certs}", "--", user)
+        self._write_keystore(user)
         return self._tls_of(user).client
+
+    def _keystore_of(self, user: str) -> pathlib.Path:
+        return self.certs / f"{user}.pem"
+
+    def _write_keystore(self, user: str) -> None:
+        """Writes the user's key and certificate into one file, as ZooKeeper's Java client needs them."""
+        pair = self._tls_of(user).client
+        self._keystore_of(user).write_bytes(b"".join(pathlib.Path(path).read_bytes() for path in (pair.key, pair.cert)))
 
     def _tls_of(self, user: str) -> Tls:
         folder = self.certs / "clients" / user
@@ -129,10 +143,9 @@ class ProductionCluster(Cluster):
     def _make_members(self, pairs: list[tuple[int, int]]) -> None:
         self._ctl("cert", "init", f"--dir={self.certs}")
         self._tls = tls = self._tls_of("root")
-        # ZooKeeper's Java client reads the key and the certificate from one file.
-        (self.certs / "root.pem").write_bytes(b"".join(pathlib.Path(path).read_bytes() for path in (tls.client.key, tls.client.cert)))
+        self._write_keystore("root")
         self._zookeeper_tls = ssl.create_default_context(cafile=tls.authority)
-        self._zookeeper_tls.load_cert_chain(self.certs / "root.pem")
+        self._zookeeper_tls.load_cert_chain(self._keystore_of("root"))
         members = [ProductionMember(self.binary, f"m{i}", self.directory, *pair, tls) for i, pair in enumerate(pairs)]
         # The server rejects a flag that a variable sets too.
         defaults = [f"--{name}={value}" for name, value in DEFAULTS.items() if not os.environ.get(f"CONCLAVE_{name.upper().replace('-', '_')}")]

@@ -23,6 +23,8 @@ CLUSTER_OPTION, MEMBERS = ("--auth", 3) if os.environ.get("E2E_STATIC_CLUSTER") 
 LIMITED = """
 ctl() { conclavectl --command-timeout=60s --dial-timeout=60s "$@" 2>&1; }
 (unset ETCDCTL_USER; ctl get jobs0) | grep -E 'permission denied|user name is empty' || exit 1  # by the certificate alone
+[ -z "$CONCLAVE_ROOT_PASSWORD" ] || exit 1
+[ -z "$CONCLAVE_ZOOKEEPER_KEYSTORE" ] || openssl x509 -noout -subject -in "$CONCLAVE_ZOOKEEPER_KEYSTORE" | grep 'CN *= *app' || exit 1
 ctl put jobs/a 1 && ctl get settings/a && ctl put settings/a 1 | grep 'permission denied' && ctl get jobs0 | grep 'permission denied'
 """
 

@@ -4,9 +4,11 @@ import json
 import pathlib
 import re
 import shlex
+import signal
 import socket
 import ssl
 import subprocess
+import tempfile
 import unittest
 from typing import Any
 
@@ -39,7 +41,8 @@ class ProductionTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         # The shell may still have the variables of another cluster.
         exports = shell(f"conclave-cluster start --production --server {shlex.quote(SERVER)}", {"ETCDCTL_USER": "other:secret"})
-        cls.variables = dict(shlex.split(line)[1].split("=", 1) for line in exports.splitlines())
+        cls.unset, *lines = exports.splitlines()
+        cls.variables = dict(shlex.split(line)[1].split("=", 1) for line in lines)
         cls.addClassCleanup(shell, "conclave-cluster stop", cls.variables)
 
     def run_script(self, script: str, status: int = 0) -> str:
@@ -84,6 +87,30 @@ class ProductionTest(unittest.TestCase):
         self.assertRegex(self.run_script("conclave-cluster kill replica; conclave-cluster status"), r"m3 .* dead +replica")
         self.run_script("conclave-cluster power-loss all; conclave-cluster heal; conclave-cluster wait")
         self.assertEqual(self.run_script('ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS##*,} conclavectl get kept'), "kept\nyes\n")
+
+    def test_variables_of_another_cluster_do_not_reach_the_clients(self) -> None:
+        self.assertEqual(self.unset, "unset ETCDCTL_USER")
+        client = """sh -c 'conclavectl put a b; echo "${CONCLAVE_ZOOKEEPER-none}"'"""
+        for start in ("conclave-cluster run --members 1 --",
+                      'exports=$(conclave-cluster start --members 1); eval "$exports"; trap "conclave-cluster stop" EXIT;'):
+            self.assertEqual(self.run_script(f"{start} {client}"), "OK\nnone\n")
+
+    def test_conclavectl_warns_that_the_exported_certificate_overrides_a_folder(self) -> None:
+        self.assertIn("ETCDCTL_CERT overrides ETCDCTL_CERTS_DIR", self.run_script("ETCDCTL_CERTS_DIR=/other conclavectl get none 2>&1"))
+        self.assertEqual(self.run_script('conclavectl --certs-dir "${ETCDCTL_CERT%/*}" get none 2>&1'), "")
+
+    def test_an_interrupted_start_leaves_nothing(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        server = folder / "conclave"  # it never becomes ready, so the interrupt cannot come too late
+        server.write_text(f'#!/bin/sh\ncase "$*" in *--data-dir*) touch "$0.started"; exec sleep 600;; esac\nexec {shlex.quote(SERVER)} "$@"\n')
+        server.chmod(0o755)
+        with subprocess.Popen(["env", "--default-signal=INT", f"{BIN}/conclave-cluster", "start", "--members=1", f"--server={server}"],
+                              env=tool_environment() | {"TMPDIR": str(folder), "PATH": f"{BIN}:/usr/bin:/bin"}) as start:
+            wait_until((folder / "conclave.started").exists, HANG_LIMIT_S, "the server to start")
+            self.assertTrue(any(folder.glob("conclave-test-conclave-*")))
+            start.send_signal(signal.SIGINT)
+            self.assertEqual(start.wait(HANG_LIMIT_S), 130)
+        self.assertEqual(list(folder.glob("conclave-test-conclave-*")), [])
 
     def test_options_that_cannot_apply_are_rejected(self) -> None:
         for option, error in (("--server etcd", "needs conclave"), ("--zookeeper", "only with TLS"), ("--port 65533", "cannot use client ports"),
