@@ -18,8 +18,9 @@ import time
 import yaml
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Pair, Tls
 from cluster.ports import reserve_ports
+from e2e import REPOSITORY
 from e2e.support.ctl import ToolTest, tool_environment
-from e2e.support.settings import CTL, REPOSITORY, SERVER
+from e2e.support.settings import CTL, SERVER
 
 CLOSED_PORTS = reserve_ports(2)
 CLOSED, OTHER_CLOSED = (f"127.0.0.1:{port.number}" for port in CLOSED_PORTS)
