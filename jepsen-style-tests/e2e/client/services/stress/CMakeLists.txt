@@ -8,6 +8,13 @@ target_compile_options(conclave-client-stress PRIVATE ${CONCLAVE_UNOPTIMISED_OPT
 
 # Under a sanitizer, the caller's CONCLAVE_CLUSTER_PROGRAM names the programs of a build without one.
 set(environment ${CONCLAVE_SANITIZER_ENVIRONMENT})
+# gRPC calls OpenSSL under locks that the thread sanitizer cannot see (cmake/tsan.supp). Only this test ignores OpenSSL, so that the
+# server's own use of it stays checked.
+set(common "${PROJECT_SOURCE_DIR}/cmake/tsan.supp")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${common}")
+file(READ "${common}" suppressions)
+file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/tsan.supp" "${suppressions}called_from_lib:libssl.so\ncalled_from_lib:libcrypto.so\n")
+string(REPLACE "${common}" "${CMAKE_CURRENT_BINARY_DIR}/tsan.supp" environment "${environment}")
 if(NOT CONCLAVE_SANITIZE)
   set(environment "CONCLAVE_CLUSTER_PROGRAM=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/conclave-cluster")
 endif()
