@@ -234,6 +234,9 @@
   BUG(kRemovedWithoutSpare, 213)        \
   BUG(kReplicaSkipsReadIndex, 214)      \
   BUG(kReplicaRaisesNoSpace, 215)       \
+  BUG(kCopyActsAsMember, 216)           \
+  BUG(kDiallingClusterJoined, 217)      \
+  BUG(kRollbackForgotten, 218)          \
   /* ZooKeeper clients. */              \
   BUG(kFailedMultiKept, 220)            \
   BUG(kExpiryForgetsParents, 221)       \
