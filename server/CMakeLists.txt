@@ -23,7 +23,7 @@ add_subdirectory(api)
 
 # What a member has on disk: opened by the server, made by a restore.
 conclave_library(conclave_storage
-  SOURCES new_cluster.cc offline_log.cc storage.cc
+  SOURCES new_cluster.cc offline_log.cc recovered_store.cc storage.cc
   DEPS conclave_bootstrap conclave_config conclave_kvstore conclave_net conclave_raft_core conclave_raft_wal conclave_stages fmt::fmt)
 add_subdirectory(restore)
 add_subdirectory(forming)

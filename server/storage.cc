@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kvstore/engine/leveldb_home.h"
+#include "raft/base/posix_clock.h"
 #include "raft/base/random.h"
 #include "raft/base/text.h"
 #include "raft/wal/reserve.h"
@@ -16,6 +17,7 @@
 #include "server/net/descriptors.h"
 #include "server/new_cluster.h"
 #include "server/offline_log.h"
+#include "server/recovered_store.h"
 
 namespace conclave::server {
 
@@ -157,15 +159,24 @@ absl::Status ForceNewCluster(FileSystem& fs, Executor* lane, Storage& storage) {
 }
 
 // The ID changes last, so that the flag still matches after a crash in between.
-absl::Status RecoverCluster(FileSystem& fs, Executor* lane, uint64_t seed, Storage& storage) {
+absl::Status RecoverCluster(FileSystem& fs, const ServerConfig& config, Executor* lane,
+                            uint64_t seed, Storage& storage) {
   absl::Status status = LeaveOthers(fs, lane, "--recover", storage).status();
+  if (!status.ok()) return status;
+  const absl::StatusOr<kv::RaisedRevision> raised = RaiseRecoveredStore(
+      storage.member, WalOptionsOf(*storage.data_dir), PosixClock().WallMilliseconds());
+  if (!raised.ok()) return raised.status();
+  if (!raised->warning.empty()) storage.notes.push_back("--recover: " + raised->warning);
+  status = OpenLog(fs, lane, storage);
+  if (status.ok()) status = OpenStore(fs, StoreOptionsOf(config, seed), storage);
+  if (status.ok()) status = storage.member.RecoverLog(storage.data_dir->identity().member_id);
   const uint64_t cluster_id = Random(seed).Stream("recovered cluster").Next() | 1;
   if (status.ok()) status = storage.data_dir->ChangeClusterId(cluster_id);
   if (!status.ok()) return status;
   storage.notes.push_back(fmt::format(
-      "--recover: this member now forms the new cluster {}; the other members must start with "
-      "empty data directories, and all clients must be restarted",
-      HexId(cluster_id)));
+      "--recover: this member now forms the new cluster {} at revision {}; the other members "
+      "must start with empty data directories",
+      HexId(cluster_id), raised->revision));
   return absl::OkStatus();
 }
 
@@ -276,7 +287,7 @@ absl::StatusOr<Storage> OpenStorage(FileSystem& fs, const ServerConfig& config,
   WarnIfRestoredWithOtherFlags(config, storage);
   const Identity& self = storage.data_dir->identity();
   if (config.recover == RecoverText(self.cluster_id, self.member_id.value())) {
-    status = RecoverCluster(fs, lane, seed, storage);
+    status = RecoverCluster(fs, config, lane, seed, storage);
   } else if (config.force_new_cluster) {
     status = ForceNewCluster(fs, lane, storage);
   } else {

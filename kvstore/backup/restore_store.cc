@@ -13,6 +13,7 @@
 #include "kvstore/command.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/proto/lease.pb.h"
+#include "kvstore/restored_revision.h"
 #include "raft/base/text.h"
 
 namespace conclave::kv {
@@ -44,19 +45,28 @@ class Restoration {
     if (status.ok()) status = TakeKeys();
     if (status.ok()) status = engine_.CheckSpace();
     if (!status.ok()) return status;
-    if (builder_.revision() > kRestoredRevisionMax - options_.bump_revision) {
+    const int64_t bump = options_.now_ms ? BumpByClock(*options_.now_ms) : options_.bump_revision;
+    if (builder_.revision() > kRestoredRevisionMax - bump) {
       return absl::InvalidArgumentError(
           fmt::format("--bump-revision: expected {} at most, because the snapshot has revision {}",
                       kRestoredRevisionMax - builder_.revision(), builder_.revision()));
     }
-    TakeTree();
-    builder_.Finish(options_.members, options_.bump_revision);
+    if (raised_to_ > 0) builder_.MarkRestored(raised_to_);
+    TakeTree(bump);
+    builder_.Finish(options_.members, bump);
     result_.revision = builder_.revision();
     result_.keys = builder_.keys();
     return std::move(result_);
   }
 
  private:
+  int64_t BumpByClock(int64_t now_ms) {
+    const RaisedRevision raised = RevisionAfterRestore(builder_.revision(), now_ms);
+    if (!raised.warning.empty()) result_.notes.push_back(raised.warning);
+    raised_to_ = raised.revision;
+    return raised_to_ - builder_.revision();
+  }
+
   absl::Status TakeCompaction() {
     std::optional<int64_t> scheduled;
     std::optional<int64_t> finished;
@@ -144,8 +154,12 @@ class Restoration {
     const std::optional<RevisionKey> at = ParseRevisionKey(key);
     if (!at || !IsRevision(at->revision)) return Damaged(kKeyBucket, "revisions as keys");
     const Revision revision = at->revision;
-    // So etcdutl has raised the revision.
-    if (value.empty()) return builder_.Reach(revision.main), absl::OkStatus();
+    // `backup restore` or etcdutl has raised the revision.
+    if (value.empty()) {
+      raised_to_ = revision.main;
+      builder_.Reach(raised_to_);
+      return absl::OkStatus();
+    }
     // The keys of a put and a delete differ even if their revision is the same.
     if (revision <= std::exchange(last_change_, revision)) {
       return Damaged(kKeyBucket,
@@ -166,8 +180,8 @@ class Restoration {
     return absl::OkStatus();
   }
 
-  void TakeTree() {
-    const absl::StatusOr<bool> enabled = builder_.EnableTree(options_.bump_revision);
+  void TakeTree(int64_t bump) {
+    const absl::StatusOr<bool> enabled = builder_.EnableTree(bump);
     result_.has_tree = enabled.value_or(false);
     if (result_.has_tree) result_.notes.emplace_back("The ZooKeeper tree was restored");
     if (enabled.ok()) return;
@@ -189,6 +203,7 @@ class Restoration {
   StoreBuilder builder_;
   mvccpb::KeyValue record_;
   Revision last_change_;
+  int64_t raised_to_ = 0;
   RestoredStore result_;
 };
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ struct RestoreOptions {
   std::vector<etcdserverpb::Member> members;  // of the new cluster
   LogPosition position;                       // where its log begins
   int64_t bump_revision = 0;                  // as of StoreBuilder::Finish
+  // If set, RevisionAfterRestore replaces `bump_revision`.
+  std::optional<int64_t> now_ms = {};
 };
 
 struct RestoredStore {

@@ -11,6 +11,7 @@
 #include "kvstore/mvcc/compaction.h"
 #include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/mvcc/key_change.h"
+#include "kvstore/restored_revision.h"
 #include "kvstore/store_state.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/records.h"
@@ -114,6 +115,10 @@ void StoreBuilder::WriteOut() {
   keys_.drain.WriteOut(*engine_, keys_.cache);
   keys_.latest.OnWritten();
   BalanceTotals(keys_);
+}
+
+void StoreBuilder::MarkRestored(int64_t revision) {
+  PutRestoredRevision(revision, keys_.drain.batch());
 }
 
 absl::StatusOr<bool> StoreBuilder::EnableTree(int64_t bump) {

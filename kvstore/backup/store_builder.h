@@ -44,6 +44,9 @@ class StoreBuilder {
   // The store had this revision, whatever changes are left of it.
   void Reach(int64_t revision) { keys_.revision = std::max(keys_.revision, revision); }
 
+  // Records that a restore has raised the revision to this one (restored_revision.h).
+  void MarkRestored(int64_t revision);
+
   // Enables the ZooKeeper tree if the keys hold one, and returns true if they do. After the last
   // change; `bump` as for Finish. With an error of CheckTree, the keys remain ordinary keys.
   absl::StatusOr<bool> EnableTree(int64_t bump);

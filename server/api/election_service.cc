@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kvstore/proto/election.pb.h"
+#include "kvstore/restored_revision.h"
 #include "server/api/inner_call.h"
 #include "server/api/observation.h"
 #include "server/api/queue_layout.h"
@@ -61,6 +62,14 @@ void Proclaim(const ApiContext& context, const CallRef& call, ProclaimRequest& r
   const LeaderKey& leader = request.leader();
   TxnRequest txn;
   *txn.add_compare() = IfCreatedAt(leader.key(), leader.rev());
+  // The lost history may have had later leaders, so this one must campaign again.
+  if (kv::PrecedesRestore(context.node->store(), leader.rev())) {
+    txn.add_success()->mutable_request_delete_range()->set_key(leader.key());
+    return AnswerByAsking<TxnResponse>(context, call, kTxnPath, txn,
+                                       [](const CallRef& proclaim, const TxnResponse&) {
+                                         proclaim->Finish(absl::UnknownError(kNotLeader));
+                                       });
+  }
   etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
   put.set_key(leader.key());
   put.set_value(std::move(*request.mutable_value()));

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/restored_revision.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 #include "server/api/queue_layout.h"
@@ -91,8 +92,18 @@ void PlaceInQueue::OnEntered(const TxnResponse& response) {
   owns_ = first.create_revision() == created_;
   ahead_ = first;
   if (client_gone_) return End();
+  if (kv::PrecedesRestore(context_.node->store(), created_)) return DeleteRestoredKey();
   TakeOver(own.mod_revision());
 }
+
+void PlaceInQueue::DeleteRestoredKey() {
+  TxnRequest txn;
+  *txn.add_compare() = IfCreatedAt(key_, created_);
+  txn.add_success()->mutable_request_delete_range()->set_key(key_);
+  Write(std::move(txn), &PlaceInQueue::OnRestoredKeyDeleted);
+}
+
+void PlaceInQueue::OnRestoredKeyDeleted(const TxnResponse&) { client_gone_ ? End() : Enter(); }
 
 void PlaceInQueue::TakeOver(int64_t modified) {
   TxnRequest txn;

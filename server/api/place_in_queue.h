@@ -44,6 +44,10 @@ class PlaceInQueue : public std::enable_shared_from_this<PlaceInQueue> {
   // Step 3, if there was one already: makes it this call's.
   void TakeOver(int64_t modified);
   void OnTakenOver(const etcdserverpb::TxnResponse& response);
+  // Replaces step 3 for a key from before a restore, whose fencing token may be lower than that of
+  // a holder in the lost history. Deletes the key and returns to step 2.
+  void DeleteRestoredKey();
+  void OnRestoredKeyDeleted(const etcdserverpb::TxnResponse& response);
   // Step 4: who stands right before it; then waits until that key or the own one is deleted, and
   // looks again.
   void Look();

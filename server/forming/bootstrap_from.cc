@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "raft/base/posix_clock.h"
 #include "raft/base/posix_executor.h"
 #include "raft/base/text.h"
 #include "server/logging/log.h"
@@ -14,8 +15,6 @@
 namespace conclave::server {
 namespace {
 
-// Keeps the clients of the lost cluster from seeing one of its revisions with other content.
-constexpr int64_t kSnapshotRevisionBump = 1'000'000'000;
 constexpr Duration kProgressCheckInterval = Milliseconds(50);
 
 absl::Status RestoreBesideLoop(const ServerConfig& config, const RestoreRequest& request,
@@ -60,7 +59,7 @@ absl::Status BootstrapFrom(const ServerConfig& config, const Identity& identity,
   Log(LogLevel::kInfo, "restoring the new cluster's data", {{"from", source}});
   const bool archive = source.find("://") != std::string::npos || fs.List(source).ok();
   const RestoreRequest file{
-      .snapshot = source, .bump_revision = kSnapshotRevisionBump, .identity = identity};
+      .snapshot = source, .identity = identity, .now_ms = PosixClock().WallMilliseconds()};
   const absl::Status status = archive ? RestoreArchive(config, identity, fs, loop, stop_wanted)
                                       : RestoreBesideLoop(config, file, fs, loop);
   if (status.ok()) return status;

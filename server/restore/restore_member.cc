@@ -51,14 +51,15 @@ absl::Status MakeLog(FileSystem& fs, const DataDir& data_dir) {
 }
 
 absl::StatusOr<kv::RestoredStore> Fill(FileSystem& fs, const DataDir& data_dir,
-                                       kv::BoltReader& snapshot, int64_t bump_revision) {
+                                       kv::BoltReader& snapshot, const RestoreRequest& request) {
   const Identity& identity = data_dir.identity();
   kv::RestoreOptions options;
   options.members = InitialMembers(identity);
   options.position = {.index = kFirstIndex.value(),
                       .term = kFirstTerm.value(),
                       .configuration = raft::EncodeConfiguration(InitialConfiguration(identity))};
-  options.bump_revision = bump_revision;
+  options.bump_revision = request.bump_revision;
+  options.now_ms = request.now_ms;
   absl::StatusOr<kv::RestoredStore> restored = FillEngine(fs, data_dir, snapshot, options);
   if (!restored.ok()) return restored;
   if (absl::Status status = MakeLog(fs, data_dir); !status.ok()) return status;
@@ -87,8 +88,7 @@ absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConf
       request.identity ? DataDir::StartRestore(fs, config, *request.identity)
                        : DataDir::StartRestore(fs, config, origin);
   if (!data_dir.ok()) return data_dir.status();
-  absl::StatusOr<kv::RestoredStore> restored =
-      Fill(fs, **data_dir, image->reader, request.bump_revision);
+  absl::StatusOr<kv::RestoredStore> restored = Fill(fs, **data_dir, image->reader, request);
   if (!restored.ok()) {
     (*data_dir)->Abandon().IgnoreError();  // the next call does it
     return restored;

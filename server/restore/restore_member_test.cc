@@ -11,14 +11,17 @@
 #include <vector>
 
 #include "kvstore/backup/backup_image.h"
+#include "kvstore/restored_revision.h"
 #include "kvstore/test_store.h"
 #include "raft/base/posix_clock.h"
 #include "raft/base/posix_file_system.h"
 #include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "server/config/command_line.h"
+#include "server/config/join_flags.h"
 #include "server/net/event_loop.h"
 #include "server/offline_log.h"
+#include "server/recovered_store.h"
 #include "server/storage.h"
 
 namespace conclave::server {
@@ -172,6 +175,63 @@ TEST_F(RestoreMemberTest, AnInterruptedRestoreIsDoneAgain) {
   const auto opened = DataDir::Open(fs_, config, [&config] { return InitialIdentity(config); });
   EXPECT_THAT(opened.status().ToString(), HasSubstr("/m1 was interrupted"));
   EXPECT_TRUE(Restore("m1").ok());
+}
+
+constexpr int64_t kRestoreTimeMs = 1'800'000'000'000;
+
+TEST(RevisionAfterRestoreTest, UsesTheClockOnlyIfItIsPlausibleAndAhead) {
+  const kv::RaisedRevision first = kv::RevisionAfterRestore(4, kRestoreTimeMs);
+  EXPECT_EQ(first.revision, kRestoreTimeMs * 1000);
+  EXPECT_EQ(first.warning, "");
+  EXPECT_EQ(kv::RevisionAfterRestore(first.revision + 9, kRestoreTimeMs + 1).revision,
+            first.revision + 1000);
+  const std::pair<int64_t, int64_t> unusable[] = {
+      {4, 60'000}, {4, (int64_t{1} << 53) / 1000}, {first.revision, kRestoreTimeMs}};
+  for (const auto& [known, now_ms] : unusable) {
+    const kv::RaisedRevision raised = kv::RevisionAfterRestore(known, now_ms);
+    EXPECT_EQ(raised.revision, known + kv::kRestoreRevisionStep);
+    EXPECT_THAT(raised.warning, HasSubstr("may issue the same revisions"));
+  }
+}
+
+// Earlier versions do not write the record.
+TEST_F(RestoreMemberTest, TheRecordOfARestoreChangesNoHash) {
+  const int64_t revision = kRestoreTimeMs * 1000;
+  const std::string saved = home_ + "/saved";
+  ASSERT_TRUE(RestoreMember(fs_, Config("m1"), {.snapshot = saved, .now_ms = kRestoreTimeMs}).ok());
+  ASSERT_TRUE(
+      RestoreMember(fs_, Config("m2"), {.snapshot = saved, .bump_revision = revision - 4}).ok());
+  Storage with = Open(Config("m1")).value();
+  Storage without = Open(Config("m2")).value();
+  EXPECT_TRUE(kv::PrecedesRestore(*with.member.store, 4));
+  EXPECT_FALSE(kv::PrecedesRestore(*with.member.store, revision + 1));
+  EXPECT_FALSE(kv::PrecedesRestore(*without.member.store, 4));
+  EXPECT_EQ(with.member.store->Hash(), without.member.store->Hash());
+  Close(with);
+  Close(without);
+}
+
+TEST_F(RestoreMemberTest, AnInterruptedRecoveryIsRepeated) {
+  ASSERT_TRUE(Restore("m2").ok());
+  // Every step but the change of the cluster ID.
+  Storage interrupted = Open(Config("m2", {"--force-new-cluster"})).value();
+  const Identity old = interrupted.data_dir->identity();
+  const auto first =
+      RaiseRecoveredStore(interrupted.member, WalOptionsOf(*interrupted.data_dir), 0);
+  ASSERT_TRUE(first.ok()) << first.status();
+  interrupted.data_dir.reset();
+
+  const std::string flag = "--recover=" + RecoverText(old.cluster_id, old.member_id.value());
+  Storage storage = Open(Config("m2", {flag})).value();
+  const kv::Store& store = *storage.member.store;
+  EXPECT_NE(storage.data_dir->identity().cluster_id, old.cluster_id);
+  EXPECT_GT(store.revision(), first->revision);
+  EXPECT_EQ(store.compact_revision(), store.revision());
+  EXPECT_EQ(store.Stats().keys, 3);
+  EXPECT_THAT(store.Members(), SizeIs(1));
+  EXPECT_THAT(storage.member.recovered.core.entries, SizeIs(0));
+  EXPECT_THAT(storage.member.recovered.core.configuration.voters, ElementsAre(old.member_id));
+  Close(storage);
 }
 
 TEST_F(RestoreMemberTest, AForcedNewClusterNeedsData) {

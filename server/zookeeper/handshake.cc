@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "kvstore/restored_revision.h"
 #include "kvstore/tree/jute.h"
 #include "raft/base/probe.h"
 #include "server/zookeeper/digests.h"
@@ -30,8 +31,11 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
   // The linearizable read keeps a lagging member from taking a live session for an expired one.
   void Start() {
     // The read may wait for a backlog of entries, and the session must not expire meanwhile.
-    if (request_.session != 0 && request_.seen_zxid <= context_.revision() && FindRequested()) {
-      context_.renew(request_.session, [](const absl::StatusOr<bool>&) {});
+    if (request_.session != 0 && request_.seen_zxid <= context_.revision()) {
+      const std::optional<tree::SessionRecord> record = FindRequested();
+      if (record && !IsRestored(*record)) {
+        context_.renew(request_.session, [](const absl::StatusOr<bool>&) {});
+      }
     }
     context_.node->Read([self = shared_from_this()](const absl::Status& status) {
       if (!self->wanted_()) return;
@@ -56,6 +60,11 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
     return record;
   }
 
+  // Returns true if the session's ephemeral nodes may differ from those that its client created.
+  bool IsRestored(const tree::SessionRecord& record) const {
+    return kv::PrecedesRestore(context_.node->store(), record.connection);
+  }
+
   void Open() {
     const Options& options = context_.options;
     const Duration timeout = std::clamp(Milliseconds(request_.timeout_ms),
@@ -76,6 +85,10 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
     // A client that learns of the expiry creates its ephemeral nodes again, so they must be gone.
     if (record->has_ended()) {
       return done_(absl::UnavailableError("the nodes of its expired session are being deleted"));
+    }
+    if (IsRestored(*record)) {
+      return done_(absl::UnavailableError(
+          "its session began before the cluster was restored, and expires after its timeout"));
     }
     session_ = {.id = request_.session,
                 .connection = record->connection,

@@ -1,0 +1,20 @@
+// --recover: raises the survivor's revision above those of the writes that were lost.
+// Runs on the main thread, before the member starts.
+#pragma once
+
+#include <cstdint>
+
+#include "absl/status/statusor.h"
+#include "kvstore/restored_revision.h"
+#include "raft/wal/wal.h"
+#include "server/stages/member_storage.h"
+
+namespace conclave::server {
+
+// Applies the whole log of a cluster's only member, truncates the log and raises the revision.
+// Closes the WAL, the store and the engine. Blocks, and can be repeated after a crash. Returns the
+// disk's errors, or DataLoss.
+absl::StatusOr<kv::RaisedRevision> RaiseRecoveredStore(MemberStorage& member,
+                                                       const raft::WalOptions& wal, int64_t now_ms);
+
+}  // namespace conclave::server
