@@ -48,12 +48,15 @@ Co<absl::StatusOr<LeaseTerm>> GrantLease(Core& core, int64_t id, Duration ttl, D
   if (!response.ParseFromString(reply->message)) {
     co_return AsOpen(absl::InternalError("cannot parse the response to LeaseGrant"));
   }
-  co_return LeaseTerm{reply->sent, response.ttl()};
+  co_return LeaseTerm{reply->sent, response.ttl(), response.header().cluster_id()};
 }
 
 // ---- What is known of it. ----
 
 void Lease::State::Renew(const LeaseTerm& term) {
+  core->restores().ObserveCluster(term.cluster_id);
+  // A restore can revive an expired lease. Its holds must end before it counts as live again.
+  if (core->restores().count() > 0) Tell();
   const Instant sent = SEEDED_BUG(kHorizonFromAnswer) ? core->clock().Now() : term.sent;
   const Duration ttl = Seconds(term.ttl_s);
   ttl_ns = ttl.count();

@@ -23,12 +23,16 @@ class RestoreDetector {
   // Returns the number of restores so far.
   uint64_t count() const { return seen_.restores; }
 
+  // Records the cluster ID of a response. Ignores 0.
+  void ObserveCluster(uint64_t cluster_id) {
+    if (cluster_id == 0) return;
+    if (cluster_id_ != 0 && cluster_id_ != cluster_id) Reset();
+    cluster_id_ = cluster_id;
+  }
+
   // Records the header of any response. The member may lag behind.
   void Observe(const wire::ResponseHeader& header) {
-    if (header.cluster_id() != 0) {
-      if (cluster_id_ != 0 && cluster_id_ != header.cluster_id()) Reset();
-      cluster_id_ = header.cluster_id();
-    }
+    ObserveCluster(header.cluster_id());
     seen_.revision = std::max(seen_.revision, header.revision());
   }
 

@@ -67,7 +67,9 @@ Co<void> SharedKeepAliveStream::ReadResponses() {
                      [id = response.id()](const auto& request) { return request->lease == id; });
     if (found == unanswered_.end()) continue;
     answered_ = calls_->lane().Now();
-    (*found)->result = LeaseTerm{.sent = (*found)->sent, .ttl_s = response.ttl()};
+    (*found)->result = LeaseTerm{.sent = (*found)->sent,
+                                 .ttl_s = response.ttl(),
+                                 .cluster_id = response.header().cluster_id()};
     (*found)->ended.Set();
     unanswered_.erase(found);
   }

@@ -16,8 +16,9 @@ namespace conclave::core {
 
 // The store's answer to a grant or a keepalive: the lease lasts for `ttl_s` after `sent` at least.
 struct LeaseTerm {
-  Instant sent;       // by the clock that counts the time asleep
-  int64_t ttl_s = 0;  // 0: the lease has expired
+  Instant sent;             // by the clock that counts the time asleep
+  int64_t ttl_s = 0;        // 0: the lease has expired
+  uint64_t cluster_id = 0;  // 0: unknown
 };
 
 class SharedKeepAliveStream {

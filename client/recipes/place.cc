@@ -107,15 +107,19 @@ Holding::~Holding() {
   });
 }
 
-// Notices when somebody deletes or replaces the key.
+// Notices when somebody deletes or replaces the key, and when the cluster is restored.
 Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
   Core& core = *state->core;
   Signal changed(&core.lane());
-  const Lease::Listener listener(*state->lease, [&changed] { changed.Set(); });
-  while (!state->ended) {
+  const Lease::Listener listener(*state->lease, [&changed, &state] {
+    if (state->place->PrecedesRestore()) state->Lose();
+    changed.Set();
+  });
+  while (!state->ended && !state->place->PrecedesRestore()) {
     {
       const KeyWatch watch(&core, {state->fence.key}, revision, &changed);
-      while (!watch.over() && state->lease->state() != SessionState::kLost) {
+      while (!watch.over() && state->lease->state() != SessionState::kLost &&
+             !state->place->PrecedesRestore()) {
         co_await changed.Wait();
       }
     }
@@ -133,6 +137,10 @@ Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
     }
   }
   state->Lose();
+  if (!state->place->PrecedesRestore()) co_return;
+  // The key may still exist. The holder gets the time to stop that TimeLeft has reported.
+  co_await core.Sleep(state->lease->TimeLeft());
+  state->place->Leave();
 }
 
 Co<absl::Status> Holding::WaitUntil(std::shared_ptr<State> state, bool near_its_end) {
@@ -161,6 +169,10 @@ Co<absl::Status> Holding::Release(Duration longest) {
 
 Co<absl::StatusOr<TxnResult>> Holding::Commit(Txn txn, Duration timeout) {
   const std::shared_ptr<State> state = state_;
+  if (state->place->PrecedesRestore()) {
+    state->Lose();
+    co_return NotHeld(state->fence);
+  }
   Txn guarded;
   if (!SEEDED_BUG(kLockNotRechecked)) guarded.If(StillHeld(state->fence));
   guarded.Then(TxnOp(std::move(txn)));
@@ -187,6 +199,7 @@ Co<absl::Status> Holding::SetValue(std::string value, Duration timeout) {
     const absl::StatusOr<std::optional<KeyValue>> now = co_await get;
     if (!now.ok()) co_return now.status();
     if (!now->has_value() || (*now)->create_revision != fence.token) break;
+    if (state->place->PrecedesRestore()) break;
     // An earlier attempt may have done it.
     if ((*now)->value == value) co_return absl::OkStatus();
     Txn txn;

@@ -36,7 +36,10 @@ class Place {
     void Vacate() const;
   };
 
-  explicit Place(Where where) : where_(std::move(where)), core_(where_.core->weak_from_this()) {}
+  explicit Place(Where where)
+      : where_(std::move(where)),
+        core_(where_.core->weak_from_this()),
+        restores_(where_.core->restores().count()) {}
   // Does nothing if the client has ended before.
   ~Place() {
     if (!core_.expired()) Leave();
@@ -54,6 +57,9 @@ class Place {
   // create_revision of the key; 0 while nobody knows whether it is there.
   int64_t token() const { return token_; }
   void Stands(int64_t token) { token_ = token; }
+  // Returns true if the cluster was restored after this place was made. The lost history may then
+  // have had holders with higher tokens.
+  bool PrecedesRestore() const { return restores_ != core().restores().count(); }
   // The key has gone by itself; the lease may be used again.
   void Vanish();
   // Prepares for a request that may still create the key after this place has left.
@@ -70,6 +76,7 @@ class Place {
 
   Where where_;
   const std::weak_ptr<Core> core_;
+  const uint64_t restores_;
   int64_t token_ = 0;
   bool gone_ = false;
 };

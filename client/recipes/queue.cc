@@ -155,7 +155,7 @@ class Turn {
 
   // Until the own key is in the queue. An error is not one that passes.
   Co<absl::StatusOr<Entered>> Stand();
-  // Until it owns: the holding. Null if the key has gone before.
+  // Until it owns: the holding. Null if the key has gone before, or the cluster was restored.
   Co<absl::StatusOr<std::shared_ptr<Holding>>> Wait(Entered entered);
 
  private:
@@ -252,6 +252,11 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
   std::unique_ptr<Place> place = std::move(entered.place);
   Standing standing = std::move(entered.standing);
   while (!standing.gone) {
+    if (place->PrecedesRestore()) {
+      // The place's destructor deletes the key, or revokes a lease of its own.
+      lease_ = nullptr;
+      co_return nullptr;
+    }
     if (standing.owns && (place->lease().live() || SEEDED_BUG(kSessionNotLookedAt))) {
       co_return std::make_shared<Holding>(std::move(place), standing.revision);
     }
@@ -294,12 +299,15 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> WaitForTurn(Core& core, QueueRules 
 Co<absl::StatusOr<std::shared_ptr<Holding>>> TryTurn(Core& core, QueueRules rules,
                                                      SessionChoice session) {
   Turn turn(&core, std::move(rules), std::move(session), /*patient=*/false);
-  absl::StatusOr<Entered> entered = co_await turn.Stand();
-  if (!entered.ok()) co_return entered.status();
-  if (!entered->standing.owns) co_return nullptr;
-  Co<absl::StatusOr<std::shared_ptr<Holding>>> wait = turn.Wait(*std::move(entered));
-  absl::StatusOr<std::shared_ptr<Holding>> holding = co_await wait;
-  co_return holding;
+  while (true) {
+    absl::StatusOr<Entered> entered = co_await turn.Stand();
+    if (!entered.ok()) co_return entered.status();
+    if (!entered->standing.owns) co_return nullptr;
+    const bool restored = entered->place->PrecedesRestore();
+    Co<absl::StatusOr<std::shared_ptr<Holding>>> wait = turn.Wait(*std::move(entered));
+    absl::StatusOr<std::shared_ptr<Holding>> holding = co_await wait;
+    if (!restored) co_return holding;
+  }
 }
 
 }  // namespace conclave::core
