@@ -4,7 +4,7 @@ conclave_protos(conclave_archive_protos FILES client/backup/archive.proto DEPS c
 conclave_library(conclave_backup_archive
   SOURCES
     archive.cc catalog.cc folder_store.cc s3_settings.cc s3_store.cc workspace.cc
-    recorder.cc replay.cc restore_point.cc snapshot_content.cc snapshotter.cc verify.cc restore_time.cc
+    recorder.cc replay.cc restore_point.cc restore_revision.cc snapshot_content.cc snapshotter.cc verify.cc restore_time.cc
   DEPS conclave_archive_protos conclave_kv_backup conclave_restore conclave_snapshot_writer OpenSSL::Crypto absl::strings absl::time fmt::fmt
   OWN CURL::libcurl pugixml::pugixml ZLIB::ZLIB)
 conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings_test.cc restore_time_test.cc

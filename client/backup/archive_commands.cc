@@ -12,6 +12,7 @@
 #include "absl/time/time.h"
 #include "client/backup/commands.h"
 #include "client/backup/restore_point.h"
+#include "client/backup/restore_revision.h"
 #include "client/backup/restore_time.h"
 #include "client/backup/verify.h"
 #include "client/ctl/go_text.h"
@@ -130,10 +131,37 @@ std::string FolderNear(const std::string& path) {
   return folder.string();
 }
 
-// Writes the snapshot file of the restore point, and returns a description of its content.
-std::string RestoreToFile(const Invocation& invocation, const Workspace& workspace,
-                          const RestoreTarget& target, std::optional<int64_t> bump,
-                          const std::string& path) {
+struct RestoredFile {
+  std::string content;  // a description
+  RestoreSubject subject;
+  int64_t final_revision = 0;
+};
+
+int64_t AutomaticRevision(ObjectStore& store, const std::vector<Timeline>& timelines,
+                          const RestoreSubject& subject) {
+  const kv::RaisedRevision raised =
+      Require(ChooseRestoredRevision(store, timelines, subject, absl::ToUnixMillis(absl::Now())));
+  if (!raised.warning.empty()) PrintLine("Warning: " + raised.warning);
+  return raised.revision;
+}
+
+// A read-only archive must still be restorable, so an error is only a warning.
+void RecordInArchive(const Invocation& invocation, const RestoredFile& file) {
+  if (file.final_revision == file.subject.revision) return;
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
+  const absl::Status status = RecordRestore(*store, file.subject, file.final_revision);
+  if (status.ok()) return;
+  PrintLine(fmt::format(
+      "Warning: cannot record this restore in the archive: {}; to start above this one, a later "
+      "restore of several members must use --output or --bootstrap-from",
+      MessageOf(status)));
+}
+
+// Writes the snapshot file of the restore point.
+RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& workspace,
+                           const std::optional<server::ServerConfig>& member,
+                           const RestoreTarget& target, std::optional<int64_t> bump,
+                           const std::string& path) {
   const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const std::vector<Timeline> timelines = Require(ListTimelines(*store));
   const Timeline& timeline = *Require(ChooseTimeline(timelines, invocation.flags.timeline));
@@ -141,7 +169,13 @@ std::string RestoreToFile(const Invocation& invocation, const Workspace& workspa
   if (bump.value_or(0) > kv::kRestoredRevisionMax - point.revision) {
     throw ctl::Failure(ctl::kBadArguments, "--bump-revision: the revision would be too large");
   }
-  const int64_t final_revision = bump ? point.revision + *bump : BumpedRevision(timelines);
+  RestoreSubject subject{.timeline = timeline.name(), .revision = point.revision};
+  if (member && member->initial_cluster.size() > 1) {
+    subject.member = member->name;
+    subject.token = member->initial_cluster_token;
+  }
+  const int64_t final_revision =
+      bump ? point.revision + *bump : AutomaticRevision(*store, timelines, subject);
   ctl::SnapshotFile file(path);
   auto replay = Replay::Open(*store, timeline, workspace, point.snapshot);
   const absl::Status status =
@@ -168,11 +202,12 @@ std::string RestoreToFile(const Invocation& invocation, const Workspace& workspa
   if (counts.users > 0) {
     PrintLine("Warning: users have the passwords and permissions that they had at that revision");
   }
-  return fmt::format(
+  const std::string content = fmt::format(
       "revision {} of {}{}: {} keys, {} leases, {} users; the store continues at revision {}",
       point.revision, timeline.name(),
       point.marked_ms == 0 ? "" : fmt::format(" as of {}", TimeText(point.marked_ms)), counts.keys,
       counts.leases, counts.users, final_revision);
+  return {content, subject, final_revision};
 }
 
 }  // namespace
@@ -224,18 +259,21 @@ int RestoreArchive(const Invocation& invocation) {
       invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output));
   if (!member) {
     RequireNewOutput(flags.output);
-    const std::string content = RestoreToFile(invocation, workspace, target, bump, flags.output);
-    fmt::print("Wrote {} with {}\n", flags.output, content);
+    const RestoredFile file =
+        RestoreToFile(invocation, workspace, member, target, bump, flags.output);
+    RecordInArchive(invocation, file);
+    fmt::print("Wrote {} with {}\n", flags.output, file.content);
     return ctl::kDone;
   }
   const auto folder = Require(ScratchFolder::Create(workspace.temporary_directory));
   const std::string path = folder->PathOf("restored.db");
-  const std::string content = RestoreToFile(invocation, workspace, target, bump, path);
+  const RestoredFile file = RestoreToFile(invocation, workspace, member, target, bump, path);
   Require(workspace.progress("creating the data directory", 0, 0));
   const kv::RestoredStore restored =
       Require(server::RestoreMember(fs, *member, {.snapshot = path}));
   std::ranges::for_each(restored.notes, PrintLine);
-  fmt::print("Restored member {} in {} with {}\n", member->name, member->data_dir, content);
+  RecordInArchive(invocation, file);
+  fmt::print("Restored member {} in {} with {}\n", member->name, member->data_dir, file.content);
   return ctl::kDone;
 }
 

@@ -225,11 +225,4 @@ std::vector<TimeRange> RestorableTimes(const Timeline& timeline) {
   return times;
 }
 
-int64_t BumpedRevision(const std::vector<Timeline>& timelines) {
-  constexpr int64_t kBillion = 1'000'000'000;
-  int64_t highest = 0;
-  for (const Timeline& timeline : timelines) highest = std::max(highest, timeline.LastRevision());
-  return (highest / kBillion + 2) * kBillion;
-}
-
 }  // namespace conclave::backup

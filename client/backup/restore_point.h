@@ -48,8 +48,4 @@ struct TimeRange {
 // the agent separate the ranges.
 std::vector<TimeRange> RestorableTimes(const Timeline& timeline);
 
-// Returns a revision that is at least a billion above every revision in the archive. It is a round
-// number, so restores on several machines agree on it while the archive grows.
-int64_t BumpedRevision(const std::vector<Timeline>& timelines);
-
 }  // namespace conclave::backup

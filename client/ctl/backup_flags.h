@@ -48,7 +48,7 @@ struct BackupFlags {
       flags.Text("--output", output, "write a snapshot file instead of a data directory");
       flags
           .Text("--bump-revision", bump_revision,
-                "add this to the revision; default: a billion or more above the archive's highest")
+                "add this to the revision; default: continue above all earlier revisions")
           ->type_name("INT");
       for (std::size_t i = 0; i < member.size(); ++i) {
         flags.Text(kMemberFlags[i][0], member[i], kMemberFlags[i][1]);
