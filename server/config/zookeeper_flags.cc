@@ -52,7 +52,7 @@ constexpr Flag kZooKeeperFlags[] = {
      .group = FlagGroup::kZooKeeper,
      .target = &ServerConfig::zookeeper_require_auth,
      .help = "Serve only clients with a certificate or a SASL login. auto: while etcd "
-             "authentication is enabled.",
+             "authentication is enabled, or with --certs-dir and --client-cert-auth=false.",
      .differs = kNotInEtcd,
      .choices = "auto|true|false"},
     {.name = "zookeeper-sasl-users-file",

@@ -9,6 +9,7 @@
 #include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "raft/base/version.h"
+#include "server/config/check_tls.h"
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
 #include "server/zookeeper/metrics.h"
@@ -60,7 +61,10 @@ absl::StatusOr<Options> OptionsOf(const ServerConfig& config, FileSystem& files)
                   .log = [](std::string_view line) { Log(LogLevel::kInfo, line); },
                   .warn = [](std::string_view line) { Log(LogLevel::kWarn, line); }};
   if (config.IsGiven("auto-compaction-retention")) options.history_kept = Duration::zero();
-  if (config.zookeeper_require_auth == "true") options.require_auth = RequireAuth::kAlways;
+  // With optional certificates, the TLS handshake no longer keeps anonymous clients out.
+  if (config.zookeeper_require_auth == "true" || ClientCertificatesAreOptional(config)) {
+    options.require_auth = RequireAuth::kAlways;
+  }
   if (config.zookeeper_require_auth == "false") options.require_auth = RequireAuth::kNever;
   if (config.zookeeper_sasl_users_file.empty()) return options;
   absl::StatusOr<SaslUsers> users = ReadSaslUsers(config.zookeeper_sasl_users_file, files);
