@@ -112,6 +112,8 @@ add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_fau
 add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
+add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl")
+add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc")
 add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
 add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
 for topic in ("first_start", "resize"):
@@ -240,7 +242,7 @@ add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 WITH_IO_THREADS = """
     services services_following config_formats dynamic_config config_rollouts config_render console_server config_http crash
 
-    ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls restore
+    ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls tls_ports restore
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener

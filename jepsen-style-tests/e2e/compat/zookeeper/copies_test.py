@@ -79,6 +79,8 @@ class RestoreTest(ListenerTest):
         rows = call(self.member, "KV.Range", **TREE).kvs
         self.assertIn("OK: 1 snapshots", backup("verify", archive))
         self.assertIn("The ZooKeeper tree was restored", restore_member(self.member, archive))
+        self.assertEqual(call(self.member, "KV.Range", **TREE).kvs, rows)
+        restore_member(self.member, archive, "--bump-revision=0")  # sessions can resume only after this kind
         self.expect_working_tree(rows, owner)
 
     def test_keys_that_only_resemble_a_tree_stay_ordinary_keys(self):
