@@ -46,7 +46,7 @@ class TidyTest(unittest.TestCase):
         """(line, rule) of what tidy finds in one file, but for the rules that look at a whole tree."""
         with repository({path: text}):
             findings = tidy.findings_in(tidy.read_text_files())
-        return [(line, rule) for _, line, rule, _ in findings if rule not in ("assertions", "test-lines", "citations")]
+        return [(line, rule) for _, line, rule, _ in findings if rule not in ("assertions", "citations")]
 
     def check(self, rule: str, path: str, bad: str, line: int = 1):
         with self.subTest(rule=rule, path=path, bad=bad):
@@ -290,22 +290,6 @@ class Averages(unittest.TestCase):
         # "world_map.cc" is not the source of "world.h".
         self.assertEqual(1, len(self.found("assertions", {**tests, "raft/core/world_map.cc": self.FUNCTION})))
 
-    def test_raft_has_two_lines_of_tests_for_one_of_its_own(self):
-        line, comment = "int a;\n", "\n// A comment.\n  // Another.\n"
-        product = {"raft/base/a.cc": line * 5 + comment, "raft/core/golden/README.md": "Text.\n" * 9}
-        tests = {
-            "raft/wal/a_test.cc": line * 3 + comment,
-            "raft/core/world.h": self.FOR_TESTS + line,
-            "raft/core/world.cc": line * 2,
-            "raft/core/golden/01_a/01_b.txt": "Prose.\n\n> wake 1\n    outcome\n",
-        }
-        self.assertEqual([], self.found("test-lines", {**product, **tests}))
-        self.assertEqual([("raft/base/a.cc", "raft has 10 lines of tests and golden traces, at least 12 are wanted")],
-                         self.found("test-lines", {**product, **tests, "raft/base/a.cc": line * 6}))
-        for path in tests:
-            with self.subTest(path=path):
-                self.assertEqual(1, len(self.found("test-lines", {**product, **tests, path: ""})))
-
     PAGES = {"docs/reference/a.md": "# A\n\n## 1. One\n\n### 1.2 Two\n\n#### 1.2.3 Three\n", "docs/b.md": "# B\n",
              "docs/decisions/0001-a.md": "# 1. A\n"}
 
@@ -362,9 +346,6 @@ class Averages(unittest.TestCase):
         ):
             with self.subTest(text=text):
                 self.assertEqual([], self.found("citations", {**self.PAGES, path: text}))
-
-    def test_other_folders_need_no_ratio(self):
-        self.assertEqual([], self.found("test-lines", {"kvstore/a.cc": "int a;\n"}))
 
 
 class Console(unittest.TestCase):
