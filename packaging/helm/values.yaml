@@ -4,6 +4,10 @@
 size: 3
 # false omits the Job that resizes the cluster before each upgrade. You must then run `conclavectl cluster resize` yourself.
 resizeJob: true
+# Overrides podAnnotations and podLabels for that Job. Disable a service mesh's sidecar here if it keeps the Job from completing.
+resizePod:
+  annotations: {}
+  labels: {}
 
 # Build the image from packaging/Containerfile, and push it to your registry.
 image:
@@ -68,7 +72,9 @@ priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
 
-# These settings satisfy the restricted Pod Security Standard. On OpenShift, set the three IDs to null.
+# true omits the three IDs below, because OpenShift assigns its own.
+openshift: false
+# These settings satisfy the restricted Pod Security Standard.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001
@@ -79,7 +85,7 @@ podSecurityContext:
 
 # Read replicas have a Service of their own, NAME-replica, and volumes like those of the members.
 readReplicas:
-  count: 0
+  count: 0  # at most 32. Going above 8 or back restarts the members, one at a time
   service:
     type: ClusterIP
     annotations: {}
@@ -92,6 +98,11 @@ backup:
   # A Secret whose keys become environment variables, for the agent and for a restore: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
   # AWS_REGION, and AWS_ENDPOINT_URL unless the server is Amazon S3.
   credentialsSecret: ""
+  # The service account of the agent, and of the members while bootstrap.from is set. With a web identity, S3 needs no permanent keys.
+  serviceAccount:
+    create: false
+    name: ""  # default: NAME-backup if create is true, and otherwise the namespace's default account
+    annotations: {}  # such as eks.amazonaws.com/role-arn
   # A PersistentVolumeClaim to mount at /backup.
   existingClaim: ""
   # More flags for `conclavectl backup run`, such as --keep=30d. The --s3-* flags are rejected, because a restore would not use them.

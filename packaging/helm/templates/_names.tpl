@@ -22,6 +22,12 @@
 {{ .Values.tls.rootSecret | default (printf "%s-root" (include "conclave.name" .)) }}
 {{- end }}
 
+{{/* The service account of the pods that use the archive. */}}
+{{- define "conclave.backupAccount" -}}
+{{- $account := default dict .Values.backup.serviceAccount -}}
+{{ $account.name | default (empty $account.create | ternary "default" (printf "%s-backup" (include "conclave.name" .))) }}
+{{- end }}
+
 {{/* The labels that select the pods of one component. Takes (list $ COMPONENT). */}}
 {{- define "conclave.selector" -}}
 app.kubernetes.io/name: conclave

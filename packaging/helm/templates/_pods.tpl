@@ -1,12 +1,13 @@
 {{/* The metadata of a pod. It omits the chart's version, which would restart the pods at every upgrade. Takes (list $ COMPONENT). */}}
 {{- define "conclave.podMetadata" -}}
 {{- $ := first . -}}
+{{- $own := eq (last .) "resize" | ternary (default dict $.Values.resizePod) dict -}}
 labels:
   {{- include "conclave.selector" . | nindent 2 }}
-  {{- with $.Values.podLabels }}
+  {{- with mergeOverwrite dict (default dict $.Values.podLabels) (default dict $own.labels) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
-annotations: {{ toJson $.Values.podAnnotations }}
+annotations: {{ mergeOverwrite dict (default dict $.Values.podAnnotations) (default dict $own.annotations) | toJson }}
 {{- end }}
 
 {{/* The settings that all pods share. */}}
@@ -14,7 +15,8 @@ annotations: {{ toJson $.Values.podAnnotations }}
 automountServiceAccountToken: false
 # A Service named conclave or etcd would otherwise set variables that look like settings of the server.
 enableServiceLinks: false
-securityContext: {{ toJson .Values.podSecurityContext }}
+{{- $security := default dict .Values.podSecurityContext }}
+securityContext: {{ empty .Values.openshift | ternary $security (omit $security "runAsUser" "runAsGroup" "fsGroup") | toJson }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
 {{- with .Values.priorityClassName }}

@@ -64,6 +64,8 @@ spec:
     metadata: {{- include "conclave.podMetadata" . | nindent 6 }}
     spec:
       {{- include "conclave.pod" $ | nindent 6 }}
+      # Kubernetes would keep the previous account if this field were removed.
+      serviceAccountName: {{ empty $restores | ternary "default" (include "conclave.backupAccount" $) | quote }}
       affinity:
         podAntiAffinity:
           {{- $peers := dict "matchLabels" (include "conclave.selector" . | fromYaml) | toJson }}
@@ -94,6 +96,9 @@ spec:
             - --replica
             {{- else }}
             - --bootstrap-member={{ $.Values.bootstrap.allowed | ternary (printf "%s-0" $cluster) "none" }}
+            {{- if and (gt (int $.Values.readReplicas.count) 8) (not (contains "_MAX_REPLICAS" (toJson $.Values.extraEnv))) }}
+            - --max-replicas=32
+            {{- end }}
             {{- end }}
             {{- if and $.Values.bootstrap.recover (not $isReplica) }}
             - --recover={{ $.Values.bootstrap.recover }}

@@ -15,6 +15,7 @@ spec:
     metadata: {{- include "conclave.podMetadata" (list $ "backup") | nindent 6 }}
     spec:
       {{- include "conclave.pod" . | nindent 6 }}
+      serviceAccountName: {{ include "conclave.backupAccount" . | quote }}
       containers:
         - name: backup
           {{- include "conclave.container" . | nindent 10 }}

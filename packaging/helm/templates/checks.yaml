@@ -19,6 +19,9 @@
 {{- if hasKey (default dict $.Values.podLabels) $label }}
 {{- fail (printf "podLabels cannot set %s, because the chart selects its pods by that label" $label) }}
 {{- end }}
+{{- if hasKey (default dict (default dict $.Values.resizePod).labels) $label }}
+{{- fail (printf "resizePod.labels cannot set %s, because the chart selects its pods by that label" $label) }}
+{{- end }}
 {{- end }}
 
 {{- range .Values.tls.extraHosts }}
@@ -32,6 +35,17 @@
       "--bootstrap-from" "bootstrap.from" "--recover" "bootstrap.recover" }}
 {{- range .Values.extraArgs }}
 {{- $flag := splitList "=" . | first }}
+{{- if eq $flag "--config-file" }}
+{{- fail "extraArgs cannot contain --config-file, because the server would then ignore all of the chart's flags" }}
+{{- end }}
+{{- $folder := trimPrefix "--data-dir=" . | clean | printf "%s/" }}
+{{- $isOnVolume := hasPrefix "/var/lib/conclave/" $folder }}
+{{- range $.Values.extraVolumeMounts }}
+{{- $isOnVolume = or $isOnVolume (hasPrefix (printf "%s/" (clean .mountPath)) $folder) }}
+{{- end }}
+{{- if and (eq $flag "--data-dir") (not $isOnVolume) }}
+{{- fail "extraArgs cannot move --data-dir off the pod's volume, which is mounted at /var/lib/conclave" }}
+{{- end }}
 {{- with get $valueOfFlag $flag }}
 {{- fail (printf "extraArgs cannot contain %s, because the chart manages that setting; set %s instead" $flag .) }}
 {{- end }}

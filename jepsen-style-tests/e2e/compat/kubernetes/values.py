@@ -4,6 +4,8 @@ import json
 import subprocess
 from collections.abc import Iterator
 
+import yaml
+
 from e2e.compat.kubernetes.release import CHART, Release
 from e2e.compat.kubernetes.sandbox import error_of, run
 
@@ -24,6 +26,11 @@ REJECTED = {
     "tls.extraHosts={lb.example:2379}": "tls.extraHosts: expected",
     "extraArgs={--console-hosts=ui.example}": "set tls.extraHosts instead",
     "extraArgs={--replica}": "set readReplicas.count instead",
+    "extraArgs={--data-dir=/data}": "off the pod's volume",
+    "extraArgs={--config-file=/etc/conclave.yaml}": "ignore all of the chart's flags",
+    "readReplicas.count=33": "/readReplicas/count",
+    r"resizePod.labels.app\.kubernetes\.io/component=member": "resizePod.labels cannot set",
+    "backup.serviceAccount.annotations.role=a": "backup.serviceAccount.create",
     "backup.to=/elsewhere": "backup",
     "backup.to=/backup": "backup.existingClaim",
     "backup.extraArgs={--s3-endpoint=https://minio.example}": "AWS_ENDPOINT_URL",
@@ -63,11 +70,35 @@ def renders_zookeeper_listener(_: Release) -> None:
         assert manifests.count("{name: zookeeper, port: 2181, targetPort: zookeeper}") == 4, manifests
 
 
+def rendered_pods(settings: str) -> dict[str, dict]:
+    """Returns the pod templates by component."""
+    objects = yaml.safe_load_all(run("helm", "template", "conclave", CHART, ALL_COMPONENTS, f"--set={settings}"))
+    pods = [item["spec"]["template"] for item in objects if "template" in item.get("spec", {})]
+    return {pod["metadata"]["labels"]["app.kubernetes.io/component"]: pod for pod in pods}
+
+
+def check_pod_settings() -> None:
+    for settings, expected in (("create=false", {}), ("create=true", {"backup": "conclave-backup"}),
+                               ("name=s3,bootstrap.from=s3://bucket/prod", {"backup": "s3", "member": "s3"})):
+        for component, pod in rendered_pods(f"backup.serviceAccount.{settings}").items():
+            assert pod["spec"].get("serviceAccountName", "default") == expected.get(component, "default"), (settings, component)
+    pods = rendered_pods("podLabels.mesh=a,podLabels.team=t,podAnnotations.mesh=a,resizePod.labels.mesh=b,resizePod.annotations.mesh=b,"
+                         "openshift=true,readReplicas.count=9")
+    assert len(pods) == 4, pods
+    for component, pod in pods.items():
+        labels, annotations = pod["metadata"]["labels"], pod["metadata"]["annotations"]
+        assert labels["mesh"] == annotations["mesh"] == ("b" if component == "resize" else "a") and labels["team"] == "t", pod
+        assert set(pod["spec"]["securityContext"]) == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}, pod
+    assert "--max-replicas=32" in pods["member"]["spec"]["containers"][0]["args"]
+
+
 def renders_values(release: Release) -> None:
     """The API server accepts the objects, and each value reaches the ones that it is meant for."""
+    check_pod_settings()
     variable, mount = {"name": "AWS_CA_BUNDLE", "value": "/tmp/ca.crt"}, {"name": "tmp", "mountPath": "/tmp"}
     settings = {"image": {"repository": DIGEST_IMAGE}, "bootstrap": {"from": "/tmp/seed.db"},
                 "service": {"type": "LoadBalancer", "annotations": {"hostname": "db.example"}},
+                "backup": {"serviceAccount": {"create": True, "annotations": {"role": "archive"}}},
                 "extraEnv": [variable], "extraVolumes": [{"name": "tmp", "emptyDir": {}}], "extraVolumeMounts": [mount]}
     manifests = run("helm", "-n", release.namespace, "template", "conclave", CHART, ALL_COMPONENTS, "--values=-", input=json.dumps(settings))
     accepted = json.loads(run("kubectl", "apply", "--dry-run=server", "--output=json", "--filename=-", input=manifests))
@@ -76,6 +107,7 @@ def renders_values(release: Release) -> None:
     for name in ("StatefulSet/conclave", "StatefulSet/conclave-replica", "Deployment/conclave-backup"):
         (container,) = objects[name]["spec"]["template"]["spec"]["containers"]
         assert container["image"] == DIGEST_IMAGE and variable in container["env"] and mount in container["volumeMounts"], container
+    assert objects["ServiceAccount/conclave-backup"]["metadata"]["annotations"]["role"] == "archive"
     members, replicas = objects["Service/conclave"], objects["Service/conclave-replica"]
     assert members["spec"]["type"] == "LoadBalancer" and "hostname" in members["metadata"]["annotations"]
     assert replicas["spec"]["type"] == "ClusterIP" and "hostname" not in replicas["metadata"]["annotations"]
