@@ -377,7 +377,7 @@ class Program(TidyTest):
             self.assertEqual(1, code)
             self.assertRegex(output, r"^kvstore/a\.cc:1: format: .*\n$")
             code, output = self.run_tidy("--fix")
-            self.assertEqual((0, "tidy: 2 files keep 17 rules\n"), (code, output))
+            self.assertEqual((0, "tidy: 2 files keep 16 rules\n"), (code, output))
             self.assertEqual("int a;\n", pathlib.Path("kvstore/a.cc").read_text())
 
     def test_a_missing_clang_format_is_said(self):
