@@ -4,6 +4,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 #include <memory>
 #include <random>
 #include <string>
@@ -25,7 +26,9 @@
 #include "server/config/command_line.h"
 #include "server/config/flags.h"
 #include "server/config/same_urls.h"
+#include "server/forming/data_marks.h"
 #include "server/forming/own_host.h"
+#include "server/forming/socket_join_transport.h"
 #include "server/forming/waiting_node.h"
 #include "server/join.h"
 #include "server/logging/log.h"
@@ -53,7 +56,8 @@ constexpr size_t kDiskReadLanes = 16;
 size_t LongReadLanes(size_t cores) { return std::clamp<size_t>(cores / 4, 1, 4); }
 
 int Fail(const absl::Status& status) {
-  std::fprintf(stderr, "conclave: %s\n", std::string(MessageOf(status)).c_str());
+  std::fprintf(stderr, "%sconclave: %s\n", JournalPrefix(stderr, LogLevel::kError).c_str(),
+               std::string(MessageOf(status)).c_str());
   return 1;
 }
 
@@ -96,6 +100,23 @@ absl::StatusOr<LogOptions> LogOptionsOf(const ServerConfig& config) {
     options.rotation = *rotation;
   }
   return options;
+}
+
+// A configuration file replaces all variables, including the data directory that a service sets.
+absl::Status CheckNoDataLeftBehind(FileSystem& file_system, const ServerConfig& config,
+                                   const Environment& environment) {
+  const auto variable = environment.find("ETCD_DATA_DIR");
+  if (variable == environment.end() || variable->second.empty() || config.IsGiven("data-dir") ||
+      DataDir::HasMember(file_system, config)) {
+    return absl::OkStatus();
+  }
+  ServerConfig previous = config;
+  previous.data_dir = variable->second;
+  if (!DataDir::HasMember(file_system, previous)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      fmt::format("--config-file: the file overrides ETCD_DATA_DIR, so this member would start "
+                  "without its data; add \"data-dir: {}\" and the member's name to the file",
+                  previous.data_dir));
 }
 
 // --discovery-srv. A member that has data knows the others from there.
@@ -152,7 +173,7 @@ class MemberRun {
         file_system_({.sync = !config.unsafe_no_fsync}),
         service_manager_(environment, &loop_,
                          [](std::string_view line) { Log(LogLevel::kWarn, line); }) {
-    signals_->Attach(&loop_, [this] { Stop(); });
+    signals_->Attach(&loop_, [this] { Stop(Next::kExit); });
   }
   ~MemberRun() { signals_->Detach(); }
   MemberRun(const MemberRun&) = delete;
@@ -171,14 +192,30 @@ class MemberRun {
     }
     if (!storage.ok()) return storage.status();
     for (const std::string& note : storage->notes) Log(LogLevel::kWarn, note);
-    rejoins_ = storage->removed;
-    return rejoins_ ? absl::OkStatus() : Serve(*storage, **security);
+    if (!storage->removed) return CheckAndServe(*storage, **security);
+    next_ = Next::kRejoin;
+    return absl::OkStatus();
   }
 
-  // Returns true if the cluster has removed the member, and the node is to join it again.
-  bool rejoins() const { return rejoins_; }
+  enum class Next : uint8_t {
+    kExit,
+    kRestart,
+    kRejoin,  // as a node without data
+  };
+  // Returns what the process does after this run.
+  Next next() const { return next_; }
 
  private:
+  // A node may wait forever, so the service manager must not wait for it.
+  WaitingOptions WaitingOptionsOf(ServerSecurity& security) {
+    return {.seed = SeedFromSystem(),
+            .peer_security = security.peers(),
+            .client_security = security.clients(),
+            .metrics_security = security.metrics(),
+            .listening = [this] { NotifyReady(); },
+            .stop_wanted = [this] { return stopping_; }};
+  }
+
   absl::StatusOr<Storage> Open(ServerSecurity& security) {
     JoinOptions join;
     join.seed = seed_;
@@ -186,14 +223,7 @@ class MemberRun {
     join.security = security.peers();
     absl::StatusOr<Identity> admitted;
     if (!config_.join.empty() && !DataDir::HasMember(file_system_, config_)) {
-      // A spare may wait forever, so the service manager must not wait for it.
-      admitted = WaitForCluster(config_, file_system_, &loop_,
-                                {.seed = SeedFromSystem(),
-                                 .peer_security = security.peers(),
-                                 .client_security = security.clients(),
-                                 .metrics_security = security.metrics(),
-                                 .listening = [this] { NotifyReady(); },
-                                 .stop_wanted = join.stop_wanted});
+      admitted = WaitForCluster(config_, file_system_, &loop_, WaitingOptionsOf(security));
       if (!admitted.ok()) return admitted.status();
     }
     const auto of_new = [&] {
@@ -206,16 +236,56 @@ class MemberRun {
                        seed_);
   }
 
-  absl::Status Serve(Storage& storage, ServerSecurity& security) {
+  absl::Status CheckAndServe(Storage& storage, ServerSecurity& security) {
+    if (config_.force_new_cluster) {
+      if (absl::Status status = ClearDataMarks(file_system_, config_); !status.ok()) return status;
+    }
+    const uint64_t cluster_id = storage.data_dir->identity().cluster_id;
+    if (HasDataMark(file_system_, config_, cluster_id, DataMark::kRolledBack))
+      return RejectRolledBack();
+    SocketJoinTransport transport(&loop_, security.peers(), config_);
+    MemberLocator locator({.config = &config_,
+                           .data_dir = storage.data_dir.get(),
+                           .storage = &storage.member,
+                           .executor = &loop_,
+                           .transport = &transport,
+                           .instance = SeedFromSystem()});
+    const absl::Status status =
+        WaitUntilMayStart(config_, locator, &loop_, WaitingOptionsOf(security));
+    if (stopping_) return absl::OkStatus();
+    return status.ok() ? Serve(storage, security, locator) : status;
+  }
+
+  absl::Status RejectRolledBack() {
+    const std::string problem = fmt::format(
+        "this member has lost log entries that it acknowledged to the leader, so {} was rolled "
+        "back to an older copy",
+        config_.data_dir);
+    if (config_.join.empty()) {
+      return absl::DataLossError(
+          problem +
+          "; remove this member from the cluster, empty that directory and add the member again");
+    }
+    Log(LogLevel::kError, problem + "; this node will rejoin as a new member");
+    next_ = Next::kRejoin;
+    return absl::OkStatus();
+  }
+
+  absl::Status Serve(Storage& storage, ServerSecurity& security, MemberLocator& locator) {
     // Before the server, so that they end after it, and after the storage that is flushed in the
     // background.
     const ServerThreads threads(&loop_);
-    absl::StatusOr<std::unique_ptr<Server>> server =
-        Server::Start(config_, threads.lanes(), &clock_, &storage, &security, seed_,
-                      {.ready = [this] { NotifyReady(); }, .removed = [this] { OnRemoved(); }});
+    absl::StatusOr<std::unique_ptr<Server>> server = Server::Start(
+        config_, threads.lanes(), &clock_, &storage, &security, &locator, seed_,
+        {.ready = [this] { NotifyReady(); },
+         .removed = [this] { Stop(config_.join.empty() ? Next::kExit : Next::kRejoin); },
+         .disqualified = [this] { Stop(Next::kRestart); }});
     if (!server.ok()) return server.status();
     running_ = server->get();
-    if (!ready_) service_manager_.Starting([this] { return running_->IsCatchingUp(); });
+    if (!ready_) {
+      service_manager_.Starting([this] { return running_->IsCatchingUp(); },
+                                /*ready_without_quorum=*/!config_.join.empty());
+    }
     ScheduleThisThread(Scheduling::kPrompt);
     loop_.Run();
     running_ = nullptr;
@@ -230,15 +300,11 @@ class MemberRun {
     if (!std::exchange(ready_, true)) service_manager_.Ready();
   }
 
-  void OnRemoved() {
-    rejoins_ = !config_.join.empty();
-    Stop();
-  }
-
-  void Stop() {
+  void Stop(Next next) {
+    next_ = std::max(next_, next);
     if (std::exchange(stopping_, true)) return;
     Log(LogLevel::kInfo, "stopping");
-    if (!rejoins_) service_manager_.Stopping();
+    if (next_ == Next::kExit) service_manager_.Stopping();
     if (running_ != nullptr) running_->Stop([this] { loop_.Stop(); });
   }
 
@@ -252,16 +318,17 @@ class MemberRun {
   Server* running_ = nullptr;
   bool ready_ = false;
   bool stopping_ = false;
-  bool rejoins_ = false;
+  Next next_ = Next::kExit;
 };
 
-// With --join, a member that was removed starts over as a node without data.
+// With --join, a member that was removed or rolled back starts over as a node without data.
 int Serve(const ServerConfig& config, const Environment& environment, StopOnSignal& signals) {
   while (!signals.received()) {
     {
       MemberRun run(config, environment, &signals);
       if (absl::Status status = run.Run(); !status.ok()) return Fail(status);
-      if (!run.rejoins()) break;
+      if (run.next() == MemberRun::Next::kExit) break;
+      if (run.next() == MemberRun::Next::kRestart) continue;
     }
     PosixFileSystem file_system;
     if (absl::Status status = DataDir::MoveAside(file_system, config); !status.ok()) {
@@ -279,11 +346,15 @@ int Main(const std::vector<std::string>& arguments) {
   PosixFileSystem file_system;
   absl::StatusOr<ParseOutcome> parsed = ParseCommandLine(
       arguments, environment, [&](const std::string& path) { return ReadFile(file_system, path); },
-      FindOwnHost);
+      std::bind_front(FindOwnHost, std::ref(file_system)));
   if (!parsed.ok()) return Fail(parsed.status());
   if (!parsed->print.empty()) {
     std::fputs(parsed->print.c_str(), stdout);
     return 0;
+  }
+  if (absl::Status status = CheckNoDataLeftBehind(file_system, parsed->config, environment);
+      !status.ok()) {
+    return Fail(status);
   }
   StopOnSignal signals;
   std::signal(SIGPIPE, SIG_IGN);

@@ -3,17 +3,19 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
+#include <functional>
 #include <string_view>
 #include <thread>
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "raft/base/version.h"
 #include "server/api/http_routes.h"
 #include "server/api/probes.h"
 #include "server/console/console.h"
+#include "server/forming/data_marks.h"
 #include "server/gateway/gateway.h"
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
@@ -23,6 +25,7 @@
 #include "server/security.h"
 #include "server/server_options.h"
 #include "server/stages/burst.h"
+#include "server/tls_vitals.h"
 
 namespace conclave::server {
 
@@ -93,17 +96,6 @@ std::string AdviceOnDescriptors(const DescriptorPlan& plan) {
       plan.limit);
 }
 
-void AddProcessVitals(const Telemetry* telemetry, const ServerSecurity& security,
-                      conclavepb::MemberVitals& vitals) {
-  if (telemetry != nullptr) telemetry->AddVitals(vitals);
-  for (const auto& [use, expiry] : security.expiry().Times()) {
-    conclavepb::MemberVitals::Certificate& certificate = *vitals.add_certificates();
-    certificate.set_use(use);
-    certificate.set_expiry_seconds(expiry);
-    certificate.set_reload_error(security.expiry().ReloadError(use));
-  }
-}
-
 void LogWarning(std::string_view line) { Log(LogLevel::kWarn, line); }
 
 // How long a removed member goes on: for its answer to whoever asked for the removal, and for what
@@ -113,13 +105,14 @@ constexpr Duration kRemovedLinger = Seconds(1);
 }  // namespace
 
 Server::Server(const ServerConfig& config, const ServerLanes& lanes, Clock* clock, Storage* storage,
-               ServerSecurity* security, ServerEvents events)
+               ServerSecurity* security, MemberLocator* locator, ServerEvents events)
     : config_(config),
       lanes_(lanes),
       loop_(lanes.loop),
       clock_(clock),
       storage_(storage),
       security_(security),
+      locator_(locator),
       events_(std::move(events)),
       descriptors_(DescriptorsOfThisProcess()),
       connection_limit_(descriptors_.clients_max, AdviceOnDescriptors(descriptors_), LogWarning),
@@ -145,9 +138,10 @@ Server::~Server() {
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config,
                                                       const ServerLanes& lanes, Clock* clock,
                                                       Storage* storage, ServerSecurity* security,
-                                                      uint64_t seed, ServerEvents events) {
+                                                      MemberLocator* locator, uint64_t seed,
+                                                      ServerEvents events) {
   std::unique_ptr<Server> server(
-      new Server(config, lanes, clock, storage, security, std::move(events)));
+      new Server(config, lanes, clock, storage, security, locator, std::move(events)));
   if (absl::Status status = server->StartPeers(seed); !status.ok()) return status;
   if (absl::Status status = server->StartMember(seed); !status.ok()) return status;
   if (absl::Status status = server->StartClients(); !status.ok()) return status;
@@ -166,6 +160,7 @@ absl::Status Server::StartPeers(uint64_t seed) {
     return store->IsRemoved(id.value());
   };
   options.removed = [this] { EndRemoved("its peers"); };
+  options.reason_to_reject = std::bind_front(&MemberLocator::ReasonToReject, locator_);
   options.seed = seed;
   options.security = security_->peers();
   options.handshakes_max = descriptors_.peer_guests_max;
@@ -194,21 +189,24 @@ absl::Status Server::StartMember(uint64_t seed) {
   options->audit_log = audit_log_.get();
   options->observer = this;
   options->process_vitals = [this](conclavepb::MemberVitals& vitals) {
-    AddProcessVitals(telemetry_.get(), *security_, vitals);
+    if (telemetry_ != nullptr) telemetry_->AddVitals(vitals);
+    AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
+    vitals.set_uses_join(!config_.join.empty());
   };
+  options->autopilot.transport = locator_->transport();
+  options->autopilot.locate = std::bind_front(&MemberLocator::Locate, locator_);
+  guard_ = std::make_unique<RollbackGuard>(peers_.get());
   member_ = Member::Open(*std::move(options), lanes_.executors, clock_, &storage_->member,
-                         peers_.get(), peers_.get());
+                         guard_.get(), peers_.get());
   node_ = &member_->node();
   root_reset_ =
       std::make_unique<RootReset>(config_.data_dir + "/member", storage_->member.file_system,
                                   lanes_.executors.background, node_, audit_log_.get());
-  if (!config_.join.empty()) {
-    member_finder_ = std::make_unique<MemberFinder>(
-        config_, loop_, security_->peers(),
-        MemberFinder::Parts{.cluster_id = node_->options().cluster_id,
-                            .is_needed = [this] { return node_->role().leader == raft::kNoNode; },
-                            .changed = [this] { peers_->SetPeers(Peers()); }});
-  }
+  guard_->Watch(&node_->core(), [this] { OnRolledBack(); });
+  locator_->Attach(node_, peers_.get(),
+                   {.urls_changed = [this] { UpdatePeers(); },
+                    .duplicated = [this] { Disqualify(); },
+                    .orphaned = [this] { EndRemoved("the new cluster at --join"); }});
   OnMembersChanged();
   return absl::OkStatus();
 }
@@ -235,9 +233,9 @@ absl::Status Server::StartClients() {
   const size_t body_bytes_max = HttpOptionsOf(config_, FrontEndOptions()).body_bytes_max;
   request_memory_ =
       std::make_unique<RequestMemory>(RequestMemory::LimitFor(body_bytes_max), body_bytes_max);
-  telemetry_ =
-      std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(), storage_,
-                                  &member_->range_budget(), request_memory_.get());
+  telemetry_ = std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(),
+                                           storage_, &member_->range_budget(),
+                                           request_memory_.get(), member_->context().autopilot);
   AddTlsMetrics(
       telemetry_->registry(), [this] { return security_->expiry().Times(); },
       [this](const std::string& use) { return !security_->expiry().ReloadError(use).empty(); });
@@ -396,25 +394,28 @@ void Server::DeleteRemovedCopy() {
   });
 }
 
-std::vector<PeerAddress> Server::Peers() const {
-  std::map<raft::NodeId, std::vector<std::string>> urls;
-  for (const etcdserverpb::Member& member : node_->members().Known()) {
-    urls[raft::NodeId(member.id())] = {member.peerurls().begin(), member.peerurls().end()};
-  }
-  if (!KnowsItself()) {
-    for (const InitialMember& member : storage_->data_dir->identity().members_at_join) {
-      if (!storage_->member.store->IsRemoved(member.id.value())) urls[member.id] = member.peer_urls;
-    }
-  }
-  if (storage_->member.recovered.state_lost) {
-    for (const InitialMember& member : last_members_.members()) urls[member.id] = member.peer_urls;
-  }
-  if (member_finder_ != nullptr) member_finder_->AddFoundUrls(urls);
-  // The peers dial what this member tells them too, so they find it after it has moved.
-  if (!config_.join.empty()) urls[node_->id()] = ToStrings(config_.initial_advertise_peer_urls);
+void Server::UpdatePeers() {
   std::vector<PeerAddress> peers;
-  for (auto& [id, where] : urls) peers.push_back({.id = id, .urls = std::move(where)});
-  return peers;
+  for (auto& [id, urls] : locator_->Urls()) peers.push_back({.id = id, .urls = std::move(urls)});
+  peers_->SetPeers(std::move(peers));
+}
+
+// The member is stopping, so this may block the event loop.
+void Server::OnRolledBack() {
+  const absl::Status status = SetDataMark(*storage_->member.file_system, config_,
+                                          node_->options().cluster_id, DataMark::kRolledBack);
+  if (!status.ok()) {
+    Fatal(
+        fmt::format("cannot record that this member has lost log entries: {}; empty its data "
+                    "directory before it starts again",
+                    MessageOf(status)));
+  }
+  Disqualify();
+}
+
+void Server::Disqualify() {
+  guard_->Isolate();
+  if (events_.disqualified) loop_->Post(std::exchange(events_.disqualified, nullptr));
 }
 
 bool Server::KnowsItself() const {
@@ -425,7 +426,7 @@ bool Server::KnowsItself() const {
 }
 
 void Server::OnMembersChanged() {
-  peers_->SetPeers(Peers());
+  UpdatePeers();
   if (!node_->fenced() && KnowsItself()) KeepMembers();
   TellReady();
 }

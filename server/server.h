@@ -16,7 +16,8 @@
 #include "server/audit/audit_log.h"
 #include "server/bootstrap/last_members.h"
 #include "server/config/config.h"
-#include "server/forming/member_finder.h"
+#include "server/forming/member_locator.h"
+#include "server/forming/rollback_guard.h"
 #include "server/http2/server.h"
 #include "server/lanes/io_lanes.h"
 #include "server/limits/limits_file.h"
@@ -44,8 +45,9 @@ class ServerSecurity;
 
 // What whoever started the server is told; each at most once, in a task of its own.
 struct ServerEvents {
-  Task ready;    // clients are served
-  Task removed;  // this member was removed from its cluster and should stop
+  Task ready;         // clients are served
+  Task removed;       // this member was removed from its cluster and should stop
+  Task disqualified;  // its data has got a mark (server/forming/data_marks.h), and it must stop
 };
 
 class Server : private NodeObserver {
@@ -55,7 +57,8 @@ class Server : private NodeObserver {
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerConfig& config,
                                                        const ServerLanes& lanes, Clock* clock,
                                                        Storage* storage, ServerSecurity* security,
-                                                       uint64_t seed, ServerEvents events);
+                                                       MemberLocator* locator, uint64_t seed,
+                                                       ServerEvents events);
   ~Server() override;
 
   // Hands leadership over, lets open calls end, stops listening; then `done`. At most once.
@@ -66,7 +69,7 @@ class Server : private NodeObserver {
 
  private:
   Server(const ServerConfig& config, const ServerLanes& lanes, Clock* clock, Storage* storage,
-         ServerSecurity* security, ServerEvents events);
+         ServerSecurity* security, MemberLocator* locator, ServerEvents events);
 
   absl::Status StartPeers(uint64_t seed);
   absl::Status StartMember(uint64_t seed);
@@ -80,10 +83,9 @@ class Server : private NodeObserver {
   void OnMembersChanged() override;
   void OnRemoved() override;
 
-  // Everybody this member must be able to talk to: by what its log and store say; until it has
-  // applied its own addition, first of all by what it was told when it joined; and while its state
-  // is lost, by what it knew last.
-  std::vector<PeerAddress> Peers() const;
+  void UpdatePeers();
+  void OnRolledBack();
+  void Disqualify();
   void KeepMembers();
   bool KnowsItself() const;
   // `who_says` is for the log.
@@ -107,6 +109,7 @@ class Server : private NodeObserver {
   Clock* const clock_;
   Storage* const storage_;
   ServerSecurity* const security_;
+  MemberLocator* const locator_;
   ServerEvents events_;
 
   const DescriptorPlan descriptors_;
@@ -115,13 +118,13 @@ class Server : private NodeObserver {
   LastMembers last_members_;
   const ReadPortion read_portion_;  // of clients' connections
   std::unique_ptr<PeerNetwork> peers_;
+  std::unique_ptr<RollbackGuard> guard_;
   RateLimits rate_limits_;
   std::unique_ptr<LimitsFile> limits_file_;
   std::unique_ptr<AuditLog> audit_log_;
   std::unique_ptr<Member> member_;
   Node* node_ = nullptr;  // the member's
   std::unique_ptr<RootReset> root_reset_;
-  std::unique_ptr<MemberFinder> member_finder_;  // with --join
   std::unique_ptr<RequestMemory> request_memory_;
   std::unique_ptr<Telemetry> telemetry_;
   std::unique_ptr<Http2Server> clients_;  // with I/O lanes, it only listens

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "raft/base/version.h"
+#include "server/api/autopilot.h"
 #include "server/config/validate.h"
 #include "server/logging/log.h"
 #include "server/logging/log_session.h"
@@ -31,16 +32,37 @@ void ReadPeers(PeerNetwork& peers, ServerReading& reading) {
   }
 }
 
+// Needs the peers of `reading`.
+void ReadRoster(const conclavepb::RosterResponse& roster, raft::NodeId self,
+                ServerReading& reading) {
+  reading.target_size = roster.size();
+  for (const uint64_t voter : roster.voters()) {
+    const auto is_connected = [voter](const PeerReading& peer) {
+      return peer.peer.value() == voter && peer.connected;
+    };
+    ++reading.voters;
+    if (voter == self.value() || std::ranges::any_of(reading.peers, is_connected)) {
+      ++reading.voters_connected;
+    }
+  }
+  for (const conclavepb::WaitingNode& node : roster.waiting()) {
+    if (node.spare()) ++reading.spares;
+    if (node.blocked()) ++reading.blocked_nodes;
+  }
+}
+
 }  // namespace
 
 Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
                      Node* node, PeerNetwork* peers, Storage* storage,
-                     const RangeBudget* range_budget, const RequestMemory* request_memory)
+                     const RangeBudget* range_budget, const RequestMemory* request_memory,
+                     const Autopilot* autopilot)
     : node_(node),
       peers_(peers),
       storage_(storage),
       range_budget_(range_budget),
       request_memory_(request_memory),
+      autopilot_(autopilot),
       quota_bytes_(QuotaBytesOf(config)),
       grpc_(registry_, methods.All(), config.metrics == "extensive"),
       server_(registry_,
@@ -146,6 +168,7 @@ ServerReading Telemetry::Read() const {
   reading.request_evictions = requests.evictions;
   reading.log_lines_dropped = DroppedLogLines();
   ReadPeers(*peers_, reading);
+  ReadRoster(autopilot_->Describe(), node_->id(), reading);
   return reading;
 }
 

@@ -29,7 +29,7 @@ class Telemetry {
   // Nothing is owned; `methods` must be complete. Becomes the log's sync observer.
   Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
             Node* node, PeerNetwork* peers, Storage* storage, const RangeBudget* range_budget,
-            const RequestMemory* request_memory);
+            const RequestMemory* request_memory, const Autopilot* autopilot);
   ~Telemetry();
   Telemetry(const Telemetry&) = delete;
   Telemetry& operator=(const Telemetry&) = delete;
@@ -60,6 +60,7 @@ class Telemetry {
   Storage* const storage_;
   const RangeBudget* const range_budget_;
   const RequestMemory* const request_memory_;
+  const Autopilot* const autopilot_;
   const int64_t quota_bytes_;
   MetricRegistry registry_;
   GrpcMetrics grpc_;

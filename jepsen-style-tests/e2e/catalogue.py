@@ -179,6 +179,7 @@ for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
     add(f"client_{client}", "e2e full", "e2e.compat.clients.smoke", SERVER, tools, arguments=f"--client {client}", skips=True)
 for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", "adopting": CTL, "changed_settings": CTL}.items():
     add(f"forming_{topic}", "e2e full", f"e2e.forming.{topic}_test", programs)
+add("forming_identity", "e2e full", "e2e.forming.identity_test", CTL)
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
@@ -248,7 +249,7 @@ WITH_IO_THREADS = """
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
 
     hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 chaos_verdicts_full reset_root_users console
-    client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings ofrep_provider
+    client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
     zookeeper_shells chaos_security_static

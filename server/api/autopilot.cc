@@ -23,6 +23,7 @@ constexpr size_t kCandidatesMax = 64;
 // Less than the lifetime of a joining member's connection.
 constexpr Duration kForwardTimeout = Seconds(1);
 constexpr Duration kAdviceInterval = Seconds(30);
+constexpr Duration kDialBackInterval = Seconds(1);
 
 bool IsWellFormed(const peerpb::JoinRequest& request) {
   if (request.locate()) return true;
@@ -38,6 +39,18 @@ bool Lists(const peerpb::JoinResponse& response, uint64_t id) {
 
 uint64_t LastTermOf(const raft::Core& core) {
   return core.LogStartAt(core.last_index()).value_or(raft::LogStart()).term.value();
+}
+
+absl::Status CheckReached(const std::vector<JoinTransport::Reply>& replies, uint64_t id) {
+  for (const JoinTransport::Reply& reply : replies) {
+    peerpb::JoinResponse response;
+    if (reply.response.ok() && kv::ParseNested(*reply.response, kv::kNestedMax, response) &&
+        response.empty().id() == id) {
+      return absl::OkStatus();
+    }
+  }
+  const absl::Status& error = replies.front().response.status();
+  return error.ok() ? absl::UnavailableError("another node responds there") : error;
 }
 
 }  // namespace
@@ -78,6 +91,7 @@ conclavepb::RosterResponse Autopilot::Describe() const {
     waiting.set_replica(candidate.request.replica());
     waiting.set_reason(candidate.reason);
     waiting.set_spare(candidate.spare);
+    waiting.set_blocked(candidate.blocked);
   }
   return response;
 }
@@ -91,7 +105,7 @@ void Autopilot::OnJoin(std::string_view bytes, PeerCalls::Answer answer) {
   if (!kv::ParseNested(bytes, kv::kNestedMax, request) || !IsWellFormed(request)) {
     return answer(absl::InvalidArgumentError("malformed join request"));
   }
-  if (request.locate()) return answer(NewResponse(request).SerializeAsString());
+  if (request.locate()) return OnLocate(request, std::move(answer));
   if (node_->fenced()) return answer(absl::UnavailableError("this member is quarantined"));
   peerpb::JoinResponse response = NewResponse(request);
   const std::string& name = node_->options().name;
@@ -106,10 +120,7 @@ void Autopilot::OnJoin(std::string_view bytes, PeerCalls::Answer answer) {
   } else if (node_->options().managed && node_->store().roster().size == 0 && node_->leading()) {
     response.set_reason("the cluster is being created");
   } else if (node_->leading()) {
-    const Admission admission = Admit(View(), request);
-    response.mutable_cluster()->set_up_to_date(true);
-    response.set_reason(admission.reason);
-    response.set_spare(admission.kind == Admission::Kind::kSpare);
+    RespondAsLeader(candidates_.at(request.peer_urls(0)), response);
   } else if (!request.forwarded() && peers_->ConnectedSince(node_->role().leader)) {
     return ForwardToLeader(std::move(request), std::move(answer));
   } else {
@@ -117,6 +128,58 @@ void Autopilot::OnJoin(std::string_view bytes, PeerCalls::Answer answer) {
     response.set_reason(advice.empty() ? "the cluster has no leader" : advice);
   }
   Respond(request, response, std::move(answer));
+}
+
+void Autopilot::OnLocate(const peerpb::JoinRequest& request, PeerCalls::Answer answer) {
+  options_.locate(request, NewResponse(request),
+                  [this, request, answer = std::move(answer)](const auto& response) mutable {
+                    if (options_.enabled && response.blocked() && Remember(request)) {
+                      return Respond(request, response, std::move(answer));
+                    }
+                    if (request.has_process() && !request.peer_urls().empty()) {
+                      candidates_.erase(request.peer_urls(0));
+                    }
+                    answer(response.SerializeAsString());
+                  });
+}
+
+void Autopilot::RespondAsLeader(Candidate& candidate, peerpb::JoinResponse& response) {
+  response.mutable_cluster()->set_up_to_date(true);
+  if (node_->lane()->Now() >= candidate.next_dial) DialBack(candidate);
+  if (!candidate.dial_result) {
+    response.set_reason("the leader is checking this node's peer URL");
+  } else if (!candidate.dial_result->ok()) {
+    response.set_blocked(true);
+    response.set_reason(fmt::format(
+        "the leader cannot reach this node at {} ({}); open its peer port, or set --advertise-host "
+        "to an address that the members can reach",
+        fmt::join(candidate.request.peer_urls(), ","), MessageOf(*candidate.dial_result)));
+  } else {
+    const Admission admission = Admit(View(), candidate.request);
+    response.set_reason(admission.reason);
+    response.set_spare(admission.kind == Admission::Kind::kSpare);
+  }
+}
+
+// A member receives entries only on connections that the leader opens.
+void Autopilot::DialBack(Candidate& candidate) {
+  candidate.next_dial = kNever;
+  peerpb::JoinRequest probe;
+  probe.set_locate(true);
+  probe.set_token(options_.token);
+  const peerpb::JoinRequest& node = candidate.request;
+  options_.transport->Ask(
+      node.peer_urls(candidate.failed_dials % node.peer_urls_size()), probe.SerializeAsString(),
+      [this, alive = alive_, url = node.peer_urls(0), id = node.id()](const auto& replies) {
+        if (!*alive) return;
+        const auto found = candidates_.find(url);
+        if (found == candidates_.end()) return;
+        Candidate& dialled = found->second;
+        dialled.next_dial = node_->lane()->Now() + kDialBackInterval;
+        if (dialled.request.id() != id) return;
+        dialled.dial_result = CheckReached(replies, id);
+        if (!dialled.dial_result->ok()) ++dialled.failed_dials;
+      });
 }
 
 void Autopilot::ForwardToLeader(peerpb::JoinRequest request, PeerCalls::Answer answer) {
@@ -153,6 +216,7 @@ void Autopilot::Respond(const peerpb::JoinRequest& request, const peerpb::JoinRe
   if (found != candidates_.end() && found->second.request.id() == request.id()) {
     found->second.reason = response.reason();
     found->second.spare = response.spare();
+    found->second.blocked = response.blocked();
   }
   answer(response.SerializeAsString());
 }
@@ -161,6 +225,7 @@ bool Autopilot::Remember(const peerpb::JoinRequest& request) {
   const std::string& url = request.peer_urls(0);
   if (!candidates_.contains(url) && candidates_.size() >= kCandidatesMax) return false;
   Candidate& candidate = candidates_[url];
+  if (candidate.request.id() != request.id() || !node_->leading()) candidate.dial_result.reset();
   candidate.request = request;
   candidate.heard = node_->lane()->Now();
   return true;
@@ -171,7 +236,7 @@ std::string Autopilot::AdviceOnLostQuorum() const {
   size_t lost = 0;
   for (const etcdserverpb::Member& member : node_->members().Known()) {
     const bool empty = std::ranges::any_of(candidates_, [&](const auto& entry) {
-      return SharesPeerUrl(member, entry.second.request);
+      return !entry.second.request.locate() && SharesPeerUrl(member, entry.second.request);
     });
     if (empty && configuration.IsVoter(raft::NodeId(member.id()))) ++lost;
   }
@@ -201,9 +266,12 @@ void Autopilot::Tick() {
   timer_ = node_->lane()->RunAt(now + kAutopilotTick, [this] { Tick(); });
   const std::vector<etcdserverpb::Member> members = node_->store().Members();
   std::erase_if(candidates_, [&](const auto& entry) {
-    const uint64_t id = entry.second.request.id();
-    return now - entry.second.heard > kCandidateListedFor || node_->store().IsRemoved(id) ||
-           std::ranges::find(members, id, &etcdserverpb::Member::id) != members.end();
+    const peerpb::JoinRequest& request = entry.second.request;
+    if (now - entry.second.heard > kCandidateListedFor) return true;
+    if (request.process().state() == peerpb::MemberProcess::COPY) return false;
+    const auto member = std::ranges::find(members, request.id(), &etcdserverpb::Member::id);
+    return member == members.end() ? node_->store().IsRemoved(request.id())
+                                   : SharesPeerUrl(*member, request);
   });
   MeasureOutages();
   LogAdvice();
@@ -254,11 +322,8 @@ void Autopilot::UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members) 
   if (self == members.end() || options_.peer_urls.empty()) return;
   own_urls_checked_ = true;
   if (std::ranges::is_permutation(self->peerurls(), options_.peer_urls)) return;
-  if (!options_.peer_urls_explicit && members.size() > 1) {
-    return options_.warn(
-        fmt::format("the cluster knows this member at {}; if it has moved, set --advertise-host",
-                    fmt::join(self->peerurls(), ",")));
-  }
+  const bool listed = std::ranges::count(self->peerurls(), options_.peer_urls.front()) != 0;
+  if (listed && !options_.peer_urls_explicit) return;
   options_.log(
       fmt::format("changing this member's peer URL to {}", fmt::join(options_.peer_urls, ",")));
   peerpb::MemberChangeRequest change;
@@ -362,6 +427,7 @@ bool Autopilot::SetUpAuth() {
 bool Autopilot::AdmitCandidate(const ClusterView& view) {
   std::vector<Candidate*> fresh;
   for (auto& [url, candidate] : candidates_) {
+    if (!candidate.dial_result || !candidate.dial_result->ok()) continue;
     if (node_->lane()->Now() - candidate.heard <= kCandidateFreshFor) fresh.push_back(&candidate);
   }
   std::ranges::stable_partition(fresh, &Candidate::owns_vacancy);

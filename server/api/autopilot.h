@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "server/api/autopilot_rules.h"
 #include "server/api/member_keeper.h"
 #include "server/api/peer_features.h"
+#include "server/peer/join_transport.h"
 #include "server/peer/peer_calls.h"
 #include "server/stages/node.h"
 
@@ -25,12 +27,17 @@ struct AutopilotOptions {
   uint32_t cluster_size = 0;  // for a cluster that has no roster yet
   std::string token = {};
   // This member's peer URLs, with which it corrects the member list once. Unless they are
-  // explicitly configured, they may come from a failed DNS lookup, and only a lone member does.
+  // explicitly configured, a list that includes one of them is left alone.
   std::vector<std::string> peer_urls = {};
   bool peer_urls_explicit = false;
   bool enable_auth = false;  // before a new cluster serves its first client
   Duration replace_after = Seconds(600);
   size_t replicas_max = 8;
+  JoinTransport* transport = nullptr;  // dials the waiting nodes. Required if enabled
+  // Completes the response to a request with `locate` (server/forming/member_locator.h).
+  using Located = absl::AnyInvocable<void(const peerpb::JoinResponse& response)>;
+  std::function<void(const peerpb::JoinRequest&, const peerpb::JoinResponse&, Located)> locate =
+      [](const auto&, const auto& response, Located done) { done(response); };
   // Get a line for each decision, and for each situation that needs the operator.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
   std::function<void(std::string_view line)> warn = [](std::string_view) {};
@@ -51,16 +58,24 @@ class Autopilot {
   conclavepb::RosterResponse Describe() const;
 
  private:
-  // A node that has recently asked to join.
+  // A node that has recently asked to join. If its request has `locate`, it has a member's data and
+  // is only listed.
   struct Candidate {
     peerpb::JoinRequest request;
     Instant heard;
     std::string reason = {};
     bool spare = false;
     bool owns_vacancy = false;  // a member was removed to make room for it
+    bool blocked = false;
+    std::optional<absl::Status> dial_result = {};  // of the leader's last call to its peer URL
+    Instant next_dial = {};
+    int failed_dials = 0;
   };
 
   void OnJoin(std::string_view bytes, PeerCalls::Answer answer);
+  void OnLocate(const peerpb::JoinRequest& request, PeerCalls::Answer answer);
+  void RespondAsLeader(Candidate& candidate, peerpb::JoinResponse& response);
+  void DialBack(Candidate& candidate);
   void ForwardToLeader(peerpb::JoinRequest request, PeerCalls::Answer answer);
   peerpb::JoinResponse NewResponse(const peerpb::JoinRequest& request) const;
   // Records the response for Describe, and sends it.

@@ -34,7 +34,8 @@ constexpr Flag kJoinFlags[] = {
     {.name = "advertise-host",
      .group = FlagGroup::kClustering,
      .target = &ServerConfig::advertise_host,
-     .help = "Host in this node's URLs. Default: this machine's entry in --join, or its host name.",
+     .help =
+         "Host in this node's URLs. Default: this machine's entry in --join, or its own address.",
      .differs = kNotInEtcd},
     {.name = "bootstrap-member",
      .group = FlagGroup::kClustering,
@@ -222,6 +223,10 @@ absl::Status CheckCompleted(const ServerConfig& config) {
 
 std::span<const Flag> JoinFlags() { return kJoinFlags; }
 
+std::string DefaultNameOf(const std::string& host) {
+  return IsAddress(host) ? host : host.substr(0, host.find('.'));
+}
+
 std::string RecoverText(uint64_t cluster_id, uint64_t member_id) {
   return fmt::format("{}:{}", HexId(cluster_id), HexId(member_id));
 }
@@ -247,12 +252,13 @@ absl::Status CompleteJoinFlags(ServerConfig& config, const OwnHostFinder& own_ho
 
   // The host can change between starts, and the data must stay where it is.
   if (config.data_dir.empty()) config.data_dir = config.name + ".etcd";
-  std::string host = GivenHost(config);
-  if (host.empty()) {
-    host = own_host ? own_host(*join) : "localhost";
+  OwnHost found{GivenHost(config)};
+  if (found.host.empty()) {
+    found = own_host ? own_host(config, *join) : OwnHost{"localhost"};
   } else {
     config.given.insert("advertise-host");
   }
+  const std::string& host = found.host;
   const absl::StatusOr<Url> parsed = ParseHost(PeerScheme(config), host);
   if (!parsed.ok() || IsWildcard(parsed->host) ||
       (parsed->host != host && "[" + parsed->host + "]" != host)) {
@@ -264,9 +270,8 @@ absl::Status CompleteJoinFlags(ServerConfig& config, const OwnHostFinder& own_ho
   if (const auto own = std::ranges::find(*join, peer.host, &Url::host); own != join->end()) {
     peer.port = own->port;
   }
-  if (!config.IsGiven("name")) {
-    config.name = IsAddress(peer.host) ? peer.host : peer.host.substr(0, peer.host.find('.'));
-  }
+  if (!config.IsGiven("name")) config.name = DefaultNameOf(peer.host);
+  if (!found.address.empty()) peer.host = found.address;
   const bool client_tls = !config.certs_dir.empty() || !config.cert_file.empty() || config.auto_tls;
   CompleteUrls(peer, config.IsGiven("listen-peer-urls"), config.listen_peer_urls,
                config.IsGiven("initial-advertise-peer-urls"), config.initial_advertise_peer_urls);

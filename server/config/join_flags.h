@@ -20,8 +20,16 @@ std::span<const Flag> JoinFlags();
 // Returns the peer URLs that --join lists, or InvalidArgument.
 absl::StatusOr<std::vector<Url>> JoinUrlsOf(const ServerConfig& config);
 
+struct OwnHost {
+  std::string host;          // gives the node its default name
+  std::string address = {};  // if set, replaces the host in the node's URLs
+};
 // Returns the host under which the other nodes reach this machine, given the URLs of --join.
-using OwnHostFinder = std::function<std::string(const std::vector<Url>& join)>;
+using OwnHostFinder =
+    std::function<OwnHost(const ServerConfig& config, const std::vector<Url>& join)>;
+
+// Returns the name of a node at `host` that has no --name.
+std::string DefaultNameOf(const std::string& host);
 
 // With --join, fills in the name and the URLs that were not given. Returns InvalidArgument, which
 // names the flag, if the flags of this file are wrong or contradict others.

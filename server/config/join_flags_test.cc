@@ -21,7 +21,7 @@ constexpr char kInsecure[] = "--cluster-size=3 --join-insecure ";
 absl::StatusOr<ParseOutcome> ParseJoinLine(const std::string& line) {
   const std::vector<std::string> arguments = absl::StrSplit(line, ' ');
   return ParseCommandLine(arguments, {}, nullptr,
-                          [](const std::vector<Url>&) { return "b.example"; });
+                          [](const auto&, const auto&) { return OwnHost{"b.example"}; });
 }
 
 // Returns the name, then the advertised and the listen URL for peers, and then those for clients.

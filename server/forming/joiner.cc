@@ -35,6 +35,14 @@ void Learn(const Urls& urls, std::set<std::string>& known) {
   }
 }
 
+// Earlier releases show a read replica only as a learner in the member list.
+bool IsOrphanedReplica(const peerpb::JoinResponse& response) {
+  const auto& members = response.cluster().members();
+  const auto self = std::ranges::find(members, response.member_id(), &etcdserverpb::Member::id);
+  const bool replica = response.process().replica() || (self != members.end() && self->islearner());
+  return replica && !response.process().has_leader();
+}
+
 }  // namespace
 
 Joiner::Joiner(JoinerOptions options, Executor* executor, JoinTransport* transport,
@@ -99,7 +107,9 @@ void Joiner::StartRound() {
   urls.insert(options_.join_urls.begin(), options_.join_urls.end());
   responses_.clear();
   pending_ = urls.size();
+  const std::set<std::string> identified = std::exchange(own_cluster_urls_, {});
   for (const std::string& url : urls) {
+    request.set_locate(!IsJoinUrl(url) && !identified.contains(url));
     transport_->Ask(url, request.SerializeAsString(),
                     [this, alive = alive_, url](const std::vector<JoinTransport::Reply>& replies) {
                       if (*alive) OnReplies(url, replies);
@@ -110,17 +120,49 @@ void Joiner::StartRound() {
 void Joiner::OnReplies(const std::string& url, const std::vector<JoinTransport::Reply>& replies) {
   for (const JoinTransport::Reply& reply : replies) {
     if (decided_) return;
-    responses_.push_back({url, reply.address, ParseJoinResponse(reply.response)});
-    const absl::StatusOr<peerpb::JoinResponse>& message = responses_.back().message;
-    if (!message.ok()) continue;
-    Learn(message->empty().seen_urls(), reported_urls_);
-    if (message->has_cluster()) OnMemberResponse(*message);
+    absl::StatusOr<peerpb::JoinResponse> message = ParseJoinResponse(reply.response);
+    if (message.ok()) {
+      orphan_urls_.erase(url);
+      if (IsOrphanedReplica(*message)) Learn(std::vector{url}, orphan_urls_);
+      Learn(message->empty().seen_urls(), reported_urls_);
+      if (message->has_cluster()) OnMemberResponse(url, *message);
+    }
+    // A replica cannot revive its cluster. It prevents only an empty one, and only while it runs.
+    const bool ignored = message.ok() ? options_.has_backup : !IsJoinUrl(url);
+    if (ignored && orphan_urls_.contains(url)) continue;
+    responses_.push_back({url, reply.address, std::move(message)});
   }
   if (--pending_ == 0 && !decided_) FinishRound();
 }
 
-void Joiner::OnMemberResponse(const peerpb::JoinResponse& response) {
+bool Joiner::IsJoinUrl(const std::string& url) const {
+  return std::ranges::count(options_.join_urls, url) != 0;
+}
+
+// A default name that is an IP address is reused together with the address, so it proves nothing.
+bool Joiner::MatchesSettings(const peerpb::MembersResponse& cluster) const {
+  const auto member_at = [&](const std::string& url) {
+    return std::ranges::find_if(cluster.members(), [&](const etcdserverpb::Member& member) {
+      return std::ranges::count(member.peerurls(), url) != 0;
+    });
+  };
+  const auto listed = [&](const std::string& url) {
+    return member_at(url) != cluster.members().end();
+  };
+  const std::string& own = options_.peer_urls.front();
+  return listed(own) && member_at(own)->name() == options_.name &&
+         !Url{"http", options_.name, 0, ""}.CanBind() &&
+         std::ranges::all_of(options_.join_urls, listed);
+}
+
+void Joiner::OnMemberResponse(const std::string& url, const peerpb::JoinResponse& response) {
   const auto& members = response.cluster().members();
+  if (IsOrphanedReplica(response)) return;
+  if (IsJoinUrl(url) || MatchesSettings(response.cluster()) || SEEDED_BUG(kDiallingClusterJoined)) {
+    own_clusters_.insert(response.cluster().cluster_id());
+  }
+  if (!own_clusters_.contains(response.cluster().cluster_id())) return;
+  own_cluster_urls_.insert(url);
   if (response.id_removed()) {
     SIM_REACHED("joiner.id_removed");
     return DrawId();
@@ -174,17 +216,36 @@ bool Joiner::IsFounder() const {
 
 // Without a leader, the member with the latest log is the one to recover the cluster from.
 std::string Joiner::ReasonOfCluster() const {
-  const auto rank = [](const peerpb::JoinResponse& response) {
-    return std::tuple(response.cluster().up_to_date(), response.last_term(), response.last_index());
+  const auto is_own = [this](const peerpb::JoinResponse& response) {
+    return own_clusters_.contains(response.cluster().cluster_id());
   };
-  const peerpb::JoinResponse* best = nullptr;
+  const auto rank = [&](const peerpb::JoinResponse& response) {
+    return std::tuple(!IsOrphanedReplica(response), is_own(response), !response.reason().empty(),
+                      response.cluster().up_to_date(), response.last_term(), response.last_index());
+  };
+  const Response* best = nullptr;
   for (const Response& response : responses_) {
     if (!response.message.ok() || !response.message->has_cluster()) continue;
-    if (best == nullptr || rank(*response.message) > rank(*best)) best = &*response.message;
+    if (best == nullptr || rank(*response.message) > rank(*best->message)) best = &response;
   }
   if (best == nullptr) return "";
-  return fmt::format("cluster {}: {}", HexId(best->cluster().cluster_id()),
-                     best->reason().empty() ? "asking again with a new ID" : best->reason());
+  const peerpb::JoinResponse& message = *best->message;
+  const std::string cluster = HexId(message.cluster().cluster_id());
+  if (IsOrphanedReplica(message)) {
+    return fmt::format(
+        "cluster {}: only the read replica at {} responds; start the voters, or if they have lost "
+        "their data, restore a backup with --bootstrap-from",
+        cluster, best->address);
+  }
+  if (!is_own(message)) {
+    return fmt::format(
+        "cluster {0} has dialled an address of --join, but --join leads to none of its members; to "
+        "join it, add {1} to --join; to create a separate cluster, run conclavectl member remove "
+        "there for the member that had the address, and restart the node that has it now",
+        cluster, best->address);
+  }
+  return fmt::format("cluster {}: {}", cluster,
+                     message.reason().empty() ? "asking to be admitted" : message.reason());
 }
 
 std::string Joiner::ObstacleOf(const Response& response) const {

@@ -13,29 +13,14 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "raft/base/executor.h"
 #include "raft/base/random.h"
 #include "server/bootstrap/identity.h"
+#include "server/peer/join_transport.h"
 #include "server/proto/peer.pb.h"
 
 namespace conclave::server {
-
-class JoinTransport {
- public:
-  struct Reply {
-    std::string address;
-    absl::StatusOr<std::string> response;  // a peerpb.JoinResponse
-  };
-  using Done = absl::AnyInvocable<void(std::vector<Reply> replies)>;
-
-  virtual ~JoinTransport() = default;
-
-  // Resolves `url`, and calls PeerMethod::kJoin at each of its addresses. Calls `done` once, from a
-  // later task, with a reply for each address, or with one error if the name has no address.
-  virtual void Ask(const std::string& url, const std::string& request, Done done) = 0;
-};
 
 struct JoinerOptions {
   std::string name;
@@ -74,7 +59,7 @@ class Joiner {
   absl::StatusOr<std::string> Answer(std::string_view request) const;
 
   // Records that a member of some cluster has dialled this node, and listens at `urls`. That
-  // reveals a cluster that has grown beyond this node's --join.
+  // prevents a second cluster, but is no reason to join that one.
   void OnDialled(const std::vector<std::string>& urls);
 
   // Returns why this node is waiting.
@@ -92,7 +77,10 @@ class Joiner {
   void DrawId();
   void StartRound();
   void OnReplies(const std::string& url, const std::vector<JoinTransport::Reply>& replies);
-  void OnMemberResponse(const peerpb::JoinResponse& response);
+  void OnMemberResponse(const std::string& url, const peerpb::JoinResponse& response);
+  bool IsJoinUrl(const std::string& url) const;
+  // Returns true if the cluster lists this node's own name and URL, and every URL of its --join.
+  bool MatchesSettings(const peerpb::MembersResponse& cluster) const;
   void FinishRound();
   bool IsFounder() const;
   // Returns the explanation of a member of an existing cluster, or else an empty string.
@@ -112,11 +100,14 @@ class Joiner {
   uint64_t id_ = 0;
   bool founder_ = false;
   bool decided_ = false;
-  std::set<std::string> seen_urls_;      // of the last formed cluster that this node saw
-  std::set<std::string> reported_urls_;  // that the other empty nodes saw
-  size_t pending_ = 0;                   // calls of this round
-  std::vector<Response> responses_;      // of this round
-  Census last_census_;                   // of the previous round, if it showed no obstacle
+  std::set<std::string> seen_urls_;         // of the last formed cluster that this node saw
+  std::set<std::string> reported_urls_;     // that the other empty nodes saw
+  std::set<uint64_t> own_clusters_;         // that this node's settings have identified
+  std::set<std::string> own_cluster_urls_;  // where one of those responded in the last round
+  std::set<std::string> orphan_urls_;       // of read replicas that have no leader
+  size_t pending_ = 0;                      // calls of this round
+  std::vector<Response> responses_;         // of this round
+  Census last_census_;                      // of the previous round, if it showed no obstacle
   bool last_round_clear_ = false;
   std::string reason_ = "contacting the nodes of --join";
   TimerId timer_ = 0;

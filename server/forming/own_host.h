@@ -2,17 +2,18 @@
 // block for DNS, and run at start-up.
 #pragma once
 
-#include <string>
 #include <vector>
 
-#include "server/config/config.h"
+#include "raft/base/file_system.h"
+#include "server/config/join_flags.h"
 
 namespace conclave::server {
 
-// Returns the entry of --join that is this machine, or else the host name.
-std::string FindOwnHost(const std::vector<Url>& join);
+// Returns the entry of --join that is this machine. Without one, a member keeps its listed host
+// while that still fits the machine. Other nodes use their IP address, unless they need a name.
+OwnHost FindOwnHost(FileSystem& fs, const ServerConfig& config, const std::vector<Url>& join);
 
-// With --join, listens on [::] instead of 0.0.0.0 if the advertised host has only IPv6 addresses.
+// With --join, listens on [::] instead of 0.0.0.0 if the nodes have only IPv6 addresses.
 void ListenOnIpv6IfNeeded(ServerConfig& config);
 
 }  // namespace conclave::server

@@ -10,10 +10,10 @@
 
 #include "raft/base/posix_executor.h"
 #include "server/config/config.h"
-#include "server/forming/joiner.h"
 #include "server/net/event_loop.h"
 #include "server/net/transport_security.h"
 #include "server/peer/guest_call.h"
+#include "server/peer/join_transport.h"
 
 namespace conclave::server {
 

@@ -35,8 +35,8 @@ HttpRoute FixedRoute(std::string path, std::function<HttpResponse()> make) {
           }};
 }
 
-std::vector<HttpRoute> WaitingRoutes(const Joiner* joiner) {
-  const auto reason = [joiner] { return "waiting to join a cluster: " + joiner->reason(); };
+std::vector<HttpRoute> WaitingRoutes(const std::function<std::string()>& why) {
+  const auto reason = [why] { return "waiting to join a cluster: " + why(); };
   const auto ready = [reason] {
     return HttpResponse{.code = 503,
                         .body = fmt::format("[-]membership failed: {}\n\n", reason()),
@@ -69,22 +69,53 @@ JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64
           .listen_first = kListenFirst};
 }
 
-// Without a cluster ID, the network accepts only joining members.
-absl::StatusOr<std::unique_ptr<PeerNetwork>> ListenForNodes(const ServerConfig& config,
-                                                            EventLoop* loop, Executor* background,
-                                                            Joiner* joiner,
-                                                            const WaitingOptions& options) {
-  PeerNetworkOptions network;
-  network.id = raft::NodeId(options.seed | 1);
-  network.listen_urls = ToStrings(config.listen_peer_urls);
-  network.security = options.peer_security;
-  network.reuse_port = config.socket_reuse_port;
-  network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
-  network.foreign_member = [joiner](const auto& urls) { joiner->OnDialled(urls); };
-  auto started = PeerNetwork::Start(loop, background, std::move(network));
-  if (!started.ok()) return CannotListen("--listen-peer-urls", started.status());
-  return started;
-}
+class WaitingPorts {
+ public:
+  struct Handlers {
+    std::function<std::string()> reason;
+    std::function<absl::StatusOr<std::string>(std::string_view request)> answer;
+    std::function<void(const std::vector<std::string>& urls)> dialled;
+  };
+
+  absl::Status Open(const ServerConfig& config, EventLoop* loop, const WaitingOptions& options,
+                    const Handlers& handlers) {
+    // Without a cluster ID, the network accepts only joining members.
+    PeerNetworkOptions network;
+    network.id = raft::NodeId(options.seed | 1);
+    network.listen_urls = ToStrings(config.listen_peer_urls);
+    network.security = options.peer_security;
+    network.reuse_port = config.socket_reuse_port;
+    network.log = [](std::string_view line) { Log(LogLevel::kDebug, line); };
+    network.foreign_member = handlers.dialled;
+    auto started = PeerNetwork::Start(loop, &background_, std::move(network));
+    if (!started.ok()) return CannotListen("--listen-peer-urls", started.status());
+    peers_ = *std::move(started);
+    peers_->SetHandler(PeerMethod::kJoin,
+                       [handlers](std::string_view request, PeerCalls::Answer answer) {
+                         answer(handlers.answer(request));
+                       });
+
+    ServerContext context;
+    context.loop = loop;
+    context.routes = WaitingRoutes(handlers.reason);
+    context.reuse_port = config.socket_reuse_port;
+    // Without methods the server closes gRPC connections, so clients try another endpoint.
+    Http2Server& probes = probes_.emplace(std::move(context));
+    absl::Status status =
+        ListenOnUrls(probes, "--listen-client-urls", ToStrings(config.listen_client_urls),
+                     options.client_security);
+    status.Update(ListenOnUrls(probes, "--listen-client-http-urls",
+                               ToStrings(config.listen_client_http_urls), options.client_security));
+    status.Update(ListenOnUrls(probes, "--listen-metrics-urls",
+                               ToStrings(config.listen_metrics_urls), options.metrics_security));
+    return status;
+  }
+
+ private:
+  PosixExecutor background_{"background"};
+  std::unique_ptr<PeerNetwork> peers_;
+  std::optional<Http2Server> probes_;
+};
 
 }  // namespace
 
@@ -93,7 +124,6 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
   absl::StatusOr<std::unique_ptr<DataDir>> reserved = DataDir::Reserve(fs, config);
   if (!reserved.ok()) return reserved.status();
   loop->RunTurn(Duration::zero());  // updates the loop's time
-  PosixExecutor background("background");
   SocketJoinTransport transport(loop, options.peer_security, config);
   std::optional<Identity> identity;
   Joiner joiner(JoinerOptionsOf(config, fs, options.seed), loop, &transport,
@@ -102,24 +132,11 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
                      [](const std::string& reason) {
                        Log(LogLevel::kInfo, "waiting to join a cluster", {{"reason", reason}});
                      }});
-  const auto peers = ListenForNodes(config, loop, &background, &joiner, options);
-  if (!peers.ok()) return peers.status();
-  (*peers)->SetHandler(PeerMethod::kJoin, [&](std::string_view request, PeerCalls::Answer answer) {
-    answer(joiner.Answer(request));
-  });
-
-  ServerContext context;
-  context.loop = loop;
-  context.routes = WaitingRoutes(&joiner);
-  context.reuse_port = config.socket_reuse_port;
-  // Without methods the server closes gRPC connections, so clients try another endpoint.
-  Http2Server probes(std::move(context));
-  absl::Status status = ListenOnUrls(probes, "--listen-client-urls",
-                                     ToStrings(config.listen_client_urls), options.client_security);
-  status.Update(ListenOnUrls(probes, "--listen-client-http-urls",
-                             ToStrings(config.listen_client_http_urls), options.client_security));
-  status.Update(ListenOnUrls(probes, "--listen-metrics-urls", ToStrings(config.listen_metrics_urls),
-                             options.metrics_security));
+  WaitingPorts ports;
+  absl::Status status = ports.Open(config, loop, options,
+                                   {.reason = [&] { return joiner.reason(); },
+                                    .answer = std::bind_front(&Joiner::Answer, &joiner),
+                                    .dialled = std::bind_front(&Joiner::OnDialled, &joiner)});
   if (!status.ok()) return status;
   Log(LogLevel::kInfo, "this node has no data; looking for its cluster",
       {{"name", config.name}, {"peer-url", config.initial_advertise_peer_urls.front().ToString()}});
@@ -135,6 +152,27 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
     if (!status.ok()) return status;
   }
   return *std::move(identity);
+}
+
+absl::Status WaitUntilMayStart(const ServerConfig& config, MemberLocator& locator, EventLoop* loop,
+                               const WaitingOptions& options) {
+  std::optional<WaitingPorts> ports;
+  std::string logged;
+  for (; !locator.may_start(); loop->RunTurn(kTurnMax)) {
+    if (options.stop_wanted()) return absl::CancelledError("received a stop signal while waiting");
+    if (locator.Reason() == logged) continue;
+    logged = locator.Reason();
+    Log(LogLevel::kWarn, "waiting to join a cluster", {{"reason", logged}});
+    if (ports) continue;
+    absl::Status status =
+        ports.emplace().Open(config, loop, options,
+                             {.reason = std::bind_front(&MemberLocator::Reason, &locator),
+                              .answer = std::bind_front(&MemberLocator::Answer, &locator),
+                              .dialled = [](const auto&) {}});
+    if (!status.ok()) return status;
+    options.listening();
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace conclave::server

@@ -1,5 +1,5 @@
-// The process of a node that was started with --join and has no data. It answers the other nodes
-// and the health probes, and runs the Joiner until it has a data directory. Called by main.
+// The process of a node that is not a member yet, because it has no data or may not use its data.
+// It answers the other nodes and the health probes. Called by main.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include "raft/base/file_system.h"
 #include "server/bootstrap/identity.h"
 #include "server/config/config.h"
+#include "server/forming/member_locator.h"
 #include "server/net/event_loop.h"
 #include "server/net/transport_security.h"
 
@@ -29,5 +30,10 @@ struct WaitingOptions {
 // by then. Returns Cancelled if it was stopped. Other errors are one line for the user.
 absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& fs, EventLoop* loop,
                                         const WaitingOptions& options);
+
+// Runs `loop` until the locator lets the member start, however long that takes. Opens the ports
+// only if the member has to wait. Returns the errors of WaitForCluster.
+absl::Status WaitUntilMayStart(const ServerConfig& config, MemberLocator& locator, EventLoop* loop,
+                               const WaitingOptions& options);
 
 }  // namespace conclave::server

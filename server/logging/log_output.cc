@@ -8,6 +8,7 @@
 #include "raft/base/text.h"
 #include "server/logging/rotating_file.h"
 #include "server/net/followed_file.h"
+#include "server/net/service_manager.h"
 
 namespace conclave::server {
 namespace {
@@ -19,8 +20,9 @@ class StreamOutput : public LogOutput {
   explicit StreamOutput(std::FILE* stream) : stream_(stream) {}
 
   // Readers wait for certain lines, so each is handed over at once.
-  void Write(LogLevel /*level*/, std::string_view line) override {
-    std::fwrite(line.data(), 1, line.size(), stream_);
+  void Write(LogLevel level, std::string_view line) override {
+    const std::string text = JournalPrefix(stream_, level).append(line);
+    std::fwrite(text.data(), 1, text.size(), stream_);
     std::fflush(stream_);
   }
 
@@ -103,6 +105,11 @@ absl::StatusOr<std::unique_ptr<LogOutput>> OpenFile(const std::string& path,
 }
 
 }  // namespace
+
+std::string JournalPrefix(std::FILE* stream, LogLevel level) {
+  if (!IsJournalStream(stream)) return "";
+  return fmt::format("<{}>", static_cast<int>(PriorityOf(level)));
+}
 
 bool IsLogFile(std::string_view name) {
   return name != "default" && name != "stderr" && name != "stdout" && name != kJournalName;

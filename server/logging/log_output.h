@@ -2,6 +2,7 @@
 // thread only (log_session.h), which may wait for it as long as it takes.
 #pragma once
 
+#include <cstdio>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,10 @@ struct LogOutputOptions {
   std::optional<LogRotation> rotation = std::nullopt;  // of files
   std::string journal_socket = kJournalSocket;
 };
+
+// Returns the prefix that gives a line its priority, such as "<4>", if systemd has connected
+// `stream` to the journal. Otherwise returns an empty string.
+std::string JournalPrefix(std::FILE* stream, LogLevel level);
 
 // Whether a name of --log-outputs is the path of a file.
 bool IsLogFile(std::string_view name);

@@ -47,6 +47,7 @@ ServerMetrics::ServerMetrics(MetricRegistry& registry, const Constants& constant
   health_success_ = registry_.AddCounter("etcd_server_health_success", "Successful health checks.");
   health_failures_ = registry_.AddCounter("etcd_server_health_failures", "Failed health checks.");
   AddRaftSeries();
+  AddClusterSeries();
   AddSnapshotSeries();
   AddStoreSeries();
   AddOperationSeries();
@@ -113,6 +114,22 @@ void ServerMetrics::AddRaftSeries() {
       ExponentialBounds(1, 2, 13));
   AddGaugeOf("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", &R::wal_bytes);
   AddGaugeOf("conclave_wal_segments", "Number of WAL segment files.", &R::wal_segments);
+}
+
+void ServerMetrics::AddClusterSeries() {
+  using R = ServerReading;
+  AddGaugeOf("conclave_cluster_target_size",
+             "Number of voters that the cluster maintains, or 0 without --join.", &R::target_size);
+  AddGaugeOf("conclave_cluster_voters", "Members that vote, including those that are down.",
+             &R::voters);
+  AddGaugeOf("conclave_cluster_voters_connected",
+             "Voters that this member is connected to, including itself if it votes.",
+             &R::voters_connected);
+  AddGaugeOf("conclave_cluster_spares",
+             "Nodes that are ready to replace a voter. Use the leader's value.", &R::spares);
+  AddGaugeOf("conclave_cluster_blocked_nodes",
+             "Nodes that cannot join until an operator acts. Use the leader's value.",
+             &R::blocked_nodes);
 }
 
 void ServerMetrics::AddSnapshotSeries() {

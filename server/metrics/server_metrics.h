@@ -39,6 +39,12 @@ struct ServerReading {
   uint64_t applied_index = 0;
   uint64_t proposals_pending = 0;
   uint64_t proposals_failed = 0;
+  // The cluster, as this member knows it.
+  uint64_t target_size = 0;
+  uint64_t voters = 0;
+  uint64_t voters_connected = 0;
+  uint64_t spares = 0;
+  uint64_t blocked_nodes = 0;
   // Divergence (docs/operations/integrity.md).
   bool fenced = false;
   uint64_t divergences_found = 0;
@@ -135,6 +141,7 @@ class ServerMetrics {
   template <typename T>
   void AddGaugeOf(const char* name, const char* help, T ServerReading::*field);
   void AddRaftSeries();
+  void AddClusterSeries();
   void AddSnapshotSeries();
   void AddStoreSeries();
   void AddOperationSeries();

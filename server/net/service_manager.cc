@@ -1,6 +1,7 @@
 #include "server/net/service_manager.h"
 
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include <charconv>
 #include <chrono>
 #include <cstddef>
+#include <cstdlib>
 #include <cstring>
 #include <string_view>
 #include <utility>
@@ -52,6 +54,14 @@ std::string SocketAddressOf(const std::string& path) {
 
 }  // namespace
 
+bool IsJournalStream(std::FILE* stream) {
+  // The variable is inherited, so the stream may since have been redirected.
+  const char* const journal = std::getenv("JOURNAL_STREAM");
+  struct stat file = {};
+  return journal != nullptr && ::fstat(::fileno(stream), &file) == 0 &&
+         std::to_string(file.st_dev) + ":" + std::to_string(file.st_ino) == journal;
+}
+
 ServiceManager::ServiceManager(const std::map<std::string, std::string>& environment,
                                Executor* lane, LogLine log)
     : lane_(lane), log_(std::move(log)) {
@@ -81,18 +91,28 @@ ServiceManager::~ServiceManager() {
   }
 }
 
-void ServiceManager::Starting(std::function<bool()> at_work) {
+void ServiceManager::Starting(std::function<bool()> at_work, bool ready_without_quorum) {
+  ready_without_quorum_ = ready_without_quorum;
   at_work_ = std::move(at_work);
   if (address_.empty()) return;
   start_timer_ = lane_->RunAt(lane_->Now() + kExtendEvery, [this] { ExtendStart(); });
 }
 
 void ServiceManager::ExtendStart() {
-  if (at_work_()) Send(kExtension, /*must_arrive=*/false);
+  start_timer_ = 0;
+  if (at_work_()) {
+    Send(kExtension, /*must_arrive=*/false);
+  } else if (ready_without_quorum_) {
+    Send("STATUS=Waiting for a quorum", /*must_arrive=*/true);
+    Ready();
+    reported_waiting_ = true;
+    return;
+  }
   start_timer_ = lane_->RunAt(lane_->Now() + kExtendEvery, [this] { ExtendStart(); });
 }
 
 void ServiceManager::Ready() {
+  if (reported_waiting_) return Send("STATUS=", /*must_arrive=*/true);
   lane_->CancelTimer(std::exchange(start_timer_, 0));
   Send("READY=1", /*must_arrive=*/true);
   if (watch_interval_ > Duration::zero()) Watch();

@@ -3,6 +3,7 @@
 // lane. Without a service manager it does nothing.
 #pragma once
 
+#include <cstdio>
 #include <functional>
 #include <map>
 #include <string>
@@ -13,6 +14,9 @@
 #include "server/net/scoped_fd.h"
 
 namespace conclave::server {
+
+// Returns true if systemd has connected `stream` to the journal. Any thread.
+bool IsJournalStream(std::FILE* stream);
 
 class ServiceManager {
  public:
@@ -27,7 +31,9 @@ class ServiceManager {
 
   // A member that fetches all there is may take longer than TimeoutStartSec=. Until Ready, the time
   // is extended for as long as `at_work` says that it gets on.
-  void Starting(std::function<bool()> at_work);
+  // With `ready_without_quorum`, a member that has nothing left to do but to wait for the others
+  // reports READY=1 after ten seconds, so that machines can be started one after another.
+  void Starting(std::function<bool()> at_work, bool ready_without_quorum = false);
   // READY=1, and from now on the watchdog's messages. They come from a timer of the lane: if that
   // hangs they end, and systemd ends the process.
   void Ready();
@@ -48,6 +54,8 @@ class ServiceManager {
   ScopedFd socket_;
   Duration watch_interval_{};  // 0: no watchdog
   std::function<bool()> at_work_;
+  bool ready_without_quorum_ = false;
+  bool reported_waiting_ = false;
   std::string unsent_;
   TimerId start_timer_ = 0;
   TimerId watch_timer_ = 0;

@@ -117,6 +117,21 @@ TEST_F(ServiceManagerTest, AStartThatGetsOnIsGivenTime) {
   EXPECT_EQ(manager_.Next(), "");
 }
 
+TEST_F(ServiceManagerTest, ReportsReadyWithoutAQuorumButNotWhileCatchingUp) {
+  ServiceManager told({{"NOTIFY_SOCKET", path_}}, &lane_, Log());
+  bool catching_up = true;
+  told.Starting([&] { return catching_up; }, /*ready_without_quorum=*/true);
+  lane_.Advance(Seconds(10));
+  EXPECT_EQ(manager_.Next(), "EXTEND_TIMEOUT_USEC=30000000");
+  catching_up = false;
+  lane_.Advance(Seconds(60));
+  EXPECT_EQ(manager_.Next(), "STATUS=Waiting for a quorum");
+  EXPECT_EQ(manager_.Next(), "READY=1");
+  told.Ready();
+  EXPECT_EQ(manager_.Next(), "STATUS=");
+  EXPECT_EQ(manager_.Next(), "");
+}
+
 // The lane waits for nobody, yet READY=1 arrives in the end.
 TEST_F(ServiceManagerTest, AManagerThatDoesNotReadIsToldLater) {
   {

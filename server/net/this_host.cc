@@ -33,4 +33,15 @@ bool IsOwnAddress(const SocketAddress& address) {
   return bind(fd.get(), address.kernel(), static_cast<socklen_t>(address.kernel_size())) == 0;
 }
 
+std::string SourceAddressFor(const SocketAddress& remote) {
+  const ScopedFd fd(socket(remote.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  sockaddr_storage source{};
+  socklen_t size = sizeof(source);
+  if (connect(fd.get(), remote.kernel(), static_cast<socklen_t>(remote.kernel_size())) != 0 ||
+      getsockname(fd.get(), reinterpret_cast<sockaddr*>(&source), &size) != 0) {
+    return "";
+  }
+  return SocketAddress::FromKernel(source, size).ip();
+}
+
 }  // namespace conclave::server

@@ -17,4 +17,8 @@ std::string QualifiedHostName();
 // Returns true if a socket can be bound to `address`, whose port should be 0.
 bool IsOwnAddress(const SocketAddress& address);
 
+// Returns the IP address from which this machine would connect to `remote`, or an empty string if
+// it has no route there. Sends nothing.
+std::string SourceAddressFor(const SocketAddress& remote);
+
 }  // namespace conclave::server

@@ -287,6 +287,12 @@ Verdict PeerNetwork::Judge(const Hello& hello) {
                   .refusal = ReasonToRefuse(hello, options_.cluster_id, options_.id)};
   const bool same_cluster = hello.cluster_id == options_.cluster_id;
   if (!same_cluster && !hello.guest()) options_.foreign_member(UrlsOf(hello));
+  if (const auto peer = peers_.find(hello.from);
+      peer != peers_.end() && verdict.refusal.empty() && !hello.guest()) {
+    const PeerSession* const open = peer->second.session;
+    verdict.refusal = options_.reason_to_reject(
+        hello.from, UrlsOf(hello), open != nullptr ? open->urls() : std::vector<std::string>());
+  }
   // After a long outage, a removed member may know only members that have been replaced since.
   const bool of_this_cluster = same_cluster && hello.version == kPeerProtocolVersion;
   if ((verdict.refusal.empty() || of_this_cluster) && options_.is_removed(hello.from)) {

@@ -64,6 +64,11 @@ struct PeerNetworkOptions {
   // A member of another cluster, which listens at `urls`, has tried to connect.
   absl::AnyInvocable<void(const std::vector<std::string>& urls)> foreign_member =
       [](const std::vector<std::string>&) {};
+  // Returns why a member that announces `urls` may not connect, or else an empty string.
+  // `connected` has the URLs of its open connection, if any.
+  absl::AnyInvocable<std::string(raft::NodeId id, const std::vector<std::string>& urls,
+                                 const std::vector<std::string>& connected)>
+      reason_to_reject = [](raft::NodeId, const auto&, const auto&) { return std::string(); };
   // A ping to `peer` came back after `elapsed`, which includes what was queued before it.
   absl::AnyInvocable<void(raft::NodeId peer, Duration elapsed)> round_trip = [](raft::NodeId,
                                                                                 Duration) {};
