@@ -1,0 +1,51 @@
+"""Cases for `promtool test rules` that one cluster cannot show: other job names, several clusters, and targets that disappear."""
+
+import json
+
+Series = dict[str, str]
+# Each series has one sample a minute, and the alerts are compared after 20 minutes.
+UP, DOWN, FAILS, VANISHES = "1x20", "0x20", "1x2 0x17", "1x2 stale"
+
+
+def target(instance: str, cluster: str = "a", job: str = "pods", **values: str) -> Series:
+    return {f'{name}{{job="{job}",cluster="{cluster}",instance="{instance}"}}': samples for name, samples in values.items()}
+
+
+def leader(cluster: str, size: int = 3, voters: int = 3, connected: int = 3, blocked: int = 0) -> Series:
+    return target(f"leader-{cluster}", cluster, up=UP, conclave_version=UP, etcd_server_has_leader=UP, etcd_server_is_leader=UP,
+                  conclave_cluster_target_size=f"{size}x20", conclave_cluster_voters=f"{voters}x20",
+                  conclave_cluster_voters_connected=f"{connected}x20", conclave_cluster_blocked_nodes=f"{blocked}x20")
+
+
+# This cluster is part of every case. It must hide no alert of cluster "a".
+HEALTHY = leader("b") | target("agent-b", "b", up=UP, conclave_backup_restorable_timestamp_seconds=UP)
+LEADERLESS = target("m1", up=UP, conclave_version=UP, etcd_server_has_leader=DOWN)
+CASES: dict[str, tuple[Series, str]] = {
+    "an etcd cluster is down": (target("e1", up=FAILS) | target("e2", up=UP, etcd_server_has_leader=DOWN), ""),
+    "a static cluster is healthy": (leader("a", size=0), ""),
+    "a static cluster has lost a voter": (leader("a", size=0, connected=2), "VotersMissing"),
+    "a voter was removed and not replaced": (leader("a", voters=2, connected=2), "VotersMissing"),
+    "a node is blocked": (leader("a", blocked=1), "NodeBlocked"),
+    "a member is cut off": (leader("a") | LEADERLESS, "MemberWithoutLeader"),
+    "no member has a leader": (LEADERLESS, "NoQuorum"),
+    "all nodes have lost their data and wait": (target("m1", up=UP, conclave_version=VANISHES), "NoQuorum"),
+    "all members stop": (target("m1", up=FAILS, conclave_version=VANISHES), "ClusterDown MemberDown"),
+    "the scrape never worked": (target("m1", job="conclave-etcd", up=DOWN), "ClusterDown MemberDown"),
+    "all pods are deleted": (target("m1", up=VANISHES, conclave_version=VANISHES), "ClusterDown"),
+    "a pod has a new address": (leader("a") | target("m1", up=VANISHES, conclave_version=VANISHES), ""),
+    "an agent stops": (target("agent", up=FAILS, conclave_backup_restorable_timestamp_seconds=VANISHES), "BackupAgentDown"),
+    "an agent's pod is deleted": (target("agent", up=VANISHES, conclave_backup_restorable_timestamp_seconds=VANISHES), "BackupAgentDown"),
+    "an agent never started": (target("agent", job="conclave-backup", up=DOWN), "BackupAgentDown"),
+}
+
+
+def promtool_cases(rules_folder: str) -> str:
+    """Returns the content of promtool's test file."""
+    tests = [{
+        "name": name, "interval": "1m",
+        "input_series": [{"series": key, "values": values} for key, values in (HEALTHY | series).items()],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname, cluster) (ALERTS{alertstate="firing"})', "eval_time": "20m",
+            "exp_samples": [{"labels": f'{{alertname="Conclave{alert}",cluster="a"}}', "value": 1} for alert in alerts.split()]}],
+    } for name, (series, alerts) in CASES.items()]
+    return json.dumps({"rule_files": [f"{rules_folder}/*.rules.yml"], "tests": tests})
