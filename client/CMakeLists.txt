@@ -10,6 +10,7 @@ add_subdirectory(transport)
 add_subdirectory(core)
 add_subdirectory(recipes)
 add_subdirectory(credentials)
+add_subdirectory(health)
 add_subdirectory(documents)
 add_subdirectory(config)
 

@@ -25,7 +25,7 @@ conclave_library(conclave_ctl
     auth_commands.cc backup_commands.cc cert_commands.cc check_commands.cc cluster_commands.cc completion_command.cc context_commands.cc
     hold_commands.cc key_commands.cc lease_commands.cc local_call.cc maintenance_commands.cc manual.cc member_commands.cc member_names.cc
     migrate_command.cc mirror_command.cc reset_root.cc run_tool.cc sibling_program.cc snapshot_commands.cc tool.cc top_command.cc
-    txn_command.cc wait_for_hold.cc watch_command.cc watch_stream.cc
+    txn_command.cc wait_for_hold.cc watch_command.cc watch_stream.cc cert/certs_folder.cc cert/member_check.cc cert/rotate_command.cc
   APART
     config_commands.cc flag_command.cc completion/complete.cc completion/look_up.cc completion/shell_line.cc completion/suggest.cc
     config/apply.cc config/changing_command.cc config/delete.cc config/edit.cc config/folder.cc config/grant.cc config/list.cc
@@ -33,12 +33,13 @@ conclave_library(conclave_ctl
     config/status.cc config/stored.cc config/texts.cc config/validate.cc config/watch.cc render/content.cc render/run_command.cc
     render/target_file.cc render/template.cc
   APART
-    check/load.cc check/resident_memory.cc doctor/doctor_command.cc doctor/local_checks.cc doctor/report.cc doctor/report_output.cc
+    check/load.cc check/resident_memory.cc doctor/doctor_command.cc doctor/local_checks.cc doctor/observe.cc doctor/report.cc
+    doctor/report_output.cc status/local_diagnosis.cc
     doctor/usage_command.cc help/help.cc help/topics.cc migrate/change_feed.cc migrate/copied_users.cc migrate/guarded_destination.cc
     migrate/lease_copies.cc migrate/migration.cc migrate/migration_report.cc mirror/batched_writer.cc mirror/destination.cc
     mirror/patience.cc mirror/same_cluster.cc mirror/tree_keys.cc roster/removal_plan.cc roster/resize_command.cc roster/roster_commands.cc
     status/status_command.cc status/summary.cc status/summary_output.cc top/cluster_view.cc top/members.cc top/metrics_page.cc
-  DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos nlohmann_json::nlohmann_json
+  DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos conclave_health nlohmann_json::nlohmann_json
   OWN conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::libxcrypt)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)
 

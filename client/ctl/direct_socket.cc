@@ -12,11 +12,28 @@
 #include <csignal>
 #include <memory>
 
+#include "client/transport/tls_context.h"
+
 namespace conclave::ctl {
 namespace {
 
 constexpr std::size_t kResponseBytesMax = 16 << 20;
 constexpr std::chrono::seconds kSocketTimeout(1);
+
+using TlsSession = std::unique_ptr<SSL, decltype(&SSL_free)>;
+
+// A TLS connection to the member that the address names, or none.
+TlsSession Shake(const DirectSocket& socket, const SocketAddress& address,
+                 const TlsOptions& options) {
+  TlsSession none(nullptr, SSL_free);
+  const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(options);
+  if (!context.ok()) return none;
+  TlsSession tls(SSL_new(context->get()), SSL_free);
+  core::ExpectServerName(tls.get(),
+                         options.server_name.empty() ? address.host : options.server_name);
+  SSL_set_fd(tls.get(), socket.fd());
+  return SSL_connect(tls.get()) == 1 ? std::move(tls) : std::move(none);
+}
 
 }  // namespace
 
@@ -85,6 +102,20 @@ std::string HttpGet(const DirectSocket& socket, ssl_st* tls, const SocketAddress
     answer.append(part.data(), static_cast<std::size_t>(got));
   }
   return "";
+}
+
+std::string FetchPage(const std::string& endpoint, const TlsOptions& tls, const char* path) {
+  const std::optional<SocketAddress> address = ParseSocketAddress(endpoint);
+  if (!address) return "";
+  const DirectSocket socket(*address);
+  if (socket.fd() < 0) return "";
+  BlockSigpipe();
+  TlsSession secure(nullptr, SSL_free);
+  if (address->tls) {
+    secure = Shake(socket, *address, tls);
+    if (!secure) return "";
+  }
+  return HttpGet(socket, secure.get(), *address, path);
 }
 
 }  // namespace conclave::ctl

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/client.h"
+
 struct ssl_st;
 
 namespace conclave::ctl {
@@ -41,5 +43,9 @@ void BlockSigpipe();
 // Returns the HTTP response with its headers, or an empty string on failure. `tls` may be null.
 std::string HttpGet(const DirectSocket& socket, ssl_st* tls, const SocketAddress& address,
                     std::string_view path);
+
+// Connects to `endpoint` and returns the result of HttpGet. It verifies a TLS server, and blocks
+// SIGPIPE on this thread.
+std::string FetchPage(const std::string& endpoint, const TlsOptions& tls, const char* path);
 
 }  // namespace conclave::ctl

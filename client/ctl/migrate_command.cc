@@ -38,8 +38,8 @@ class Migrate : public Command {
     // These may ask for passwords, which Ctrl-C must end.
     const ClientOptions source = ClientOptionsOf(source_);
     const ClientOptions destination = ClientOptionsOf(tool.options());
-    AllowProbes(source.endpoints);
-    AllowProbes(destination.endpoints);
+    AllowProbes(source.endpoints, source.tls);
+    AllowProbes(destination.endpoints, destination.tls);
     Interrupts interrupts;
     return Migration(Client(source), Client(destination),
                      {.source = source_.endpoints,

@@ -265,7 +265,7 @@ class MakeMirror : public Command {
     destination_.debug = tool.options().debug;
     const Client& source = tool.client();
     const ClientOptions destination = ClientOptionsOf(destination_);
-    AllowProbes(destination.endpoints);
+    AllowProbes(destination.endpoints, destination.tls);
     Mirror(source, Destination(Client(destination), static_cast<std::size_t>(operations_max_)),
            prefix_, destination_prefix_)
         .Run(revision_);

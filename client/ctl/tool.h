@@ -80,7 +80,7 @@ class Tool {
     if (!client_options_) client_options_ = ClientOptionsOf(options_);  // may ask for a password
     ClientOptions options = *client_options_;
     if (!endpoint.empty()) options.endpoints = {AddressOf(options_, endpoint)};
-    AllowProbes(options.endpoints);
+    AllowProbes(options.endpoints, options.tls);
     return options;
   }
 

@@ -31,24 +31,24 @@ namespace {
 
 constexpr Duration kVitalsTimeout = Seconds(1);
 
-void AddWaitingNodes(const ApiContext& context, const PeerCalls& peers,
-                     diagnosis::ClusterFacts& facts) {
-  const std::vector<etcdserverpb::Member> members = context.node->members().Known();
-  const conclavepb::RosterResponse roster = context.autopilot->Describe();
-  for (const conclavepb::WaitingNode& waiting : roster.waiting()) {
+conclavepb::RosterResponse RosterWithoutAdmitted(const Autopilot& autopilot, Node& node,
+                                                 const PeerCalls& peers) {
+  const std::vector<etcdserverpb::Member> members = node.members().Known();
+  const conclavepb::RosterResponse described = autopilot.Describe();
+  conclavepb::RosterResponse roster = described;
+  roster.clear_waiting();
+  for (const conclavepb::WaitingNode& waiting : described.waiting()) {
     // The roster lists a node for a moment after its admission. A node at the URL of a member that
     // has started and is down has lost its data, and really waits.
     const auto is_admitted = [&](const etcdserverpb::Member& member) {
       return (peers.ConnectedSince(raft::NodeId(member.id())) || member.name().empty()) &&
              std::ranges::is_permutation(member.peerurls(), waiting.peer_urls());
     };
-    if (std::ranges::any_of(members, is_admitted)) continue;
-    if (waiting.spare()) {
-      facts.spares.push_back(waiting.name());
-    } else if (!waiting.reason().empty()) {
-      facts.waiting.emplace_back(waiting.name(), waiting.reason());
+    if (waiting.blocked() || std::ranges::none_of(members, is_admitted)) {
+      *roster.add_waiting() = waiting;
     }
   }
+  return roster;
 }
 
 // Returns the facts that need no other member.
@@ -57,13 +57,16 @@ diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
   const kv::Store& store = node.store();
   diagnosis::ClusterFacts facts{
       .own_name = node.options().name,
+      .own_id = node.id().value(),
       .now_seconds = node.clock().WallMilliseconds() / 1000,
       .keys = store.Stats().keys,
+      .revision = store.revision(),
       .uncompacted_revisions = store.revision() - std::max<int64_t>(store.compact_revision(), 1),
       .kept_bytes = store.KeptBytes(),
       .quota_bytes = context.options->quota_bytes,
       .target_size = store.roster().size,
-      .is_forming = node.members().IsForming()};
+      .is_forming = node.members().IsForming(),
+      .is_auth_enabled = node.store().auth().enabled()};
   for (const etcdserverpb::Member& member : node.members().Known()) {
     facts.members.push_back(
         {.id = member.id(),
@@ -87,7 +90,7 @@ diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
 // One call, which replies when all members have answered or timed out.
 struct Examination {
   void OnStatuses(const conclavepb::MembersStatusResponse& statuses) {
-    header = statuses.header();
+    answers = statuses;
     for (const conclavepb::MemberStatus& answer : statuses.members()) {
       const auto member =
           std::ranges::find(facts.members, answer.member().id(), &diagnosis::MemberFacts::id);
@@ -113,7 +116,8 @@ struct Examination {
   void FinishOne() {
     if (--pending > 0 || !call->open()) return;
     conclavepb::DiagnosisResponse response = diagnosis::Diagnose(facts);
-    *response.mutable_header() = header;
+    *response.mutable_header() = answers.header();
+    *response.mutable_members() = answers.members();
     response.set_started_milliseconds(started_ms);
     call->Reply(response);
   }
@@ -123,7 +127,7 @@ struct Examination {
   int64_t started_ms = 0;
   int64_t asked_ms = 0;
   diagnosis::ClusterFacts facts;
-  etcdserverpb::ResponseHeader header;
+  conclavepb::MembersStatusResponse answers;
   size_t pending = 0;
 };
 
@@ -142,6 +146,7 @@ DiagnosisService::DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals p
 DiagnosisService::~DiagnosisService() { peers_->SetHandler(PeerMethod::kVitals, nullptr); }
 
 void DiagnosisService::AddTo(DispatchTable& table, const ApiContext& context) {
+  autopilot_ = context.autopilot;
   AddUnary<conclavepb::DiagnosisRequest>(
       table, "/conclavepb.Diagnosis/Get", context,
       [this](const ApiContext& its, const CallRef& call, conclavepb::DiagnosisRequest&,
@@ -160,6 +165,9 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
       vitals.add_connected_peers(peer.value());
     }
   }
+  if (autopilot_ != nullptr) {
+    *vitals.mutable_roster() = RosterWithoutAdmitted(*autopilot_, *node_, *peers_);
+  }
   if (process_vitals_) process_vitals_(vitals);
   return vitals;
 }
@@ -171,7 +179,6 @@ void DiagnosisService::Diagnose(const ApiContext& context, const CallRef& call) 
   examination->started_ms = started_ms_;
   examination->asked_ms = node_->clock().WallMilliseconds();
   examination->facts = LocalFacts(context);
-  AddWaitingNodes(context, *peers_, examination->facts);
   const size_t members = examination->facts.members.size();
   examination->pending = members + 1;
   for (size_t i = 0; i < members; ++i) {

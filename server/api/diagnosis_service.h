@@ -16,6 +16,7 @@ class MemberVitals;
 namespace conclave::server {
 
 struct ApiContext;
+class Autopilot;
 
 class DiagnosisService {
  public:
@@ -39,6 +40,7 @@ class DiagnosisService {
   PeerCalls* const peers_;
   const ProcessVitals process_vitals_;
   const int64_t started_ms_;
+  const Autopilot* autopilot_ = nullptr;  // set by AddTo
 };
 
 }  // namespace conclave::server

@@ -5,19 +5,21 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <vector>
 
 namespace conclave::server::diagnosis {
 namespace {
 
+using Reported = conclavepb::DiagnosisCheck;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
 // Returns a healthy cluster. m1 leads, and the replicas come after the voters.
 ClusterFacts Healthy(uint64_t voters, uint64_t replicas = 0) {
-  ClusterFacts facts{.own_name = "m1", .now_seconds = 1000};
+  ClusterFacts facts{.own_name = "m1", .own_id = 1, .now_seconds = 1000};
   for (uint64_t id = 1; id <= voters + replicas; ++id) {
     MemberFacts member{.id = id,
                        .name = "m" + std::to_string(id),
@@ -37,17 +39,34 @@ void Silence(MemberFacts& member) {
   member.vitals.reset();
 }
 
-Check CheckOf(const ClusterFacts& facts, const std::string& name) {
+conclavepb::WaitingNode& AddWaiting(MemberFacts& member, const std::string& name) {
+  conclavepb::WaitingNode& node = *member.vitals->mutable_roster()->add_waiting();
+  node.set_name(name);
+  node.set_reason("a reason");
+  return node;
+}
+
+// Takes one character for each voter: the leader that it reports, 0 for none, or - if it is silent.
+ClusterFacts WithLeaders(const std::string& leaders) {
+  ClusterFacts facts = Healthy(leaders.size());
+  for (size_t i = 0; i < leaders.size(); ++i) {
+    facts.members[i].status->set_leader(static_cast<uint64_t>(leaders[i] - '0'));
+    if (leaders[i] == '-') Silence(facts.members[i]);
+  }
+  return facts;
+}
+
+Reported CheckOf(const ClusterFacts& facts, const std::string& name) {
   const conclavepb::DiagnosisResponse response = Diagnose(facts);
-  return *std::ranges::find(response.checks(), name, &Check::name);
+  return *std::ranges::find(response.checks(), name, &Reported::name);
 }
 
 // Returns the name of the check of each finding.
 std::vector<std::string> Found(const ClusterFacts& facts) {
   const conclavepb::DiagnosisResponse response = Diagnose(facts);
   std::vector<std::string> names;
-  for (const Check& check : response.checks()) {
-    for (const Check::Finding& finding : check.findings()) {
+  for (const Reported& check : response.checks()) {
+    for (const Reported::Finding& finding : check.findings()) {
       EXPECT_NE(finding.remedy(), "") << finding.text();
       names.push_back(check.name());
     }
@@ -70,8 +89,8 @@ TEST(DiagnosisTest, ReplicasDoNotCountTowardsTheQuorum) {
   Silence(facts.members[1]);
   EXPECT_THAT(Found(facts), ElementsAre("members", "members", "tolerance"));
   Silence(facts.members[2]);
-  EXPECT_EQ(CheckOf(facts, "quorum").result(), Check::CRITICAL);
-  EXPECT_EQ(CheckOf(facts, "tolerance").result(), Check::UNKNOWN);
+  EXPECT_EQ(CheckOf(facts, "quorum").result(), Reported::CRITICAL);
+  EXPECT_EQ(CheckOf(facts, "tolerance").result(), Reported::UNKNOWN);
 }
 
 TEST(DiagnosisTest, ClaimsALostQuorumOnlyIfTheOthersCannotHaveOne) {
@@ -107,14 +126,18 @@ TEST(DiagnosisTest, AnEarlierReleaseIsVersionSkewAndLeavesChecksUnknown) {
   facts.members[2].vitals.reset();
   facts.members[2].is_earlier_release = true;
   EXPECT_THAT(Found(facts), ElementsAre("versions"));
-  EXPECT_EQ(CheckOf(facts, "disk").result(), Check::UNKNOWN);
-  EXPECT_EQ(CheckOf(facts, "lag").result(), Check::OK);
+  EXPECT_EQ(CheckOf(facts, "disk").result(), Reported::UNKNOWN);
+  EXPECT_EQ(CheckOf(facts, "lag").result(), Reported::OK);
+  facts.members[2].status.reset();
+  EXPECT_THAT(Found(facts), ElementsAre("versions"));
+  // A rolling upgrade waits for this.
+  EXPECT_EQ(Diagnose(facts).health(), Reported::HEALTHY);
 }
 
 TEST(DiagnosisTest, AnotherCommitOfTheSameVersionIsVersionSkew) {
   ClusterFacts facts = Healthy(3);
   for (MemberFacts& member : facts.members) member.vitals->set_commit("11111111");
-  EXPECT_EQ(CheckOf(facts, "versions").result(), Check::OK);
+  EXPECT_EQ(CheckOf(facts, "versions").result(), Reported::OK);
   facts.members[2].vitals->set_commit("22222222");
   EXPECT_THAT(Found(facts), ElementsAre("versions"));
 }
@@ -126,17 +149,20 @@ TEST(DiagnosisTest, CertificatesWarnAt21DaysAndAreCriticalWhenExpired) {
     certificate.set_expiry_seconds(facts.now_seconds + seconds_left);
     return CheckOf(facts, "certificates").result();
   };
-  EXPECT_EQ(result_with(21 * 86'400), Check::OK);
-  EXPECT_EQ(result_with(21 * 86'400 - 1), Check::WARNING);
-  EXPECT_EQ(result_with(0), Check::CRITICAL);
+  EXPECT_EQ(result_with(21 * 86'400), Reported::OK);
+  EXPECT_EQ(result_with(21 * 86'400 - 1), Reported::WARNING);
+  EXPECT_EQ(result_with(0), Reported::CRITICAL);
 }
 
 TEST(DiagnosisTest, AQuarantinedMemberIsAWarningAndAManualAlarmIsCritical) {
   ClusterFacts facts = Healthy(3);
   facts.alarms = {{.type = etcdserverpb::CORRUPT, .member = 2, .is_automatic = true}};
-  EXPECT_EQ(CheckOf(facts, "alarms").result(), Check::WARNING);
+  EXPECT_EQ(CheckOf(facts, "alarms").result(), Reported::WARNING);
+  EXPECT_EQ(Diagnose(facts).health(), Reported::DEGRADED);
   facts.alarms[0].is_automatic = false;
-  EXPECT_EQ(CheckOf(facts, "alarms").result(), Check::CRITICAL);
+  EXPECT_EQ(Diagnose(facts).health(), Reported::UNAVAILABLE);
+  EXPECT_EQ(CheckOf(facts, "alarms").findings(0).alarm().memberid(), 2U);
+  EXPECT_EQ(CheckOf(facts, "alarms").result(), Reported::CRITICAL);
 }
 
 TEST(DiagnosisTest, ALostQuorumIsNotMistakenForAClusterThatIsForming) {
@@ -151,13 +177,80 @@ TEST(DiagnosisTest, ALostQuorumIsNotMistakenForAClusterThatIsForming) {
 TEST(DiagnosisTest, ReportsAClusterBelowItsTargetSize) {
   ClusterFacts facts = Healthy(3);
   facts.target_size = 3;
-  facts.spares = {"s1"};
+  AddWaiting(facts.members[0], "s1").set_spare(true);
   EXPECT_THAT(Found(facts), IsEmpty());
   facts.target_size = 5;
   EXPECT_THAT(Found(facts), ElementsAre("tolerance"));
   facts.is_forming = true;
-  facts.waiting = {{"w1", "its name is in use"}};
+  AddWaiting(facts.members[0], "w1");
   EXPECT_THAT(Found(facts), ElementsAre("quorum", "members", "tolerance"));
+}
+
+TEST(DiagnosisTest, StalenessClaimsOnlyWhatTheMemberKnows) {
+  const std::map<std::string, std::string> expected{{"222", ""},
+                                                    {"22---", ""},
+                                                    {"11-", ""},
+                                                    {"1--", "m1 gets no answer from a quorum"},
+                                                    {"2-2", "m1 gets no answer from the leader"},
+                                                    {"0-2", "m1 has lost contact with the leader"},
+                                                    {"0--", "m1 cannot reach a quorum"},
+                                                    {"00---", "m1 cannot reach a quorum"},
+                                                    {"0-", "The cluster has lost its quorum"},
+                                                    {"00--", "The cluster has lost its quorum"},
+                                                    {"00-", "The cluster has no leader"},
+                                                    {"000", "The cluster has no leader"}};
+  for (const auto& [leaders, staleness] : expected) {
+    EXPECT_EQ(Diagnose(WithLeaders(leaders)).staleness(), staleness) << leaders;
+  }
+}
+
+TEST(DiagnosisTest, AFollowerThatReachesOnlyTheLeaderUsesTheLeadersConnections) {
+  ClusterFacts facts = WithLeaders("22---");
+  EXPECT_EQ(Diagnose(facts).health(), Reported::DEGRADED);
+  facts.members[1].vitals->mutable_connected_peers()->Truncate(1);
+  EXPECT_EQ(Diagnose(facts).health(), Reported::UNAVAILABLE);
+}
+
+TEST(DiagnosisTest, TheRemedyForALostQuorumNamesTheFlagThatTheMemberAccepts) {
+  ClusterFacts facts = WithLeaders("0--");
+  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).remedy(), HasSubstr("--force-new-cluster"));
+  facts.members[0].vitals->set_uses_join(true);
+  EXPECT_THAT(CheckOf(facts, "quorum").findings(0).remedy(), HasSubstr("--recover"));
+}
+
+TEST(DiagnosisTest, ABlockedNodeIsReportedOnceAndIsNoSpare) {
+  ClusterFacts facts = WithLeaders("2222-");
+  facts.target_size = 5;
+  for (const size_t i : {2, 3}) {
+    conclavepb::WaitingNode& node = AddWaiting(facts.members[i], "b1");
+    node.set_spare(true);
+    node.set_blocked(true);
+  }
+  const Reported members = CheckOf(facts, "members");
+  ASSERT_EQ(members.findings_size(), 2);
+  EXPECT_THAT(members.findings(0).remedy(), HasSubstr("start another node"));
+  EXPECT_EQ(members.findings(1).text(), "A node named b1 is blocked: a reason.");
+  AddWaiting(facts.members[1], "s1").set_spare(true);
+  EXPECT_THAT(CheckOf(facts, "tolerance").summary(), HasSubstr("spares: s1."));
+}
+
+TEST(DiagnosisTest, TrustComparesHashesAndIsUnknownForAnEarlierRelease) {
+  ClusterFacts facts = Healthy(3);
+  for (MemberFacts& member : facts.members) {
+    conclavepb::MemberTrust& trust = *member.vitals->add_trust();
+    trust.set_use("peer");
+    trust.set_issuer(member.name);
+    trust.add_cas()->set_sha256("aa");
+    trust.set_revoked_count(1);
+  }
+  EXPECT_EQ(CheckOf(facts, "trust").result(), Reported::OK);
+  conclavepb::MemberVitals& last = *facts.members[2].vitals;
+  last.mutable_trust(0)->mutable_cas(0)->set_sha256("bb");
+  last.mutable_trust(0)->set_revoked_sha256("cc");
+  EXPECT_THAT(Found(facts), ElementsAre("trust", "trust"));
+  last.clear_trust();
+  last.add_certificates();
+  EXPECT_EQ(CheckOf(facts, "trust").result(), Reported::UNKNOWN);
 }
 
 }  // namespace

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "kvstore/proto/diagnosis.pb.h"
@@ -34,18 +33,18 @@ struct AlarmFacts {
 
 struct ClusterFacts {
   std::string own_name = {};  // of the diagnosing member
-  int64_t now_seconds = 0;    // since the Unix epoch
+  uint64_t own_id = 0;
+  int64_t now_seconds = 0;  // since the Unix epoch
   std::vector<MemberFacts> members = {};
   std::vector<AlarmFacts> alarms = {};
   int64_t keys = 0;
+  int64_t revision = 0;
   int64_t uncompacted_revisions = 0;
   uint64_t kept_bytes = 0;
   int64_t quota_bytes = 0;  // 0 or less if there is none
   int64_t target_size = 0;  // 0 if the cluster was not started with --join
   bool is_forming = false;  // it has not had that many voters yet
-  std::vector<std::string> spares = {};
-  // The names of the nodes that cannot join for another reason, and the reasons.
-  std::vector<std::pair<std::string, std::string>> waiting = {};
+  bool is_auth_enabled = false;
 };
 
 }  // namespace conclave::server::diagnosis

@@ -147,6 +147,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Make(const TlsSett
     absl::StatusOr<RevocationLists> revoked = RevocationLists::Parse(files.revoked.content);
     if (!revoked.ok()) return Wrong(files.revoked, MessageOf(revoked.status()));
     made->revoked_ = *std::move(revoked);
+    made->trust_->SetRevoked(made->revoked_.Entries());
   }
   if (!status.ok()) return status;
   made->SetRules();
@@ -176,6 +177,7 @@ absl::Status TlsContext::SetOwnCertificate(const TlsFiles& files) {
   absl::StatusOr<std::vector<CertificatePtr>> chain = ParseCertificates(files.certificate.content);
   if (!chain.ok()) return Wrong(files.certificate, MessageOf(chain.status()));
   own_expiry_ = EarliestExpiry(*chain);
+  trust_->SetOwnCertificate(chain->front().get());
   const absl::StatusOr<KeyPtr> key = ParsePrivateKey(files.key.content);
   if (!key.ok()) return Wrong(files.key, MessageOf(key.status()));
   ERR_clear_error();
@@ -210,6 +212,7 @@ absl::Status TlsContext::SetAuthorities(const TlsFile& file) {
   X509_STORE_set_get_issuer(store, FindTrustedIssuer);
   for (const CertificatePtr& authority : *trusted) {
     X509_STORE_add_cert(store, authority.get());  // fails only for what cannot be a certificate
+    trust_->AddCa(authority.get());
     // Clients with several certificates choose by these names.
     if (end_ == TlsEnd::kAcceptor) SSL_CTX_add_client_CA(context_.get(), authority.get());
   }

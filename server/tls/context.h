@@ -54,6 +54,8 @@ class TlsContext {
   // Return the earliest expiry in the own chain and in the CA file, or nothing without that file.
   const std::optional<Expiry>& own_expiry() const { return own_expiry_; }
   const std::optional<Expiry>& ca_expiry() const { return ca_expiry_; }
+  // Returns the loaded CAs and revocations.
+  std::shared_ptr<const TlsTrust> trust() const { return trust_; }
 
  private:
   TlsContext(const TlsSettings& settings, TlsEnd end);
@@ -76,6 +78,7 @@ class TlsContext {
   RevocationLists revoked_;
   std::optional<Expiry> own_expiry_;
   std::optional<Expiry> ca_expiry_;
+  const std::shared_ptr<TlsTrust> trust_ = std::make_shared<TlsTrust>();
 };
 
 // OpenSSL's list of cipher suites for their IANA names; InvalidArgument with the first unknown one.

@@ -28,6 +28,16 @@ void ExpiryMonitor::OnReload(const std::string& use, std::string_view error) {
   reload_errors_[use] = error;
 }
 
+void ExpiryMonitor::OnTrust(const std::string& kind, std::shared_ptr<const TlsTrust> trust) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  trust_[kind] = std::move(trust);
+}
+
+std::map<std::string, std::shared_ptr<const TlsTrust>> ExpiryMonitor::Trust() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return trust_;
+}
+
 void ExpiryMonitor::OnAccepted(const std::string& kind, const Expiry& expiry, std::time_t now) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Warn(fmt::format("a {} connection's certificate", kind), expiry, now, /*remote=*/true);

@@ -36,5 +36,31 @@ TEST_F(ExpiryMonitorTest, ManyClientsDoNotFloodTheLogOrHideOwnCertificates) {
   EXPECT_THAT(lines_.back(), testing::HasSubstr("the peer-ca certificate"));
 }
 
+TEST_F(ExpiryMonitorTest, AClientCertificateIsInUseWhileConnectedOrRecentlySeenAndNotRenewed) {
+  ClientsInUse& clients = monitor_.clients();
+  const auto in_use = [&](std::time_t now) {
+    return clients.ExpiringBefore(kEnd + 1, 9, now).size();
+  };
+  auto connection = clients.OnConnected({"app", kEnd}, kDay);
+  clients.OnConnected({"job", kEnd}, kDay);
+  EXPECT_EQ(in_use(2 * kDay - 1), 2U);
+  EXPECT_EQ(in_use(kEnd - kDay), 1U);
+  clients.OnConnected({"app", 2 * kEnd}, kDay);
+  EXPECT_EQ(in_use(kDay), 2U);
+  connection.reset();
+  EXPECT_EQ(in_use(kDay), 1U);
+}
+
+TEST_F(ExpiryMonitorTest, ManyClientsDoNotDisplaceTheCertificateThatExpiresFirst) {
+  ClientsInUse& clients = monitor_.clients();
+  clients.OnConnected({"first", kEnd - 1}, kDay);
+  for (size_t i = 0; i < ClientsInUse::kCertificatesMax + 5; ++i) {
+    clients.OnConnected({std::to_string(i), kEnd}, kDay);
+  }
+  const auto all = clients.ExpiringBefore(kEnd + 1, SIZE_MAX, kDay);
+  ASSERT_EQ(all.size(), ClientsInUse::kCertificatesMax);
+  EXPECT_EQ(all[0].subject, "first");
+}
+
 }  // namespace
 }  // namespace conclave::server

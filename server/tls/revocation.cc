@@ -7,6 +7,7 @@
 
 #include "raft/base/check.h"
 #include "raft/base/pem.h"
+#include "server/tls/trust.h"
 
 namespace conclave::server {
 namespace {
@@ -97,6 +98,15 @@ X509* RevocationLists::FindRevoked(const STACK_OF(X509) * chain) const {
     }
   }
   return nullptr;
+}
+
+std::set<std::string> RevocationLists::Entries() const {
+  std::set<std::string> entries;
+  for (const List& list : lists_) {
+    const std::string issuer = " " + DescribeName(list.issuer.get());
+    for (const std::string& serial : list.serials) entries.insert(serial + issuer);
+  }
+  return entries;
 }
 
 bool RevocationLists::List::IsFromIssuerOf(const X509* certificate) const {

@@ -25,6 +25,9 @@ class RevocationLists {
   // all of them to the leaf, and those of CAs outside the chain to an intermediate CA.
   X509* FindRevoked(const STACK_OF(X509) * chain) const;
 
+  // Returns the serial number and the issuer of each revoked certificate.
+  std::set<std::string> Entries() const;
+
  private:
   struct List {
     std::unique_ptr<X509_NAME, OpensslFree<X509_NAME_free>> issuer;

@@ -98,6 +98,7 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
     auto context = source.Current();
     if (const auto use = watched_uses_.find(end); use != watched_uses_.end()) {
       expiry_->OnReload(use->second, MessageOf(source.failure()));
+      if (context.ok()) expiry_->OnTrust(what_, (*context)->trust());
     }
     return context;
   }
@@ -117,7 +118,13 @@ class TlsSecurity::Ends : public std::enable_shared_from_this<Ends> {
     }
     const PeerCertificate* const certificate = stream->peer_certificate();
     if (certificate != nullptr && expiry_ != nullptr) {
-      expiry_->OnAccepted(what_, stream->PeerExpiry(), std::time(nullptr));
+      const Expiry expiry = stream->PeerExpiry();
+      const std::time_t now = std::time(nullptr);
+      expiry_->OnAccepted(what_, expiry, now);
+      // Members report their own certificates.
+      if (what_ != "peer") {
+        stream->KeepInUse(expiry_->clients().OnConnected({expiry.subject, expiry.time}, now));
+      }
     }
     if (!settings_.checks_remote_address || certificate == nullptr || !remote.has_value()) {
       return Finish(home, std::move(done), std::move(stream));

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "server/net/byte_stream.h"
@@ -40,6 +41,8 @@ class TlsStream final : public ByteStream {
   bool heard() const { return heard_; }
   // Returns the expiry of the other end's certificate. Requires a peer_certificate().
   Expiry PeerExpiry() const { return ExpiryOf(SSL_get0_peer_certificate(ssl_.get())); }
+  // Keeps the result of ClientsInUse::OnConnected until the stream is destroyed.
+  void KeepInUse(std::shared_ptr<const void> use) { certificate_use_ = std::move(use); }
 
   int fd() const override { return socket_->fd(); }
   Input Read(char* buffer, size_t size, size_t portion) override;
@@ -66,6 +69,7 @@ class TlsStream final : public ByteStream {
   const std::unique_ptr<ByteStream> socket_;
   SslPtr ssl_;
   std::optional<PeerCertificate> peer_certificate_;
+  std::shared_ptr<const void> certificate_use_;
   std::string sealed_;  // records to be sent
   size_t sealed_sent_ = 0;
   uint64_t sealed_by_key_ = 0;  // bytes

@@ -31,13 +31,20 @@ void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, s
   }
   constexpr const char* kRemedy =
       "Start `conclavectl backup run --to URL`. If it is running, read its log.";
+  if (newest == nullptr && !timelines.empty()) {
+    return AddFinding(
+        check, health::kNotice, "",
+        "The archive has no backup of this cluster, only of another one.",
+        "If this cluster should have that data, check that its data volumes are mounted, or "
+        "restore the backup. Otherwise start `conclavectl backup run --to URL`.");
+  }
   if (newest == nullptr || !newest->at("restorable").get<bool>()) {
-    return AddFinding(check, Check::WARNING, "",
+    return AddFinding(check, health::kNotice, "",
                       "The archive has no backup of this cluster that can be restored.", kRemedy);
   }
   const std::int64_t ahead = newest->at("last_time").get<std::int64_t>() - now;
   if (ahead > kBackupClockSkewSecondsMax) {
-    return AddFinding(check, Check::WARNING, "",
+    return AddFinding(check, health::kNotice, "",
                       fmt::format("The backup's time is {} in the future, so its age is unknown.",
                                   DurationText(std::chrono::seconds(ahead))),
                       "Synchronize the clocks of this machine and the agent's, and check that "
@@ -47,7 +54,7 @@ void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, s
   const std::string text = fmt::format("The backup is {} old, and ends at revision {}.",
                                        DurationText(std::chrono::seconds(age)),
                                        newest->at("last_revision").get<std::int64_t>());
-  if (age > age_max) return AddFinding(check, Check::WARNING, "", text, kRemedy);
+  if (age > age_max) return AddFinding(check, health::kNotice, "", text, kRemedy);
   SetOutcome(check, Check::OK, text);
 }
 
@@ -66,7 +73,7 @@ void CheckClientCertificate(const std::string& file, Report& report) {
   const std::int64_t left = days * credentials::kDaySeconds + seconds;
   const std::string when = credentials::ExpiryWarning(left);
   if (when.empty()) return;
-  AddFinding(report.At("certificates"), left <= 0 ? Check::CRITICAL : Check::WARNING, "",
+  AddFinding(report.At("certificates"), left <= 0 ? health::kDanger : health::kNotice, "",
              fmt::format("This client's certificate {} {}.", file, when),
              "Issue a new one with `conclavectl cert client NAME`, or with your own CA.");
 }

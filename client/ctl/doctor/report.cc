@@ -9,6 +9,7 @@
 
 #include "client/ctl/errors/error_text.h"
 #include "client/ctl/status/summary.h"
+#include "client/health/quorum.h"
 
 namespace conclave::ctl::doctor {
 namespace {
@@ -17,26 +18,6 @@ const wire::DiagnosisResponse* DiagnosisOf(const Observations& seen, const Membe
   const auto found = seen.diagnoses.find(sample.endpoint);
   return sample.status && found != seen.diagnoses.end() && found->second.ok() ? &*found->second
                                                                               : nullptr;
-}
-
-// Prefers the newest leader. In a partition without one, prefers the larger side.
-const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen) {
-  const auto rank = [&seen](const MemberSample& sample) {
-    const bool has_leader = sample.status->leader() != 0;
-    return std::tuple(has_leader, has_leader ? sample.status->raftterm() : 0,
-                      sample.status->leader() == sample.id,
-                      -DiagnosisOf(seen, sample)->silent_members_size());
-  };
-  const MemberSample* best = nullptr;
-  for (const MemberSample& sample : seen.samples) {
-    if (DiagnosisOf(seen, sample) == nullptr) continue;
-    if (best == nullptr ||
-        (sample.status->header().cluster_id() == best->status->header().cluster_id() &&
-         rank(sample) > rank(*best))) {
-      best = &sample;
-    }
-  }
-  return best == nullptr ? nullptr : DiagnosisOf(seen, *best);
 }
 
 void CheckOneCluster(const Observations& seen, Check& check) {
@@ -57,7 +38,7 @@ void CheckOneCluster(const Observations& seen, Check& check) {
         *first_by_member.try_emplace({cluster, diagnosis->header().member_id()}, &sample)
              .first->second;
     if (DiagnosisOf(seen, first)->started_milliseconds() != diagnosis->started_milliseconds()) {
-      AddFinding(check, Check::CRITICAL, "",
+      AddFinding(check, health::kDanger, "",
                  fmt::format("{} and {} are different processes with the same member ID.",
                              first.endpoint, sample.endpoint),
                  kRemedy);
@@ -69,7 +50,7 @@ void CheckOneCluster(const Observations& seen, Check& check) {
   for (const auto& [cluster, endpoints] : endpoints_by_cluster) {
     clusters.push_back(fmt::format("{:x} at {}", cluster, fmt::join(endpoints, ", ")));
   }
-  AddFinding(check, Check::CRITICAL, "",
+  AddFinding(check, health::kDanger, "",
              fmt::format("The endpoints belong to {} different clusters: {}.", clusters.size(),
                          fmt::join(clusters, "; ")),
              kRemedy);
@@ -78,12 +59,19 @@ void CheckOneCluster(const Observations& seen, Check& check) {
 void CheckEndpoint(const Observations& seen, const MemberSample& sample,
                    const wire::DiagnosisResponse* diagnosis, Check& check) {
   if (sample.endpoint.empty()) return;  // a member that has not started
+  const bool is_member = std::ranges::count(seen.members, sample.id, &MemberSample::id) != 0;
+  // A dead entry of --endpoints is no fault of the cluster.
+  const health::Severity severity = is_member || sample.status ? health::kFault : health::kNotice;
   const auto warn = [&](std::string text, std::string remedy) {
-    AddFinding(check, Check::WARNING, sample.name, std::move(text), std::move(remedy));
+    AddFinding(check, severity, sample.name, std::move(text), std::move(remedy));
   };
   const bool is_silent =
       diagnosis != nullptr && std::ranges::count(diagnosis->silent_members(), sample.id) != 0;
   if (sample.status) {
+    if (!is_member) {
+      return warn(fmt::format("{} answers, but is not a member of this cluster.", sample.endpoint),
+                  "Name the members of one cluster only in --endpoints.");
+    }
     if (!is_silent) return;
     return warn(fmt::format("{} answers this client, but not {}.", DisplayName(sample),
                             diagnosis->member()),
@@ -94,8 +82,7 @@ void CheckEndpoint(const Observations& seen, const MemberSample& sample,
     const std::string& reason = waiting->second;
     if (diagnosis != nullptr && reason.find("is a spare") != std::string::npos) return;
     return warn(fmt::format("{} is waiting to join a cluster: {}.", sample.endpoint, reason),
-                "Start all nodes with the same --join and --cluster-size. The node's log has the "
-                "details.");
+                kWaitingNodeAdvice);
   }
   if (is_silent) return;  // the diagnosis has a finding for it
   const bool names_it = sample.error.find(sample.endpoint) != std::string::npos;
@@ -133,19 +120,33 @@ Check::Result Report::Verdict() const {
   return member.empty() && worst < Check::CRITICAL ? Check::UNKNOWN : worst;
 }
 
-void AddFinding(Check& check, Check::Result severity, std::string member, std::string text,
+void AddFinding(Check& check, health::Severity severity, std::string member, std::string text,
                 std::string remedy) {
   if (check.result() <= Check::OK) check.clear_summary();
-  check.set_result(std::max(check.result(), severity));
-  Check::Finding& finding = *check.add_findings();
-  finding.set_severity(severity);
-  finding.set_member(std::move(member));
-  finding.set_text(std::move(text));
-  finding.set_remedy(std::move(remedy));
+  health::WriteFinding({severity, std::move(member), std::move(text), std::move(remedy)}, check);
 }
 
-Report MakeReport(const Observations& observations) {
-  const wire::DiagnosisResponse* const diagnosis = BestDiagnosis(observations);
+// Prefers the newest leader. In a partition without one, prefers the larger side.
+const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen) {
+  const auto rank = [&seen](const MemberSample& sample) {
+    const bool has_leader = sample.status->leader() != 0;
+    return std::tuple(has_leader, has_leader ? sample.status->raftterm() : 0,
+                      sample.status->leader() == sample.id,
+                      -DiagnosisOf(seen, sample)->silent_members_size());
+  };
+  const MemberSample* best = nullptr;
+  for (const MemberSample& sample : seen.samples) {
+    if (DiagnosisOf(seen, sample) == nullptr) continue;
+    if (best == nullptr ||
+        (sample.status->header().cluster_id() == best->status->header().cluster_id() &&
+         rank(sample) > rank(*best))) {
+      best = &sample;
+    }
+  }
+  return best == nullptr ? nullptr : DiagnosisOf(seen, *best);
+}
+
+Report MakeReport(const Observations& observations, const wire::DiagnosisResponse* diagnosis) {
   Report report;
   Check& endpoints = report.At("endpoints");
   endpoints.set_result(Check::OK);
@@ -163,6 +164,12 @@ Report MakeReport(const Observations& observations) {
   report.member = diagnosis->member();
   report.cluster_id = diagnosis->header().cluster_id();
   report.checks.insert(report.checks.end(), diagnosis->checks().begin(), diagnosis->checks().end());
+  if (!observations.read_error.empty() && report.At("quorum").result() != Check::CRITICAL &&
+      report.At("alarms").result() != Check::CRITICAL) {
+    AddFinding(report.At("quorum"), health::kOutage, "",
+               fmt::format("A read that needs a quorum failed: {}.", observations.read_error),
+               health::kElectionRemedy);
+  }
   return report;
 }
 

@@ -1,5 +1,5 @@
-// The report of `conclavectl doctor`: one member's diagnosis (server/diagnosis), and the findings
-// that only a client can make, because it sees several endpoints. Pure functions.
+// The report of `conclavectl doctor` and `status`: one member's diagnosis (server/diagnosis), and
+// the findings that only a client can make, because it sees several endpoints. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/ctl/top/cluster_view.h"
+#include "client/health/check.h"
 #include "client/proto/diagnosis.pb.h"
 
 namespace conclave::ctl::doctor {
@@ -17,12 +18,16 @@ namespace conclave::ctl::doctor {
 using Check = wire::DiagnosisCheck;
 
 struct Observations {
-  // The members of the list, and then the other entries of --endpoints.
+  std::vector<MemberSample> members = {};
+  bool has_member_list = true;  // if not, `members` are the endpoints
+  // The members, and then the other entries of --endpoints.
   std::vector<MemberSample> samples = {};
   // By endpoint, for each sample that has a status.
   std::map<std::string, absl::StatusOr<wire::DiagnosisResponse>> diagnoses = {};
   // By endpoint, the reason why a node without a status is waiting to join a cluster.
   std::map<std::string, std::string> waiting = {};
+  bool is_quorum_confirmed = false;
+  std::string read_error = "";  // of a linearizable read at a member that has a leader
 };
 
 struct Report {
@@ -37,11 +42,14 @@ struct Report {
 };
 
 // Adds a finding, and raises the check's result to its severity.
-void AddFinding(Check& check, Check::Result severity, std::string member, std::string text,
+void AddFinding(Check& check, health::Severity severity, std::string member, std::string text,
                 std::string remedy);
 
-// Returns the diagnosis of the best informed member, after the check "endpoints".
-Report MakeReport(const Observations& observations);
+// Returns the diagnosis of the best informed member, or null if no member has made one.
+const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen);
+
+// Returns the check "endpoints", followed by the checks of `diagnosis`, which may be null.
+Report MakeReport(const Observations& observations, const wire::DiagnosisResponse* diagnosis);
 
 // Returns the report as lines of text, with colours if the standard output has them.
 std::string ReportText(const Report& report);

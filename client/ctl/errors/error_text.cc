@@ -65,6 +65,9 @@ ErrorText ExplainUnverifiedCertificate(const ServerFacts& server) {
 
 // Explains a connection that the server accepted, but on which it did not speak as expected.
 ErrorText ExplainFailedHandshake(bool tls, std::string_view reason, const ServerFacts& server) {
+  if (!server.waiting_reason.empty()) {
+    return {"the node is waiting to join a cluster: " + server.waiting_reason, kWaitingNodeAdvice};
+  }
   if (!tls && server.protocol == ServerFacts::Protocol::kTls) {
     return {"the server expects TLS, but the connection is plaintext",
             "Use an https:// endpoint, and pass the CA's certificate with --cacert."};

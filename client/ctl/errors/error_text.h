@@ -10,6 +10,9 @@
 
 namespace conclave::ctl {
 
+inline constexpr char kWaitingNodeAdvice[] =
+    "\"Why a node waits\" in forming.md has the remedy for each reason.";
+
 struct ErrorText {
   std::string cause;
   std::string advice = "";  // may be empty

@@ -29,6 +29,7 @@ struct ProbeCache {
   struct Entry {
     std::chrono::steady_clock::time_point valid_until = {};
     std::shared_future<ServerFacts> facts = {};
+    TlsOptions tls = {};
   };
   std::mutex mutex;
   std::map<std::string, Entry> entries;  // by endpoint
@@ -106,8 +107,7 @@ std::optional<ServerFacts> ProbeTls(const SocketAddress& address) {
   return facts;
 }
 
-// Runs on a thread of its own.
-ServerFacts ProbeNow(const std::string& endpoint) {
+ServerFacts ProbeProtocol(const std::string& endpoint) {
   const std::optional<SocketAddress> address = ParseSocketAddress(endpoint);
   if (!address) return {};
   BlockSigpipe();
@@ -119,12 +119,32 @@ ServerFacts ProbeNow(const std::string& endpoint) {
   return {.protocol = ServerFacts::Protocol::kPlaintext};
 }
 
+// Runs on a thread of its own.
+ServerFacts ProbeNow(const std::string& endpoint, const TlsOptions& tls) {
+  using enum ServerFacts::Protocol;
+  ServerFacts facts = ProbeProtocol(endpoint);
+  if (facts.protocol == (endpoint.starts_with("https://") ? kTls : kPlaintext)) {
+    facts.waiting_reason = FetchWaitingReason(endpoint, tls);
+  }
+  return facts;
+}
+
 }  // namespace
 
-void AllowProbes(const std::vector<std::string>& endpoints) {
+std::string FetchWaitingReason(const std::string& endpoint, const TlsOptions& tls) {
+  constexpr std::string_view kPrefix = "waiting to join a cluster: ";
+  // Of the checks of a running member, this leaves out the one that waits for a quorum.
+  const std::string page = FetchPage(endpoint, tls, "/readyz?exclude=linearizable_read");
+  const std::size_t at = page.find(kPrefix);
+  if (at == std::string::npos) return "";
+  const std::size_t begin = at + kPrefix.size();
+  return Visible(page.substr(begin, page.find('\n', begin) - begin));
+}
+
+void AllowProbes(const std::vector<std::string>& endpoints, const TlsOptions& tls) {
   ProbeCache& cache = TheProbeCache();
   const std::lock_guard lock(cache.mutex);
-  for (const std::string& endpoint : endpoints) cache.entries.try_emplace(endpoint);
+  for (const std::string& endpoint : endpoints) cache.entries[endpoint].tls = tls;
 }
 
 ServerFacts ProbeServer(const std::string& endpoint) {
@@ -135,7 +155,8 @@ ServerFacts ProbeServer(const std::string& endpoint) {
   const auto now = std::chrono::steady_clock::now();
   if (now >= found->second.valid_until) {
     found->second.valid_until = now + kProbeLifetime;
-    found->second.facts = std::async(std::launch::async, ProbeNow, endpoint).share();
+    found->second.facts =
+        std::async(std::launch::async, ProbeNow, endpoint, found->second.tls).share();
   }
   const std::shared_future<ServerFacts> facts = found->second.facts;
   lock.unlock();

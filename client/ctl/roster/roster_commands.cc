@@ -55,10 +55,11 @@ std::vector<RosterRow> RosterRows(const wire::RosterResponse& roster,
       return (each.has_status() || each.member().name().empty()) &&
              std::ranges::is_permutation(each.member().peerurls(), node.peer_urls());
     };
-    if (std::ranges::any_of(statuses.members(), is_admitted)) continue;
+    if (!node.blocked() && std::ranges::any_of(statuses.members(), is_admitted)) continue;
+    const char* const unblocked = node.spare() ? "spare" : "waiting";
     rows.push_back({.name = node.name(),
                     .id = "",
-                    .role = node.spare() ? "spare" : "waiting",
+                    .role = node.blocked() ? "blocked" : unblocked,
                     .peer_urls = {node.peer_urls().begin(), node.peer_urls().end()},
                     .reason = node.reason()});
   }
@@ -89,7 +90,7 @@ std::string RosterTable(const std::vector<RosterRow>& rows) {
   for (const RosterRow& row : rows) {
     std::string state = row.leader ? "leader" : "up";
     if (!row.up) state = "down: " + row.reason;
-    if (row.role == "waiting") state = row.reason;
+    if (row.role == "waiting" || row.role == "blocked") state = row.reason;
     cells.push_back({Visible(row.name), row.id, row.role,
                      Visible(fmt::format("{}", fmt::join(row.peer_urls, ","))), Visible(state)});
   }

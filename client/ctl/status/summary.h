@@ -1,4 +1,4 @@
-// Turns the members' answers into the verdict, the advice and the output of `conclavectl status`.
+// Condenses the findings of `conclavectl doctor` into the output of `conclavectl status`.
 // Pure functions.
 #pragma once
 
@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/status/status.h"
+#include "client/ctl/doctor/report.h"
 #include "client/ctl/top/cluster_view.h"
 
 namespace conclave::ctl {
@@ -19,15 +19,6 @@ enum class ClusterHealth {
   kDegraded,     // accepts writes, but needs attention
   kUnavailable,  // rejects writes
   kUnknown,      // no member reported its status
-};
-
-struct ClusterFacts {
-  std::vector<MemberSample> members = {};
-  std::vector<MemberSample> endpoints = {};  // those of --endpoints
-  bool has_member_list = true;               // if not, `members` are the endpoints
-  // Why a read that needs a quorum failed, or empty if it succeeded.
-  std::string quorum_error = "";
-  std::optional<bool> authentication = {};  // whether it is enabled, if that is known
 };
 
 struct ClusterProblem {
@@ -47,10 +38,11 @@ struct ClusterSummary {
   std::optional<bool> authentication = {};
   std::vector<ClusterAlarm> alarms = {};
   std::vector<ClusterProblem> problems = {};  // the worst first
+  std::vector<ClusterProblem> notices = {};   // about the cluster, without an effect on its health
 };
 
-// Returns the verdict on the cluster, with every problem found.
-ClusterSummary Summarize(const ClusterFacts& facts);
+// Returns the verdict on the cluster, with every finding. Leaves `authentication` empty.
+ClusterSummary Summarize(const doctor::Observations& seen);
 
 // Returns the member's name, or else its endpoint or ID.
 std::string DisplayName(const MemberSample& member);

@@ -74,7 +74,7 @@ std::string ProblemList(const std::vector<ClusterProblem>& problems) {
     text += Coloured(STDOUT_FILENO, HealthColour(problems[i].health), "! ") +
             Visible(problems[i].text) + "\n";
     const bool repeats = i + 1 < problems.size() && problems[i + 1].advice == problems[i].advice;
-    if (!repeats && !problems[i].advice.empty()) text += "  " + problems[i].advice + "\n";
+    if (!repeats && !problems[i].advice.empty()) text += "  " + Visible(problems[i].advice) + "\n";
   }
   return text;
 }
@@ -102,7 +102,9 @@ std::string SummaryText(const ClusterSummary& summary) {
         view.leader.empty() ? std::string("none") : Visible(view.leader), view.term, view.revision,
         fmt::join(alarms, ", "), authentication, MemberTable(view.members));
   }
-  return summary.problems.empty() ? text : text + "\n" + ProblemList(summary.problems);
+  if (!summary.problems.empty()) text += "\n" + ProblemList(summary.problems);
+  if (!summary.notices.empty()) text += "\nNotices:\n" + ProblemList(summary.notices);
+  return text;
 }
 
 std::string SummaryJson(const ClusterSummary& summary) {
@@ -116,7 +118,8 @@ std::string SummaryJson(const ClusterSummary& summary) {
            {"authentication", summary.authentication ? Json(*summary.authentication) : Json()},
            {"alarms", Json::array()},
            {"members", Json::array()},
-           {"problems", Json::array()}};
+           {"problems", Json::array()},
+           {"notices", Json::array()}};
   for (const ClusterAlarm& alarm : summary.alarms) {
     all["alarms"].push_back(Json{{"type", alarm.type}, {"member", alarm.member}});
   }
@@ -141,6 +144,9 @@ std::string SummaryJson(const ClusterSummary& summary) {
   }
   for (const ClusterProblem& problem : summary.problems) {
     all["problems"].push_back(Json{{"text", problem.text}, {"advice", problem.advice}});
+  }
+  for (const ClusterProblem& notice : summary.notices) {
+    all["notices"].push_back(Json{{"text", notice.text}, {"advice", notice.advice}});
   }
   return all.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }

@@ -6,8 +6,8 @@
 namespace conclave::ctl {
 namespace {
 
-ClusterFacts HealthyFacts() {
-  ClusterFacts facts;
+doctor::Observations HealthyFacts() {
+  doctor::Observations facts{.is_quorum_confirmed = true};
   for (std::uint64_t id = 1; id <= 3; ++id) {
     MemberSample member{.id = id, .name = "m" + std::to_string(id), .endpoint = "host:1"};
     wire::StatusResponse& status = member.status.emplace();
@@ -22,7 +22,8 @@ ClusterFacts HealthyFacts() {
   return facts;
 }
 
-void ExpectVerdict(const ClusterFacts& facts, ClusterHealth health, const std::string& problem) {
+void ExpectVerdict(const doctor::Observations& facts, ClusterHealth health,
+                   const std::string& problem) {
   const ClusterSummary summary = Summarize(facts);
   EXPECT_EQ(summary.health, health);
   EXPECT_EQ(summary.problems.empty() ? "" : summary.problems[0].text, problem);
@@ -33,7 +34,7 @@ TEST(SummaryTest, HealthyClusterHasNoProblems) {
 }
 
 TEST(SummaryTest, LagAndANearlyFullQuotaDegrade) {
-  ClusterFacts facts = HealthyFacts();
+  doctor::Observations facts = HealthyFacts();
   facts.members[2].status->set_dbsizeinuse(850);
   ExpectVerdict(facts, ClusterHealth::kDegraded, "m3 uses 85% of its quota.");
   facts.members[1].status->set_raftappliedindex(1000);
@@ -41,7 +42,7 @@ TEST(SummaryTest, LagAndANearlyFullQuotaDegrade) {
 }
 
 TEST(SummaryTest, ACutOffMemberDoesNotSpeakForTheCluster) {
-  ClusterFacts facts = HealthyFacts();
+  doctor::Observations facts = HealthyFacts();
   facts.members[1].status->set_leader(0);
   facts.members[1].status->add_errors("etcdserver: no leader");
   facts.members[1].status->add_errors("memberID:1 alarm:NOSPACE ");
@@ -50,44 +51,74 @@ TEST(SummaryTest, ACutOffMemberDoesNotSpeakForTheCluster) {
 }
 
 TEST(SummaryTest, AnAlarmIsListedOnce) {
-  ClusterFacts facts = HealthyFacts();
+  doctor::Observations facts = HealthyFacts();
   for (MemberSample& member : facts.members) member.status->add_errors("memberID:2  alarm:NOSPACE");
   ExpectVerdict(facts, ClusterHealth::kUnavailable,
-                "m2 is out of space, so the cluster rejects writes.");
+                "m2 has the alarm NOSPACE, so the cluster rejects puts.");
   EXPECT_EQ(Summarize(facts).alarms.size(), 1U);
 }
 
 TEST(SummaryTest, ACorruptMemberStopsEtcdButNotConclave) {
-  ClusterFacts facts = HealthyFacts();
+  doctor::Observations facts = HealthyFacts();
   facts.members[0].status->add_errors("memberID:2 alarm:CORRUPT");
   EXPECT_EQ(Summarize(facts).health, ClusterHealth::kUnavailable);
   facts.members[0].counts.emplace().conclave_version = "0.1.0";
-  ExpectVerdict(facts, ClusterHealth::kDegraded, "m2 has corrupt data and is quarantined.");
+  ExpectVerdict(facts, ClusterHealth::kDegraded, "m2 has the alarm CORRUPT, and is quarantined.");
   facts.members[0].status->add_errors("alarm:CORRUPT");
   EXPECT_EQ(Summarize(facts).health, ClusterHealth::kUnavailable);
 }
 
 TEST(SummaryTest, LearnersDoNotCountTowardsTheQuorum) {
-  ClusterFacts facts = HealthyFacts();
-  facts.quorum_error = "timed out";
+  doctor::Observations facts = HealthyFacts();
+  facts.is_quorum_confirmed = false;
+  facts.read_error = "timed out";
   ExpectVerdict(facts, ClusterHealth::kUnavailable,
                 "A read that needs a quorum failed: timed out.");
   facts.members[1].status.reset();
   facts.members[2].is_learner = true;
   ExpectVerdict(facts, ClusterHealth::kUnavailable,
-                "No quorum: 1 of 2 voting members can be reached, and writes need 2.");
+                "conclavectl reaches 1 of 2 voting members, and a quorum is 2. Either it is cut "
+                "off, or the quorum is lost.");
 }
 
 TEST(SummaryTest, ReportsAnEndpointOfAnotherCluster) {
-  ClusterFacts facts = HealthyFacts();
-  facts.endpoints = {facts.members[0]};
-  facts.endpoints[0].id = 9;
+  doctor::Observations facts = HealthyFacts();
+  facts.samples = {facts.members[0]};
+  facts.samples[0].id = 9;
   ExpectVerdict(facts, ClusterHealth::kDegraded,
                 "host:1 answers, but is not a member of this cluster.");
 }
 
+TEST(SummaryTest, AReadProvesAQuorumThatTheClientCannotReach) {
+  doctor::Observations facts = HealthyFacts();
+  facts.members[0].status.reset();
+  facts.members[1].status.reset();
+  facts.members[0].error = "timed out";
+  ExpectVerdict(facts, ClusterHealth::kDegraded, "m1 does not answer: timed out.");
+}
+
+TEST(SummaryTest, ALearnerAndTwoVotersAreOnlyNotices) {
+  doctor::Observations facts = HealthyFacts();
+  facts.members[2].is_learner = true;
+  ExpectVerdict(facts, ClusterHealth::kHealthy, "");
+  EXPECT_EQ(Summarize(facts).notices.size(), 2U);
+}
+
+TEST(SummaryTest, TheDiagnosisOfAnEarlierReleaseTellsWhetherAnAlarmStopsWrites) {
+  doctor::Observations facts = HealthyFacts();
+  facts.members[0].status->add_errors("memberID:2 alarm:CORRUPT");
+  facts.samples = facts.members;
+  facts.diagnoses.emplace("host:1", wire::DiagnosisResponse());
+  doctor::Check& alarms = *facts.diagnoses.at("host:1")->add_checks();
+  alarms.set_name("alarms");
+  alarms.set_result(doctor::Check::WARNING);
+  EXPECT_EQ(Summarize(facts).health, ClusterHealth::kDegraded);
+  alarms.set_result(doctor::Check::CRITICAL);
+  EXPECT_EQ(Summarize(facts).health, ClusterHealth::kUnavailable);
+}
+
 TEST(SummaryTest, EscapesNames) {
-  ClusterFacts facts = HealthyFacts();
+  doctor::Observations facts = HealthyFacts();
   facts.members[0].name = "a\x1b[2J\nb";
   facts.members[0].status->add_errors("memberID:1 alarm:CORRUPT");
   const std::string text = SummaryText(Summarize(facts));

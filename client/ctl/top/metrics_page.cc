@@ -1,33 +1,12 @@
 #include "client/ctl/top/metrics_page.h"
 
-#include <openssl/ssl.h>
-
 #include <algorithm>
 #include <charconv>
 #include <map>
-#include <memory>
 
 #include "client/ctl/direct_socket.h"
-#include "client/transport/tls_context.h"
 
 namespace conclave::ctl {
-namespace {
-
-using Tls = std::unique_ptr<SSL, decltype(&SSL_free)>;
-
-// A TLS connection to the member that the address names, or none.
-Tls Shake(const DirectSocket& socket, const SocketAddress& address, const TlsOptions& options) {
-  Tls none(nullptr, SSL_free);
-  const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(options);
-  if (!context.ok()) return none;
-  Tls tls(SSL_new(context->get()), SSL_free);
-  core::ExpectServerName(tls.get(),
-                         options.server_name.empty() ? address.host : options.server_name);
-  SSL_set_fd(tls.get(), socket.fd());
-  return SSL_connect(tls.get()) == 1 ? std::move(tls) : std::move(none);
-}
-
-}  // namespace
 
 std::optional<MemberCounts> ParseMetrics(std::string_view page) {
   static const std::map<std::string_view, double MemberCounts::*> kSeries{
@@ -63,20 +42,6 @@ std::optional<MemberCounts> ParseMetrics(std::string_view page) {
   }
   if (!any) return std::nullopt;
   return counts;
-}
-
-std::string FetchPage(const std::string& endpoint, const TlsOptions& tls, const char* path) {
-  const std::optional<SocketAddress> address = ParseSocketAddress(endpoint);
-  if (!address) return "";
-  const DirectSocket socket(*address);
-  if (socket.fd() < 0) return "";
-  BlockSigpipe();
-  Tls secure(nullptr, SSL_free);
-  if (address->tls) {
-    secure = Shake(socket, *address, tls);
-    if (!secure) return "";
-  }
-  return HttpGet(socket, secure.get(), *address, path);
 }
 
 std::optional<MemberCounts> FetchMetrics(const std::string& endpoint, const TlsOptions& tls) {

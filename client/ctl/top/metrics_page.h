@@ -27,10 +27,6 @@ struct MemberCounts {
 // None if it is no such page.
 std::optional<MemberCounts> ParseMetrics(std::string_view page);
 
-// Returns the HTTP response to a GET of `path`, with its header, or an empty string. It takes the
-// same endpoints as FetchMetrics, and blocks as long.
-std::string FetchPage(const std::string& endpoint, const TlsOptions& tls, const char* path);
-
 // Of "http://host:port" or "https://host:port"; blocks for a second or two at most, once the name
 // is resolved. None if the member has no such page for this client.
 std::optional<MemberCounts> FetchMetrics(const std::string& endpoint, const TlsOptions& tls);

@@ -30,4 +30,4 @@ class BackupTest(DoctorTest):
         with mock.patch.dict(self.environment, clock.environment):
             self.expect("warning", {"backup": "in the future"}, option)
         self.cluster()
-        self.expect("warning", {"backup": "no backup of this cluster"}, option)
+        self.expect("warning", {"backup": "no backup of this cluster, only of another one"}, option)

@@ -8,14 +8,16 @@ It needs etcd and openssl.
 import concurrent.futures
 import json
 import os
+import pathlib
 import shutil
 import socket
 import tempfile
 import time
 from unittest import mock
 
-from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Tls, wait_until
+from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, ProductionCluster, Tls, wait_until
 from cluster.ports import reserve_ports
+from cluster.status import status_of
 from e2e.support.ctl import ToolTest, take_identity, tool_environment
 from e2e.support.http_json import post
 from e2e.support.joining import Nodes
@@ -66,6 +68,17 @@ class DoctorTest(ToolTest):
             time.sleep(0.1)
             limit_s = min(limit_s * 1.3, 8)
 
+    def expect_status(self, exit_status: int, checks: dict[str, dict], *options: str) -> None:
+        """Repeats `status` until it has this exit status, and the findings and remedies of these checks."""
+        expected = sorted((each["text"], each["remedy"]) for check in checks.values() for each in check["findings"])
+
+        def agrees() -> bool:
+            done = self.ctl("status", "-w", "json", *options)
+            summary = json.loads(done.stdout)
+            found = sorted((each["text"], each["advice"]) for each in summary["problems"] + summary["notices"])
+            return (done.returncode, found) == (exit_status, expected)
+        wait_until(agrees, HANG_LIMIT_S, f"status to exit with {exit_status} and report {expected}")
+
 
 class MembersTest(DoctorTest):
     def test_healthy_cluster_then_lost_members_with_authentication(self) -> None:
@@ -109,20 +122,21 @@ class MembersTest(DoctorTest):
             self.addCleanup(port.release)
         learner = Member(cluster.binary, "late", cluster.directory, *(port.number for port in ports))
         self.run_all(f"member add late --learner --peer-urls={learner.peer_url}")
-        self.expect("warning", {"members": "was added, but has not started"})
+        self.expect_status(7, self.expect("warning", {"members": "was added, but has not started"}))
         learner.cluster_flags = [f"--initial-cluster=m0={cluster.members[0].peer_url},late={learner.peer_url}",
                                  "--initial-cluster-state=existing"]
         self.addCleanup(learner.kill)
         learner.start()
         checks = self.expect("warning", {"members": "late is a learner"})
         self.assertIn("one voting member", checks["tolerance"]["summary"])
+        self.expect_status(0, checks)
 
     def test_members_with_different_settings(self) -> None:
         def differ(member: Member) -> None:
             if member.name == "m1":
                 member.cluster_flags = [*member.cluster_flags, "--reported-version=3.5.9", "--auto-compaction-retention=1h"]
         self.cluster(3, prepare=differ)
-        self.expect("warning", {"versions": "API 3.5.9 on m1", "compaction": "is off on m0, m2"})
+        self.expect_status(0, self.expect("warning", {"versions": "API 3.5.9 on m1", "compaction": "is off on m0, m2"}))
 
 
 class JoiningTest(DoctorTest):
@@ -167,9 +181,18 @@ class JoiningTest(DoctorTest):
             node.wipe()
         for node in lost:
             node.start()
-        self.expect("critical", {"quorum": "", "members": "n1 is waiting to join: the quorum is lost", "endpoints": ""})
+        self.expect("critical", {"quorum": "--recover", "members": "n1 is waiting to join: the quorum is lost", "endpoints": ""})
         rows = json.loads(self.ctl("cluster", "status", "-w", "json").stdout)["nodes"]
         self.assertEqual([row["role"] for row in rows if row["name"] == "n1"], ["voter", "waiting"])
+
+    def test_unreachable_spare_is_blocked(self) -> None:
+        nodes = self.enterContext(Nodes(2, size=1))
+        nodes.form()
+        self.environment["ETCDCTL_ENDPOINTS"] = nodes[0].client_url
+        nodes[1].set_flag("--initial-advertise-peer-urls", f"http://{CLOSED}")
+        nodes[1].start()
+        self.expect("warning", {"members": "n1 is blocked: "}, tolerance="A cluster of one voting member tolerates no failure.")
+        self.assertRegex(self.ctl("cluster", "status").stdout, f"n1 +blocked +http://{CLOSED} .*{CLOSED}")
 
     def test_cluster_below_its_target_size(self) -> None:
         nodes = self.enterContext(Nodes(1, size=1))
@@ -187,6 +210,82 @@ class JoiningTest(DoctorTest):
             node.start()
         self.expect("critical", {"quorum": "still forming, and serves no clients: it has 2 of 3", "tolerance": ""},
                     f"--endpoints={nodes[0].client_url}")
+
+
+class SecurityTest(DoctorTest):
+    def production(self, voters: int, **options) -> ProductionCluster:
+        cluster = self.enterContext(ProductionCluster(Binary.of(SERVER), voters, **options))
+        self.environment |= {name: value for name, value in cluster.environment.items() if name.startswith("ETCDCTL_")}
+        return cluster
+
+    def test_member_that_missed_a_step_of_a_rotation(self) -> None:
+        def own_folder(member: Member) -> None:
+            shared, = (flag for flag in member.cluster_flags if flag.startswith("--certs-dir="))
+            folder = shutil.copytree(shared.partition("=")[2], f"{self.directory}/{member.name}")
+            member.cluster_flags[member.cluster_flags.index(shared)] = f"--certs-dir={folder}"
+
+        def append(source: pathlib.Path, target: pathlib.Path) -> None:
+            target.write_text(target.read_text() + source.read_text())
+        cluster = self.production(1, prepare=own_folder)
+        self.expect("ok", {}, trust="All members have the same CAs and revocation lists.")
+        self.run_all(f"cert init --dir={self.directory}/new")
+        new, first, second = (pathlib.Path(self.directory, name) for name in ("new/member", "m0", "m1"))
+        for name in ("client-ca.crt", "member-ca.crt"):
+            append(new / name, first / name)
+        checks = self.expect("warning", {"trust": "peer CAs differ"})
+        self.assertIn("client CAs differ", checks["trust"]["findings"][0]["text"])
+        # The order within a file does not matter.
+        for name in ("client-ca.crt", "member-ca.crt"):
+            (second / name).write_text((new / name).read_text() + (second / name).read_text())
+        append(new / "member-ca.crt", cluster.certs / "clients/root/ca.crt")
+        shutil.copy(new / "member-ca.key", second)
+        self.assertEqual(len(self.expect("warning", {"trust": "signing CAs differ"})["trust"]["findings"]), 1)
+
+    def test_member_with_an_outdated_revocation_list(self) -> None:
+        authority = Authority(f"{self.directory}/ca")
+        client = authority.issue("", to_days=100)
+        empty = authority.revoke()
+
+        def own_list(member: Member) -> None:
+            file = shutil.copy(empty, f"{self.directory}/{member.name}.crl")
+            member.cluster_flags = [*member.cluster_flags, f"--client-crl-file={file}"]
+        cluster = self.cluster(3, tls=Tls(authority.cert, authority.issue(to_days=100), client), prepare=own_list)
+        options = (f"--endpoints=https://{cluster.endpoints[0]}", f"--cacert={authority.cert}", f"--cert={client.cert}", f"--key={client.key}")
+        current = authority.revoke(authority.issue("stolen"))
+        for name in ("m0", "m1"):
+            shutil.copy(current, f"{self.directory}/{name}.crl")
+        self.expect("warning", {"trust": "on m0, m1; no revoked certificate on m2"}, *options)
+        shutil.copy(current, f"{self.directory}/m2.crl")
+        self.expect("ok", {}, *options)
+
+    def test_expiring_client_and_disabled_authentication(self) -> None:
+        cluster = self.production(1)
+
+        def connect_with_new_certificate(days: int) -> None:
+            self.run_all(f"cert client app --dir={cluster.certs} --days={days}")
+            files = {name: value for name, value in cluster.environment_of("app").items() if name.startswith("ETCDCTL_")}
+            with mock.patch.dict(self.environment, files | {"ETCDCTL_ENDPOINTS": cluster.members[1].client_url}):
+                self.assertIn("permission denied", self.ctl("get", "key").stderr)
+        connect_with_new_certificate(5)
+        self.expect("warning", {"certificates": "(CN = app) that is in use at m1 expires in"})
+        connect_with_new_certificate(100)
+        self.expect("ok", {}, auth="Authentication is enabled.")
+        self.run_all("auth disable")
+        self.expect_status(0, self.expect("warning", {"auth": "auth enable"}))
+
+    def test_waiting_node_is_not_mistaken_for_a_rejected_certificate(self) -> None:
+        cluster = self.production(1)
+        voter, replica = cluster.members
+        voter.kill()
+        replica.kill()
+        shutil.rmtree(replica.data_dir)
+        replica.start()
+        self.environment["ETCDCTL_ENDPOINTS"] = replica.client_url
+
+        def reports_waiting(*command: str) -> bool:
+            done = self.ctl(*command, "--command-timeout=1s", "--dial-timeout=1s")
+            return "is waiting to join a cluster: " in done.stdout + done.stderr
+        wait_until(lambda: reports_waiting("status") and reports_waiting("put", "a", "b"), HANG_LIMIT_S, "the reason for waiting")
 
 
 class EndpointsTest(DoctorTest):
@@ -230,8 +329,10 @@ class ResourcesTest(DoctorTest):
         self.expect("ok", {})
 
     def test_corrupt_alarm(self) -> None:
-        post(self.cluster().members[0], "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT"})
-        self.expect("critical", {"alarms": "CORRUPT"})
+        member = self.cluster(3).members[0]
+        member_id = status_of(member, HANG_LIMIT_S).member_id
+        post(member, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": member_id})
+        self.expect_status(8, self.expect("critical", {"alarms": "CORRUPT"}))
 
     def test_slow_and_full_disk(self) -> None:
         cluster = self.cluster(links=True)

@@ -170,7 +170,7 @@ class StatusTest(UsabilityTest):
         degraded = self.status('"health":"degraded"', 7)
         self.assertIn("unreachable", [member["role"] for member in degraded["members"] if member["name"] == first.name])
         leader.kill()
-        lost = self.status("No quorum: 1 of 3 voting members", 8)
+        lost = self.status("reaches 1 of 3 voting members", 8)
         self.assertEqual([member["name"] for member in lost["members"] if member["role"] != "unreachable"], [second.name])
         if product == "Conclave":
             del self.environment["ETCDCTL_USER"]

@@ -1,0 +1,75 @@
+#include "client/health/quorum.h"
+
+#include <fmt/format.h>
+
+#include <string>
+
+namespace conclave::health {
+namespace {
+
+std::string LostQuorumRemedy(const Cluster& cluster) {
+  const std::string start =
+      "Start the stopped members with their existing data directories, or repair the network. "
+      "Only if they are lost for good, ";
+  if (!cluster.uses_join) return start + "see \"The quorum is lost\" in disaster-recovery.md.";
+  return fmt::format(
+      "{}restart one survivor with {} describes. That can lose acknowledged writes.", start,
+      *cluster.uses_join
+          ? "`--recover`, as \"The quorum is lost\" in disaster-recovery.md"
+          : "`--force-new-cluster`, as \"Force a new cluster\" in static-clusters.md");
+}
+
+}  // namespace
+
+Quorum QuorumOf(const Cluster& cluster) {
+  Quorum quorum;
+  for (const Member& member : cluster.members) {
+    if (!member.votes) continue;
+    ++quorum.voters;
+    if (!member.answers) continue;
+    ++quorum.answering;
+    if (member.leader != 0) ++quorum.following;
+    if (member.leader == member.id &&
+        (quorum.leader == nullptr || member.term > quorum.leader->term)) {
+      quorum.leader = &member;
+    }
+  }
+  quorum.needed = quorum.voters / 2 + 1;
+  quorum.works = cluster.is_quorum_confirmed ||
+                 (quorum.leader != nullptr && quorum.following >= quorum.needed);
+  quorum.may_work_elsewhere = quorum.voters - quorum.answering + quorum.following >= quorum.needed;
+  return quorum;
+}
+
+Check CheckQuorum(const Cluster& cluster) {
+  const Quorum quorum = QuorumOf(cluster);
+  Check check =
+      Passed("quorum", quorum.leader == nullptr ? "The cluster has a quorum."
+                                                : quorum.leader->name + " is the leader.");
+  if (quorum.works) {
+    // After a crash, a member without a leader may not have applied the end of the forming again.
+    if (!cluster.is_forming) return check;
+    AddFinding(check, kOutage, "",
+               fmt::format("The cluster is still forming, and serves no clients: it has {} of {}.",
+                           quorum.voters, Counted(cluster.target_size, "voting member")),
+               "Start all nodes of --join. If they are running, read their logs.");
+  } else if (!cluster.has_member_list) {
+    AddFinding(check, kOutage, "", "No endpoint has a working leader.", kElectionRemedy);
+  } else if (quorum.answering >= quorum.needed) {
+    AddFinding(
+        check, kOutage, "",
+        fmt::format("{} reaches a quorum, but no leader that a quorum follows.", cluster.observer),
+        kElectionRemedy);
+  } else {
+    AddFinding(
+        check, kOutage, "",
+        fmt::format("{} reaches {} of {}, and a quorum is {}. {}", cluster.observer,
+                    quorum.answering, Counted(quorum.voters, "voting member"), quorum.needed,
+                    quorum.may_work_elsewhere ? "Either it is cut off, or the quorum is lost."
+                                              : "The quorum is lost, so all writes fail."),
+        LostQuorumRemedy(cluster));
+  }
+  return check;
+}
+
+}  // namespace conclave::health
