@@ -3,12 +3,14 @@ conclave_protos(conclave_archive_protos FILES client/backup/archive.proto DEPS c
 
 conclave_library(conclave_backup_archive
   SOURCES
-    archive.cc catalog.cc folder_store.cc s3_settings.cc s3_store.cc workspace.cc
+    archive.cc catalog.cc folder_store.cc pruning.cc retry.cc segment_reader.cc workspace.cc
+    s3_credentials.cc s3_http.cc s3_settings.cc s3_signature.cc s3_store.cc
     recorder.cc replay.cc restore_point.cc restore_revision.cc snapshot_content.cc snapshotter.cc verify.cc restore_time.cc
   DEPS conclave_archive_protos conclave_kv_backup conclave_restore conclave_snapshot_writer OpenSSL::Crypto absl::strings absl::time fmt::fmt
-  OWN CURL::libcurl pugixml::pugixml ZLIB::ZLIB)
-conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings_test.cc restore_time_test.cc
+  OWN conclave_config_text absl::cleanup CURL::libcurl pugixml::pugixml ZLIB::ZLIB)
+conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings_test.cc storage_fault_test.cc restore_time_test.cc
   DEPS conclave_backup_archive SLOW_UNDER_TSAN)
+conclave_long_test(backup_storage_faults PROGRAM backup_test FILTER "*TheAgentRecovers*" SCALE 6)
 
 conclave_library(conclave_backup_commands
   SOURCES archive_commands.cc cluster_source.cc invocation.cc metrics.cc run_command.cc

@@ -32,6 +32,7 @@ struct AgentStatus {
   uint64_t segments = 0;
   uint64_t gaps = 0;
   uint64_t record_failures = 0;
+  uint64_t outages = 0;  // grows whenever an upload succeeds after a failure
   // Written by the Snapshotter.
   uint64_t covered_session = 0;  // a snapshot makes the segments of this session restorable
   int64_t snapshot_ms = 0;

@@ -81,6 +81,16 @@ class AgentTest : public ::testing::Test {
     }
   }
 
+  // Makes the archive full once it has `more` further objects.
+  void LimitArchive(size_t more) {
+    store_.admit = [this, limit = store_.objects.size() + more](const std::string&) {
+      return store_.objects.size() < limit ? absl::OkStatus()
+                                           : absl::ResourceExhaustedError("full");
+    };
+  }
+
+  int64_t Parts() { return std::ranges::count(Timelines()[0].others, Kind::kPart, &Name::kind); }
+
   std::vector<Timeline> Timelines() { return *ListTimelines(store_); }
 
   std::vector<std::string> Problems() {
@@ -458,6 +468,75 @@ TEST_F(AgentTest, ANewSnapshotHealsALostSegment) {
   ASSERT_FALSE(Restore({}).ok());
   Pass(11 * kMinuteMs);
   EXPECT_THAT(log_, Contains(HasSubstr("are missing, so no snapshot leads to revision 11")));
+  ExpectRestores(cluster_.revision(), cluster_.revision());
+}
+
+TEST_F(AgentTest, PrunesAFullArchiveOnceObjectsExpireAndNotBefore) {
+  options_.keep_ms = kMinuteMs;
+  Restart();
+  Work(40);
+  LimitArchive(0);
+  options_.snapshot_every_ms = 600 * kMinuteMs;
+  Restart();
+  cluster_.Write({{"while full", "v"}});
+  Pass(45'000);
+  EXPECT_EQ(Timelines()[0].snapshots.size(), 2U);
+  EXPECT_LT(status().archived_revision, cluster_.revision());
+  Pass(15'000);
+  ExpectRestores(35, cluster_.revision());
+  EXPECT_THAT(Problems(), IsEmpty());
+}
+
+TEST_F(AgentTest, PrunesAnArchiveThatIsTooFullToMarkASnapshotAsVerified) {
+  Work(40);
+  store_.objects.erase(Timelines()[0].KeyOf(Timelines()[0].verified.at(1)));
+  LimitArchive(0);
+  options_.keep_ms = 1'000;
+  Restart();
+  Pass(15'000);
+  ExpectRestores(cluster_.revision(), cluster_.revision());
+  EXPECT_EQ(Timelines()[0].snapshots.size(), 1U);
+  EXPECT_THAT(Problems(), IsEmpty());
+}
+
+TEST_F(AgentTest, KeepsRecordingWhileSnapshotsDoNotFit) {
+  options_.part_bytes = 1 << 10;
+  Restart();
+  Pass(29'000);
+  const int64_t parts = Parts();
+  LimitArchive(10);
+  Work(5);
+  Pass(5'000);
+  EXPECT_GT(status().snapshot_failures, 1U);
+  EXPECT_EQ(status().record_failures, 0U);
+  EXPECT_EQ(Parts(), parts);
+  ExpectRestores(6, 6);
+}
+
+TEST_F(AgentTest, RemovesTheLeftoversOfAnotherAgentOnlyWhenTheyAreOld) {
+  options_.keep_ms = options_.snapshot_every_ms = 6'000 * kMinuteMs;
+  Restart();
+  Work(10);
+  const Name part{.kind = Kind::kPart, .first = 5, .last = 5, .from_ms = now_ms_, .to_ms = now_ms_};
+  const Name temporary{.first = 5, .last = 5, .to_ms = now_ms_, .unfinished = true};
+  for (const Name& name : {part, temporary}) store_.objects[Timelines()[0].KeyOf(name)] = "";
+  for (const bool is_old : {false, true}) {
+    now_ms_ += 200 * kMinuteMs;
+    Pass(5'000);
+    for (const Name& name : {part, temporary}) {
+      EXPECT_NE(store_.objects.contains(Timelines()[0].KeyOf(name)), is_old);
+    }
+  }
+  EXPECT_THAT(Problems(), IsEmpty());
+}
+
+TEST_F(AgentTest, SavesASnapshotAtOnceIfTheStoreReturnsEmpty) {
+  Work(2);
+  store_.fails = [] { return true; };
+  Work(4);
+  store_.objects.clear();
+  store_.fails = [] { return false; };
+  Pass(5'000);
   ExpectRestores(cluster_.revision(), cluster_.revision());
 }
 

@@ -20,6 +20,38 @@ constexpr std::string_view kObjectMagic = "CONCLAVE";
 constexpr uint32_t kArchiveFormat = 1;
 constexpr size_t kObjectHeadBytes = kObjectMagic.size() + 8;
 
+absl::StatusOr<std::string> DecodeObject(const std::string& key,
+                                         const absl::StatusOr<std::string>& object) {
+  if (absl::IsNotFound(object.status())) {
+    return absl::DataLossError(fmt::format("object {} is missing", key));
+  }
+  if (absl::IsDataLoss(object.status())) return CorruptObject(key, MessageOf(object.status()));
+  if (!object.ok()) return object.status();
+  if (object->size() < kObjectHeadBytes + server::Digest::kBytes)
+    return CorruptObject(key, "truncated");
+  const std::string_view bytes(object->data(), object->size() - server::Digest::kBytes);
+  if (!object->ends_with(server::Digest().Add(key).Add(bytes).Finish())) {
+    return CorruptObject(key, "SHA-256 mismatch");
+  }
+  const uint32_t format = LoadFixed32(bytes.data() + kObjectMagic.size());
+  if (!bytes.starts_with(kObjectMagic) || format != kArchiveFormat) {
+    return absl::FailedPreconditionError(
+        fmt::format("cannot read object {}: it has format {}, and this release reads format {}; "
+                    "upgrade conclave-backup",
+                    key, format, kArchiveFormat));
+  }
+  uLongf size = LoadFixed32(bytes.data() + kObjectMagic.size() + 4);
+  if (size > kObjectBytesMax) return CorruptObject(key, "invalid size");
+  std::string content(size, '\0');
+  if (uncompress(reinterpret_cast<Bytef*>(content.data()), &size,
+                 reinterpret_cast<const Bytef*>(bytes.data() + kObjectHeadBytes),
+                 bytes.size() - kObjectHeadBytes) != Z_OK ||
+      size != content.size()) {
+    return CorruptObject(key, "invalid compressed data");
+  }
+  return content;
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<Timeline>> ListTimelines(ObjectStore& store) {
@@ -54,40 +86,17 @@ absl::Status CorruptObject(const std::string& key, std::string_view cause) {
 }
 
 absl::StatusOr<std::string> ReadObject(ObjectStore& store, const std::string& key) {
-  const absl::StatusOr<std::string> object = store.Get(key);
-  if (absl::IsNotFound(object.status())) {
-    return absl::DataLossError(fmt::format("object {} is missing", key));
-  }
-  if (absl::IsDataLoss(object.status())) return CorruptObject(key, MessageOf(object.status()));
-  if (!object.ok()) return object.status();
-  if (object->size() < kObjectHeadBytes + server::Digest::kBytes)
-    return CorruptObject(key, "truncated");
-  const std::string_view bytes(object->data(), object->size() - server::Digest::kBytes);
-  if (!object->ends_with(server::Digest().Add(key).Add(bytes).Finish())) {
-    return CorruptObject(key, "SHA-256 mismatch");
-  }
-  const uint32_t format = LoadFixed32(bytes.data() + kObjectMagic.size());
-  if (!bytes.starts_with(kObjectMagic) || format != kArchiveFormat) {
-    return absl::FailedPreconditionError(
-        fmt::format("cannot read object {}: it has format {}, and this release reads format {}; "
-                    "upgrade conclave-backup",
-                    key, format, kArchiveFormat));
-  }
-  uLongf size = LoadFixed32(bytes.data() + kObjectMagic.size() + 4);
-  if (size > kObjectBytesMax) return CorruptObject(key, "invalid size");
-  std::string content(size, '\0');
-  if (uncompress(reinterpret_cast<Bytef*>(content.data()), &size,
-                 reinterpret_cast<const Bytef*>(bytes.data() + kObjectHeadBytes),
-                 bytes.size() - kObjectHeadBytes) != Z_OK ||
-      size != content.size()) {
-    return CorruptObject(key, "invalid compressed data");
-  }
-  return content;
+  return DecodeObject(key, store.Get(key));
 }
 
 absl::Status ReadMessage(ObjectStore& store, const std::string& key,
                          google::protobuf::MessageLite& message) {
-  const absl::StatusOr<std::string> content = ReadObject(store, key);
+  return DecodeMessage(key, store.Get(key), message);
+}
+
+absl::Status DecodeMessage(const std::string& key, const absl::StatusOr<std::string>& object,
+                           google::protobuf::MessageLite& message) {
+  const absl::StatusOr<std::string> content = DecodeObject(key, object);
   if (!content.ok()) return content.status();
   return message.ParseFromString(*content) ? absl::OkStatus() : CorruptObject(key, "unreadable");
 }

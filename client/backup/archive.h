@@ -31,6 +31,10 @@ absl::StatusOr<std::string> ReadObject(ObjectStore& store, const std::string& ke
 absl::Status ReadMessage(ObjectStore& store, const std::string& key,
                          google::protobuf::MessageLite& message);
 
+// Parses `object`, the result of ObjectStore::Get for `key`, into `message`. Fails as ReadObject.
+absl::Status DecodeMessage(const std::string& key, const absl::StatusOr<std::string>& object,
+                           google::protobuf::MessageLite& message);
+
 // Returns the DataLoss error for an object whose content is wrong.
 absl::Status CorruptObject(const std::string& key, std::string_view cause);
 

@@ -23,7 +23,8 @@ struct Invocation {
   std::string url;              // without a timeline
   std::atomic<bool>& stopping;  // set by SIGINT and SIGTERM
 
-  // Opens the archive. Requests to S3 end once `cancelled` is set, which must outlive the store.
+  // Opens the archive. Retries and requests to S3 end once `cancelled` is set, which must outlive
+  // the store. --retry-for applies to reads, and with `create` also to writes.
   std::unique_ptr<ObjectStore> OpenStore(bool create, const std::atomic<bool>& cancelled) const;
   // Returns a workspace in --temp-dir, else in `fallback`, else in $TMPDIR or /var/tmp. It passes
   // a line of progress to `print` every five seconds, and ends operations once `stopping` is set.

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "absl/time/clock.h"
 #include "client/backup/commands.h"
 #include "client/backup/s3_store.h"
 #include "client/ctl/terminal_text.h"
@@ -16,6 +17,18 @@ namespace {
 std::string VariableOrEmpty(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr ? "" : value;
+}
+
+// Returns a function that prints why a command waits, about every ten seconds.
+std::function<void(const absl::Status&)> RetryPrinter(std::chrono::nanoseconds limit) {
+  const auto printed = std::make_shared<std::atomic<int64_t>>(0);
+  return [limit, printed](const absl::Status& status) {
+    const int64_t period = absl::ToUnixSeconds(absl::Now()) / 10;
+    if (printed->exchange(period) == period) return;
+    PrintLine(fmt::format("retrying for up to {}: {}",
+                          absl::FormatDuration(absl::FromChrono(limit)),
+                          ctl::Visible(MessageOf(status))));
+  };
 }
 
 }  // namespace
@@ -36,9 +49,13 @@ std::unique_ptr<ObjectStore> Invocation::OpenStore(bool create,
                    .region = flags.s3_region,
                    .credentials_file = flags.s3_credentials_file,
                    .ca_file = flags.s3_ca_file};
+  const RetryPolicy retry{.read_limit = flags.retry_for,
+                          .write_limit = create ? flags.retry_for : std::chrono::nanoseconds(),
+                          .cancelled = &cancelled,
+                          .report = RetryPrinter(flags.retry_for)};
   if (url.starts_with("s3://")) {
     const S3Settings settings = Require(FindS3Settings(url.substr(5), s3, VariableOrEmpty));
-    return Require(OpenS3Store(settings, &cancelled));
+    return Require(OpenS3Store(settings, MakeHttpClient(settings.ca_file, &cancelled), retry));
   }
   const std::string folder = url.starts_with("file:///") ? url.substr(7) : url;
   if (folder.empty() || folder.starts_with("s3:") || folder.find("://") != std::string::npos) {
@@ -48,7 +65,7 @@ std::unique_ptr<ObjectStore> Invocation::OpenStore(bool create,
   if (!(s3.endpoint + s3.region + s3.credentials_file + s3.ca_file).empty()) {
     throw ctl::Failure(ctl::kBadArguments, "the --s3-* flags need a URL that begins with s3://");
   }
-  return Require(OpenFolderStore(folder, create));
+  return Require(OpenFolderStore(folder, create, retry));
 }
 
 Workspace Invocation::MakeWorkspace(std::function<void(const std::string&)> print,

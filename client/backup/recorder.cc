@@ -365,7 +365,9 @@ absl::Status Recorder::Upload() {
   for (; !uploads_.empty(); uploads_.pop_front()) {
     const Name& name = uploads_.front().first;
     absl::Status status = WriteObject(store_, timeline_.KeyOf(name), uploads_.front().second);
+    const bool had_failed = std::exchange(upload_failed_, !status.ok());
     if (!status.ok()) return status;
+    if (had_failed) agent_.Update([](AgentStatus& s) { ++s.outages; });
     if (name.kind != Kind::kSegment) continue;
     agent_.Update([&name](AgentStatus& s) {
       ++s.segments;

@@ -79,6 +79,7 @@ class Recorder {
   std::deque<Mark> marks_;  // wait for the events up to their revisions
   uint64_t auth_version_ = 0;
   std::deque<std::pair<Name, std::string>> uploads_;
+  bool upload_failed_ = false;
 
   int64_t marked_ms_ = 0;
   int64_t closed_ms_ = 0;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "client/backup/segment_reader.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/engine/leveldb_engine.h"
 #include "kvstore/proto/lease.pb.h"
@@ -171,8 +172,11 @@ absl::Status Replay::Advance(int64_t revision, int64_t time_ms) {
         name.first == revision + 1 && name.from_ms != 0 && name.from_ms <= time_ms;
     if (!name.Precedes(base_) && (name.first <= revision || has_marks)) names.push_back(name);
   }
+  SegmentReader reader(store_, timeline_, names);
   for (size_t i = 0; i < names.size(); ++i) {
-    absl::Status status = ApplySegment(names[i], revision, time_ms);
+    Segment segment;
+    absl::Status status = reader.Next(segment);
+    if (status.ok()) status = ApplySegment(names[i], segment, revision, time_ms);
     if (status.ok()) status = workspace_.progress("replaying segments", i + 1, names.size());
     if (!status.ok()) return status;
   }
@@ -184,11 +188,12 @@ absl::Status Replay::Advance(int64_t revision, int64_t time_ms) {
   return WriteBatch(0);
 }
 
-absl::Status Replay::ApplySegment(const Name& name, int64_t revision, int64_t time_ms) {
-  Segment segment;
-  if (absl::Status s = ReadMessage(store_, timeline_.KeyOf(name), segment); !s.ok()) return s;
+absl::Status Replay::ApplySegment(const Name& name, const Segment& segment, int64_t revision,
+                                  int64_t time_ms) {
   if (absl::Status s = CheckPrevious(store_, timeline_, segment); absl::IsDataLoss(s)) {
     warnings_.emplace_back(MessageOf(s));
+  } else if (!s.ok()) {
+    return s;
   }
   for (const Mark& mark : segment.marks()) {
     if (mark.revision() > revision || mark.time_ms() > time_ms) continue;

@@ -61,7 +61,8 @@ class Replay {
 
   absl::Status Download(const std::string& path);
   absl::Status Load(kv::BoltReader& snapshot);
-  absl::Status ApplySegment(const Name& name, int64_t revision, int64_t time_ms);
+  absl::Status ApplySegment(const Name& name, const Segment& segment, int64_t revision,
+                            int64_t time_ms);
   void TakeLease(const UsedLease& lease);
   // If the agent lost the cluster just after a put, the lease's TTL is in a later segment.
   absl::Status FindLaterTtls();

@@ -58,9 +58,11 @@ void Record(Agent& agent, Recorder& recorder, const std::atomic<bool>& stopping)
     const absl::Status status = recorder.Step();
     if (status.ok() || stopping) continue;
     // Wrong settings end the agent at its start. Later, everything is retried.
-    if (agent.status().segments == 0 && !absl::IsUnavailable(status)) Require(status);
+    const bool is_full = absl::IsResourceExhausted(status);
+    if (agent.status().segments == 0 && !absl::IsUnavailable(status) && !is_full) Require(status);
     if (status != logged || agent.HasPassed(logged_ms, kRepeatErrorMs)) {
-      agent.log(fmt::format("retrying: {}", MessageOf(status)));
+      agent.log(fmt::format("retrying: {}{}", MessageOf(status),
+                            is_full ? "; add space to the archive, or shorten --keep" : ""));
       logged = status;
       logged_ms = agent.now_ms();
     }
@@ -100,9 +102,12 @@ int RunAgent(const Invocation& invocation) {
   // The last segment is uploaded after the signal.
   std::atomic<bool> recording_ended = false;
   const auto segment_store = invocation.OpenStore(/*create=*/true, recording_ended);
-  const auto snapshot_store = invocation.OpenStore(/*create=*/true, stopping);
+  // A snapshot or a verification takes many requests, and one failure would restart it.
+  Invocation patient = invocation;
+  patient.flags.retry_for = std::chrono::minutes(1);
+  const auto snapshot_store = patient.OpenStore(/*create=*/true, stopping);
   const ClientOptions connection = ctl::ClientOptionsOf(invocation.options);
-  ctl::AllowProbes(connection.endpoints);
+  ctl::AllowProbes(connection.endpoints, connection.tls);
   // A snapshot on the watch's connection would delay its events.
   const std::unique_ptr<Source> event_source = ConnectSource(connection, stopping);
   const std::unique_ptr<Source> snapshot_source = ConnectSource(connection, stopping);

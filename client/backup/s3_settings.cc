@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
 #include <initializer_list>
 
 #include "absl/strings/ascii.h"
@@ -29,39 +28,47 @@ std::string Trimmed(std::string_view text) {
   return std::string(absl::StripAsciiWhitespace(ToAbsl(text)));
 }
 
+std::string AmazonHost(std::string_view service, const std::string& region) {
+  return fmt::format("{}.{}.amazonaws.com{}", service, region,
+                     region.starts_with("cn-") ? ".cn" : "");
+}
+
+bool IsHttpUrl(std::string_view url, std::string_view punctuation) {
+  return (url.starts_with("http://") || url.starts_with("https://")) &&
+         ConsistsOf(url.substr(url.find("//") + 2), punctuation);
+}
+
 absl::StatusOr<std::string> BucketUrl(std::string endpoint, const std::string& bucket,
                                       const std::string& region) {
   if (endpoint.empty()) {
-    const std::string host =
-        fmt::format("s3.{}.amazonaws.com{}", region, region.starts_with("cn-") ? ".cn" : "");
+    const std::string host = AmazonHost("s3", region);
     // Amazon's wildcard certificate does not cover a bucket name with dots.
     if (ConsistsOf(bucket, "-")) return fmt::format("https://{}.{}", bucket, host);
     endpoint = fmt::format("https://{}", host);
   }
   if (endpoint.ends_with('/')) endpoint.pop_back();
-  const bool is_http = endpoint.starts_with("http://") || endpoint.starts_with("https://");
-  if (!is_http || !ConsistsOf(endpoint.substr(endpoint.find("//") + 2), "-_.:[]")) {
+  if (!IsHttpUrl(endpoint, "-_.:[]")) {
     return absl::InvalidArgumentError(
         "--s3-endpoint: expected https://HOST[:PORT] or http://HOST[:PORT]");
   }
   return fmt::format("{}/{}", endpoint, bucket);
 }
 
-S3Credentials ParseCredentials(std::istream& file, const std::string& profile) {
-  S3Credentials credentials;
-  bool in_profile = false;
-  for (std::string line; std::getline(file, line);) {
-    line = Trimmed(line);
-    if (line.starts_with('[')) in_profile = line == fmt::format("[{}]", profile);
-    const size_t equals = line.find('=');
-    if (!in_profile || equals == std::string::npos) continue;
-    const std::string name = Trimmed(line.substr(0, equals));
-    const std::string value = Trimmed(line.substr(equals + 1));
-    if (name == "aws_access_key_id") credentials.key_id = value;
-    if (name == "aws_secret_access_key") credentials.secret = value;
-    if (name == "aws_session_token") credentials.token = value;
+absl::StatusOr<WebIdentity> FindWebIdentity(const std::string& region, const Variables& variables) {
+  WebIdentity identity{
+      .sts_url = FirstSet({variables("AWS_ENDPOINT_URL_STS"), variables("AWS_ENDPOINT_URL"),
+                           "https://" + AmazonHost("sts", region)}),
+      .role_arn = Trimmed(variables("AWS_ROLE_ARN")),
+      .session_name = FirstSet({Trimmed(variables("AWS_ROLE_SESSION_NAME")), "conclave-backup"}),
+      .token_file = variables("AWS_WEB_IDENTITY_TOKEN_FILE")};
+  if (identity.role_arn.empty()) {
+    return absl::InvalidArgumentError(
+        "AWS_WEB_IDENTITY_TOKEN_FILE is set, but AWS_ROLE_ARN is not");
   }
-  return credentials;
+  if (!IsHttpUrl(identity.sts_url, "-_.:[]/")) {
+    return absl::InvalidArgumentError("AWS_ENDPOINT_URL_STS: expected https://HOST[:PORT][/PATH]");
+  }
+  return identity;
 }
 
 }  // namespace
@@ -95,37 +102,18 @@ absl::StatusOr<S3Settings> FindS3Settings(std::string_view location, const S3Fla
   settings.credentials = {.key_id = Trimmed(variables("AWS_ACCESS_KEY_ID")),
                           .secret = Trimmed(variables("AWS_SECRET_ACCESS_KEY")),
                           .token = Trimmed(variables("AWS_SESSION_TOKEN"))};
-  if (!flags.credentials_file.empty() || settings.credentials.key_id.empty()) {
-    settings.credentials_file =
-        FirstSet({flags.credentials_file, variables("AWS_SHARED_CREDENTIALS_FILE"),
-                  fmt::format("{}/.aws/credentials", variables("HOME"))});
+  if (flags.credentials_file.empty() && !settings.credentials.key_id.empty()) return settings;
+  settings.credentials_file =
+      FirstSet({flags.credentials_file, variables("AWS_SHARED_CREDENTIALS_FILE")});
+  if (!settings.credentials_file.empty()) return settings;
+  if (variables("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) {
+    settings.credentials_file = fmt::format("{}/.aws/credentials", variables("HOME"));
+    return settings;
   }
+  const absl::StatusOr<WebIdentity> identity = FindWebIdentity(settings.region, variables);
+  if (!identity.ok()) return identity.status();
+  settings.web_identity = *identity;
   return settings;
-}
-
-absl::StatusOr<S3Credentials> LoadS3Credentials(const S3Settings& settings) {
-  S3Credentials credentials = settings.credentials;
-  std::string origin = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
-  if (!settings.credentials_file.empty()) {
-    std::ifstream file(settings.credentials_file);
-    if (!file) {
-      return absl::FailedPreconditionError(
-          fmt::format("no S3 credentials: cannot read {}; set {}, or pass --s3-credentials-file",
-                      settings.credentials_file, origin));
-    }
-    credentials = ParseCredentials(file, settings.profile);
-    origin = fmt::format("aws_access_key_id and aws_secret_access_key under [{}] in {}",
-                         settings.profile, settings.credentials_file);
-  }
-  // The key ID and the token are sent in headers.
-  const bool is_printable = std::ranges::all_of(credentials.key_id + credentials.token, [](char c) {
-    return absl::ascii_isgraph(static_cast<unsigned char>(c));
-  });
-  if (credentials.key_id.empty() || credentials.secret.empty() || !is_printable) {
-    return absl::FailedPreconditionError(
-        fmt::format("invalid S3 credentials: expected {}, each on one line", origin));
-  }
-  return credentials;
 }
 
 }  // namespace conclave::backup

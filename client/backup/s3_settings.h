@@ -1,8 +1,9 @@
-// Finds the address and the credentials of an S3 bucket. They come from flags, the AWS_* variables
-// and a credentials file. No metadata service is ever asked. Any thread.
+// Finds the address of an S3 bucket and the source of its credentials, in flags and the AWS_*
+// variables. No metadata service is ever asked. Any thread.
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,14 @@ struct S3Credentials {
   std::string token = {};
 };
 
+// The arguments of AssumeRoleWithWebIdentity.
+struct WebIdentity {
+  std::string sts_url;
+  std::string role_arn;
+  std::string session_name;
+  std::string token_file;
+};
+
 struct S3Settings {
   std::string bucket_url;  // without a final slash
   std::string prefix;      // of all keys; empty, or ends with a slash
@@ -35,15 +44,12 @@ struct S3Settings {
   std::string credentials_file;  // if empty, `credentials` apply
   std::string profile;
   S3Credentials credentials;
+  std::optional<WebIdentity> web_identity;  // replaces the file and `credentials`
 };
 
 // Returns the settings for `location`, which is "BUCKET" or "BUCKET/PREFIX". Fails with
 // InvalidArgument.
 absl::StatusOr<S3Settings> FindS3Settings(std::string_view location, const S3Flags& flags,
                                           const Variables& variables);
-
-// Returns the credentials. Reads their file on every call, so that they can be rotated. Fails with
-// FailedPrecondition, and never quotes the file.
-absl::StatusOr<S3Credentials> LoadS3Credentials(const S3Settings& settings);
 
 }  // namespace conclave::backup

@@ -1,11 +1,13 @@
 #include "client/backup/s3_settings.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <fstream>
 #include <map>
 
+#include "client/backup/s3_credentials.h"
 #include "client/backup/workspace.h"
 
 namespace conclave::backup {
@@ -57,6 +59,71 @@ TEST(S3SettingsTest, TakesCredentialsFromTheFlagThenTheVariablesThenTheirFile) {
             "d");
   variables["AWS_SESSION_TOKEN"] = "two\r\nlines";
   EXPECT_FALSE(LoadS3Credentials(*SettingsFor("b", {}, variables)).ok());
+}
+
+TEST(S3SettingsTest, ReadsCredentialsFilesInAnyCaseEncodingAndLineEnding) {
+  const auto folder = ScratchFolder::Create(::testing::TempDir());
+  const std::string path = (*folder)->PathOf("credentials");
+  const std::string keys = "aws_access_key_id=a\naws_secret_access_key=b#=\n";
+  std::string utf16 = "\xff\xfe";
+  for (const char c : "[default]\n" + keys) utf16 += {c, '\0'};
+  for (const std::string& text : std::vector<std::string>{
+           "[default] # production\n" + keys + "#aws_access_key_id=old\n",
+           "\xef\xbb\xbf[ Default ]\n" + keys,
+           "[DEFAULT]\naws_access_key_id=other\n[default]\n" + keys, "[profile default]\n" + keys,
+           "[default]\rAWS_ACCESS_KEY_ID: a ; new\rAWS_SECRET_ACCESS_KEY = \"b#=\"", utf16}) {
+    std::ofstream(path) << text;
+    const auto credentials = LoadS3Credentials(*SettingsFor("b", {.credentials_file = path}));
+    ASSERT_TRUE(credentials.ok()) << text;
+    EXPECT_EQ(credentials->key_id + " " + credentials->secret, "a b#=") << text;
+  }
+}
+
+TEST(S3SettingsTest, UsesAWebIdentityUnlessKeysOrAFileAreNamed) {
+  std::map<std::string, std::string> variables = {{"AWS_WEB_IDENTITY_TOKEN_FILE", "token"}};
+  EXPECT_FALSE(SettingsFor("b", {}, variables).ok());
+  variables["AWS_ROLE_ARN"] = "role";
+  EXPECT_EQ(SettingsFor("b", {.region = "eu-west-1"}, variables)->web_identity->sts_url,
+            "https://sts.eu-west-1.amazonaws.com");
+  EXPECT_FALSE(SettingsFor("b", {.credentials_file = "file"}, variables)->web_identity);
+  for (const char* name : {"AWS_ACCESS_KEY_ID", "AWS_SHARED_CREDENTIALS_FILE"}) {
+    variables[name] = "set";
+    EXPECT_FALSE(SettingsFor("b", {}, variables)->web_identity);
+    variables.erase(name);
+  }
+}
+
+TEST(CredentialProviderTest, RenewsEarlyAndOutlastsAnOutageOfTheTokenService) {
+  const auto folder = ScratchFolder::Create(::testing::TempDir());
+  S3Settings settings;
+  settings.web_identity = {"http://sts.test", "role", "session", (*folder)->PathOf("token")};
+  std::ofstream(settings.web_identity->token_file) << "jwt\n";
+  absl::Time now = absl::UnixEpoch();
+  int requests = 0;
+  long status = 200;
+  const HttpClient http = [&](const HttpRequest&) {
+    return HttpResponse{
+        status, fmt::format("<R><AssumeRoleWithWebIdentityResult><Credentials>"
+                            "<AccessKeyId>key{}</AccessKeyId><SecretAccessKey>s</SecretAccessKey>"
+                            "<Expiration>{}</Expiration>"
+                            "</Credentials></AssumeRoleWithWebIdentityResult></R>",
+                            ++requests, absl::FormatTime(now + absl::Hours(1)))};
+  };
+  CredentialProvider provider(settings, http);
+  const auto key_after = [&](int minutes) {
+    now += absl::Minutes(minutes);
+    return provider.Get(now).value_or(S3Credentials{.key_id = "none"}).key_id;
+  };
+  EXPECT_EQ(key_after(0), "key1");
+  EXPECT_EQ(key_after(29), "key1");
+  EXPECT_EQ(key_after(1), "key2");
+  status = 503;
+  EXPECT_EQ(key_after(59), "key2");
+  EXPECT_EQ(key_after(0), "key2");
+  EXPECT_EQ(requests, 3);
+  EXPECT_EQ(key_after(1), "none");
+  status = 200;
+  EXPECT_EQ(key_after(0), "key5");
 }
 
 }  // namespace

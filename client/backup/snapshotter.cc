@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/backup/pruning.h"
 #include "client/backup/verify.h"
 #include "server/restore/snapshot_image.h"
 
@@ -23,6 +24,8 @@ constexpr int64_t kReplaceFailedMs = 3'600'000;
 constexpr int64_t kReplaceAgainMs = 300'000;
 // A second agent's clock may be this far ahead.
 constexpr int64_t kClockSlackMs = 600'000;
+// The parts of earlier failed uploads are removed by their age.
+constexpr size_t kAbandonedMax = 100;
 
 // Returns the last name that is not dated in the future, or an empty one. A snapshot from a clock
 // that was ahead must not postpone the next one.
@@ -37,10 +40,15 @@ Name NewestUntil(const std::vector<Name>& names, int64_t now_ms) {
 
 absl::Status Snapshotter::Step() {
   const AgentStatus status = agent_.status();
-  const bool is_due = status.session != session_ || agent_.HasPassed(paused_ms_, pause_ms_) ||
+  // A store may return without its objects. The backoff still applies, because a snapshot that does
+  // not fit causes an outage itself.
+  const bool has_returned = status.outages != outages_ && backoff_ms_ == 0;
+  const bool is_due = status.session != session_ || has_returned ||
+                      agent_.HasPassed(paused_ms_, pause_ms_) ||
                       (awaited_revision_ && status.archived_revision >= *awaited_revision_);
   if (status.session == 0 || !is_due) return absl::OkStatus();
   session_ = status.session;
+  outages_ = status.outages;
   pause_ms_ = 0;
   awaited_revision_.reset();
   absl::Status result = Maintain(status);
@@ -53,15 +61,23 @@ absl::Status Snapshotter::Step() {
   return result;
 }
 
-absl::Status Snapshotter::Maintain(const AgentStatus& status) {
+absl::StatusOr<Timeline> Snapshotter::List(const std::string& name) {
   absl::StatusOr<std::vector<Timeline>> timelines = ListTimelines(store_);
   if (!timelines.ok()) return timelines.status();
-  Timeline timeline = *Timeline::Parse(status.timeline);
+  Timeline timeline = *Timeline::Parse(name);
   uint64_t bytes = 0;
   for (Timeline& listed : *timelines) {
     bytes += listed.bytes;
-    if (listed.name() == status.timeline) timeline = std::move(listed);
+    if (listed.name() == name) timeline = std::move(listed);
   }
+  agent_.Update([bytes](AgentStatus& s) { s.archive_bytes = bytes; });
+  return timeline;
+}
+
+absl::Status Snapshotter::Maintain(const AgentStatus& status) {
+  const absl::StatusOr<Timeline> listed = List(status.timeline);
+  if (!listed.ok()) return listed.status();
+  const Timeline& timeline = *listed;
   const Name newest = NewestUntil(timeline.snapshots, agent_.now_ms());
   const int64_t verified_ms = NewestUntil(timeline.verified, agent_.now_ms()).to_ms;
   if (timeline.IsVerified(newest)) unrestorable_ = 0;
@@ -78,7 +94,6 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
     s.covered_session = is_covered && unrestorable_ == 0 ? status.session : 0;
     s.snapshot_ms = newest.to_ms;
     s.verified_ms = verified_ms;
-    s.archive_bytes = bytes;
   });
   // Verification comes first. Otherwise it would never run if snapshots take longer than their
   // interval.
@@ -86,8 +101,9 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   if (newest != Name() && !timeline.IsVerified(newest) && failed_ != newest) {
     if (status.archived_revision < newest.last) {
       awaited_revision_ = newest.last;
-      pause_ms_ = kListEveryMs;
-      return absl::OkStatus();
+      result = Prune(timeline);  // the Recorder may be waiting for space
+      pause_ms_ = TimeUntilListingMs(timeline);
+      return result;
     }
     result = Verify(timeline, newest);
     if (result.ok()) return result;
@@ -95,12 +111,28 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   const int64_t left_ms = TimeUntilSnapshotMs(newest);
   // An error in verifying or pruning must not prevent snapshots.
   result.Update(Prune(timeline));
-  if (!is_covered || left_ms <= 0) {
-    result.Update(Save(timeline, status.archived_revision));
-  } else {
-    pause_ms_ = std::min(left_ms, kListEveryMs);
+  if (is_covered && left_ms > 0) {
+    pause_ms_ = std::min(left_ms, TimeUntilListingMs(timeline));
+    return result;
   }
+  const absl::Status saved = Save(timeline, status.archived_revision);
+  if (absl::IsResourceExhausted(saved)) {
+    // The Recorder needs the space of the uploaded parts now. The next step retries after an error.
+    const absl::StatusOr<Timeline> after = List(status.timeline);
+    if (after.ok()) RemoveLeftovers(agent_, store_, *after, abandoned_).IgnoreError();
+  }
+  result.Update(saved);
   return result;
+}
+
+// Objects are pruned as soon as they expire, so a full archive has nothing left to prune.
+int64_t Snapshotter::TimeUntilListingMs(const Timeline& timeline) const {
+  int64_t left_ms = kListEveryMs;
+  for (const Name& snapshot : timeline.verified) {
+    const int64_t expiry_ms = snapshot.to_ms + agent_.options.keep_ms;
+    if (expiry_ms > pruned_ms_) left_ms = std::min(left_ms, expiry_ms - agent_.now_ms());
+  }
+  return left_ms;
 }
 
 int64_t Snapshotter::TimeUntilSnapshotMs(const Name& newest) const {
@@ -159,6 +191,8 @@ absl::Status Snapshotter::Save(const Timeline& timeline, int64_t archived_revisi
 absl::Status Snapshotter::Upload(const Timeline& timeline, const Name& name, File& file) {
   const absl::StatusOr<uint64_t> size = file.Size();
   if (!size.ok()) return size.status();
+  if (abandoned_.size() == kAbandonedMax) abandoned_.erase(abandoned_.begin());
+  abandoned_.push_back(name);
   Manifest manifest;
   Name part = name.As(Kind::kPart);
   for (uint64_t offset = 0; offset < *size; offset += agent_.options.part_bytes, ++part.id) {
@@ -169,7 +203,10 @@ absl::Status Snapshotter::Upload(const Timeline& timeline, const Name& name, Fil
     if (!status.ok()) return status;
     manifest.add_parts(part.Text());
   }
-  return WriteObject(store_, timeline.KeyOf(name), manifest.SerializeAsString());
+  absl::Status status = WriteObject(store_, timeline.KeyOf(name), manifest.SerializeAsString());
+  // A manifest without a response may still arrive, and then needs its parts.
+  if (status.ok() || absl::IsUnavailable(status)) abandoned_.pop_back();
+  return status;
 }
 
 absl::Status Snapshotter::Verify(const Timeline& timeline, const Name& newest) {
@@ -184,39 +221,25 @@ absl::Status Snapshotter::Verify(const Timeline& timeline, const Name& newest) {
   }
   if (!result->problems.empty()) {
     failed_ = newest;
+    unmarked_.reset();
     agent_.Update([](AgentStatus& s) { ++s.verification_failures; });
     return absl::OkStatus();
   }
   absl::Status status = WriteObject(store_, timeline.KeyOf(newest.As(Kind::kVerified)), "");
+  if (absl::IsResourceExhausted(status)) unmarked_ = newest;
   if (status.ok()) agent_.log(fmt::format("verified the snapshot of revision {}", newest.last));
   return status;
 }
 
-absl::Status Snapshotter::Prune(const Timeline& timeline) {
-  const int64_t window_ms = agent_.now_ms() - agent_.options.keep_ms;
-  std::optional<Name> oldest = timeline.oldest;
-  for (const Name& snapshot : timeline.snapshots) {
-    if (snapshot.to_ms <= window_ms && timeline.IsVerified(snapshot)) oldest = snapshot;
+absl::Status Snapshotter::Prune(Timeline timeline) {
+  pruned_ms_ = agent_.now_ms();
+  if (unmarked_ && !timeline.IsVerified(*unmarked_)) {
+    timeline.verified.push_back(unmarked_->As(Kind::kVerified));
+    std::ranges::sort(timeline.verified);
   }
-  if (!oldest) return absl::OkStatus();
-  // The marker comes first, so that an interrupted prune does not look like lost objects.
-  if (oldest != timeline.oldest) {
-    absl::Status status = WriteObject(store_, timeline.KeyOf(oldest->As(Kind::kOldest)), "");
-    if (!status.ok()) return status;
-  }
-  uint64_t removed = 0;
-  for (const std::vector<Name>* names :
-       {&timeline.snapshots, &timeline.verified, &timeline.segments, &timeline.others}) {
-    for (const Name& name : *names) {
-      if (!name.Precedes(*oldest)) continue;
-      if (absl::Status s = store_.Remove(timeline.KeyOf(name)); !s.ok()) return s;
-      if (absl::Status s = workspace_.progress("pruning objects", ++removed, 0); !s.ok()) return s;
-    }
-  }
-  if (removed > 0) {
-    agent_.log(fmt::format("pruned {} objects before revision {}", removed, oldest->last));
-  }
-  return absl::OkStatus();
+  absl::Status status = RemoveLeftovers(agent_, store_, timeline, abandoned_);
+  status.Update(PruneExpired(agent_, store_, timeline, workspace_));
+  return status;
 }
 
 }  // namespace conclave::backup

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "client/backup/agent.h"
@@ -27,26 +28,32 @@ class Snapshotter {
  private:
   absl::Status Maintain(const AgentStatus& status);
   int64_t TimeUntilSnapshotMs(const Name& newest) const;
+  int64_t TimeUntilListingMs(const Timeline& timeline) const;
   absl::Status Save(const Timeline& timeline, int64_t archived_revision);
   absl::Status Upload(const Timeline& timeline, const Name& name, File& file);
   absl::Status Verify(const Timeline& timeline, const Name& newest);
-  absl::Status Prune(const Timeline& timeline);
+  absl::Status Prune(Timeline timeline);
+  absl::StatusOr<Timeline> List(const std::string& name);
 
   Agent& agent_;
   Source& source_;
   ObjectStore& store_;
   const Workspace& workspace_;
 
-  // The next step has work if the session changes, `pause_ms_` passes, or the Recorder archives
-  // `awaited_revision_`.
+  // The next step has work if the session changes, an outage of the store ends, `pause_ms_` passes,
+  // or the Recorder archives `awaited_revision_`.
   uint64_t session_ = 0;
+  uint64_t outages_ = 0;
   int64_t paused_ms_ = 0;
   int64_t pause_ms_ = 0;
   std::optional<int64_t> awaited_revision_;
   int64_t backoff_ms_ = 0;
-  std::optional<Name> failed_;  // a snapshot whose verification has found a problem
-  int64_t unrestorable_ = 0;    // consecutive verifications that could not replay to the end
-  int64_t saved_ms_ = 0;        // when this agent last saved a snapshot
+  std::optional<Name> failed_;    // a snapshot whose verification has found a problem
+  std::optional<Name> unmarked_;  // a verified snapshot whose marker did not fit into the archive
+  std::vector<Name> abandoned_;   // the latest snapshots whose upload has failed
+  int64_t unrestorable_ = 0;      // consecutive verifications that could not replay to the end
+  int64_t pruned_ms_ = 0;         // when this agent last began to prune
+  int64_t saved_ms_ = 0;          // when this agent last saved a snapshot
 };
 
 }  // namespace conclave::backup

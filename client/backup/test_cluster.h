@@ -20,15 +20,19 @@ class MemoryStore : public ObjectStore {
  public:
   std::map<std::string, std::string> objects;
   std::function<bool()> fails = [] { return false; };  // a failed write may take effect
+  std::function<absl::Status(const std::string& key)> admit = [](auto&) {
+    return absl::OkStatus();
+  };
 
   absl::Status Put(const std::string& key, std::string_view bytes) override {
     if (fails()) return absl::UnavailableError("before the put");
+    if (absl::Status s = admit(key); !s.ok()) return s;
     objects[key] = bytes;
     return fails() ? absl::UnavailableError("after the put") : absl::OkStatus();
   }
   absl::StatusOr<std::string> Get(const std::string& key) override {
     if (!objects.contains(key)) return absl::NotFoundError(key);
-    return objects[key];
+    return objects.at(key);
   }
   absl::Status Remove(const std::string& key) override {
     if (fails()) return absl::UnavailableError("before the removal");

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/backup/replay.h"
+#include "client/backup/segment_reader.h"
 #include "raft/base/text.h"
 
 namespace conclave::backup {
@@ -21,7 +22,7 @@ class Verifier {
 
   absl::StatusOr<Verification> Run() {
     CheckMarkers();
-    CheckSegments();
+    if (error_.ok()) CheckSegments();
     CheckReplays();
     if (timeline_.snapshots.empty()) {
       Note(absl::DataLossError(fmt::format("{} has no snapshot", timeline_.name())));
@@ -52,7 +53,7 @@ class Verifier {
     std::vector<Name> markers = timeline_.verified;
     if (timeline_.oldest) markers.push_back(*timeline_.oldest);
     for (const Name& marker : markers) {
-      if (IsSkipped(marker)) continue;
+      if (IsSkipped(marker) || !error_.ok()) continue;
       Note(ReadObject(store_, timeline_.KeyOf(marker.As(Kind::kSnapshot))).status());
     }
   }
@@ -60,17 +61,18 @@ class Verifier {
   void CheckSegments() {
     const int64_t pruned = timeline_.oldest ? timeline_.oldest->last : 0;
     const int64_t after = first_ ? timeline_.snapshots[*first_].last : pruned;
-    for (size_t i = 0; i < timeline_.segments.size() && error_.ok(); ++i) {
-      const Name& name = timeline_.segments[i];
-      if (IsSkipped(name)) continue;
+    std::vector<Name> names = timeline_.segments;
+    std::erase_if(names, [this](const Name& name) { return IsSkipped(name); });
+    SegmentReader reader(store_, timeline_, names);
+    for (size_t i = 0; i < names.size() && error_.ok(); ++i) {
       Segment segment;
-      if (Note(ReadMessage(store_, timeline_.KeyOf(name), segment))) {
+      if (Note(reader.Next(segment))) {
         const std::optional<Name> previous = Name::Parse(segment.previous());
         if (previous && !IsSkipped(*previous)) Note(CheckPrevious(store_, timeline_, segment));
         Note(ReadEvents(store_, timeline_, segment, after,
                         [](const mvccpb::Event&) { return absl::OkStatus(); }));
       }
-      Note(workspace_.progress("checking segments", i + 1, timeline_.segments.size()));
+      Note(workspace_.progress("checking segments", i + 1, names.size()));
     }
   }
 

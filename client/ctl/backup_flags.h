@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,7 @@ struct BackupFlags {
   std::string to, interval = "10s", snapshot_every = "24h", keep = "7d", listen_metrics;
   std::string timeline, revision, time, output, bump_revision;
   std::string temp_dir, s3_endpoint, s3_region, s3_credentials_file, s3_ca_file;
+  std::chrono::nanoseconds retry_for = {};
   std::array<std::string, 6> member;  // the values of kMemberFlags
 
   // These mean the same as for the server. --data-dir is the first.
@@ -40,6 +42,8 @@ struct BackupFlags {
       flags.Text("--listen-metrics", listen_metrics, "serve /metrics and /livez on HOST:PORT");
     } else {
       flags.Text("--timeline", timeline, "a timeline's name or number, or latest");
+      if (command != "list") retry_for = std::chrono::minutes(10);
+      flags.Duration("--retry-for", retry_for, "how long to retry a throttled or failed read");
     }
     if (command == "restore") {
       flags.Text("--revision", revision, "restore this revision; default: the newest")
