@@ -126,6 +126,7 @@ add("backup_revisions", "e2e ci", "e2e.api.backup.random_revisions", f"{CTL} con
 add_variant("backup_revisions_100", "e2e full", "backup_revisions", arguments="--restores 100")
 add("backup_s3_errors", "e2e ci", "e2e.api.backup.s3_mock_test", f"{CTL} conclave-backup", "protoc openssl")
 add("backup_s3", "e2e full", "e2e.api.backup.s3_server", f"{CTL} conclave-backup", "protoc curl", skips=True)
+add("backup_volume", "e2e full", "e2e.api.backup.volume", f"{CTL} conclave-backup", "protoc unshare mount", skips=True)
 add("auth", "e2e ci load", "e2e.api.auth.permissions", "conclave conclave-client-driver conclave-wal", "protoc curl openssl")
 add("metrics", "e2e ci", "e2e.api.metrics", SERVER, "protoc")
 add("gateway", "e2e ci", "e2e.api.gateway", SERVER)
@@ -250,7 +251,7 @@ WITH_IO_THREADS = """
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
 
-    hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 chaos_verdicts_full reset_root_users console
+    hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni

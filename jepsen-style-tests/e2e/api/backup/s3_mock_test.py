@@ -1,88 +1,18 @@
-"""`conclavectl backup` against a mock of S3 on loopback that pages its listings and fails on request. It checks no signatures."""
+"""`conclavectl backup` against a mock of S3 on loopback: errors, throttling and credentials."""
 
-import http.server
 import itertools
-import ssl
 import tempfile
 import threading
 import unittest
-import urllib.parse
-from xml.sax.saxutils import escape
+from pathlib import Path
 
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member, timelines
+from e2e.support.s3_mock import ROLE, SECRET, Mock, error
 from e2e.support.settings import SERVER
 
 URL = "s3://bucket/a b+&c"
-SECRET = "secret-that-is-never-printed"
-PAGE = 5
-
-
-def error(status, code):
-    return status, f"<Error><Code>{code}</Code><Message>from the mock</Message></Error>".encode()
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def log_message(self, *_):
-        pass
-
-    def serve(self, body):
-        url = urllib.parse.urlsplit(self.path)
-        key, objects = urllib.parse.unquote(url.path).removeprefix("/bucket/"), self.server.objects
-        if self.command == "PUT":
-            objects[key] = body
-        elif self.command == "DELETE":
-            objects.pop(key, None)
-        elif key:
-            return (200, objects[key]) if key in objects else error(404, "NoSuchKey")
-        else:
-            query = dict(urllib.parse.parse_qsl(url.query))
-            names = sorted(name for name in list(objects) if name.startswith(query["prefix"]) and name > query.get("continuation-token", ""))
-            page = "".join(f"<Contents><Key>{escape(name)}</Key><Size>1</Size></Contents>" for name in names[:PAGE])
-            if len(names) > PAGE:
-                page += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{escape(names[PAGE - 1])}</NextContinuationToken>"
-            return 200, f"<ListBucketResult>{page}</ListBucketResult>".encode()
-        return 200, b""
-
-    def do_GET(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.server.requests.append(self.headers)
-        fault = self.server.fault(self)
-        status, answer = fault if isinstance(fault, tuple) else self.serve(body)
-        self.send_response(status)
-        self.send_header("Location", "/bucket/elsewhere")
-        self.send_header("Content-Length", str(len(answer) + (fault == "cut")))
-        self.end_headers()
-        self.wfile.write(answer)
-        self.close_connection = fault == "cut"
-
-    do_PUT = do_DELETE = do_GET
-
-
-class Mock(http.server.ThreadingHTTPServer):
-    """`fault` returns None, a response, or "cut" to serve the request and close the connection too early."""
-
-    def __init__(self, pair=None):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.objects, self.requests, self.fault = {}, [], lambda _: None
-        if pair is not None:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(pair.cert, pair.key)
-            self.socket = context.wrap_socket(self.socket, server_side=True)
-        self.environment = {"AWS_ENDPOINT_URL": f"http{'s' if pair else ''}://127.0.0.1:{self.server_port}",
-                            "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": SECRET}
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-
-    def handle_error(self, *_):
-        """Killed agents reset their connections."""
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.server_close()
 
 
 class S3ErrorsTest(unittest.TestCase):
@@ -120,6 +50,47 @@ class S3ErrorsTest(unittest.TestCase):
             self.assertIn(f"{part.partition('/')[2]} is missing", backup("verify", URL, status=1, environment=environment))
             self.mock.fault = lambda request: error(403, "AccessDenied") if request.command == "PUT" else None
             self.assertIn("AccessDenied", backup("run", f"--to={URL}", f"--endpoints={cluster.endpoints[0]}", status=1, environment=environment))
+
+    def test_a_restore_downloads_concurrently_and_waits_out_throttling(self):
+        environment = self.mock.environment
+        with Cluster(Binary.of(SERVER)) as cluster, Agent(URL, cluster.endpoints, environment=environment) as agent:
+            agent.wait_above("verified_timestamp_seconds")
+            agent.wait_above("segments_total", agent.metrics()["segments_total"] + 16)
+            agent.stop()
+        last = max(key for key in self.mock.objects if "/segments/" in key).rpartition("/")[2]
+        together, arrivals, attempts = threading.Barrier(4, timeout=HANG_LIMIT_S), itertools.count(), itertools.count()
+
+        def throttle(request):
+            if "/segments/" in request.path and next(arrivals) < together.parties:
+                together.wait()
+            return error(503, "SlowDown") if request.path.endswith(last) and next(attempts) < 8 else None
+
+        self.mock.fault = throttle
+        restore = ("restore", URL, f"--output={self.directory}/restored.db")
+        self.assertIn("SlowDown", backup(*restore, "--retry-for=0s", status=1, environment=environment))
+        self.assertRegex(backup(*restore, environment=environment), "retrying for up to 10m: .*SlowDown")
+        self.assertFalse(together.broken)
+
+    def test_exchanges_a_web_identity_token_and_follows_its_rotation(self):
+        sts, token = self.enterContext(Mock()), Path(self.directory, "token")
+        environment = {"AWS_ENDPOINT_URL": self.mock.url, "AWS_ENDPOINT_URL_STS": sts.url, "AWS_ROLE_ARN": ROLE,
+                       "AWS_WEB_IDENTITY_TOKEN_FILE": str(token)}
+        self.assertIn(f"cannot read {token}", backup("list", URL, status=1, environment=environment))
+        token.write_text("first.jwt\n", encoding="ascii")
+        rejection = backup("list", URL, status=1, environment=environment)
+        self.assertRegex(rejection, "cannot assume the role .* InvalidIdentityToken")
+        self.assertNotIn("first.jwt", rejection)
+        sts.identity_token = self.mock.identity_token = "first.jwt"
+        with Cluster(Binary.of(SERVER)) as cluster, Agent(URL, cluster.endpoints, environment=environment) as agent:
+            agent.wait_above("verified_timestamp_seconds")
+            token.write_text("second.jwt", encoding="ascii")
+            sts.identity_token = self.mock.identity_token = "second.jwt"
+            agent.catch_up()
+            self.assertEqual(agent.metrics()["record_failures_total"], 0)
+        sts.requests.clear()
+        sts.fault = lambda _: error(400, "Throttling") if len(sts.requests) == 1 else None
+        self.assertIn("OK", backup("verify", URL, environment=environment))
+        self.assertEqual(len(sts.requests), 2)
 
     def test_sigterm_stops_the_agent_while_the_server_hangs(self):
         hanging, released = threading.Event(), threading.Event()
