@@ -1,14 +1,24 @@
 # Prometheus alerts for `conclavectl backup run --listen-metrics`: see docs/operations/continuous-backup.md.
-# Load this file only if you run the agent, because the first rule fires without one.
+# Load this file only if you run the agent, because the first alert fires without one.
 groups:
   - name: conclave-backup
     rules:
+      # `up` of the agents. In a job with another name, a target counts from its first answer.
+      - record: conclave:backup_up
+        expr: >-
+          up{job="conclave-backup"}
+          or (up and on (job, instance) (conclave_backup_restorable_timestamp_seconds or last_over_time(conclave:backup_up[1d])))
+
+      # An agent does not answer, service discovery has dropped a cluster's last agent, or there is no agent at all.
       - alert: ConclaveBackupAgentDown
-        expr: absent(conclave_backup_restorable_timestamp_seconds)
+        expr: >-
+          conclave:backup_up == 0
+          or (group by (job, namespace, cluster) (last_over_time(conclave:backup_up[1d])) unless on (job, namespace, cluster) conclave:backup_up)
+          or on () absent(conclave_backup_restorable_timestamp_seconds)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "No backup agent is running"
+          summary: "A backup agent is not running{{ with or $labels.instance $labels.cluster }}: {{ . }}{{ end }}"
           description: "A disaster would lose all writes since the agent stopped. Start conclavectl backup run."
 
       - alert: ConclaveBackupBehind

@@ -1,6 +1,73 @@
-# Prometheus alerts for Conclave. Use them together with etcd's alerts: see docs/operations/monitoring.md.
+# Prometheus alerts for Conclave. See docs/operations/monitoring.md. The labels job, namespace and cluster tell clusters apart.
 # Rules on series that etcd also exports match conclave_version, so that they do not fire for etcd.
 groups:
+  - name: conclave-availability
+    rules:
+      # `up` of Conclave's targets. In a job with another name, a target counts from its first answer as a member.
+      - record: conclave:up
+        expr: up{job="conclave-etcd"} or (up and on (job, instance) (conclave_version or last_over_time(conclave:up[1d])))
+
+      # The range covers targets that service discovery has dropped, such as deleted pods.
+      - alert: ConclaveClusterDown
+        expr: >-
+          group by (job, namespace, cluster) (last_over_time(conclave:up[1h]))
+          unless on (job, namespace, cluster) conclave:up == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ or $labels.cluster $labels.job }} answers"
+          description: "All nodes are down, or Prometheus cannot scrape them. Check its page of targets, and start the members."
+
+      - alert: ConclaveNoQuorum
+        expr: >-
+          group by (job, namespace, cluster) (conclave:up == 1)
+          unless on (job, namespace, cluster) etcd_server_has_leader == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} has no leader, so writes and linearizable reads fail"
+          description: "Start or reconnect a majority of the voters. conclavectl doctor names them (docs/operations/disaster-recovery.md)."
+
+      - alert: ConclaveMemberDown
+        expr: >-
+          conclave:up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "Start this member, read replica or spare. If you have retired it, remove it from Prometheus' targets."
+
+      - alert: ConclaveMemberWithoutLeader
+        expr: >-
+          etcd_server_has_leader == 0 and on (job, instance) conclave_version
+          and on (job, namespace, cluster) etcd_server_is_leader == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is cut off from the leader"
+          description: "Check its peer port and its certificates with conclavectl doctor."
+
+      - alert: ConclaveVotersMissing
+        expr: >-
+          max by (job, namespace, cluster) (
+            (conclave_cluster_target_size > conclave_cluster_voters or conclave_cluster_voters) - conclave_cluster_voters_connected
+            and on (job, instance) etcd_server_is_leader == 1
+          ) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} lacks {{ $value }} of its voters"
+          description: "Another failure may cost the quorum. Start the missing member or a new node. conclavectl status names it."
+
+      - alert: ConclaveNodeBlocked
+        expr: >-
+          max by (job, namespace, cluster) (conclave_cluster_blocked_nodes) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node cannot join {{ or $labels.cluster $labels.job }} without an operator"
+          description: "conclavectl doctor names the node and the remedy."
+
   - name: conclave
     rules:
       - alert: ConclaveMemberFenced
@@ -93,7 +160,7 @@ groups:
           summary: "{{ $labels.instance }} dropped log lines because a log output is too slow"
 
       - alert: ConclaveVersionsDiffer
-        expr: count by (job) (count by (job, version) (conclave_version)) > 1
+        expr: count by (job, namespace, cluster) (count by (job, namespace, cluster, version) (conclave_version)) > 1
         for: 1d
         labels: {severity: info}
         annotations:
