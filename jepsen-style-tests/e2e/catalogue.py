@@ -112,8 +112,10 @@ add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_fau
 add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
-add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl")
-add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc")
+add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl", arguments="-k optional -k covers")
+add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
+add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover -k Separate")
+add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
 add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
 for topic in ("first_start", "resize"):
@@ -255,7 +257,7 @@ WITH_IO_THREADS = """
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
-    zookeeper_shells chaos_security_static
+    zookeeper_shells restore_fencing_full chaos_security_static
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

@@ -61,7 +61,7 @@ def _path(name: str) -> str:
     return f"/{method.containing_service.full_name}/{method.name}"
 
 
-def request_of(name: str, **fields):
+def request_of(name: str, /, **fields):
     """The request message of a method with these fields set."""
     return _class_of(_method(name).input_type)(**fields)
 
@@ -98,11 +98,11 @@ class Connection:
     def close(self) -> None:
         self._channel.close()
 
-    def call(self, name: str, request=None, timeout_s: float = HANG_LIMIT_S, **fields):
+    def call(self, name: str, /, request=None, timeout_s: float = HANG_LIMIT_S, **fields):
         """A unary call; raises grpc.RpcError."""
         return self._callable(self._channel.unary_unary, name)(request or request_of(name, **fields), timeout=timeout_s)
 
-    def call_until_served(self, name: str, **fields):
+    def call_until_served(self, name: str, /, **fields):
         """Makes a unary call that is safe to repeat, and repeats it while it is interrupted; raises grpc.RpcError or TimeoutError."""
         def served():
             try:

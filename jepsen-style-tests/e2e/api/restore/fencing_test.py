@@ -1,6 +1,6 @@
 """Revisions, fencing tokens and ZooKeeper sessions after `backup restore`, --bootstrap-from and --recover.
 
-    python3 -m e2e restore_fencing [unittest's arguments]
+    python3 -m e2e restore_fencing_full [unittest's arguments]
 """
 
 import os
@@ -17,7 +17,7 @@ import grpc
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member
 from cluster.ports import reserve_ports
 from e2e.support import rpc
-from e2e.support.backup_agent import Agent, backup
+from e2e.support.backup_agent import Agent, backup, timelines
 from e2e.support.ctl import LONG_TTL_S, Started, pause
 from e2e.support.joining import Nodes
 from e2e.support.settings import CTL, SERVER
@@ -149,6 +149,18 @@ class SnapshotTest(unittest.TestCase):
 class ArchiveTest(SnapshotTest):
     def save(self) -> None:
         self.node.set_flag("--bootstrap-from", archive_of(self.nodes))
+
+    def test_a_restored_cluster_is_archived_and_restored(self) -> None:
+        self.save()
+        self.restore()
+        revision = call(self.node, "KV.Put", key=b"k").header.revision
+        archive = archive_of(self.nodes)
+        self.node.set_flag("--bootstrap-from", f"{archive}/{timelines(archive)[-1]['name']}")
+        self.restore()
+        found = call(self.node, "KV.Range", key=b"k")
+        self.assertEqual(found.kvs[0].mod_revision, revision)
+        self.assertGreater(found.header.revision, revision)
+        self.assertNotIn("cannot take the new revision from the clock", self.node.log())
 
 
 class RecoverTest(SnapshotTest):

@@ -1,6 +1,6 @@
 """Checks which callers each port admits under each security setting, with authentication disabled and enabled.
 
-    python3 -m e2e tls_ports
+    python3 -m e2e tls_ports_full
 """
 
 import contextlib
@@ -24,7 +24,7 @@ from e2e.support import rpc
 from e2e.support.ctl import Started, run_ctl, tool_environment
 from e2e.support.http_json import exchange
 from e2e.support.settings import SERVER
-from e2e.support.zookeeper.wire import Op, Wire, four_letters, read_body
+from e2e.support.zookeeper.wire import Op, Wire, digest, four_letters, read_body
 
 # root and ann have certificates of the client CA, and only root is a user. "foreign" has the name root from another CA.
 NONE: frozenset[str] = frozenset()
@@ -65,7 +65,7 @@ SETTINGS = (
     Setting(CERTS_DIR + " --zookeeper-require-auth=false", SIGNED, (SIGNED, ROOT), (SIGNED, SIGNED), NONE),
     Setting(OPTIONAL, NOT_FOREIGN, (SIGNED, ROOT), (SIGNED, SIGNED), NONE),
     Setting(OPTIONAL + " --client-cert-allowed-cn=root", ROOT | {"anonymous"}, (ROOT, ROOT), (ROOT, ROOT), NONE),
-    Setting(OPTIONAL + " --zookeeper-super-digest=super:unknown", NOT_FOREIGN, (SIGNED, ROOT), (SIGNED, SIGNED), NONE),
+    Setting(OPTIONAL + " --zookeeper-super-digest=" + digest("super", "secret"), NOT_FOREIGN, (SIGNED, ROOT), (SIGNED, SIGNED), NONE),
     Setting(OPTIONAL + " --zookeeper-require-auth=false", NOT_FOREIGN, (SIGNED, ROOT), (NOT_FOREIGN, NOT_FOREIGN), NONE),
 )
 LISTENERS = ("client", "client-http", "metrics", "peer", "zookeeper")
@@ -100,7 +100,8 @@ class Caller:
     def fetch(self, port: int, path: str, body: dict[str, Any] | None = None) -> bool:
         connection = (http.client.HTTPSConnection(HOST, port, timeout=HANG_LIMIT_S, context=self._context()) if self._ca
                       else http.client.HTTPConnection(HOST, port, timeout=HANG_LIMIT_S))
-        return exchange(connection, path, body)[0] == 200
+        status, text = exchange(connection, path, body)
+        return status == 200 or "FLAG_NOT_FOUND" in text  # an admitted caller learns that no flags are published
 
     def is_serving(self, port: int) -> bool:
         return four_letters((HOST, port), "isro", self._context()) == "rw"
@@ -180,9 +181,9 @@ class PortsTest(unittest.TestCase):
         expect(setting.zookeeper[authenticating], Caller.read_node, "zookeeper")
         expect(setting.peer, Caller.shake_hands, "peer")
 
-    def test_every_port_under_every_setting(self) -> None:
+    def check_all(self, settings: list[Setting]) -> None:
         self.make_certificates()
-        for setting in SETTINGS:
+        for setting in settings:
             for listeners in (list(LISTENERS), [name for name in LISTENERS if name != "client-http"]):
                 with self.subTest(flags=setting.flags), contextlib.ExitStack() as stack:
                     self.start(stack, setting.flags, listeners)
@@ -192,6 +193,12 @@ class PortsTest(unittest.TestCase):
                     root.call(port, "Auth.UserGrantRole", user="root", role="root")
                     root.call(port, "Auth.AuthEnable")
                     self.check(setting, authenticating=True)
+
+    def test_optional_certificates(self) -> None:
+        self.check_all([setting for setting in SETTINGS if setting.flags == OPTIONAL])
+
+    def test_every_setting(self) -> None:
+        self.check_all(list(SETTINGS))
 
     def test_the_table_covers_every_listener(self) -> None:
         usage = subprocess.run([SERVER, "--help"], text=True, capture_output=True, timeout=HANG_LIMIT_S, check=True).stdout
