@@ -1,4 +1,4 @@
 conclave_library(conclave_credentials
-  SOURCES issuer.cc
+  SOURCES inventory.cc issuer.cc
   DEPS conclave_base absl::statusor
   OWN OpenSSL::Crypto fmt::fmt)

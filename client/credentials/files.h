@@ -8,12 +8,15 @@ namespace conclave::credentials {
 inline constexpr char kMemberFolder[] = "/member";
 inline constexpr char kClientFolders[] = "/clients";
 inline constexpr char kClientCaKey[] = "/client-ca.key";
+inline constexpr char kIssuedFolder[] = "/issued";  // USER.crt has all certificates of that user
+inline constexpr char kRotationFolder[] = "/rotation";  // exists only during `cert rotate`
 
 // In the member folder. Both certificate files can hold several CAs during a rotation.
 inline constexpr char kMemberCa[] = "/member-ca.crt";
 inline constexpr char kMemberCaKey[] = "/member-ca.key";
 inline constexpr char kClientCa[] = "/client-ca.crt";
-inline constexpr char kExtraHosts[] = "/hosts";  // optional, one name on each line
+inline constexpr char kExtraHosts[] = "/hosts";      // optional, one name on each line
+inline constexpr char kClientCrl[] = "/client.crl";  // optional
 
 // In a client's folder. A Kubernetes TLS Secret has the same names.
 inline constexpr char kServerCa[] = "/ca.crt";

@@ -8,28 +8,13 @@
 #include <algorithm>
 #include <memory>
 
+#include "client/credentials/x509.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "raft/base/check.h"
-#include "raft/base/pem.h"
 
 namespace conclave::credentials {
 namespace {
-
-template <auto kFree>
-struct Free {
-  template <typename T>
-  void operator()(T* object) const {
-    kFree(object);
-  }
-};
-using Key = std::unique_ptr<EVP_PKEY, Free<EVP_PKEY_free>>;
-using Certificate = std::unique_ptr<X509, Free<X509_free>>;
-using Bio = std::unique_ptr<BIO, Free<BIO_free>>;
-
-const unsigned char* BytesOf(const std::string& text) {
-  return reinterpret_cast<const unsigned char*>(text.data());
-}
 
 uint64_t RandomNumber() {
   uint64_t number = 0;
@@ -45,11 +30,6 @@ bool IsIpAddress(const std::string& host) {
          host.find_first_not_of(host.find(':') == std::string::npos
                                     ? "0123456789."
                                     : "0123456789abcdefABCDEF.:") == std::string::npos;
-}
-
-std::time_t EndOf(const X509* certificate) {
-  std::tm parts{};
-  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts) == 1 ? timegm(&parts) : 0;
 }
 
 // Returns a certificate without issuer, extensions and signature, or null if the name is invalid.
@@ -77,12 +57,6 @@ void AddExtension(X509* certificate, X509* issuer, int extension, const std::str
   CHECK(made != nullptr && X509_add_ext(certificate, made.get(), -1) == 1);
 }
 
-std::string TextIn(BIO* memory) {
-  char* data = nullptr;
-  const long size = BIO_get_mem_data(memory, &data);
-  return std::string(data, static_cast<size_t>(size));
-}
-
 absl::StatusOr<KeyPair> Sign(X509* certificate, EVP_PKEY* key, X509* issuer, EVP_PKEY* issuer_key) {
   CHECK(X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1);
   AddExtension(certificate, issuer, NID_subject_key_identifier, "hash");
@@ -98,29 +72,6 @@ absl::StatusOr<KeyPair> Sign(X509* certificate, EVP_PKEY* key, X509* issuer, EVP
   CHECK(PEM_write_bio_X509(certificate_pem.get(), certificate) == 1);
   CHECK(PEM_write_bio_PrivateKey(key_pem.get(), key, nullptr, nullptr, 0, nullptr, nullptr) == 1);
   return KeyPair{TextIn(certificate_pem.get()), TextIn(key_pem.get()), EndOf(certificate)};
-}
-
-Key ParseKey(std::string_view pem) {
-  const std::vector<PemBlock> blocks = SplitPem(pem);
-  const PemBlock* const block = FindPemBlock(blocks, "PRIVATE KEY");
-  if (block == nullptr || block->encrypted) return nullptr;
-  const unsigned char* der = BytesOf(block->der);
-  Key key(d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(block->der.size())));
-  ERR_clear_error();
-  return key;
-}
-
-// Returns the certificate of `key` that expires last, or null.
-Certificate FindCertificate(std::string_view bundle, const EVP_PKEY* key) {
-  Certificate found;
-  for (const PemBlock& block : SplitPem(bundle)) {
-    const unsigned char* der = BytesOf(block.der);
-    Certificate each(d2i_X509(nullptr, &der, static_cast<long>(block.der.size())));
-    if (each == nullptr || X509_check_private_key(each.get(), key) != 1) continue;
-    if (found == nullptr || EndOf(each.get()) > EndOf(found.get())) found = std::move(each);
-  }
-  ERR_clear_error();
-  return found;
 }
 
 }  // namespace

@@ -2,103 +2,58 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <ctime>
-#include <optional>
 #include <string>
-#include <utility>
 
-#include "client/credentials/files.h"
 #include "client/credentials/issuer.h"
+#include "client/ctl/cert/certs_folder.h"
+#include "client/ctl/cert/rotate_command.h"
 #include "client/ctl/go_text.h"
-#include "client/ctl/render/target_file.h"
 #include "client/ctl/terminal_text.h"
-#include "raft/base/posix_file_system.h"
-#include "raft/base/text.h"
 
 namespace conclave::ctl {
 namespace {
 
-constexpr std::int64_t kClientCertificateDays = 365;
-
-// The folder of `cert init`. It creates folders with mode 0700 and files with mode 0600. A file
-// that it replaces keeps its owner and mode, because a service may depend on them.
-class CertsFolder {
- public:
-  explicit CertsFolder(const std::string& path)
-      : path_(path), member_(path + credentials::kMemberFolder) {
-    if (path.empty()) throw Failure(kBadArguments, "--dir needs the path of a folder");
+void CreateCertsFolder(CertsFolder& folder, const std::vector<std::string>& hosts) {
+  for (const char* taken :
+       {credentials::kMemberFolder, credentials::kClientCaKey, credentials::kClientFolders}) {
+    if (!folder.Has(taken)) continue;
+    throw Failure(kError,
+                  fmt::format("cannot create the CAs: {}{} already exists", folder.path(), taken),
+                  "New CAs would lock out the cluster that uses these. Choose another --dir, or "
+                  "use `conclavectl cert rotate`.");
   }
+  const std::time_t expires = folder.CreateCas("");
+  std::string lines;
+  for (const std::string& host : hosts) lines += host + "\n";
+  folder.Write(MemberFile(credentials::kExtraHosts), lines);
+  Print(
+      fmt::format("Created two CAs, valid until {0}.\n"
+                  "Copy {1}{2} to each member, and pass it to conclave --certs-dir.\n"
+                  "Keep {1}{3} private and off the members. It issues client certificates.\n",
+                  credentials::DateOf(expires), Visible(folder.path()), credentials::kMemberFolder,
+                  credentials::kClientCaKey));
+}
 
-  void Create(const std::vector<std::string>& hosts) {
-    for (const std::string& taken :
-         {member_, path_ + credentials::kClientCaKey, path_ + credentials::kClientFolders}) {
-      if (!files_.Exists(taken)) continue;
-      throw Failure(kError, fmt::format("cannot create the CAs: {} already exists", taken),
-                    "New CAs would lock out the cluster that uses these. Choose another --dir.");
-    }
-    const std::time_t now = std::time(nullptr);
-    const credentials::KeyPair members = credentials::NewCa("Conclave member CA", now);
-    const credentials::KeyPair clients = credentials::NewCa("Conclave client CA", now);
-    std::string lines;
-    for (const std::string& host : hosts) lines += host + "\n";
-    Write(member_ + credentials::kMemberCa, members.certificate);
-    Write(member_ + credentials::kMemberCaKey, members.key);
-    Write(member_ + credentials::kClientCa, clients.certificate);
-    Write(member_ + credentials::kExtraHosts, lines);
-    Write(path_ + credentials::kClientCaKey, clients.key);
-    Print(
-        fmt::format("Created two CAs, valid until {}.\n"
-                    "Copy {} to each member, and pass it to conclave --certs-dir.\n"
-                    "Keep {}{} private and off the members. It issues client certificates.\n",
-                    credentials::DateOf(members.expires), Visible(member_), Visible(path_),
-                    credentials::kClientCaKey));
+void IssueAndReport(CertsFolder& folder, const std::string& user, std::int64_t days) {
+  const std::time_t expires = folder.IssueClient(user, days);
+  Print(fmt::format(
+      "Issued a certificate for the user {}, valid until {}.\n"
+      "Pass {} to conclavectl --certs-dir.\n",
+      user, credentials::DateOf(expires), Visible(folder.path() + ClientFile(user, ""))));
+}
+
+void RequireCertificateName(const std::string& user, const char* verb) {
+  // The name is also that of a folder.
+  if (user.empty() || user.size() > credentials::kCommonNameBytesMax || user == "." ||
+      user == ".." || user.find('/') != std::string::npos || Visible(user) != user) {
+    throw Failure(kBadArguments,
+                  fmt::format("cannot {} a certificate for {}: expected a name of 1 to {} "
+                              "bytes, without / or control characters, other than . and ..",
+                              verb, Quoted(user), credentials::kCommonNameBytesMax));
   }
-
-  void IssueClient(const std::string& user, std::int64_t days) {
-    const std::string key_path = path_ + credentials::kClientCaKey;
-    const std::string key = Read(key_path);
-    const std::string server_ca = Read(member_ + credentials::kMemberCa);
-    const absl::StatusOr<credentials::KeyPair> pair = credentials::Issue(
-        Read(member_ + credentials::kClientCa), key, {user, {}, days}, std::time(nullptr));
-    if (!pair.ok()) {
-      throw Failure(kError, fmt::format("cannot issue a certificate with {}: {}", key_path,
-                                        MessageOf(pair.status())));
-    }
-    const std::string folder = path_ + credentials::kClientFolders + "/" + user;
-    Write(folder + credentials::kServerCa, server_ca);
-    Write(folder + credentials::kClientKey, pair->key);
-    Write(folder + credentials::kClientCertificate, pair->certificate);
-    Print(
-        fmt::format("Issued a certificate for the user {}, valid until {}.\n"
-                    "Pass {} to conclavectl --certs-dir.\n",
-                    user, credentials::DateOf(pair->expires), Visible(folder)));
-  }
-
- private:
-  std::string Read(const std::string& path) {
-    absl::StatusOr<std::string> content = ReadFile(files_, path);
-    if (content.ok()) return *std::move(content);
-    throw Failure(kIo, fmt::format("cannot read the CAs: {}", MessageOf(content.status())),
-                  "Pass the folder that `conclavectl cert init` created as --dir.");
-  }
-
-  void Write(const std::string& path, const std::string& content) {
-    const auto require = [](const absl::Status& status) {
-      if (!status.ok()) throw Failure(kIo, std::string(MessageOf(status)));
-    };
-    require(files_.CreateDirectory(DirectoryOf(path)));
-    TargetFile::Options options{.path = path, .mode = std::nullopt, .warn = Warn};
-    if (!files_.Exists(path)) options.mode = 0600;
-    const auto file = TargetFile::Open(std::move(options));
-    require(file.status());
-    require(
-        (*file)->Replace(content, [](const std::string&) { return absl::OkStatus(); }).status());
-  }
-
-  PosixFileSystem files_;
-  const std::string path_;
-  const std::string member_;
-};
+}
 
 class CertInit : public Command {
  public:
@@ -119,8 +74,8 @@ class CertInit : public Command {
           "--host: expected a host name or IP address without a port, not " + Quoted(host));
     }
     CertsFolder folder(folder_);
-    folder.Create(hosts_);
-    folder.IssueClient("root", kClientCertificateDays);
+    CreateCertsFolder(folder, hosts_);
+    IssueAndReport(folder, "root", kClientCertificateDays);
     return kDone;
   }
 
@@ -140,19 +95,13 @@ class CertClient : public Command {
     const std::vector<std::string> users = words.All();
     if (users.size() != 1) throw Failure(kBadArguments, "cert client needs the name of one user");
     const std::string& user = users[0];
-    // The name is also that of a folder.
-    if (user.empty() || user.size() > credentials::kCommonNameBytesMax || user == "." ||
-        user == ".." || user.find('/') != std::string::npos || Visible(user) != user) {
-      throw Failure(kBadArguments,
-                    fmt::format("cannot issue a certificate for {}: expected a name of 1 to {} "
-                                "bytes, without / or control characters, other than . and ..",
-                                Quoted(user), credentials::kCommonNameBytesMax));
-    }
+    RequireCertificateName(user, "issue");
     if (days_ < 1 || days_ > credentials::kCaDays) {
       throw Failure(kBadArguments,
                     fmt::format("--days: expected 1 to {}, not {}", credentials::kCaDays, days_));
     }
-    CertsFolder(folder_).IssueClient(user, days_);
+    CertsFolder folder(folder_);
+    IssueAndReport(folder, user, days_);
     return kDone;
   }
 
@@ -161,11 +110,73 @@ class CertClient : public Command {
   std::int64_t days_ = kClientCertificateDays;
 };
 
+class CertRevoke : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    flags.Text("--dir", folder_, "the folder that cert init created");
+    flags.Switch("--keep-current", keep_current_, "revoke only the user's earlier certificates");
+    flags.Text("--file", file_, "revoke the certificate in this file, instead of a user's");
+  }
+
+  int Run(Tool&, const Words& words) override {
+    const std::vector<std::string> users = words.All();
+    if (file_.empty() ? users.size() != 1 : !users.empty() || keep_current_) {
+      throw Failure(kBadArguments, "cert revoke needs the name of one user, or only --file");
+    }
+    CertsFolder folder(folder_);
+    const Certificates added =
+        folder.Revoke(file_.empty() ? OfUser(folder, users[0]) : OfFile(folder));
+    if (added.empty()) throw Failure(kError, "nothing to revoke: already on the revocation list");
+    for (const auto& each : added) {
+      Print(fmt::format("Revoked the certificate {} of {}, which was valid until {}.\n",
+                        each.serial, Visible(each.name), credentials::DateOf(each.expires)));
+    }
+    Print(
+        fmt::format("To put this into effect, install {} on every member, read replica and spare.\n"
+                    "Open connections stay open until you restart the members, one at a time.\n",
+                    Visible(folder_ + credentials::kMemberFolder)));
+    return kDone;
+  }
+
+ private:
+  Certificates OfUser(const CertsFolder& folder, const std::string& user) const {
+    RequireCertificateName(user, "revoke");
+    Certificates chosen = folder.IssuedTo(user);
+    if (keep_current_ && !chosen.empty()) chosen.pop_back();
+    if (!chosen.empty()) return chosen;
+    throw Failure(kError,
+                  fmt::format("nothing to revoke: {} has no {}certificate of {}", folder_,
+                              keep_current_ ? "earlier " : "", Quoted(user)),
+                  "Check --dir, or pass a copy of the certificate as --file.");
+  }
+
+  Certificates OfFile(const CertsFolder& folder) const {
+    const Certificates cas = folder.ReadCertificates(MemberFile(credentials::kClientCa));
+    Certificates chosen = ReadCertificateFile(file_);
+    std::erase_if(chosen, [&cas](const credentials::CertificateFacts& each) {
+      return each.is_ca ||
+             std::ranges::count(cas, each.issuer, &credentials::CertificateFacts::name) == 0;
+    });
+    if (!chosen.empty()) return chosen;
+    throw Failure(kError,
+                  fmt::format("nothing to revoke: {} has no client certificate from the CAs of {}",
+                              file_, folder_),
+                  "To withdraw a CA or a member's access, use `conclavectl cert rotate`.");
+  }
+
+  std::string folder_ = "certs";
+  std::string file_;
+  bool keep_current_ = false;
+};
+
 }  // namespace
 
 std::vector<CommandEntry> CertCommands() {
   return {{"cert init", "", "Creates a cluster's CAs and a certificate for root", Make<CertInit>},
-          {"cert client", "<user>", "Issues or renews a client certificate", Make<CertClient>}};
+          {"cert client", "<user>", "Issues or renews a client certificate", Make<CertClient>},
+          {"cert revoke", "[user]", "Revokes a user's client certificates", Make<CertRevoke>},
+          {"cert rotate", "", "Replaces the CAs step by step, without downtime",
+           MakeCertRotateCommand}};
 }
 
 }  // namespace conclave::ctl

@@ -1,5 +1,5 @@
-// `cert init` and `cert client`, which create the folders that --certs-dir takes. They contact no
-// member. client/credentials/files.h has the layout.
+// The commands that maintain the folders of --certs-dir. Only `cert rotate` contacts the members.
+// client/credentials/files.h has the layout.
 #pragma once
 
 #include <vector>

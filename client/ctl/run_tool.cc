@@ -84,7 +84,8 @@ Chosen ChooseOrExplain(const std::vector<CommandEntry>& commands,
 bool IsOffline(std::string_view name) {
   const std::string_view group = GroupOf(name);
   if (group == "snapshot") return name != "snapshot save";
-  if (group == "cert" || name == "auth reset-root") return true;
+  if (group == "cert") return name != "cert rotate";
+  if (name == "auth reset-root") return true;
   return group == "context" || group == "completion" || group == "version" || group == "options";
 }
 

@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "raft/base/pem.h"
 #include "raft/base/text.h"
 #include "server/tls/member_certificate.h"
+#include "server/tls/revocation.h"
 
 namespace conclave::server {
 
@@ -14,6 +16,24 @@ namespace {
 bool SameContent(const TlsFiles& a, const TlsFiles& b) {
   return a.certificate.content == b.certificate.content && a.key.content == b.key.content &&
          a.authorities.content == b.authorities.content && a.revoked.content == b.revoked.content;
+}
+
+// Adds the lists of the member folder to those of --client-crl-file, so that both apply.
+absl::Status MergeRevocations(const TlsFile& of_folder, TlsFile& of_flag) {
+  if (!of_folder.given() || of_folder.content == of_flag.content) return absl::OkStatus();
+  for (const TlsFile* file : {&of_folder, &std::as_const(of_flag)}) {
+    const absl::Status status = RevocationLists::Parse(file->content).status();
+    if (status.ok()) continue;
+    return absl::InvalidArgumentError(
+        fmt::format("--{}: {}: {}", file->flag, file->path, MessageOf(status)));
+  }
+  // As DER, because the two files may have different text encodings.
+  std::string der;
+  for (const PemBlock& block : SplitPem(of_folder.content)) {
+    if (block.label.ends_with("CRL")) der += block.der;
+  }
+  of_flag.content.insert(0, der.empty() ? of_folder.content : der);
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -80,6 +100,7 @@ absl::StatusOr<TlsFiles> TlsContextSource::ReadAll() const {
     if (!issued.ok()) return issued;
     files = *std::move(issued);
   }
+  const TlsFile revoked_in_folder = files.revoked;
   for (const auto& [member, flag, path] : wanted) {
     if (path.empty()) continue;
     absl::StatusOr<std::string> content = ReadFile(file_system_, path);
@@ -87,6 +108,9 @@ absl::StatusOr<TlsFiles> TlsContextSource::ReadAll() const {
       return absl::InvalidArgumentError(fmt::format("--{}: {}", flag, MessageOf(content.status())));
     }
     files.*member = {flag, path, *std::move(content)};
+  }
+  if (absl::Status status = MergeRevocations(revoked_in_folder, files.revoked); !status.ok()) {
+    return status;
   }
   return files;
 }

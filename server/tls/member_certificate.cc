@@ -68,6 +68,13 @@ absl::StatusOr<TlsFiles> MemberCertificate::Current(FileSystem& files, bool trus
   current.authorities = {"certs-dir",
                          path_ + (trust_members ? credentials::kMemberCa : credentials::kClientCa),
                          trust_members ? folder->member_ca : folder->client_ca};
+  if (trust_members) return current;
+  const std::string crl_path = path_ + credentials::kClientCrl;
+  if (absl::StatusOr<std::string> crl = ReadFile(files, crl_path); crl.ok()) {
+    current.revoked = {"certs-dir", crl_path, *std::move(crl)};
+  } else if (!absl::IsNotFound(crl.status())) {
+    return absl::InvalidArgumentError(fmt::format("--certs-dir: {}", MessageOf(crl.status())));
+  }
   return current;
 }
 

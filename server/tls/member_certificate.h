@@ -27,7 +27,8 @@ class MemberCertificate {
   MemberCertificate(std::string folder, const std::vector<std::string>& hosts,
                     std::function<void(std::string_view line)> log);
 
-  // Reads the folder and returns the certificate, its key, and the member CA or the client CA.
+  // Reads the folder and returns the certificate, its key, and the member CA or the client CA
+  // with its revocation list.
   // Issues a new certificate if the folder has changed, renewal is due, or the clock went back.
   // Errors name the flag and the file. Blocks.
   absl::StatusOr<TlsFiles> Current(FileSystem& files, bool trust_members, std::time_t now);

@@ -115,14 +115,19 @@ class CertsTest(unittest.TestCase):
         run_ctl("cert", "init", "--dir", self.certs)
         before = {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()}
         self.assertEqual(sorted(str(path.relative_to(self.certs)) for path in before), [
-            "client-ca.key", "clients/root/ca.crt", "clients/root/tls.crt", "clients/root/tls.key",
+            "client-ca.key", "clients/root/ca.crt", "clients/root/tls.crt", "clients/root/tls.key", "issued/root.crt",
             "member/client-ca.crt", "member/hosts", "member/member-ca.crt", "member/member-ca.key"])
         self.assertEqual({path.stat().st_mode & 0o777 for path in before}, {0o600})
         subprocess.run(["openssl", "verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", self.certs / "member/client-ca.crt",
                         self.root / "tls.crt"], check=True, capture_output=True)
         for arguments, error in ((["init"], "already exists"), (["init", "--host", "a:2379"], "without a port"),
                                  (["client", "../x"], "without /"), (["client", "x" * 65], "1 to 64"), (["client", "a\n"], "control"),
-                                 (["client", "ada", "--days", "0"], "1 to 3650"), (["client"], "name of one user")):
+                                 (["client", "ada", "--days", "0"], "1 to 3650"), (["client"], "name of one user"),
+                                 (["revoke"], "name of one user"), (["revoke", "ada"], "no certificate of"), (["revoke", "../x"], "without /"),
+                                 (["revoke", "root", "--keep-current"], "no earlier certificate"),
+                                 (["revoke", "--file", self.root / "tls.key"], "expected a certificate"),
+                                 (["revoke", "--file", self.certs / "member/client-ca.crt"], "no client certificate"),
+                                 (["rotate", "--clients-updated"], "no rotation is in progress")):
             done = run_ctl("cert", *arguments, "--dir", self.certs, check=False)
             self.assertTrue(done.returncode != 0 and error in done.stderr, done)
         self.assertIn("cannot read the CAs", run_ctl("cert", "client", "ada", "--dir", self.root, check=False).stderr)
@@ -254,35 +259,97 @@ class CertsTest(unittest.TestCase):
         self.faults["m0"].set_clock(0, 1)
         self.assertEqual(days_left(members[0]), 90)
 
-    def test_documented_ca_rotation_keeps_the_cluster_serving(self):
+    def cert(self, *arguments, **options):
+        return run_ctl("cert", *arguments, "--dir", self.certs, **options)
+
+    def issue(self, user, *flags):
+        """Returns a TLS context with a new certificate of the user."""
+        self.cert("client", user, *flags)
+        return self.context(self.certs / f"clients/{user}/tls.crt", self.certs / f"clients/{user}/tls.key")
+
+    def test_documented_ca_rotation_keeps_serving_and_waits_for_every_member(self):
         cluster = self.cluster(3)
+        first, *others = cluster.members
         old = self.context(self.root / "tls.crt", self.root / "tls.key")
-        steps = documented_steps("Rotate the CAs")
-        self.assertEqual(len(steps), 3)
-        for commands in steps:
-            self.run_commands(commands)
+        start, proceed = documented_steps("Rotate the CAs")
+        self.run_commands(start)
+        self.assertIn("step 1 of 3 is in progress", self.cert("rotate", check=False).stderr)
+        for missing in ("ca.crt", "member-ca.key", "ca.crt"):
             # The restarts make a member with the new files connect to members with the old ones.
-            first, *others = cluster.members
             give_member_folder(self.certs, first)
             first.terminate()
             cluster.start()
             self.put_through_each(cluster)
-            for member in others:
-                give_member_folder(self.certs, member)
+            give_member_folder(self.certs, others[0])
+            early = self.cert("rotate", "--clients-updated", "--endpoints", first.client_address, check=False)
+            self.assertRegex(early.stderr, rf"m2 has not loaded the current \S*{missing}")
+            self.assertEqual(early.returncode, 1)
+            give_member_folder(self.certs, others[1])
+            others[1].terminate()  # This is faster than waiting for its reload. m1 is never restarted.
+            cluster.start()
+            self.run_commands(f"export ETCDCTL_ENDPOINTS={first.client_address}\n{proceed}")
+        self.assertFalse((self.certs / "rotation").exists())
         old.load_verify_locations(self.root / "ca.crt")
         for member in cluster.members:
             self.assert_rejected(member.client_port, old, "UNKNOWN_CA")
         self.put_through_each(cluster)
 
-    def test_documented_revocation_rejects_only_that_certificate(self):
-        run_ctl("cert", "init", "--dir", self.certs)
-        run_ctl("cert", "client", "ada", "--dir", self.certs)
-        self.run_commands(*documented_steps("Revoke a client"))
-        member, = self.cluster(flags=(f"--client-crl-file={self.certs}/member/client.crl",)).members
-        ada = self.certs / "clients/ada"
-        self.assert_rejected(member.client_port, self.context(ada / "tls.crt", ada / "tls.key"), "REVOKED")
-        run_ctl("cert", "client", "ada", "--dir", self.certs)
+    def test_rotation_replaces_expired_cas_and_repeats_an_interrupted_step(self):
+        self.cert("init", environment=self.preload("first", "/nonexistent", -3660 * DAY))
+        earlier = self.preload("later", "/nonexistent", -100 * DAY)
+        for user, days in (("root", 365), ("ada", 365), ("revoked", 365), ("expired", 5)):
+            self.cert("client", user, "--days", days, environment=earlier)
+        self.cert("revoke", "revoked")
+        self.cert("rotate")
+        proceed = ("rotate", "--clients-updated", "--skip-member-check")
+        (self.root / "tls.key").unlink()
+        (self.root / "tls.key").mkdir()
+        self.assertNotEqual(self.cert(*proceed, check=False).returncode, 0)
+        (self.root / "tls.key").rmdir()
+        self.assertRegex(self.cert("rotate").stdout, r"(?s)interrupted.*Skipped expired.*Skipped revoked.*Step 2 of 3.*users: ada, root\.")
+        self.cert(*proceed)
+        self.assertIn("complete", self.cert(*proceed).stdout)
+        member, = self.cluster().members
         self.ask(member, "get", "k", user="ada")
+        for folder in (self.certs / "clients/revoked", self.certs / "clients/expired"):
+            self.assert_rejected(member.client_port, self.context(folder / "tls.crt", folder / "tls.key"), "UNKNOWN_CA")
+
+    def test_documented_revocation_rejects_all_certificates_of_the_user_without_a_restart(self):
+        member, = self.cluster().members
+        revoked = [self.issue("ada")]
+        shutil.rmtree(self.certs / "issued")  # as in the folder of an earlier release
+        revoked += [self.issue("ada"), self.issue("bob")]
+        shutil.rmtree(self.certs / "clients/ada")
+        self.run_commands(*documented_steps("Revoke a client"))
+        self.assertIn("already on the revocation list", self.cert("revoke", "ada", check=False).stderr)
+        self.cert("rotate")
+        self.cert("rotate", "--clients-updated", "--skip-member-check")
+        self.cert("revoke", "bob", "--keep-current")  # The key that issued the earlier certificate is gone.
+        checked = subprocess.run(["openssl", "crl", "-noout", "-in", "client.crl", "-CAfile", "client-ca.crt"], cwd=self.certs / "member",
+                                 check=True, capture_output=True, text=True)
+        self.assertIn("verify OK", checked.stderr)
+        give_member_folder(self.certs, member)
+        for context in revoked:
+            context.load_verify_locations(self.root / "ca.crt")
+            self.assert_rejected(member.client_port, context, "REVOKED")
+        self.issue("ada")
+        for user in ("ada", "bob"):
+            self.ask(member, "get", "k", user=user)
+
+    def test_revocation_lists_of_the_folder_and_the_flag_both_apply_and_survive_corruption(self):
+        self.cert("init")
+        revoked, crl = [self.issue("ada"), self.issue("bob")], self.certs / "member/client.crl"
+        self.cert("revoke", "--file", self.certs / "clients/ada/tls.crt")
+        other = crl.rename(self.folder / "other.crl")
+        other.write_text(other.read_text(), encoding="utf-16")
+        self.cert("revoke", "bob")
+        member, = self.cluster(flags=(f"--client-crl-file={other}",)).members
+        crl.write_text(crl.read_text()[:100])
+        self.assertIn("expected intact revocation lists", self.cert("revoke", "root", check=False).stderr)
+        give_member_folder(self.certs, member)
+        for context in revoked:
+            self.assert_rejected(member.client_port, context, "REVOKED")
+        wait_for_log(member, "client.crl: revocation list 1 is corrupt")
 
     def test_documented_replacement_of_a_lost_folder_keeps_existing_clients(self):
         member, = self.cluster().members
