@@ -253,7 +253,8 @@ class MemberRun {
     const absl::Status status =
         WaitUntilMayStart(config_, locator, &loop_, WaitingOptionsOf(security));
     if (stopping_) return absl::OkStatus();
-    return status.ok() ? Serve(storage, security, locator) : status;
+    if (locator.removed()) next_ = Next::kRejoin;
+    return status.ok() && !locator.removed() ? Serve(storage, security, locator) : status;
   }
 
   absl::Status RejectRolledBack() {

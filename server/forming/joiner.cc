@@ -35,6 +35,14 @@ void Learn(const Urls& urls, std::set<std::string>& known) {
   }
 }
 
+const etcdserverpb::Member* MemberAt(const peerpb::MembersResponse& cluster,
+                                     const std::string& url) {
+  for (const etcdserverpb::Member& member : cluster.members()) {
+    if (std::ranges::count(member.peerurls(), url) != 0) return &member;
+  }
+  return nullptr;
+}
+
 // Earlier releases show a read replica only as a learner in the member list.
 bool IsOrphanedReplica(const peerpb::JoinResponse& response) {
   const auto& members = response.cluster().members();
@@ -109,7 +117,7 @@ void Joiner::StartRound() {
   pending_ = urls.size();
   const std::set<std::string> identified = std::exchange(own_cluster_urls_, {});
   for (const std::string& url : urls) {
-    request.set_locate(!IsJoinUrl(url) && !identified.contains(url));
+    request.set_locate(!may_apply_ || !(IsJoinUrl(url) || identified.contains(url)));
     transport_->Ask(url, request.SerializeAsString(),
                     [this, alive = alive_, url](const std::vector<JoinTransport::Reply>& replies) {
                       if (*alive) OnReplies(url, replies);
@@ -141,16 +149,9 @@ bool Joiner::IsJoinUrl(const std::string& url) const {
 
 // A default name that is an IP address is reused together with the address, so it proves nothing.
 bool Joiner::MatchesSettings(const peerpb::MembersResponse& cluster) const {
-  const auto member_at = [&](const std::string& url) {
-    return std::ranges::find_if(cluster.members(), [&](const etcdserverpb::Member& member) {
-      return std::ranges::count(member.peerurls(), url) != 0;
-    });
-  };
-  const auto listed = [&](const std::string& url) {
-    return member_at(url) != cluster.members().end();
-  };
-  const std::string& own = options_.peer_urls.front();
-  return listed(own) && member_at(own)->name() == options_.name &&
+  const auto listed = [&](const std::string& url) { return MemberAt(cluster, url) != nullptr; };
+  const etcdserverpb::Member* const self = MemberAt(cluster, options_.peer_urls.front());
+  return self != nullptr && self->name() == options_.name &&
          !Url{"http", options_.name, 0, ""}.CanBind() &&
          std::ranges::all_of(options_.join_urls, listed);
 }
@@ -161,7 +162,12 @@ void Joiner::OnMemberResponse(const std::string& url, const peerpb::JoinResponse
   if (IsJoinUrl(url) || MatchesSettings(response.cluster()) || SEEDED_BUG(kDiallingClusterJoined)) {
     own_clusters_.insert(response.cluster().cluster_id());
   }
-  if (!own_clusters_.contains(response.cluster().cluster_id())) return;
+  if (!own_clusters_.contains(response.cluster().cluster_id())) {
+    listed_elsewhere_ |= MemberAt(response.cluster(), options_.peer_urls.front()) != nullptr;
+    // A cluster still dials a member for a moment after removing it.
+    if (!listed_elsewhere_ && response.process().has_leader()) seen_urls_.erase(url);
+    return;
+  }
   own_cluster_urls_.insert(url);
   if (response.id_removed()) {
     SIM_REACHED("joiner.id_removed");
@@ -186,7 +192,9 @@ void Joiner::OnMemberResponse(const std::string& url, const peerpb::JoinResponse
 void Joiner::FinishRound() {
   std::ranges::sort(responses_, {}, [](const Response& r) { return std::tie(r.url, r.address); });
   founder_ = IsFounder();
-  std::string reason = ReasonOfCluster();
+  std::string reason = ReasonOfTwoClusters();
+  may_apply_ = reason.empty();
+  if (reason.empty()) reason = ReasonOfCluster();
   if (reason.empty()) reason = ObstacleToFounding();
   Census census;
   for (const Response& response : responses_) {
@@ -212,6 +220,22 @@ bool Joiner::IsFounder() const {
     first = true;
   }
   return first;
+}
+
+// A cluster without a leader admits no node. It may be the remainder of one that was restored.
+std::string Joiner::ReasonOfTwoClusters() const {
+  const Response* first = nullptr;
+  for (const Response& response : responses_) {
+    if (!response.message.ok() || !IsJoinUrl(response.url)) continue;
+    const peerpb::MembersResponse& cluster = response.message->cluster();
+    if (!cluster.up_to_date() && !response.message->process().has_leader()) continue;
+    if (first == nullptr) first = &response;
+    if (cluster.cluster_id() == first->message->cluster().cluster_id()) continue;
+    return fmt::format(
+        "--join leads to two clusters, at {} and {}; remove the other cluster's addresses from it",
+        first->address, response.address);
+  }
+  return "";
 }
 
 // Without a leader, the member with the latest log is the one to recover the cluster from.

@@ -83,6 +83,8 @@ class Joiner {
   bool MatchesSettings(const peerpb::MembersResponse& cluster) const;
   void FinishRound();
   bool IsFounder() const;
+  // Returns a reason to wait if --join leads to two working clusters, or else an empty string.
+  std::string ReasonOfTwoClusters() const;
   // Returns the explanation of a member of an existing cluster, or else an empty string.
   std::string ReasonOfCluster() const;
   // Returns why no cluster may be created by this node, or else an empty string.
@@ -100,7 +102,9 @@ class Joiner {
   uint64_t id_ = 0;
   bool founder_ = false;
   bool decided_ = false;
-  std::set<std::string> seen_urls_;         // of the last formed cluster that this node saw
+  bool may_apply_ = false;           // the last round found at most one cluster at --join
+  bool listed_elsewhere_ = false;    // an unidentified cluster has had a member at this node's URL
+  std::set<std::string> seen_urls_;  // of the last formed cluster that this node saw
   std::set<std::string> reported_urls_;     // that the other empty nodes saw
   std::set<uint64_t> own_clusters_;         // that this node's settings have identified
   std::set<std::string> own_cluster_urls_;  // where one of those responded in the last round

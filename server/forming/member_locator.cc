@@ -327,6 +327,8 @@ void MemberLocator::FinishRound() {
     return;
   }
   const peerpb::JoinRequest own = OwnRequest();
+  removed_ |= !may_start_ && std::ranges::any_of(responses, &peerpb::JoinResponse::id_removed);
+  if (removed_) return;
   may_start_ |= (process_.state() == MemberProcess::STARTING && !process_.moved()) ||
                 std::ranges::any_of(responses, std::bind_front(ConfirmsAddress, own)) ||
                 MayMove(own, stored_.configuration, responses);

@@ -52,6 +52,8 @@ class MemberLocator {
   // ---- Before the member starts. ----
 
   bool may_start() const { return may_start_; }
+  // Returns true if the member may not start, and its cluster has removed it. The node can rejoin.
+  bool removed() const { return removed_; }
   // Returns why the member may not start, or an empty string while the first round is in progress.
   std::string Reason() const;
   // Returns the response to PeerMethod::kJoin, or an error for a node without data.
@@ -110,6 +112,7 @@ class MemberLocator {
   const StoredMembership stored_;
   peerpb::MemberProcess process_;
   bool may_start_ = false;
+  bool removed_ = false;
   bool identified_ = false;  // --join has led to a voter that accepts this member's address
   std::map<raft::NodeId, Move> moves_;
   Round round_;

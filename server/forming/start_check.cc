@@ -36,7 +36,7 @@ bool ShowsMovedAway(const peerpb::JoinRequest& own, const peerpb::JoinResponse& 
 
 bool ConfirmsAddress(const peerpb::JoinRequest& own, const peerpb::JoinResponse& response) {
   const etcdserverpb::Member* const listed = FindListed(response, own.id());
-  if (listed == nullptr) return response.id_removed();
+  if (listed == nullptr) return false;
   const bool current =
       !response.has_process() || (response.process().has_leader() &&
                                   response.process().applied_index() >= own.process().last_index());

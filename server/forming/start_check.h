@@ -28,8 +28,7 @@ bool ShowsDuplicate(const peerpb::JoinRequest& own, const peerpb::JoinResponse& 
 // Returns true if the responder knows more than the log of `own`, and lists that member elsewhere.
 bool ShowsMovedAway(const peerpb::JoinRequest& own, const peerpb::JoinResponse& response);
 
-// Returns true if the responder is up to date, and lists the member of `own` at its address or has
-// removed it. A removed member starts only to learn that, and to rejoin.
+// Returns true if the responder is up to date, and lists the member of `own` at its address.
 bool ConfirmsAddress(const peerpb::JoinRequest& own, const peerpb::JoinResponse& response);
 
 // Returns true if a member may start at a new address. It must have kept its name, and all voters

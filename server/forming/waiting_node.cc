@@ -158,7 +158,7 @@ absl::Status WaitUntilMayStart(const ServerConfig& config, MemberLocator& locato
                                const WaitingOptions& options) {
   std::optional<WaitingPorts> ports;
   std::string logged;
-  for (; !locator.may_start(); loop->RunTurn(kTurnMax)) {
+  for (; !locator.may_start() && !locator.removed(); loop->RunTurn(kTurnMax)) {
     if (options.stop_wanted()) return absl::CancelledError("received a stop signal while waiting");
     if (locator.Reason() == logged) continue;
     logged = locator.Reason();

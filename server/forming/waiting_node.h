@@ -31,8 +31,8 @@ struct WaitingOptions {
 absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& fs, EventLoop* loop,
                                         const WaitingOptions& options);
 
-// Runs `loop` until the locator lets the member start, however long that takes. Opens the ports
-// only if the member has to wait. Returns the errors of WaitForCluster.
+// Runs `loop` until the locator lets the member start or finds it removed, however long that takes.
+// Opens the ports only if the member has to wait. Returns the errors of WaitForCluster.
 absl::Status WaitUntilMayStart(const ServerConfig& config, MemberLocator& locator, EventLoop* loop,
                                const WaitingOptions& options);
 

@@ -85,11 +85,11 @@ class IdentityTest(unittest.TestCase):
             old.wait_waiting("has moved to another address")
 
     def test_a_second_cluster_forms_only_after_the_first_has_released_the_address(self):
-        with Nodes(5) as nodes:
+        with Nodes(6) as nodes:
             first, _, reused = nodes.form()
             cluster_id, member_id = reused.ids()
             reused.wipe()
-            staging = nodes.members[2:]
+            staging = nodes.members[2:5]
             for node in staging:
                 node.cluster_flags = [*join_flags(staging), "--join-insecure"]
                 node.start()
@@ -100,6 +100,8 @@ class IdentityTest(unittest.TestCase):
             first.wait(lambda: first.request("/v3/cluster/member/remove", {"ID": str(member_id)})[0] == 200, "the removal", every_s=0.25)
             nodes.start(staging)
             self.assertNotEqual(reused.ids()[0], cluster_id)
+            nodes[5].start()  # with the first cluster's --join, which still has that address
+            nodes[5].wait_waiting("--join leads to two clusters")
 
     def roll_back_a_follower(self, nodes):
         leader = nodes.leader()
