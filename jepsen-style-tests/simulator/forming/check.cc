@@ -51,8 +51,20 @@ std::string FindLostWrite(const History& history) {
 std::string FindReusedId(const History& history) {
   std::map<uint64_t, size_t> disks;
   for (const History::Start& start : history.starts) {
+    if (history.disks[start.disk].rolled_back) continue;
     if (disks.emplace(start.member, start.disk).first->second != start.disk) {
       return fmt::format("reused ID: two disks ran member {:x}", start.member);
+    }
+  }
+  return "";
+}
+
+std::string FindAbsorbedMachine(const History& history) {
+  for (const History::Start& start : history.starts) {
+    const size_t machine = history.disks[start.disk].machine;
+    if (history.foreign_machines.contains(machine) && history.disks[start.disk].wiped == kNever &&
+        start.cluster == history.starts.front().cluster) {
+      return fmt::format("absorbed: machine {} became member {:x}", machine, start.member);
     }
   }
   return "";
@@ -177,8 +189,8 @@ bool IsHealed(const History& history) {
 
 std::vector<std::string> Check(const History& history) {
   std::vector<std::string> anomalies;
-  for (const auto find :
-       {FindSecondCluster, FindLostWrite, FindReusedId, FindUnaskedRemoval, FindAnonymousWrite}) {
+  for (const auto find : {FindSecondCluster, FindLostWrite, FindReusedId, FindAbsorbedMachine,
+                          FindUnaskedRemoval, FindAnonymousWrite}) {
     if (std::string anomaly = find(history); !anomaly.empty()) anomalies.push_back(anomaly);
   }
   if (MustHeal(history) && !IsHealed(history)) {

@@ -14,47 +14,22 @@
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
 #include "jepsen-style-tests/simulator/forming/links.h"
 #include "jepsen-style-tests/simulator/forming/random_run.h"
+#include "jepsen-style-tests/simulator/forming/test_steps.h"
 #include "raft/base/probe.h"
 #include "raft/base/test_scale.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::sim::forming {
 namespace {
 
-using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-using ::testing::StartsWith;
 
 // Random runs reach this probe too rarely, so a directed case requires it.
 constexpr char kIdRemovedProbe[] = "joiner.id_removed";
 
-void Form(FormingWorld& world) {
-  world.StartAll();
-  ASSERT_TRUE(world.RunUntil([&] { return world.IsComplete(world.options().size); }))
-      << world.LastLines();
-  world.RunFor(Seconds(6));
-}
-
 void WipeAndStart(Machine& machine) {
   machine.Wipe();
   machine.Start();
-}
-
-// Runs `faults` without the mutant and with it.
-void ExpectMutantFound(SeededBug bug, const FormingOptions& options,
-                       void (*faults)(FormingWorld& world), const std::string& anomaly) {
-  for (const SeededBug seeded : {SeededBug::kNone, bug}) {
-    const WithSeededBug with(seeded);
-    FormingWorld world(options);
-    faults(world);
-    const std::vector<std::string> anomalies = world.Finish();
-    if (seeded == bug) {
-      EXPECT_THAT(anomalies, Contains(StartsWith(anomaly))) << world.LastLines();
-    } else {
-      EXPECT_THAT(anomalies, IsEmpty()) << world.LastLines();
-    }
-  }
 }
 
 TEST(FormingTest, EmptyNodesCreateNoClusterWhileTheNodesWithDataAreDown) {

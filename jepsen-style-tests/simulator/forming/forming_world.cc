@@ -37,7 +37,8 @@ server::ServerConfig ConfigOf(const FormingOptions& options, size_t machine) {
       "--join-insecure"};
   if (options.one_name) flags.emplace_back("--bootstrap-member=n0");
   if (options.wal_dir) flags.emplace_back("--wal-dir=/wal");
-  if (machine >= join.size()) flags.emplace_back("--replica");
+  if (machine >= join.size() && machine < join.size() + options.replicas)
+    flags.emplace_back("--replica");
   absl::StatusOr<server::ParseOutcome> parsed = server::ParseCommandLine(flags, {}, nullptr);
   CHECK_MSG(parsed.ok(), MessageOf(parsed.status()));
   return std::move(parsed->config);
@@ -74,9 +75,11 @@ FormingWorld::FormingWorld(FormingOptions options)
       trace_(options_.print),
       network_(&scheduler_, {}, Random(options_.seed).Stream("network")),
       history_{.size_min = options_.size, .replace_after = kReplaceAfter, .auth = options_.auth} {
-  for (size_t i = 0; i < options_.size + options_.spares + options_.replicas; ++i) {
+  const size_t used = options_.size + options_.spares + options_.replicas;
+  for (size_t i = 0; i < used + options_.unused; ++i) {
     machines_.push_back(std::make_unique<Machine>(this, i, ConfigOf(options_, i),
                                                   Random(options_.seed).Stream(PeerUrlOf(i))));
+    if (i >= used) machines_.back()->Retire();
   }
   SetSimulatedEnd(&ThrowInsteadOfExit);
   ClientTick();

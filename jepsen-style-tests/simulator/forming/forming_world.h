@@ -22,13 +22,14 @@ namespace conclave::sim::forming {
 
 inline constexpr Duration kReplaceAfter = Seconds(8);
 
-// Machines are numbered from 0: first `size` of them, then the spares, then the replicas. Machine 0
-// is the bootstrap member.
+// Machines are numbered from 0: first `size` of them, then the spares, then the replicas, then the
+// unused ones. Machine 0 is the bootstrap member.
 struct FormingOptions {
   uint64_t seed = 1;
   size_t size = 3;
   size_t spares = 0;
   size_t replicas = 0;
+  size_t unused = 0;       // machines that stay off until they get a disk or settings
   bool one_name = false;   // --join has one name for all machines instead of a list
   bool auth = false;       // as with --certs-dir
   bool wal_dir = false;    // with --wal-dir

@@ -19,6 +19,7 @@ struct History {
     bool replica = false;
     std::set<uint64_t> clusters = {};  // of which it has received committed entries
     Instant wiped = kNever;
+    bool rolled_back = false;  // it is an older copy of the machine's previous disk
   };
   struct Start {
     size_t disk = 0;
@@ -73,6 +74,7 @@ struct History {
   std::vector<Read> reads = {};
   std::vector<Voters> voters = {};
   std::set<uint64_t> removals_requested = {};  // by the operator
+  std::set<size_t> foreign_machines = {};      // whose settings describe another cluster
   std::vector<Period> outages = {};            // down, paused, or with a cut link
   std::vector<Period> waits = {};              // running without data, and not as a replica
   std::vector<std::string> failures = {};      // failed CHECKs and refused starts

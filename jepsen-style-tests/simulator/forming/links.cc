@@ -61,15 +61,18 @@ Links::Links(FormingWorld* world, size_t machine, MemberLane* lane, LinksOptions
   lane_->Post([this] { Tick(); });
 }
 
-void Links::SetPeers(const std::map<raft::NodeId, size_t>& machines) {
+void Links::SetPeers(const server::UrlsByMember& urls) {
   for (auto& [id, peer] : peers_) {
     const bool stays = peer.unlisted && !options_.is_removed(id);
     if (!stays && peer.leaves == kNever) peer.leaves = lane_->Now() + kPeerTimeout;
   }
-  for (const auto& [id, machine] : machines) {
+  for (const auto& [id, listed] : urls) {
     if (id == options_.id) continue;
     Peer& peer = peers_[id];
-    peer.machine = machine;
+    if (!peer.open_since) peer.machine = MachineAt(listed.front());
+    peer.addresses.clear();
+    for (const std::string& url : listed) peer.addresses.insert(MachineAt(url));
+    if (peer.caller) peer.addresses.insert(*peer.caller);
     peer.unlisted = false;
     peer.leaves = kNever;
   }
@@ -79,6 +82,10 @@ void Links::Tick() {
   const Instant now = lane_->Now();
   lane_->RunAt(now + kLinkTick, [this] { Tick(); });
   for (auto& [id, peer] : peers_) {
+    if (!peer.open_since) {
+      const auto next = peer.addresses.upper_bound(peer.machine);
+      peer.machine = next != peer.addresses.end() ? *next : *peer.addresses.begin();
+    }
     if (peer.leaves <= now) {
       Close(id, peer);
     } else if (!Responds(peer)) {
@@ -106,10 +113,22 @@ void Links::Dial(raft::NodeId id, Peer& peer) {
   if (remote == nullptr) return other.OnDialled(machine_);
   if (remote->options_.cluster != options_.cluster) return;
   if (remote->options_.is_removed(options_.id)) return options_.removed();
-  if (remote->options_.id != id) return;
-  remote->peers_.try_emplace(options_.id, Peer{.machine = machine_, .unlisted = true});
+  if (remote->options_.id != id || !remote->Accept(options_.id, machine_)) return;
   peer.open_since = peer.heard = lane_->Now();
   peer.run = other.run();
+}
+
+bool Links::Accept(raft::NodeId id, size_t from) {
+  Peer& peer = peers_.try_emplace(id, Peer{.machine = from, .unlisted = true}).first->second;
+  server::PeerUrls connected;
+  if (peer.caller && Responds({.machine = *peer.caller})) {
+    const Links* const caller = world_->machine(*peer.caller).links();
+    if (caller != nullptr && caller->options_.id == id) connected = {PeerUrlOf(*peer.caller)};
+  }
+  const bool accepted =
+      peer.addresses.empty() || options_.reason_to_reject(id, {PeerUrlOf(from)}, connected).empty();
+  if (accepted) peer.addresses.insert(peer.caller.emplace(from));
+  return accepted;
 }
 
 void Links::Close(raft::NodeId id, Peer& peer) {
@@ -150,6 +169,7 @@ void Links::Send(std::vector<raft::Message> messages) {
 }
 
 void Links::Refuse(raft::NodeId peer, std::string_view why) {
+  if (world_->machine(machine_).rolled_back()) return;
   world_->OnFailure(machine_, fmt::format("rejects a message of {:x}: {}", peer.value(), why));
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,7 +15,8 @@
 #include "jepsen-style-tests/simulator/world/links_base.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "raft/transport/transport.h"
-#include "server/forming/joiner.h"
+#include "server/forming/stored_membership.h"
+#include "server/peer/join_transport.h"
 #include "server/peer/peer_calls.h"
 
 namespace conclave::sim::forming {
@@ -40,6 +42,9 @@ struct LinksOptions {
   raft::NodeId id;
   std::function<bool(raft::NodeId id)> is_removed;
   std::function<void()> removed;  // a peer reports that this member was removed
+  // As PeerNetworkOptions::reason_to_reject.
+  std::function<std::string(raft::NodeId, const server::PeerUrls&, const server::PeerUrls&)>
+      reason_to_reject = {};
 };
 
 // A link opens only to the expected member of the same cluster. The handshake takes no time.
@@ -47,8 +52,8 @@ class Links : public LinksBase {
  public:
   Links(FormingWorld* world, size_t machine, MemberLane* lane, LinksOptions options);
 
-  // Sets the machine of each member. Other peers are dropped after an election timeout.
-  void SetPeers(const std::map<raft::NodeId, size_t>& machines);
+  // Sets the addresses of each member. Other peers are dropped after an election timeout.
+  void SetPeers(const server::UrlsByMember& urls);
 
   void Send(std::vector<raft::Message> messages) override;
   void Refuse(raft::NodeId peer, std::string_view why) override;
@@ -64,11 +69,14 @@ class Links : public LinksBase {
     uint64_t run = 0;  // of the process at the other end of the open link
     Instant heard = {};
     Instant leaves = kNever;
+    std::set<size_t> addresses = {};    // the machines to dial in turn
+    std::optional<size_t> caller = {};  // the machine from which it last connected
   };
 
   void Tick();
   bool Responds(const Peer& peer) const;
   void Dial(raft::NodeId id, Peer& peer);
+  bool Accept(raft::NodeId id, size_t from);
   void Close(raft::NodeId id, Peer& peer);
   // Returns null if no link to the peer can be opened now.
   const Peer* OpenLink(raft::NodeId id);

@@ -10,12 +10,17 @@
 #include "raft/base/text.h"
 #include "server/api/member.h"
 #include "server/config/join_flags.h"
+#include "server/forming/data_marks.h"
+#include "server/forming/joiner.h"
+#include "server/forming/member_locator.h"
+#include "server/forming/rollback_guard.h"
 #include "server/storage.h"
 
 namespace conclave::sim::forming {
 namespace {
 
 constexpr Duration kRemovedLinger = Seconds(1);
+constexpr Duration kStartPoll = Milliseconds(20);
 constexpr Duration kRebootTime = Milliseconds(300);
 // The server closes the connection of a node without data after this time.
 constexpr Duration kGuestLifetime = Seconds(2);
@@ -61,7 +66,9 @@ struct Machine::Process : server::NodeObserver {
   std::unique_ptr<server::DataDir> data_dir;
   std::unique_ptr<server::Joiner> joiner;
   server::MemberStorage storage;
+  std::unique_ptr<server::MemberLocator> locator;
   std::unique_ptr<Links> links;
+  std::unique_ptr<server::RollbackGuard> guard;
   std::unique_ptr<server::Member> member;
   std::vector<std::weak_ptr<ServedCall>> calls;
   uint64_t member_changes = 0;
@@ -69,6 +76,8 @@ struct Machine::Process : server::NodeObserver {
   bool has_removed_copy = false;
   bool removed = false;
   bool rejoins = false;
+  bool disqualified = false;
+  bool restarts = false;
 };
 
 Machine::Machine(FormingWorld* world, size_t index, server::ServerConfig config, Random random)
@@ -122,6 +131,43 @@ void Machine::Wipe() {
   world_->OnFault(index_, "loses its disk");
 }
 
+DiskImage Machine::TakeImage() {
+  Kill();
+  return DiskImage(*disk_, {config_.data_dir, config_.wal_dir}, *engine_disk_);
+}
+
+void Machine::Clone(const DiskImage& image) {
+  Wipe();
+  image.WriteTo(*disk_, *engine_disk_);
+}
+
+void Machine::RollBack(const DiskImage& image) {
+  Clone(image);
+  world_->history().disks[disk_number_].rolled_back = true;
+}
+
+void Machine::Renumber(Machine& old) {
+  Clone(old.TakeImage());
+  Configure().name = old.config_.name;
+  config_.replica = old.config_.replica;
+  old.Retire();
+  // The disk that stays behind is now the copy.
+  std::swap(disk_number_, old.disk_number_);
+  world_->history().disks[disk_number_].machine = index_;
+  world_->history().disks[old.disk_number_].machine = old.index_;
+}
+
+void Machine::Retire() {
+  Kill();
+  retired_ = true;
+}
+
+server::ServerConfig& Machine::Configure() {
+  Kill();
+  retired_ = false;
+  return config_;
+}
+
 void Machine::Pause() {
   if (!running()) return;
   process_->lane.Pause();
@@ -143,17 +189,19 @@ void Machine::Supervise() {
     world_->scheduler().After(kRebootTime, [this] { Start(); });
   } else if (process_->lane.silent()) {
     Kill();
-  } else if (process_->rejoins) {
+  } else if (process_->rejoins || process_->restarts) {
+    const bool move_aside = process_->rejoins;
     EndProcess();
     disk_->Kill();
-    Launch(/*move_aside=*/true);
+    Launch(move_aside);
   }
 }
 
 // ---- The life of a process. ----
 
 void Machine::Launch(bool move_aside) {
-  if (running()) return;
+  if (running() || retired_) return;
+  config_.initial_cluster.front().name = config_.name;  // as parsing the flags again would
   ++run_;
   process_ = std::make_unique<Process>(this);
   if (crash_at_) disk_->CrashAfter(*crash_at_ - disk_->operations());
@@ -235,18 +283,36 @@ absl::Status Machine::OpenMember(const server::Identity& admitted) {
   if (!status.ok() || disk_->fuse_blown()) return status;
   Process& process = *process_;
   const server::Identity& identity = process.data_dir->identity();
+  process.rejoins =
+      process.storage.store->IsRemoved(identity.member_id.value()) ||
+      server::HasDataMark(*disk_, config_, identity.cluster_id, server::DataMark::kRolledBack);
+  if (process.rejoins) return status;
+  process.locator = std::make_unique<server::MemberLocator>(
+      server::MemberLocator::Parts{&config_, process.data_dir.get(), &process.storage,
+                                   &process.lane, &process.join_calls, random_.Next()});
+  StartMember();
+  return status;
+}
+
+void Machine::StartMember() {
+  Process& process = *process_;
+  if (!process.locator->may_start()) {
+    process.rejoins = process.locator->removed();
+    process.lane.RunAt(process.lane.Now() + kStartPoll, [this] { StartMember(); });
+    return;
+  }
+  const server::Identity& identity = process.data_dir->identity();
   world_->history().starts.push_back(
       {disk_number_, identity.cluster_id, identity.member_id.value()});
   world_->OnVoters(identity.cluster_id, 0, VotersOf(server::InitialConfiguration(identity)));
   const auto is_removed = [store = process.storage.store.get()](raft::NodeId id) {
     return store->IsRemoved(id.value());
   };
-  process.rejoins = is_removed(identity.member_id);
-  if (process.rejoins) return status;
-
   process.links = std::make_unique<Links>(
       world_, index_, &process.lane,
-      LinksOptions{identity.cluster_id, identity.member_id, is_removed, [this] { OnRemoved(); }});
+      LinksOptions{identity.cluster_id, identity.member_id, is_removed, [this] { OnRemoved(); },
+                   std::bind_front(&server::MemberLocator::ReasonToReject, process.locator.get())});
+  process.guard = std::make_unique<server::RollbackGuard>(process.links.get());
   server::MemberOptions options;
   options.node.cluster_id = identity.cluster_id;
   options.node.managed = identity.managed;
@@ -259,41 +325,49 @@ absl::Status Machine::OpenMember(const server::Identity& admitted) {
   }
   options.membership.initial_members = server::InitialMembers(identity);
   const auto log = [this](std::string_view line) { world_->OnStep(index_, line); };
-  options.autopilot = {.enabled = true,
-                       .cluster_size = static_cast<uint32_t>(config_.cluster_size),
-                       .token = config_.initial_cluster_token,
-                       .enable_auth = world_->options().auth,
-                       .replace_after = config_.replace_after,
-                       .log = log,
-                       .warn = log};
+  options.autopilot = {
+      .enabled = true,
+      .cluster_size = static_cast<uint32_t>(config_.cluster_size),
+      .token = config_.initial_cluster_token,
+      .peer_urls = server::ToStrings(config_.initial_advertise_peer_urls),
+      .enable_auth = world_->options().auth,
+      .replace_after = config_.replace_after,
+      .transport = &process.join_calls,
+      .locate = std::bind_front(&server::MemberLocator::Locate, process.locator.get()),
+      .log = log,
+      .warn = log};
   options.authentication =
       SimulatedAuthentication(&process.lane, &process.background, Random(random_.Next()));
   options.observer = &process;
   server::Executors executors = server::Executors::AllOn(&process.background);
   executors.main = &process.lane;
   process.member = server::Member::Open(std::move(options), executors, &process.lane,
-                                        &process.storage, process.links.get(), process.links.get());
+                                        &process.storage, process.guard.get(), process.links.get());
+  GuardMember();
   SetPeers();
   process.member->node().Start();
-  return status;
 }
 
-// Follows Server::Peers.
-void Machine::SetPeers() {
+// Follows Server::StartMember.
+void Machine::GuardMember() {
   server::Node& node = process_->member->node();
-  std::map<raft::NodeId, size_t> machines;
-  for (const etcdserverpb::Member& member : node.members().Known()) {
-    machines[raft::NodeId(member.id())] = MachineAt(member.peerurls(0));
-  }
-  const std::vector<etcdserverpb::Member> applied = node.store().Members();
-  if (std::ranges::count(applied, node.id().value(), &etcdserverpb::Member::id) == 0) {
-    for (const server::InitialMember& member : process_->data_dir->identity().members_at_join) {
-      if (node.store().IsRemoved(member.id.value())) continue;
-      machines[member.id] = MachineAt(member.peer_urls.front());
-    }
-  }
-  process_->links->SetPeers(machines);
+  const auto disqualify = [this] {
+    world_->OnStep(index_, "is a copy, or was rolled back");
+    process_->guard->Isolate();
+    process_->disqualified = true;
+    process_->lane.RunAt(process_->lane.Now() + kRebootTime, [this] { process_->restarts = true; });
+  };
+  process_->guard->Watch(&node.core(), [this, disqualify, cluster = node.options().cluster_id] {
+    FailUnlessOk(server::SetDataMark(*disk_, config_, cluster, server::DataMark::kRolledBack));
+    disqualify();
+  });
+  process_->locator->Attach(&node, process_->links.get(),
+                            {.urls_changed = [this] { SetPeers(); },
+                             .duplicated = disqualify,
+                             .orphaned = [this] { OnRemoved(); }});
 }
+
+void Machine::SetPeers() { process_->links->SetPeers(process_->locator->Urls()); }
 
 void Machine::OnRemoved() {
   if (std::exchange(process_->removed, true)) return;
@@ -339,6 +413,10 @@ void Machine::AfterTask() {
 bool Machine::paused() const { return running() && process_->lane.paused(); }
 bool Machine::waiting() const { return running() && process_->joiner != nullptr; }
 
+bool Machine::leading() const { return links() != nullptr && process_->member->node().leading(); }
+bool Machine::rolled_back() const { return world_->history().disks[disk_number_].rolled_back; }
+bool Machine::disqualified() const { return running() && process_->disqualified; }
+
 bool Machine::serving() const {
   if (links() == nullptr) return false;
   server::Node& node = process_->member->node();
@@ -373,6 +451,9 @@ void Machine::OnJoin(const std::string& request, const Respond& respond) {
   process_->lane.Deliver([this, request, respond, arrived = world_->Now()] {
     if (world_->Now() - arrived > kGuestLifetime) return;
     if (waiting()) return respond(process_->joiner->Answer(request));
+    if (process_->member == nullptr && process_->locator && !process_->locator->Reason().empty()) {
+      return respond(process_->locator->Answer(request));
+    }
     if (links() == nullptr) return respond(absl::UnavailableError("connection refused"));
     links()->OnCall(server::PeerMethod::kJoin, request,
                     [this, respond](const absl::StatusOr<std::string>& response) {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "jepsen-style-tests/simulator/forming/disk_image.h"
 #include "jepsen-style-tests/simulator/forming/history.h"
 #include "jepsen-style-tests/simulator/forming/links.h"
 #include "jepsen-style-tests/simulator/world/sim_call.h"
@@ -38,6 +39,18 @@ class Machine {
   void CrashAfter(uint64_t operations);
   // Kills the process and replaces the disk with an empty one.
   void Wipe();
+  // Kills the process, and returns a copy of the disk.
+  DiskImage TakeImage();
+  // Kills the process, and replaces the disk with a copy of another machine's.
+  void Clone(const DiskImage& image);
+  // Kills the process, and replaces the disk with an older copy of it.
+  void RollBack(const DiskImage& image);
+  // Takes over the disk and the name of `old`, which is retired.
+  void Renumber(Machine& old);
+  // Kills the process. Start does nothing until the machine is configured again.
+  void Retire();
+  // Kills the process, and returns the settings for the next start.
+  server::ServerConfig& Configure();
   // Suspends the process.
   void Pause();
   // Resumes the process, and cancels CrashAfter.
@@ -49,6 +62,9 @@ class Machine {
   bool paused() const;
   bool waiting() const;  // it runs without data
   bool serving() const;  // it runs a member that has caught up with a formed cluster
+  bool leading() const;
+  bool rolled_back() const;
+  bool disqualified() const;  // its member has just found that it is a copy or was rolled back
   bool replica() const { return config_.replica; }
   uint64_t run() const { return run_; }  // the number of its latest process
   uint64_t disk_operations() const { return disk_->operations(); }
@@ -76,13 +92,16 @@ class Machine {
   absl::Status Wait();
   absl::Status OpenStorage(const server::Identity& admitted);
   absl::Status OpenMember(const server::Identity& admitted);
+  void StartMember();
+  void GuardMember();
   void SetPeers();
   void OnRemoved();
   void AfterTask();
 
   FormingWorld* const world_;
   const size_t index_;
-  const server::ServerConfig config_;
+  server::ServerConfig config_;
+  bool retired_ = false;
   Random random_;
   std::unique_ptr<SimDisk> disk_;
   size_t disk_number_ = 0;                           // in the history

@@ -1,0 +1,41 @@
+// Steps that the directed tests of the forming world share. They report failures through
+// GoogleTest.
+#pragma once
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "jepsen-style-tests/simulator/forming/forming_world.h"
+#include "raft/base/with_seeded_bug.h"
+
+namespace conclave::sim::forming {
+
+// Starts all machines, and runs until their connections count as healthy.
+inline void Form(FormingWorld& world) {
+  world.StartAll();
+  ASSERT_TRUE(world.RunUntil([&] { return world.IsComplete(world.options().size); }))
+      << world.LastLines();
+  world.RunFor(Seconds(6));
+}
+
+// Runs `faults` without the mutant and with it.
+inline void ExpectMutantFound(SeededBug bug, const FormingOptions& options,
+                              void (*faults)(FormingWorld& world), const std::string& anomaly) {
+  for (const SeededBug seeded : {SeededBug::kNone, bug}) {
+    const WithSeededBug with(seeded);
+    FormingWorld world(options);
+    faults(world);
+    const std::vector<std::string> anomalies = world.Finish();
+    if (seeded == bug) {
+      EXPECT_THAT(anomalies, ::testing::Contains(::testing::StartsWith(anomaly)))
+          << world.LastLines();
+    } else {
+      EXPECT_THAT(anomalies, ::testing::IsEmpty()) << world.LastLines();
+    }
+  }
+}
+
+}  // namespace conclave::sim::forming
