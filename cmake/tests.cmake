@@ -5,9 +5,13 @@
 #   timing                 tier 3 only: it checks real latency, and runs alone
 #   load                   it keeps the machine busy, and runs alone
 
-# Targets that build what the tests need: the unit tests, those of them that CI runs under TSan, all other tests, and those of them in tier 1.
+# Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, all other
+# tests, and those of them in tier 1.
 if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(unit_tests)
+  add_custom_target(asan_tests)
+  add_custom_target(unsanitized_tests)
+  add_dependencies(unit_tests asan_tests unsanitized_tests)
   add_custom_target(thread_tests)
   add_custom_target(system_tests)
   add_custom_target(tier1_system_tests)
@@ -44,13 +48,14 @@ function(conclave_add_test name)
 endfunction()
 
 # conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
-# [ONE_THREAD | SLOW_UNDER_TSAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
+# [ONE_THREAD | SLOW_UNDER_TSAN] [SLOW_UNDER_ASAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
 #   APART             starts another unit of joined sources (cmake/joined_sources.cmake)
 #   ONE_THREAD        it starts no thread, so the TSan build leaves it out
 #   SLOW_UNDER_TSAN   it takes long to build or to run with TSan, so only tier 3 and `scripts/test --tsan` do that
+#   SLOW_UNDER_ASAN   likewise with ASan. Tier 2 runs it on the dev build instead
 # Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
 function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN" "COST;SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;SLOW_UNDER_ASAN" "COST;SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
   if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
     return()
   endif()
@@ -65,7 +70,12 @@ function(conclave_test name)
   if(NOT "unit" IN_LIST ARG_LABELS)
     add_dependencies(system_tests ${name})
   else()
-    add_dependencies(unit_tests ${name})
+    if(ARG_SLOW_UNDER_ASAN)
+      add_dependencies(unsanitized_tests ${name})
+      list(APPEND ARG_LABELS unsanitized)
+    else()
+      add_dependencies(asan_tests ${name})
+    endif()
     if(NOT ARG_ONE_THREAD AND NOT ARG_SLOW_UNDER_TSAN)
       add_dependencies(thread_tests ${name})
       list(APPEND ARG_LABELS threads)

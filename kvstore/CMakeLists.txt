@@ -23,7 +23,7 @@ conclave_test(conclave_kvstore_test
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
   SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc
-  DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD)
+  DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD SLOW_UNDER_ASAN)
 
 add_subdirectory(proto)
 add_subdirectory(engine)

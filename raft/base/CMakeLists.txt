@@ -30,7 +30,7 @@ conclave_test(base_test
   APART co_test.cc version_test.cc
   DEPS conclave_base conclave_version)
 # The same headers as the simulator has them.
-conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD)
+conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD SLOW_UNDER_ASAN)
 foreach(test IN ITEMS base_test simulation_hooks_test)
   if(TARGET ${test})
     target_compile_definitions(${test} PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
