@@ -16,10 +16,19 @@ ClusterHealth ClusterHealthOf(doctor::Check::Health rating) {
   return rating == doctor::Check::DEGRADED ? ClusterHealth::kDegraded : ClusterHealth::kHealthy;
 }
 
+// A member of the first release reports its leader and its lag to clients, but not to its peers.
+bool RatesAllMembers(const wire::DiagnosisResponse& diagnosis) {
+  const auto is_rated = [&diagnosis](const wire::MemberStatus& each) {
+    return each.has_status() ||
+           std::ranges::count(diagnosis.silent_members(), each.member().id()) != 0;
+  };
+  return diagnosis.health() != doctor::Check::NOT_RATED &&
+         std::ranges::all_of(diagnosis.members(), is_rated);
+}
+
 doctor::Report RatedReport(const doctor::Observations& seen) {
   const wire::DiagnosisResponse* const best = doctor::BestDiagnosis(seen);
-  if (best != nullptr && best->health() != doctor::Check::NOT_RATED)
-    return doctor::MakeReport(seen, best);
+  if (best != nullptr && RatesAllMembers(*best)) return doctor::MakeReport(seen, best);
   const wire::DiagnosisResponse local = DiagnoseLocally(seen);
   return doctor::MakeReport(seen, &local);
 }

@@ -117,6 +117,17 @@ TEST(SummaryTest, TheDiagnosisOfAnEarlierReleaseTellsWhetherAnAlarmStopsWrites) 
   EXPECT_EQ(Summarize(facts).health, ClusterHealth::kUnavailable);
 }
 
+TEST(SummaryTest, ChecksTheLagOfAMemberThatCannotReportItToItsPeers) {
+  doctor::Observations facts = HealthyFacts();
+  facts.members[1].status->set_raftappliedindex(1000);
+  facts.samples = facts.members;
+  wire::DiagnosisResponse diagnosis;
+  diagnosis.set_health(doctor::Check::HEALTHY);
+  diagnosis.add_members()->mutable_member()->set_id(2);
+  facts.diagnoses.emplace("host:1", diagnosis);
+  ExpectVerdict(facts, ClusterHealth::kDegraded, "m2 is 8000 log entries behind.");
+}
+
 TEST(SummaryTest, EscapesNames) {
   doctor::Observations facts = HealthyFacts();
   facts.members[0].name = "a\x1b[2J\nb";
