@@ -11,7 +11,7 @@ const UNKNOWN_NAME = /^(localhost|[\d.]+|\[.*\])$/.test(location.hostname) || lo
     `Start the member with --console-hosts=${location.hostname} or open the console by IP address.`;
 /** A reverse proxy answers with these when it cannot reach the member. The member's own errors are JSON. */
 const PROXY_FAILURES = [502, 503, 504];
-const OTHER_RELEASE = "The member does not know this call. It may run another release than this page. Reload the page.";
+export const OTHER_RELEASE = "The member does not know this call. It may run another release than this page. Reload the page.";
 const TOKEN = "conclave-token";
 const USER = "conclave-user";
 

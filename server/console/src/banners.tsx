@@ -3,8 +3,8 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { signInWanted, silentSince } from "./api";
 import { cluster, consoleOf, refusal } from "./cluster";
-import type { Cluster } from "./health";
-import { nameOf, ownName, problemOf } from "./health";
+import type { Cluster } from "./members";
+import { nameOf, ownName } from "./members";
 import { linkTo } from "./route";
 import { useStore } from "./store";
 import { Sign } from "./ui";
@@ -36,11 +36,10 @@ export function Banners({ isClusterScreen }: { isClusterScreen: boolean }): JSX.
   }
   // The Cluster screen explains the problem itself, and has no watches.
   if (isClusterScreen) return null;
-  const problem = problemOf(now);
-  if (problem !== null) {
+  if (now.staleness !== "") {
     return (
-      <Warning now={now} title={problem.title}>
-        . {STALE} {problem.text} <a href={linkTo("cluster")}>What to do</a>
+      <Warning now={now} title={now.staleness}>
+        . {STALE} <a href={linkTo("cluster")}>What to do</a>
       </Warning>
     );
   }

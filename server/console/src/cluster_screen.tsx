@@ -3,19 +3,19 @@ import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { call, memberUrl, silentSince } from "./api";
 import { OtherConsoles } from "./banners";
-import type { Advice } from "./cluster";
-import { adviceOn, cluster, consoleOf, lagOf, meaningOf, quotaPart, refreshCluster, refusal, showUse } from "./cluster";
-import type { Cluster, Problem } from "./health";
-import { isThere, isVoter, lacksQuorum, nameOf, ownName, problemOf } from "./health";
-import { AddMember, MoveLeader, PromoteMember, RemoveMember } from "./member_dialogs";
-import type { MemberStatus } from "./messages";
+import { cluster, consoleOf, lagOf, meaningOf, quotaPart, refreshCluster, refusal, showUse } from "./cluster";
+import type { Cluster } from "./members";
+import { isManaged, isReplica, isThere, isVoter, nameOf, ownName } from "./members";
+import { AddMember, HowToJoin, MoveLeader, PromoteMember, RemoveMember } from "./member_dialogs";
+import type { Finding, Health, MemberStatus, WaitingNode } from "./messages";
 import type { Reading } from "./metrics";
 import { quantileOf, rateOf, readMetrics } from "./metrics";
 import { usePermissions } from "./permissions";
 import { version } from "./settings";
 import { DownloadSnapshot } from "./snapshot";
 import { useAction, usePolling, useStore } from "./store";
-import { Failure, Meter, Notice, Sign } from "./ui";
+import type { Mood } from "./ui";
+import { Failure, Meter, Notice, Sign, WithCommands } from "./ui";
 import { plural, showCount, showId, showRate, showSeconds, showSize } from "./words";
 
 const READ_EVERY_MS = 2_000;
@@ -35,7 +35,7 @@ export function ClusterScreen(): JSX.Element {
     void refreshCluster().catch(() => undefined);
   };
   const voters = now.members.filter(isVoter);
-  const unreachable = voters.filter((of) => !isThere(of)).length;
+  const unreachable = voters.filter((of) => !isThere(now, of)).length;
   // Membership changes need a leader.
   const mayChange = may.canAdminister && now.leader !== "0" && !isOutdated;
   return (
@@ -52,11 +52,13 @@ export function ClusterScreen(): JSX.Element {
         <MemberTable now={now} onChange={mayChange ? setChange : null} />
         <p class="quiet">
           {meaningOf(voters.length)} {unreachable > 0 && `${unreachable} ${unreachable === 1 ? "is" : "are"} unreachable now.`}
+          {isManaged(now) && ` The target size is ${now.diagnosis.roster?.size}.`}
         </p>
       </section>
+      {!isOutdated && <WaitingNodes nodes={now.diagnosis.roster?.waiting ?? []} />}
       {!isOutdated && <Live name={ownName(now)} />}
       {change?.kind === "snapshot" && <DownloadSnapshot now={now} onClose={close} />}
-      {change?.kind === "add" && <AddMember now={now} onClose={close} />}
+      {change?.kind === "add" && (isManaged(now) ? <HowToJoin onClose={close} /> : <AddMember now={now} onClose={close} />)}
       {change?.kind === "remove" && <RemoveMember now={now} of={change.of} onClose={close} />}
       {change?.kind === "promote" && <PromoteMember now={now} of={change.of} onClose={close} />}
       {change?.kind === "lead" && <MoveLeader of={change.of} onClose={close} />}
@@ -75,81 +77,56 @@ function UnknownStatus(): JSX.Element {
   );
 }
 
+/** From worst to best. */
+const VERDICTS: Record<Health, { mood: Mood; title: string }> = {
+  UNAVAILABLE: { mood: "bad", title: "The cluster is unavailable" },
+  DEGRADED: { mood: "warn", title: "The cluster is degraded" },
+  HEALTHY: { mood: "good", title: "The cluster is healthy" },
+};
+
 function Headline({ now }: { now: Cluster }): JSX.Element {
-  const problem = problemOf(now);
-  const advice = adviceOn(now);
+  const { health, checks } = now.diagnosis;
   const release = useStore(version);
   const leader = now.members.find((of) => of.member.ID === now.leader);
-  const isHealthy = problem === null && advice.every((item) => item.mood === "info");
-  const isBad = problem !== null || advice.some((item) => item.mood === "bad");
-  const isEmergency = lacksQuorum(problem);
+  const rankOf = (finding: Finding): number => Object.keys(VERDICTS).indexOf(finding.health);
+  const findings = checks.flatMap((check) => check.findings ?? []).sort((a, b) => rankOf(a) - rankOf(b));
+  const isEmergency = health === "UNAVAILABLE";
   return (
     <section class={isEmergency ? "headline emergency" : "headline"} role={isEmergency ? "alert" : undefined}>
       <h1>
-        <Sign mood={isHealthy ? "good" : isBad ? "bad" : "warn"} />
-        {problem?.title ?? (isHealthy ? "The cluster is healthy" : "The cluster needs attention")}
+        <Sign mood={now.staleness ? "bad" : VERDICTS[health].mood} />
+        {now.staleness || VERDICTS[health].title}
       </h1>
-      {problem && <Remedy now={now} problem={problem} />}
+      {now.staleness && (
+        <p>
+          <strong>This console may show stale data.</strong> <OtherConsoles now={now} />
+        </p>
+      )}
       <p>
         {leader && `${nameOf(leader.member)} is the leader. `}
         {ownName(now)} is at revision {showCount(now.revision)}
         {release && ` and runs Conclave ${release}`}.
       </p>
-      {advice.map((item) => (
-        <AdviceNotice key={item.title} advice={item} />
+      {findings.map((finding) => (
+        <FindingNotice key={`${finding.text} ${finding.alarm?.memberID}`} finding={finding} />
       ))}
     </section>
   );
 }
 
-function Remedy({ now, problem }: { now: Cluster; problem: Problem }): JSX.Element {
-  const name = ownName(now);
-  if (!lacksQuorum(problem)) {
-    return (
-      <Notice mood="bad">
-        <p>{problem.text} This console may show stale data.</p>
-        <p>
-          If this lasts, check the log of {name}, its disk, and the network between the members. <OtherConsoles now={now} />
-        </p>
-      </Notice>
-    );
-  }
-  const missing = now.members.filter((of) => isVoter(of) && !isThere(of)).map((of) => nameOf(of.member)).join(", ");
-  return (
-    <>
-      <p>
-        <strong>{name} rejects writes, and its data may be stale.</strong> {problem.text}
-      </p>
-      <ol>
-        <li>
-          <strong>Check the unreachable members: {missing}.</strong> If they are running, repair the network between the peer URLs.
-          {problem.kind === "isolated" && " If they have a leader, send your clients to them until then."} <OtherConsoles now={now} />
-        </li>
-        <li>
-          <strong>If they are down, start them with their existing data directories.</strong> The cluster then recovers without losing data.
-          Removing or adding members does not help, because that needs a quorum.
-        </li>
-        <li>
-          <strong>Only if they are permanently lost,</strong> download a snapshot. Then restart the surviving member that has the highest raft
-          index once with <code>--force-new-cluster</code>, or restore a backup. Recent writes can be lost. Never start the other members on
-          their old data afterwards, because they could form a second cluster.
-        </li>
-      </ol>
-    </>
-  );
-}
-
-function AdviceNotice({ advice }: { advice: Advice }): JSX.Element {
+function FindingNotice({ finding }: { finding: Finding }): JSX.Element {
   const action = useAction();
   const may = usePermissions();
   const disarm = async (): Promise<void> => {
-    await call("maintenance/alarm", { action: "DEACTIVATE", ...advice.alarm });
+    await call("maintenance/alarm", { action: "DEACTIVATE", ...finding.alarm });
     await refreshCluster();
   };
   return (
-    <Notice mood={advice.mood} title={advice.title}>
-      <p>{advice.text}</p>
-      {advice.alarm && may.canAdminister && (
+    <Notice mood={finding.severity === "CRITICAL" ? "bad" : "warn"} title={finding.text}>
+      <p>
+        <WithCommands text={finding.remedy} />
+      </p>
+      {finding.alarm && may.canAdminister && (
         <button type="button" disabled={action.busy} onClick={() => action.run(disarm)}>
           Disarm the alarm
         </button>
@@ -189,6 +166,7 @@ function MemberTable({ now, onChange }: { now: Cluster; onChange: ((change: Chan
 
 function roleOf(now: Cluster, of: MemberStatus): string {
   if (of.member.ID === now.leader || of.status?.leader === of.member.ID) return "Leader";
+  if (isReplica(now, of)) return "Replica";
   return isVoter(of) ? "Follower" : "Learner";
 }
 
@@ -199,7 +177,7 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
   const address = consoleOf(member);
   const lag = status ? lagOf(status, now.members) : 0;
   // Only the leader can hand over, so that is done where it serves the page.
-  const mayLead = now.own?.member.ID === now.leader && !isOwn && isVoter(of) && isThere(of);
+  const mayLead = now.own?.member.ID === now.leader && !isOwn && isVoter(of) && isThere(now, of);
   return (
     <tr>
       <th scope="row">
@@ -208,7 +186,8 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
         <small class="mono id">{showId(member.ID)}</small>
       </th>
       <td data-label="Role">
-        {isThere(of) ? <span class={`tag ${roleOf(now, of).toLowerCase()}`}>{roleOf(now, of)}</span> : <span class="tag bad">Unreachable</span>}
+        {isThere(now, of) ? <span class={`tag ${roleOf(now, of).toLowerCase()}`}>{roleOf(now, of)}</span> : <span class="tag bad">Unreachable</span>}
+        {!isThere(now, of) && isReplica(now, of) && <small> replica</small>}
       </td>
       <td data-label="Addresses">
         <div>
@@ -232,7 +211,7 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
       <td data-label="etcd API">{status?.version ?? "–"}</td>
       {onChange && (
         <td class="buttons end">
-          {!isVoter(of) && <button type="button" onClick={() => onChange({ kind: "promote", of })}>Promote</button>}
+          {!isVoter(of) && !isReplica(now, of) && <button type="button" onClick={() => onChange({ kind: "promote", of })}>Promote</button>}
           {mayLead && <button type="button" onClick={() => onChange({ kind: "lead", of })}>Make leader</button>}
           <button type="button" aria-label={`Remove ${nameOf(member)}`} onClick={() => onChange({ kind: "remove", of })}>
             Remove
@@ -240,6 +219,43 @@ function MemberRow(props: { now: Cluster; of: MemberStatus; onChange: ((change: 
         </td>
       )}
     </tr>
+  );
+}
+
+function WaitingNodes({ nodes }: { nodes: WaitingNode[] }): JSX.Element | null {
+  if (nodes.length === 0) return null;
+  return (
+    <section>
+      <h2>Spares and waiting nodes</h2>
+      <table class="cards">
+        <thead>
+          <tr>
+            <th>Name</th>
+            <th>State</th>
+            <th>Addresses</th>
+            <th>Reason</th>
+          </tr>
+        </thead>
+        <tbody>
+          {nodes.map((node) => (
+            <tr key={`${node.name} ${node.peer_urls}`}>
+              <th scope="row">{node.name}</th>
+              <td data-label="State">
+                {node.blocked ? <span class="tag bad">Blocked</span> : <span class="tag">{node.spare ? "Spare" : "Waiting"}</span>}
+              </td>
+              <td data-label="Addresses">
+                <Addresses label="peer" urls={node.peer_urls} />
+              </td>
+              <td data-label="Reason">
+                <span>
+                  <WithCommands text={node.reason ?? ""} />
+                </span>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
   );
 }
 

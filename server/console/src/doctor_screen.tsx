@@ -1,31 +1,15 @@
 // The checks of `conclavectl doctor`, as the page's member runs them.
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
-import { call, user } from "./api";
-import { messageOf } from "./scan";
-import { usePolling, useStore } from "./store";
+import { silentSince } from "./api";
+import { cluster, refusal } from "./cluster";
+import type { Check, CheckResult } from "./messages";
+import { useStore } from "./store";
 import type { Mood } from "./ui";
-import { Failure, Sign } from "./ui";
+import { Failure, Sign, WithCommands } from "./ui";
 import { plural } from "./words";
 
-const READ_EVERY_MS = 5_000;
-
-type Result = "SKIPPED" | "OK" | "UNKNOWN" | "WARNING" | "CRITICAL";
-
-interface Check {
-  name: string;
-  result?: Result;
-  summary?: string;
-  findings?: { severity: Result; text: string; remedy: string }[];
-}
-
-interface Diagnosis {
-  member: string;
-  checks: Check[];
-}
-
 /** From worst to best. */
-const RESULTS: Record<Result, { mood: Mood; title: string }> = {
+const RESULTS: Record<CheckResult, { mood: Mood; title: string }> = {
   CRITICAL: { mood: "bad", title: "Critical" },
   WARNING: { mood: "warn", title: "Warning" },
   UNKNOWN: { mood: "info", title: "Unknown" },
@@ -33,21 +17,16 @@ const RESULTS: Record<Result, { mood: Mood; title: string }> = {
   SKIPPED: { mood: "info", title: "Skipped" },
 };
 
-const resultOf = (check: Check): Result => check.result ?? "SKIPPED";
+const resultOf = (check: Check): CheckResult => check.result ?? "SKIPPED";
 const rankOf = (check: Check): number => Object.keys(RESULTS).indexOf(resultOf(check));
 
 export function DoctorScreen(): JSX.Element {
-  const [diagnosis, setDiagnosis] = useState<Diagnosis | null>(null);
-  const [error, setError] = useState("");
-  const read = async (signal: AbortSignal): Promise<void> => {
-    const answer = await call<Diagnosis>("cluster/diagnosis", {}, signal).catch(messageOf);
-    if (signal.aborted) return;
-    // An old diagnosis would call a failed cluster healthy.
-    setDiagnosis(typeof answer === "string" ? null : answer);
-    setError(typeof answer === "string" ? answer : "");
-  };
-  usePolling(read, READ_EVERY_MS, [useStore(user)]);
-  if (diagnosis === null) return error ? <Failure text={`The checks could not run. ${error}`} /> : <p class="quiet">Loading…</p>;
+  const diagnosis = useStore(cluster)?.diagnosis;
+  const refused = useStore(refusal);
+  const error = useStore(silentSince) === 0 ? refused : "The member cannot be reached.";
+  // An old diagnosis would call a failed cluster healthy.
+  if (error) return <Failure text={`The checks could not run. ${error}`} />;
+  if (diagnosis === undefined) return <p class="quiet">Loading…</p>;
   const checks = [...diagnosis.checks].sort((a, b) => rankOf(a) - rankOf(b));
   const findings = checks.flatMap((check) => check.findings ?? []).length;
   const unknown = checks.filter((check) => check.result === "UNKNOWN").length;
@@ -108,9 +87,4 @@ function CheckRow({ check }: { check: Check }): JSX.Element {
       </td>
     </tr>
   );
-}
-
-/** Shows the parts between backticks as code. */
-function WithCommands({ text }: { text: string }): JSX.Element {
-  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>;
 }

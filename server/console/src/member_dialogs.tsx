@@ -3,20 +3,20 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { call } from "./api";
 import { meaningOf } from "./cluster";
-import type { Cluster } from "./health";
-import { isThere, isVoter, nameOf, quorumOf } from "./health";
+import type { Cluster } from "./members";
+import { isManaged, isReplica, isThere, isVoter, nameOf, quorumOf } from "./members";
 import type { Member, MemberStatus } from "./messages";
 import { useAction } from "./store";
-import { Dialog, DialogForm, Notice, TextField } from "./ui";
+import { Dialog, DialogForm, Notice, TextField, WithCommands } from "./ui";
 
 interface Voters {
   all: number;
   answering: number;
 }
 
-function votersOf(members: MemberStatus[]): Voters {
+function votersOf(now: Cluster, members = now.members): Voters {
   const voters = members.filter(isVoter);
-  return { all: voters.length, answering: voters.filter(isThere).length };
+  return { all: voters.length, answering: voters.filter((of) => isThere(now, of)).length };
 }
 
 function Meaning({ before, after }: { before: Voters; after: Voters }): JSX.Element {
@@ -45,7 +45,7 @@ export function AddMember({ now, onClose }: { now: Cluster; onClose: () => void 
   const [url, setUrl] = useState("http://");
   const [isLearner, setIsLearner] = useState(true);
   const [added, setAdded] = useState<{ member: Member; members: Member[] } | null>(null);
-  const before = votersOf(now.members);
+  const before = votersOf(now);
   const after = isLearner ? before : { all: before.all + 1, answering: before.answering };
   const add = async (): Promise<void> => {
     const peerURLs = url.split(",").map((text) => text.trim());
@@ -86,10 +86,48 @@ function HowToStart(props: { member: Member; members: Member[]; onClose: () => v
   );
 }
 
+/** Replaces AddMember in a cluster that admits its members itself. */
+export function HowToJoin({ onClose }: { onClose: () => void }): JSX.Element {
+  return (
+    <Dialog title="Add a member" onClose={onClose}>
+      <p>
+        This cluster admits nodes by itself. Start the new node with an empty data directory, a unique name, and the same <code>--join</code> and
+        certificates as the others.
+      </p>
+      <dl class="pairs">
+        <dt>Spare</dt>
+        <dd>The node waits until a voter must be replaced.</dd>
+        <dt>Voter</dt>
+        <dd>
+          If the cluster has its target size, raise that with <code>conclavectl cluster resize</code>.
+        </dd>
+        <dt>Replica</dt>
+        <dd>
+          Add <code>--replica</code> to the node's flags.
+        </dd>
+      </dl>
+      <div class="buttons end">
+        <button type="button" class="primary" onClick={onClose}>
+          Done
+        </button>
+      </div>
+    </Dialog>
+  );
+}
+
 interface OfMember {
   now: Cluster;
   of: MemberStatus;
   onClose: () => void;
+}
+
+function effectOfRemoval(now: Cluster, of: MemberStatus): string {
+  if (!isManaged(now)) return "Its process exits, and it cannot rejoin with its current data. To use the machine again, add it as a new member.";
+  const rejoins = "If its process is running, it sets its data aside and asks to join again. To remove it for good, stop it first.";
+  if (isReplica(now, of)) return rejoins;
+  const spares = (now.diagnosis.roster?.waiting ?? []).filter((node) => node.spare && !node.blocked).map((node) => node.name);
+  const successor = spares.length === 0 ? "No spare is waiting." : `A spare can take its place: ${spares.join(", ")}.`;
+  return `${rejoins} ${successor} To shrink the cluster, run \`conclavectl cluster resize\` instead.`;
 }
 
 export function RemoveMember({ now, of, onClose }: OfMember): JSX.Element {
@@ -101,9 +139,9 @@ export function RemoveMember({ now, of, onClose }: OfMember): JSX.Element {
   };
   return (
     <DialogForm title={`Remove ${name}`} submit={`Remove ${name}`} danger action={action} onSubmit={remove} onClose={onClose}>
-      <Meaning before={votersOf(now.members)} after={votersOf(now.members.filter((other) => other.member.ID !== of.member.ID))} />
+      <Meaning before={votersOf(now)} after={votersOf(now, now.members.filter((other) => other.member.ID !== of.member.ID))} />
       <p>
-        Its process exits, and it cannot rejoin with its current data. To use the machine again, add it as a new member.
+        <WithCommands text={effectOfRemoval(now, of)} />
         {of.member.ID === now.leader && " It is the leader, so another member takes over first."}
         {of.member.ID === now.own?.member.ID && " It serves this page, so continue in another member's console."}
       </p>
@@ -113,8 +151,8 @@ export function RemoveMember({ now, of, onClose }: OfMember): JSX.Element {
 
 export function PromoteMember({ now, of, onClose }: OfMember): JSX.Element {
   const action = useAction();
-  const before = votersOf(now.members);
-  const after = { all: before.all + 1, answering: before.answering + (isThere(of) ? 1 : 0) };
+  const before = votersOf(now);
+  const after = { all: before.all + 1, answering: before.answering + (isThere(now, of) ? 1 : 0) };
   const promote = async (): Promise<void> => {
     await call("cluster/member/promote", { ID: of.member.ID });
     onClose();

@@ -56,9 +56,41 @@ export interface MemberStatus {
   error?: string;
 }
 
-export interface MembersStatusResponse {
+export interface WaitingNode {
+  name?: string;
+  peer_urls?: string[];
+  reason?: string;
+  spare?: boolean;
+  blocked?: boolean;
+}
+
+export type CheckResult = "SKIPPED" | "OK" | "UNKNOWN" | "WARNING" | "CRITICAL";
+export type Health = "HEALTHY" | "DEGRADED" | "UNAVAILABLE";
+
+export interface Finding {
+  severity: CheckResult;
+  health: Health;
+  text: string;
+  remedy: string;
+  alarm?: { memberID?: string; alarm: string };
+}
+
+export interface Check {
+  name: string;
+  result?: CheckResult;
+  summary?: string;
+  findings?: Finding[];
+}
+
+export interface Diagnosis {
   header: Header;
+  member: string;
+  checks: Check[];
+  health: Health;
+  staleness?: string;
   members?: MemberStatus[];
+  silent_members?: string[];
+  roster?: { size?: number; replicas?: string[]; waiting?: WaitingNode[] };
 }
 
 export interface WatchEvent {

@@ -2,8 +2,8 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { resultOf, streamLines } from "./gateway_stream";
-import type { Cluster } from "./health";
-import { ownName, problemOf } from "./health";
+import type { Cluster } from "./members";
+import { ownName } from "./members";
 import { useAction } from "./store";
 import { Dialog, DialogForm, Notice } from "./ui";
 import { showSize } from "./words";
@@ -77,12 +77,11 @@ export function DownloadSnapshot({ now, onClose }: { now: Cluster; onClose: () =
     }
   };
   if (saved !== "") return <Received name={saved} onClose={onClose} />;
-  const problem = problemOf(now);
   return (
     <DialogForm title="Download a snapshot" submit="Download" action={action} onSubmit={download} onClose={onClose}>
       <p>A snapshot is a backup of all keys, leases, users and roles, in etcd's format. It contains password hashes, so store it safely.</p>
-      {problem && (
-        <Notice mood="warn" title={problem.title}>
+      {now.staleness && (
+        <Notice mood="warn" title={now.staleness}>
           <p>The snapshot has the data of {ownName(now)}, which may lack recent writes.</p>
         </Notice>
       )}

@@ -163,3 +163,8 @@ export function Choice<T extends string>(props: {
     </div>
   );
 }
+
+/** Shows the parts between backticks as code. */
+export function WithCommands({ text }: { text: string }): JSX.Element {
+  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>;
+}

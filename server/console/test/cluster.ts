@@ -1,4 +1,4 @@
-// The console on a member that is cut off or has lost its quorum, and the snapshot download.
+// Membership changes, the console on a member that is cut off or has lost its quorum, and the snapshot download.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -8,6 +8,46 @@ import { base64, newCluster, openPage, order, post, put, settings } from "./brow
 import { press, retried, screenshot, see } from "./doing";
 
 const ctl = (...words: string[]): string => execFileSync(`${settings.programs}/conclavectl`, words, { encoding: "utf8", stdio: "pipe" });
+
+async function removeMember(page: Page, name: string, effect: string): Promise<void> {
+  await press(page, `Remove ${name}`);
+  const dialog = page.getByRole("dialog");
+  await see(dialog, effect);
+  // The cluster rejects a removal until its members have been connected for some seconds.
+  await retried(async () => {
+    if (await dialog.isVisible()) await dialog.getByRole("button", { name: /^Remove/ }).click({ timeout: 2_000 });
+    await dialog.waitFor({ state: "hidden", timeout: 1_000 });
+  });
+}
+
+export async function managesMembers(browser: Browser): Promise<void> {
+  const page = await openPage(browser, 0, "");
+  await see(page, "The cluster is healthy");
+  await see(page.getByRole("row", { name: /^m3/ }), "Replica");
+  await press(page, "Add a member");
+  await see(page, "This cluster admits nodes by itself");
+  await press(page, "Done");
+  assert.equal(await page.getByRole("button", { name: "Promote" }).count(), 0);
+
+  const row = page.getByRole("row", { name: /^m2/ });
+  const oldId = await row.locator(".id").innerText();
+  await removeMember(page, "m2", "asks to join again");
+  await see(row.filter({ hasNotText: oldId }), "Follower");
+  await see(page, "The cluster is healthy");
+
+  await post("cluster/resize", { size: 2 });
+  await removeMember(page, "m2", "No spare is waiting");
+  await see(row, /^Spare$/);
+  await screenshot(page, "test-spare");
+  await press(page, "Remove m1");
+  await see(page, "A spare can take its place: m2");
+  await press(page, "Cancel");
+
+  await post("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
+  await see(page, "The cluster is unavailable");
+  await press(page, "Disarm the alarm");
+  await see(page, "The cluster is healthy");
+}
 
 export async function warnsOnACutOffMember(browser: Browser): Promise<void> {
   await put("primary", "old-host");
@@ -47,6 +87,7 @@ export async function offersASignInWithoutAQuorum(browser: Browser): Promise<voi
   await see(page, "This member cannot reach a quorum. Sign in");
   await signIn(page, "root");
   await see(page.locator(".emergency[role=alert]"), "m0 reaches 1 of 3 voting members");
+  await see(page, "--force-new-cluster");
 }
 
 export async function advisesOnALostQuorum(browser: Browser): Promise<void> {
@@ -57,22 +98,23 @@ export async function advisesOnALostQuorum(browser: Browser): Promise<void> {
   const { members } = await post<{ members: { peerURLs: string[]; clientURLs: string[] }[] }>("cluster/member/list", {});
   for (const member of members) for (const url of [...member.peerURLs, ...member.clientURLs]) await see(page, url);
   await order("kill 1");
-  await see(page, "remove it and add a new member");
+  await see(page, "start another node with the same --join");
   await press(page, "Remove m2");
-  for (let poll = 0; poll < 2; poll++) await page.waitForResponse(/member\/status/);
+  for (let poll = 0; poll < 2; poll++) await page.waitForResponse(/cluster\/diagnosis/);
   await see(page, "The cluster would lose its quorum");
   await press(page, "Cancel");
   await order("kill 2");
   const emergency = page.locator(".emergency[role=alert]");
+  await see(emergency, "m0 cannot reach a quorum");
   await see(emergency, "m0 reaches 1 of 3 voting members");
-  await see(emergency, "start them with their existing data directories");
-  await see(emergency, "--force-new-cluster");
-  assert.equal(await page.getByText("remove it and add").count(), 0);
+  await see(emergency, "Start the stopped members with their existing data directories");
+  await see(emergency, "--recover");
+  assert.equal(await page.getByText(/start another node|--force-new-cluster/).count(), 0);
   assert.equal(await page.getByRole("button", { name: /Remove|Add a member/ }).count(), 0);
   await screenshot(page, "quorum");
   if (settings.screenshots) {
     const phone = await openPage(browser, 0, "", { width: 400, height: 1300, dark: true });
-    await see(phone, "--force-new-cluster");
+    await see(phone, "--recover");
     await screenshot(phone, "test-quorum-phone");
   }
   await press(page, "Download a snapshot");

@@ -27,7 +27,7 @@ async function stand(name: string, candidate: string, lease: string): Promise<vo
   await put(`${name}/${BigInt(lease).toString(16)}`, candidate, { lease });
 }
 
-async function looksAtTheCluster(browser: Browser): Promise<void> {
+async function addsAMemberToAStaticCluster(browser: Browser): Promise<void> {
   const page = await openPage(browser, 0, "");
   console.log(`console: the first view took ${await firstView(page)} ms`);
   await see(page, "The cluster is healthy");
@@ -42,9 +42,10 @@ async function looksAtTheCluster(browser: Browser): Promise<void> {
     await hint.waitFor({ timeout: 500 });
   });
   await press(page, "Done");
-  await see(page, /not started yet\) does not answer/);
+  await see(page, "was added, but has not started");
   await press(page, /^Remove .*not started yet/);
   await see(page, /The quorum is 2 of 3 voting members/);
+  await see(page, "Its process exits");
   await page.getByRole("dialog").getByRole("button", { name: /^Remove/ }).click();
   await see(page, "The cluster is healthy");
   await page.goto(page.url().replace("127.0.0.1", STRANGE_NAME));
@@ -215,11 +216,11 @@ const isWanted = (task: Task): boolean => settings.task === "" || settings.task 
 const SHARING: { production: boolean; groups: Task[][] }[] = [
   { production: true, groups: [[editsAKey, findsKeys, seesWhoHolds], [outlivesItsMember]] },
   // These add a member by hand, start a service that has no TLS, and enable authentication.
-  { production: false, groups: [[looksAtTheCluster], [changesConfigurations], [asksForUsers]] },
+  { production: false, groups: [[addsAMemberToAStaticCluster], [changesConfigurations], [asksForUsers]] },
 ];
 
 /** The tasks of tasks.ts that get a production cluster. */
-const ON_PRODUCTION: Task[] = [tasks.listsAndRevokesLeases, tasks.tellsQueuesApart, tasks.warnsOnACutOffMember];
+const ON_PRODUCTION: Task[] = [tasks.advisesOnALostQuorum, tasks.managesMembers, tasks.listsAndRevokesLeases, tasks.tellsQueuesApart, tasks.warnsOnACutOffMember];
 
 async function runTasks(browser: Browser): Promise<void> {
   const sharing = SHARING.filter(({ groups }) => groups.flat().some(isWanted));

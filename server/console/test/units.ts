@@ -6,7 +6,6 @@ import { aroundChanges, diffLines } from "../src/diff";
 import { indentJson, looksLikeJson } from "../src/json_text";
 import { parseMetrics, quantileOf, rateOf } from "../src/metrics";
 import { compareNames, showCount, showSize, showSpan } from "../src/words";
-import { claimsOnlyWhatTheMemberKnows } from "./health_units";
 
 function keysAreShownAndReadBack(): void {
   assert.equal(showKey("config/port"), "config/port");
@@ -92,7 +91,6 @@ function stepsAndLabelsAreRead(): void {
 }
 
 export function checkUnits(): void {
-  claimsOnlyWhatTheMemberKnows();
   onlyDifferencesAreChanges();
   stepsAndLabelsAreRead();
   keysAreShownAndReadBack();
