@@ -69,6 +69,7 @@ class Machine:
         self.write("/etc/machine-id", f"{number:032x}\n")
         (self.root / "etc/systemd/system/multi-user.target.wants/prometheus.service").unlink()
         run("ip", "netns", "add", name)
+        run("ip", "-n", name, "link", "set", "lo", "up")
         run("ip", "link", "add", name, "up", "master", "lan", "type", "veth", "peer", "name", "eth0", "netns", name)
         run("ip", "-n", name, "address", "add", f"{self.address}/24", "dev", "eth0")
 
