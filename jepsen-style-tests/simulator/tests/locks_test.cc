@@ -1,6 +1,7 @@
 // The other recipes: locks of all kinds, barriers and groups.
 #include "conclave/locks.h"
 
+#include "client/core/runtime.h"
 #include "conclave/group.h"
 #include "jepsen-style-tests/simulator/tests/recipe_test.h"
 
@@ -21,6 +22,44 @@ TEST_F(LocksTest, AMutexIsTriedWithoutWaiting) {
   ASSERT_TRUE(tried.ok()) << tried.status();
   ASSERT_TRUE(tried->has_value());
   EXPECT_TRUE((*tried)->Holds());
+}
+
+// Has the effect of a response from a cluster with another ID.
+void ReportRestore(const conclave::Client& client) {
+  client.runtime()->core()->restores().ObserveCluster(0xD1FFE2E47);
+}
+
+TEST_F(LocksTest, ARestoreEndsAHoldAndFreesTheLockAfterItsTimeLeft) {
+  const conclave::Client a = client("a");
+  const absl::StatusOr<Hold> held = Await(Mutex(a, "lock").Lock());
+  ASSERT_TRUE(held.ok()) << held.status();
+  const Waiting<Hold> next(Mutex(client("b"), "lock").Lock());
+  Run(Seconds(1));
+  ReportRestore(a);
+  ASSERT_TRUE(Await(held->Lost()).ok());
+  EXPECT_FALSE(held->Holds());
+  EXPECT_TRUE(absl::IsFailedPrecondition(Await(held->Put("k", "v")).status()));
+  EXPECT_TRUE(absl::IsFailedPrecondition(Await(held->SetValue("v"))));
+  Run(HoldOptions::kDefaultTtl / 2);
+  EXPECT_FALSE(next.done());
+  EXPECT_TRUE(RunUntil([&] { return next.done(); }));
+}
+
+TEST_F(LocksTest, AWaiterQueuesAgainAfterARestoreAndKeepsItsSession) {
+  const conclave::Client b = client("b");
+  const absl::StatusOr<Hold> held = Await(Mutex(client("a"), "lock").Lock());
+  const absl::StatusOr<conclave::Session> session = Await(b.OpenSession());
+  ASSERT_TRUE(held.ok() && session.ok()) << held.status() << session.status();
+  Waiting<Hold> waiter(Mutex(b, "lock", {.session = *session}).Lock());
+  Run(Seconds(1));
+  const int64_t before = Await(b.Put("k", "v")).value().revision;
+  ReportRestore(b);
+  ASSERT_TRUE(Await(held->Release()).ok());
+  ASSERT_TRUE(RunUntil([&] { return waiter.done(); }));
+  ASSERT_TRUE(waiter.result().ok()) << waiter.result().status();
+  EXPECT_GT(waiter.result()->fence().token, before);
+  Run(2 * HoldOptions::kDefaultTtl);
+  EXPECT_TRUE(waiter.result()->Holds());
 }
 
 TEST_F(LocksTest, ReadersShareAndWritersDoNot) {

@@ -174,7 +174,8 @@ class ContinuousBackupTest(unittest.TestCase):
             agent.catch_up()
         old, new = timelines(self.archive)
         self.assertRegex(self.refusal(), f"several timelines.*\n.*{old['name']}.*\n.*{new['name']}")
-        self.assertIn("continues at revision 4000000000", restore_member(self.member, self.archive, "--timeline=1"))
+        restored = restore_member(self.member, self.archive, "--timeline=1")
+        self.assertGreater(int(re.search(r"continues at revision (\d+)", restored)[1]), new["last_revision"])
         self.assertEqual(self.value(), "lost")
         with Nodes(1, size=1, flags=[f"--bootstrap-from={self.archive}/{new['name']}"]) as nodes:
             nodes.form()

@@ -152,7 +152,7 @@ class PortsTest(unittest.TestCase):
             ca = f"{data}/fixtures/client/cert.pem"
         if CERTS_DIR in flags:
             clients = f"{self.folder}/certs/clients"
-            ca, pairs = f"{clients}/root/ca.crt", pairs | {name: Pair(f"{clients}/{name}/tls.crt", f"{clients}/{name}/tls.key") for name in SIGNED}
+            ca, pairs = f"{clients}/ann/ca.crt", pairs | {name: Pair(f"{clients}/{name}/tls.crt", f"{clients}/{name}/tls.key") for name in SIGNED}
         self.callers = {name: Caller(ca, pair) for name, pair in pairs.items()}
         urls = {name: f"{'https' if ca else 'http'}://{HOST}:{port}" for name, port in self.ports.items()}
         server = Started(["setpriv", "--pdeathsig", "KILL", "--", SERVER, f"--data-dir={data}", f"--advertise-client-urls={urls['client']}",
