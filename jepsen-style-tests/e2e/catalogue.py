@@ -114,7 +114,7 @@ add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "e
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
 add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl", arguments="-k optional -k covers")
 add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
-add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover -k Separate")
+add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
 add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
