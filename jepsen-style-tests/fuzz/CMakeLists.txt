@@ -25,7 +25,7 @@ if(CONCLAVE_SANITIZE MATCHES fuzzer)
   add_executable(conclave-fuzz fuzz_main.cc ${sources} ${target_sources})
   target_link_libraries(conclave-fuzz PRIVATE ${deps})
   target_link_options(conclave-fuzz PRIVATE -fsanitize=fuzzer)
-  conclave_join_sources(conclave-fuzz 6)
+  conclave_join_sources(conclave-fuzz)
   # The same inputs each time, so that a failure is one that a change has brought; by hand, seeds and time are free.
   set(CONCLAVE_FUZZ_RUNS 20000 CACHE STRING "How many inputs ctest gives each fuzz target")
   foreach(target IN LISTS targets)
