@@ -26,7 +26,8 @@ def run(*command: object) -> str:
 def ensure_base(packages: set[str]) -> None:
     """Downloads the host's Debian release with these packages, unless an earlier run has done so."""
     if BASE.exists():
-        if packages <= set(run("dpkg-query", f"--admindir={BASE}/var/lib/dpkg", "-W", "-f=${Package} ").split()):
+        installed = run("dpkg-query", f"--admindir={BASE}/var/lib/dpkg", "-W", "-f=${Package} ${Provides} ")
+        if packages <= set(installed.replace(",", " ").split()):
             return
         shutil.rmtree(BASE)
     partial = BASE.with_suffix(".partial")
