@@ -161,6 +161,10 @@ absl::Status Server::StartPeers(uint64_t seed) {
   };
   options.removed = [this] { EndRemoved("its peers"); };
   options.reason_to_reject = std::bind_front(&MemberLocator::ReasonToReject, locator_);
+  options.instance = locator_->instance();
+  options.check_caller = [this](const Hello& hello, CallerCheck::Done done) {
+    locator_->CheckCaller(hello.from, InstanceOf(hello), UrlsOf(hello), std::move(done));
+  };
   options.seed = seed;
   options.security = security_->peers();
   options.handshakes_max = descriptors_.peer_guests_max;

@@ -40,7 +40,7 @@ void JudgeHello(std::string_view bytes) {
   if (!hello || !server::ReasonToRefuse(*hello, kCluster, kSelf).empty()) return;
   CHECK(hello->from != kSelf && (hello->to == kSelf || hello->guest()));
   CHECK(hello->cluster_id == kCluster || (hello->guest() && hello->cluster_id == 0));
-  server::UrlsOf(*hello);
+  CHECK(!server::UrlsOf(*hello).empty() || server::InstanceOf(*hello) == 0);
 }
 
 void JudgeVerdict(std::string_view bytes) {

@@ -1,5 +1,5 @@
 conclave_library(conclave_joiner
-  SOURCES data_marks.cc joiner.cc member_locator.cc rollback_guard.cc start_check.cc stored_membership.cc
+  SOURCES caller_check.cc data_marks.cc joiner.cc member_locator.cc rollback_guard.cc start_check.cc stored_membership.cc
   DEPS conclave_base conclave_bootstrap conclave_peer_protos conclave_stages fmt::fmt)
 
 conclave_library(conclave_forming

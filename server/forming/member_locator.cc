@@ -183,6 +183,14 @@ std::string MemberLocator::ReasonToReject(raft::NodeId member, const PeerUrls& u
       HexId(member), fmt::join(urls, ","));
 }
 
+void MemberLocator::CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
+                                CallerCheck::Done done) {
+  const PeerUrls known = Urls()[member];
+  std::set<std::string> all(known.begin(), known.end());
+  all.insert(urls.begin(), urls.end());
+  caller_check_.Check(member, instance, all, std::move(done));
+}
+
 // ---- Responding. ----
 
 absl::StatusOr<std::string> MemberLocator::Answer(std::string_view bytes) {

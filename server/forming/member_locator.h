@@ -15,6 +15,7 @@
 #include "raft/base/executor.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/config.h"
+#include "server/forming/caller_check.h"
 #include "server/forming/stored_membership.h"
 #include "server/peer/join_transport.h"
 #include "server/peer/peer_calls.h"
@@ -48,6 +49,8 @@ class MemberLocator {
   MemberLocator& operator=(const MemberLocator&) = delete;
 
   JoinTransport* transport() const { return parts_.transport; }
+  // Returns the number that this process presents for CheckCaller, or 0 without --join.
+  uint64_t instance() const { return uses_join() ? parts_.instance : 0; }
 
   // ---- Before the member starts. ----
 
@@ -71,6 +74,9 @@ class MemberLocator {
   // Returns why a member that announces `urls` may not connect, or else an empty string.
   // `connected` has the URLs of its open connection, if any.
   std::string ReasonToReject(raft::NodeId member, const PeerUrls& urls, const PeerUrls& connected);
+  // Dials back a member that announces `urls`. See CallerCheck.
+  void CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
+                   CallerCheck::Done done);
 
  private:
   // An accepted address that is not in the member list yet.
@@ -115,6 +121,7 @@ class MemberLocator {
   bool removed_ = false;
   bool identified_ = false;  // --join has led to a voter that accepts this member's address
   std::map<raft::NodeId, Move> moves_;
+  CallerCheck caller_check_{parts_.transport};
   Round round_;
   bool round_wanted_ = false;
   int ticks_ = 0;  // since the last round began

@@ -1,9 +1,11 @@
 #include "server/peer/handshake.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "raft/base/check.h"
 #include "raft/base/coding.h"
 #include "raft/base/crc32c.h"
@@ -20,6 +22,8 @@ constexpr size_t kChecksumBytes = 4;
 constexpr size_t kHelloHeadBytes = kMagicBytes + 4 + 3 * 8 + 4;
 constexpr size_t kVerdictHeadBytes = kMagicBytes + 4 + 2 * 8 + 1 + 1;
 constexpr size_t kRefusalBytesMax = 255;
+constexpr size_t kUrlsMax = 8;
+constexpr std::string_view kInstancePrefix = ",instance=";
 
 void AppendChecksum(size_t begin, std::string& out) {
   PutFixed32(out, Crc32c(std::string_view(out).substr(begin)));
@@ -39,14 +43,34 @@ bool MayBegin(std::string_view input, std::string_view magic) {
 }  // namespace
 
 std::vector<std::string> UrlsOf(const Hello& hello) {
-  constexpr size_t kUrlsMax = 8;
   std::vector<std::string> urls;
   for (std::string_view rest = hello.urls; !rest.empty() && urls.size() < kUrlsMax;) {
     const std::string_view url = rest.substr(0, rest.find(','));
     urls.emplace_back(url);
     rest.remove_prefix(std::min(rest.size(), url.size() + 1));
   }
+  urls.erase(std::unique(urls.begin(), urls.end()), urls.end());
   return urls;
+}
+
+uint64_t InstanceOf(const Hello& hello) {
+  const size_t prefix = hello.urls.find(kInstancePrefix);
+  if (prefix == std::string::npos) return 0;
+  uint64_t instance = 0;
+  std::from_chars(hello.urls.data() + prefix + kInstancePrefix.size(),
+                  hello.urls.data() + hello.urls.size(), instance, 16);
+  return instance;
+}
+
+// The layout of a hello cannot change, but earlier releases ignore the text after the eighth URL.
+std::string EncodeHelloUrls(std::vector<std::string> urls, uint64_t instance) {
+  std::string suffix;
+  if (instance != 0 && !urls.empty()) {
+    urls.resize(kUrlsMax, std::string(urls.back()));
+    suffix = fmt::format("{}{:x}", kInstancePrefix, instance);
+  }
+  const std::string text = fmt::format("{}{}", fmt::join(urls, ","), suffix);
+  return text.size() <= kHelloUrlsBytesMax ? text : "";
 }
 
 void AppendHello(const Hello& hello, std::string& out) {
@@ -131,7 +155,8 @@ std::string ReasonToRefuse(const Hello& hello, uint64_t cluster_id, raft::NodeId
   }
   const bool any_cluster = hello.guest() && hello.cluster_id == 0;
   if (hello.cluster_id != cluster_id && !any_cluster) {
-    if (cluster_id == 0) return "the node at this address has no data and is waiting to join";
+    if (cluster_id == 0)
+      return "the node at this address is waiting, and is not a member (see its log)";
     return fmt::format(
         "wrong cluster: the connecting member has cluster ID {}, but the listening member has {}",
         HexId(hello.cluster_id), HexId(cluster_id));

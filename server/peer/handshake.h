@@ -59,6 +59,10 @@ struct Verdict {
 
 // Where the sender says that it listens. Not more than a few: there is room for thousands.
 std::vector<std::string> UrlsOf(const Hello& hello);
+// Returns the number that identifies the sender's process, or 0 if the hello has none.
+uint64_t InstanceOf(const Hello& hello);
+// Returns the text of Hello::urls, or an empty string if it would be too long. `instance` may be 0.
+std::string EncodeHelloUrls(std::vector<std::string> urls, uint64_t instance);
 
 void AppendHello(const Hello& hello, std::string& out);
 void AppendVerdict(const Verdict& verdict, std::string& out);

@@ -191,6 +191,18 @@ TEST(Handshake, AcceptingMemberSaysWhatIsWrong) {
   }
 }
 
+TEST(Handshake, TheInstanceFollowsTheUrlsThatEarlierReleasesRead) {
+  const std::vector<std::string> urls = {"a", "b"};
+  Hello hello = GoodHello();
+  hello.urls = EncodeHelloUrls(urls, 0xf00000000000002a);
+  EXPECT_EQ(hello.urls, "a,b,b,b,b,b,b,b,instance=f00000000000002a");
+  EXPECT_EQ(UrlsOf(hello), urls);
+  EXPECT_EQ(InstanceOf(hello), 0xf00000000000002a);
+  hello.urls = EncodeHelloUrls(urls, 0);
+  EXPECT_EQ(hello.urls, "a,b");
+  EXPECT_EQ(InstanceOf(hello), 0u);
+}
+
 TEST(Handshake, DiallingMemberChecksWhoAccepted) {
   const Hello hello = GoodHello();
   EXPECT_EQ(ReasonToRefuse(GoodVerdict(), hello), "");

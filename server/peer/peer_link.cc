@@ -168,10 +168,10 @@ PeerLinkCounters PeerLink::counters() const {
 
 Hello PeerLink::OwnHello() const {
   const PeerNetworkOptions& options = *context_->options;
-  Hello hello{.cluster_id = options.cluster_id, .from = options.id, .to = peer_.id};
-  std::string urls = fmt::format("{}", fmt::join(options.own_urls, ","));
-  if (urls.size() <= kHelloUrlsBytesMax) hello.urls = std::move(urls);
-  return hello;
+  return {.cluster_id = options.cluster_id,
+          .from = options.id,
+          .to = peer_.id,
+          .urls = EncodeHelloUrls(options.own_urls, options.instance)};
 }
 
 std::string PeerLink::PeerName() const {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "kvstore/errors.h"
 #include "raft/base/text.h"
 #include "server/net/address.h"
@@ -14,6 +15,7 @@ namespace {
 
 // A misconfigured neighbour dials twice a second; its line is written this often.
 constexpr Duration kRefusalLogPause = Seconds(30);
+constexpr size_t kRefusalsRememberedMax = 64;
 
 }  // namespace
 
@@ -231,7 +233,8 @@ bool PeerNetwork::Befriend(const Hello& hello) {
   const auto strangers = std::count_if(peers_.begin(), peers_.end(),
                                        [](const auto& entry) { return entry.second.stranger; });
   if (hello.urls.empty() || static_cast<size_t>(strangers) >= options_.strangers_max) return false;
-  options_.log(fmt::format("accepted unknown member {} at {}", HexId(hello.from), hello.urls));
+  options_.log(fmt::format("accepted unknown member {} at {}", HexId(hello.from),
+                           fmt::join(UrlsOf(hello), ",")));
   SetPeer({.id = hello.from, .urls = UrlsOf(hello)});
   Peer& stranger = peers_[hello.from];
   stranger.stranger = true;
@@ -279,6 +282,24 @@ void PeerNetwork::OnAnswer(raft::NodeId peer, AnswerFrame answer) {
 }
 
 // ---- What the sessions tell. ----
+
+void PeerNetwork::OnHello(PeerSession* session, const Hello& hello) {
+  const Verdict verdict = Judge(hello);
+  if (verdict.kind != VerdictKind::kAccepted || hello.guest() || InstanceOf(hello) == 0 ||
+      !options_.check_caller) {
+    return session->FinishHandshake(hello, verdict);
+  }
+  options_.check_caller(
+      hello, [this, alive = alive_, number = session->number(), hello](std::string reason) {
+        if (!*alive || !sessions_.contains(number)) return;
+        Verdict latest = Judge(hello);  // the members may have changed during the check
+        if (latest.kind == VerdictKind::kAccepted && !reason.empty()) {
+          latest.kind = VerdictKind::kRefused;
+          latest.refusal = std::move(reason);
+        }
+        sessions_.at(number)->FinishHandshake(hello, latest);
+      });
+}
 
 Verdict PeerNetwork::Judge(const Hello& hello) {
   Verdict verdict{.cluster_id = options_.cluster_id,
@@ -401,10 +422,11 @@ void PeerNetwork::TellUnreachable() {
 }
 
 void PeerNetwork::LogRefusal(const std::string& line) {
-  if (line == refusal_logged_ && loop_->Now() < refusal_log_again_) return;
-  refusal_logged_ = line;
-  refusal_log_again_ = loop_->Now() + kRefusalLogPause;
-  options_.log(line);
+  if (loop_->Now() >= refusal_log_again_ || refusals_logged_.size() >= kRefusalsRememberedMax) {
+    refusals_logged_.clear();
+    refusal_log_again_ = loop_->Now() + kRefusalLogPause;
+  }
+  if (refusals_logged_.insert(line).second) options_.log(line);
 }
 
 void PeerNetwork::ArmTick() {

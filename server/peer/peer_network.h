@@ -117,13 +117,14 @@ class PeerNetwork : public raft::Transport,
   void OnLinkOverflow(raft::NodeId peer) override;
   void OnNotSent(const raft::Message& message) override;
   void OnAnswer(raft::NodeId peer, AnswerFrame answer) override;
-  Verdict Judge(const Hello& hello) override;
+  void OnHello(PeerSession* session, const Hello& hello) override;
   void OnSessionOpened(PeerSession* session) override;
   void OnMessages(PeerSession* session, std::vector<raft::Message>& messages) override;
   void OnCall(PeerSession* session, const CallFrame& call) override;
   void OnRefused(const std::string& line) override;
   void OnSessionClosed(PeerSession* session, const absl::Status& why) override;
 
+  Verdict Judge(const Hello& hello);
   void SetOwnUrls(std::vector<std::string> urls);
   void LeaveLater(raft::NodeId id, Peer& peer);
   // Takes in a member that is in no list; false if there are too many, or it cannot be dialled.
@@ -159,7 +160,7 @@ class PeerNetwork : public raft::Transport,
   TimerId tick_timer_ = 0;
   Instant ticked_;
   PeerNetworkCounters counters_;
-  std::string refusal_logged_;  // not repeated until refusal_log_again_
+  std::set<std::string> refusals_logged_;  // not repeated until refusal_log_again_
   Instant refusal_log_again_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // on the lane only
 };

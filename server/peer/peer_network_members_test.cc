@@ -66,6 +66,27 @@ class PeerMembersTest : public PeerNetworkTest {
   int b_was_removed_ = 0;
 };
 
+TEST_F(PeerMembersTest, ACallerWithAnInstanceConnectsOnlyAfterItsCheck) {
+  std::vector<absl::AnyInvocable<void(std::string)>> checks;
+  PeerNetworkOptions checking = Options(kA);
+  checking.check_caller = [&](const Hello&, auto done) { checks.push_back(std::move(done)); };
+  const auto a = Start(std::move(checking));
+  PeerNetworkOptions calling = Options(kB);
+  calling.instance = 7;
+  const auto b = Start(std::move(calling));
+  b->network->SetPeer({kB, {b->url()}});
+  Introduce(*a, kA, *b, kB);
+
+  RunUntil([&] { return checks.size() == 2; });
+  checks.at(0)("");  // its handshake has timed out
+  checks.at(1)("a copy");
+  RunUntil([&] { return checks.size() == 3; });
+  EXPECT_TRUE(b->Logged("a copy"));
+  EXPECT_FALSE(a->Logged("member b connected"));
+  checks.at(2)("");
+  RunUntil([&] { return b->Connected(kA); });
+}
+
 TEST_F(PeerMembersTest, ListedPeersAreDialledAndOthersDropped) {
   StartPair();
   auto c = Start(kC);

@@ -15,6 +15,7 @@
 #include "raft/base/types.h"
 #include "server/net/event_loop.h"
 #include "server/net/transport_security.h"
+#include "server/peer/handshake.h"
 
 namespace conclave::server {
 
@@ -31,6 +32,7 @@ struct PeerNetworkOptions {
   std::string from_ip;                   // of Connector: what the others see
   std::vector<PeerAddress> peers;        // as of PeerNetwork::SetPeers
   std::vector<std::string> own_urls;     // where others reach this member, as it tells strangers
+  uint64_t instance = 0;                 // identifies this process in its hellos, unless 0
   uint64_t seed = 0;                     // of the pauses between attempts to connect
   // For https URLs, listened on and dialled; nullptr refuses them. Must outlive the network.
   TransportSecurity* security = nullptr;
@@ -69,6 +71,10 @@ struct PeerNetworkOptions {
   absl::AnyInvocable<std::string(raft::NodeId id, const std::vector<std::string>& urls,
                                  const std::vector<std::string>& connected)>
       reason_to_reject = [](raft::NodeId, const auto&, const auto&) { return std::string(); };
+  // If set, checks the sender of an acceptable hello that has an instance. Calls `done` once, now
+  // or later, with the reason to reject it or an empty string.
+  absl::AnyInvocable<void(const Hello& hello, absl::AnyInvocable<void(std::string reason)> done)>
+      check_caller = nullptr;
   // A ping to `peer` came back after `elapsed`, which includes what was queued before it.
   absl::AnyInvocable<void(raft::NodeId peer, Duration elapsed)> round_trip = [](raft::NodeId,
                                                                                 Duration) {};

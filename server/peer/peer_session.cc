@@ -43,11 +43,18 @@ void PeerSession::Close() {
 }
 
 absl::StatusOr<size_t> PeerSession::OnHandshakeBytes(std::string_view input) {
+  if (hello_received_ && !input.empty()) {
+    return absl::DataLossError("the peer sent data before the end of the handshake");
+  }
   absl::StatusOr<std::optional<Parsed<Hello>>> parsed = ParseHello(input);
   if (!parsed.ok()) return parsed.status();
   if (!parsed->has_value()) return 0;
-  const Hello& hello = (*parsed)->value;
-  const Verdict verdict = owner_->Judge(hello);
+  hello_received_ = true;
+  owner_->OnHello(this, (*parsed)->value);
+  return (*parsed)->size;
+}
+
+void PeerSession::FinishHandshake(const Hello& hello, const Verdict& verdict) {
   std::string answer;
   AppendVerdict(verdict, answer);
   stream_.WriteHandshake(answer);
@@ -57,21 +64,20 @@ absl::StatusOr<size_t> PeerSession::OnHandshakeBytes(std::string_view input) {
     stream_.CloseAfterFlush();
     owner_->OnRefused(fmt::format("rejected a connection from member {} of cluster {}: {}",
                                   HexId(hello.from), HexId(hello.cluster_id), verdict.refusal));
-    return (*parsed)->size;
+    return;
   }
   open_ = true;
   guest_ = hello.guest();
   if (guest_) {
     stream_.StartFrames(
         {.payload_bytes_max = kGuestPayloadBytesMax, .unread_bytes_max = kGuestUnreadBytesMax});
-    return (*parsed)->size;
+    return;
   }
   stream_.StartFrames();
   CancelTimer();
   peer_ = hello.from;
   urls_ = UrlsOf(hello);
   owner_->OnSessionOpened(this);
-  return (*parsed)->size;
 }
 
 absl::Status PeerSession::OnFrame(const PeerFrame& frame) {

@@ -24,8 +24,8 @@ class PeerSession;
 class PeerSessionOwner {
  public:
   virtual ~PeerSessionOwner() = default;
-  // Whether who said `hello` may connect. What the verdict says of this member is filled in.
-  virtual Verdict Judge(const Hello& hello) = 0;
+  // The owner responds with session->FinishHandshake, now or later.
+  virtual void OnHello(PeerSession* session, const Hello& hello) = 0;
   // The handshake of a member is done: session->peer() is who it says.
   virtual void OnSessionOpened(PeerSession* session) = 0;
   // All messages of one read, in order.
@@ -57,6 +57,8 @@ class PeerSession : private PeerStreamOwner {
   bool refused() const { return refused_; }
   bool guest() const { return guest_; }
 
+  // Sends the verdict, and opens or closes the session accordingly.
+  void FinishHandshake(const Hello& hello, const Verdict& verdict);
   // Dropped if the session is closed; closes it if the peer does not read its answers.
   void SendAnswer(uint64_t call, const absl::StatusOr<std::string>& answer);
   // A peer that dialled sends pings itself, and the pongs show it that this end is there. But its
@@ -84,6 +86,7 @@ class PeerSession : private PeerStreamOwner {
   const uint64_t number_;
   PeerStream stream_;
   TimerId handshake_timer_ = 0;
+  bool hello_received_ = false;
   bool open_ = false;
   bool refused_ = false;
   bool guest_ = false;
