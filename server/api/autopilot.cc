@@ -24,6 +24,7 @@ constexpr size_t kCandidatesMax = 64;
 constexpr Duration kForwardTimeout = Seconds(1);
 constexpr Duration kAdviceInterval = Seconds(30);
 constexpr Duration kDialBackInterval = Seconds(1);
+constexpr Duration kUrlRetryInterval = Seconds(5);
 
 bool IsWellFormed(const peerpb::JoinRequest& request) {
   if (request.locate()) return true;
@@ -52,6 +53,18 @@ absl::Status CheckReached(const std::vector<JoinTransport::Reply>& replies, uint
   const absl::Status& error = replies.front().response.status();
   return error.ok() ? absl::UnavailableError("another node responds there") : error;
 }
+
+// Returns a member other than `self` that is listed at one of `urls`.
+const etcdserverpb::Member* OtherMemberAt(const std::vector<etcdserverpb::Member>& members,
+                                          const std::vector<std::string>& urls, uint64_t self) {
+  const auto found = std::ranges::find_if(members, [&](const etcdserverpb::Member& member) {
+    return member.id() != self && std::ranges::find_first_of(urls, member.peerurls()) != urls.end();
+  });
+  return found == members.end() ? nullptr : &*found;
+}
+
+// Returns an unused URL on the host of `url`.
+std::string PlaceholderFor(const std::string& url) { return url.substr(0, url.rfind(':')) + ":1"; }
 
 }  // namespace
 
@@ -316,6 +329,8 @@ void Autopilot::LogAdvice() {
   options_.warn(advice);
 }
 
+// Peer URLs are unique in the member list. Members that have exchanged their addresses therefore
+// release the old ones first, by changing to a placeholder.
 void Autopilot::UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members) {
   if (own_urls_checked_ || !node_->may_serve() || node_->role().leader == raft::kNoNode) return;
   const auto self = std::ranges::find(members, node_->id().value(), &etcdserverpb::Member::id);
@@ -324,19 +339,35 @@ void Autopilot::UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members) 
   if (std::ranges::is_permutation(self->peerurls(), options_.peer_urls)) return;
   const bool listed = std::ranges::count(self->peerurls(), options_.peer_urls.front()) != 0;
   if (listed && !options_.peer_urls_explicit) return;
-  options_.log(
-      fmt::format("changing this member's peer URL to {}", fmt::join(options_.peer_urls, ",")));
+  std::vector<std::string> urls = options_.peer_urls;
+  if (const etcdserverpb::Member* holder = OtherMemberAt(members, urls, self->id())) {
+    urls = {PlaceholderFor(urls.front())};
+    const bool runs = peers_->ConnectedSince(raft::NodeId(holder->id())).has_value();
+    if (!runs && node_->lane()->Now() >= next_advice_) {
+      next_advice_ = node_->lane()->Now() + kAdviceInterval;
+      options_.warn(fmt::format("member {} is listed at this member's peer URL; start or remove it",
+                                DescribeMember(*holder)));
+    }
+    own_urls_checked_ = runs && OtherMemberAt(members, urls, /*self=*/0) == nullptr;
+    if (!own_urls_checked_) return;
+  }
+  options_.log(fmt::format("changing this member's peer URL to {}", fmt::join(urls, ",")));
   peerpb::MemberChangeRequest change;
   change.mutable_update()->set_id(self->id());
-  for (const std::string& url : options_.peer_urls) change.mutable_update()->add_peerurls(url);
-  members_->Change(change, [this, alive = alive_](const absl::StatusOr<kv::Response>& result) {
-    if (!*alive || result.ok()) return;
-    options_.warn(
-        fmt::format("cannot change this member's peer URL: {}", MessageOf(result.status())));
-    node_->lane()->RunAt(node_->lane()->Now() + kAdviceInterval, [this, alive] {
-      if (*alive) own_urls_checked_ = false;
-    });
-  });
+  for (const std::string& url : urls) change.mutable_update()->add_peerurls(url);
+  members_->Change(
+      change, [this, alive = alive_, urls](const absl::StatusOr<kv::Response>& result) {
+        if (!*alive) return;
+        if (result.ok()) {
+          own_urls_checked_ = urls == options_.peer_urls;
+          return;
+        }
+        options_.warn(
+            fmt::format("cannot change this member's peer URL: {}", MessageOf(result.status())));
+        node_->lane()->RunAt(node_->lane()->Now() + kUrlRetryInterval, [this, alive] {
+          if (*alive) own_urls_checked_ = false;
+        });
+      });
 }
 
 ClusterView Autopilot::View() const {

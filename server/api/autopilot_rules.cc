@@ -6,6 +6,7 @@
 #include "raft/base/seeded_bug.h"
 #include "raft/base/text.h"
 #include "server/api/reconfiguration_check.h"
+#include "server/config/url.h"
 
 namespace conclave::server {
 namespace {
@@ -66,6 +67,17 @@ Admission ReplaceLostDisk(const MemberView& old, const peerpb::JoinRequest& node
           old.member.id()};
 }
 
+// A node outside --join advertises its IP address, but earlier releases listed its host name.
+bool IsListedByHostName(const etcdserverpb::Member& member, const peerpb::JoinRequest& node) {
+  const absl::StatusOr<Url> own = ParseUrl(node.peer_urls(0));
+  if (!own.ok() || !own->CanBind()) return false;
+  return std::ranges::any_of(member.peerurls(), [&](const std::string& text) {
+    const absl::StatusOr<Url> url = ParseUrl(text);
+    return url.ok() && !url->CanBind() && url->port == own->port &&
+           (url->host + ".").starts_with(node.name() + ".");
+  });
+}
+
 Admission AdmitReplica(const ClusterView& cluster) {
   if (!cluster.roster.formed) return {Kind::kWait, "the cluster is still forming"};
   if (cluster.roster.replicas.size() >= cluster.replicas_max) {
@@ -96,6 +108,9 @@ Admission Admit(const ClusterView& cluster, const peerpb::JoinRequest& node) {
   for (const MemberView& view : cluster.members) {
     if (SharesPeerUrl(view.member, node)) return ReplaceLostDisk(view, node);
     if (view.member.name() == node.name()) namesake = &view;
+  }
+  if (namesake != nullptr && !namesake->connected && IsListedByHostName(namesake->member, node)) {
+    return ReplaceLostDisk(*namesake, node);
   }
   const std::vector<VoterHealth> voters = ListedVoters(cluster);
   const bool vacancy = voters.size() < cluster.roster.size;

@@ -101,6 +101,18 @@ TEST_F(AutopilotRulesTest, ANodeWithAMembersNameCanReplaceOnlyThatMember) {
   EXPECT_EQ(Admit(cluster_, node).member, 2u);
 }
 
+TEST_F(AutopilotRulesTest, AMemberListedByHostNameIsReplacedByItsMachineAtAnIpAddress) {
+  peerpb::JoinRequest node = NodeAt(2);
+  node.set_peer_urls(0, "http://10.0.0.2:2380");
+  EXPECT_THAT(Admit(cluster_, node).reason, ::testing::HasSubstr("has the same name"));
+  Disconnect(2, kLostDiskAfter);
+  EXPECT_EQ(Admit(cluster_, node).member, 2u);
+  cluster_.members[1].member.set_peerurls(0, "http://n2.example.com:2380");
+  EXPECT_EQ(Admit(cluster_, node).member, 2u);
+  cluster_.members[1].member.set_peerurls(0, "http://n22:2380");
+  EXPECT_EQ(KindFor(node), Kind::kWait);
+}
+
 TEST_F(AutopilotRulesTest, ReplicasJoinAFormedClusterUpToTheLimit) {
   cluster_.roster.formed = false;
   EXPECT_EQ(KindFor(NodeAt(4, /*replica=*/true)), Kind::kWait);

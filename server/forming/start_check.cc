@@ -81,11 +81,12 @@ std::string ReasonToWait(const peerpb::JoinRequest& request) {
   }
   return fmt::format(
       "this node has the data of member {0}, but {1}; if the member has moved here, run "
-      "conclavectl member update {0} --peer-urls={2}; if the node is a copy: {3}",
+      "conclavectl member update {0} --peer-urls={2}; if the cluster has no quorum, restart this "
+      "node with {3}--advertise-host instead; if the node is a copy: {4}",
       member,
       process.renamed() ? "another name and address"
                         : "another address, which the other members have not found in their --join",
-      fmt::join(request.peer_urls(), ","), remedy);
+      fmt::join(request.peer_urls(), ","), process.renamed() ? "its old --name and " : "", remedy);
 }
 
 }  // namespace conclave::server

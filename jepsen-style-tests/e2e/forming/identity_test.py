@@ -68,6 +68,32 @@ class IdentityTest(unittest.TestCase):
             clone.wait_waiting("is a copy of member")
             voters[2].wait_ready()
 
+    def test_a_copy_that_announces_the_url_of_its_original_cannot_connect(self):
+        with Nodes(4) as nodes:
+            *others, original = nodes.form()
+            original.kill()
+            clone = nodes[3]
+            shutil.copytree(original.data_dir, clone.data_dir)
+            clone.name, clone.peer_address = original.name, original.peer_address  # as with its own DNS
+            clone.start()
+            for node in others:
+                node.wait(lambda node=node: "so it may be a copy of the member" in node.log(), "the rejection")
+            nodes.start([original])
+            clone.wait_waiting("is a copy of member")
+            self.assertNotIn("connected to member", clone.log())
+
+    def test_members_that_exchange_their_addresses_correct_the_member_list(self):
+        for count in (2, 3):
+            with self.subTest(count), Nodes(3) as nodes:
+                moved = nodes.form()[:count]
+                addresses = [(node.peer_address, node.listen_peer_port) for node in moved]
+                for index, node in enumerate(moved):
+                    node.kill()
+                    node.peer_address, node.listen_peer_port = addresses[index - 1]
+                nodes.form()
+                for node in moved:
+                    node.wait(lambda node=node: f"{node.name}, {node.peer_url}," in nodes.ctl("member", "list"), "its new peer URL")
+
     def test_a_renamed_member_moves_after_the_command_that_it_names(self):
         with Nodes(4) as nodes:
             first, _, old = nodes.form()
