@@ -184,7 +184,7 @@ for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", 
     add(f"forming_{topic}", "e2e full", f"e2e.forming.{topic}_test", programs)
 add("forming_identity", "e2e full", "e2e.forming.identity_test", CTL)
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
-add("production_systemd", "e2e slow full packaging", "e2e.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
+add("production_systemd", "e2e slow full packaging", "e2e.compat.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
     "cpack mmdebstrap systemd-nspawn unshare nsenter ip pgrep", cost=450, skips=True)
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")

@@ -17,10 +17,10 @@ import time
 
 from cluster import HANG_LIMIT_S, wait_until
 from e2e import REPOSITORY, SKIPPED
+from e2e.compat.systemd.alert_cases import promtool_cases
+from e2e.compat.systemd.machines import Machine, create_network, ensure_base, own_cgroups, run
 from e2e.support.manual import blocks
 from e2e.support.settings import BUILD
-from e2e.systemd.alert_cases import promtool_cases
-from e2e.systemd.machines import Machine, create_network, ensure_base, own_cgroups, run
 
 ISOLATED = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 RULES = "/usr/share/conclave/monitoring"

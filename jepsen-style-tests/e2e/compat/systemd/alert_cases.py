@@ -26,6 +26,8 @@ CASES: dict[str, tuple[Series, str]] = {
     "a static cluster has lost a voter": (leader("a", size=0, connected=2), "VotersMissing"),
     "a voter was removed and not replaced": (leader("a", voters=2, connected=2), "VotersMissing"),
     "a node is blocked": (leader("a", blocked=1), "NodeBlocked"),
+    "a spare is ready": (leader("a") | target("s1", up=UP, conclave_waiting_as_spare=UP), ""),
+    "a spare is locked out": (leader("a") | target("s1", up=UP, conclave_waiting_as_spare=FAILS), "NodeWaiting"),
     "a member is cut off": (leader("a") | LEADERLESS, "MemberWithoutLeader"),
     "no member has a leader": (LEADERLESS, "NoQuorum"),
     "all nodes have lost their data and wait": (target("m1", up=UP, conclave_version=VANISHES), "NoQuorum"),
