@@ -62,16 +62,23 @@ class Health : public EndpointCommand {
     }
     std::vector<EndpointHealth> answers;
     bool all_well = true;
+    bool only_limited = true;
     for (std::future<EndpointHealth>& each : asked) {
       answers.push_back(each.get());
       all_well = all_well && answers.back().healthy;
+      only_limited = only_limited && (answers.back().healthy || IsRateLimit(answers.back().error));
     }
     printer.Health(answers);
-    if (!all_well) throw Failure(kError, "unhealthy cluster");
-    return kDone;
+    if (all_well) return kDone;
+    if (only_limited) Warn("only a rate limit rejected the check, so the cluster may be healthy");
+    throw Failure(kError, "unhealthy cluster");
   }
 
  private:
+  static bool IsRateLimit(std::string_view error) {
+    return error.find("rate limit") != std::string_view::npos;
+  }
+
   // A read that needs a majority. Whoever may not read the key has been told so by one.
   static EndpointHealth Ask(const Client& client, const std::string& endpoint, bool for_scripts) {
     EndpointHealth health;
@@ -90,6 +97,8 @@ class Health : public EndpointCommand {
         Tool::CallOn<wire::AlarmResponse>(client, "Maintenance/Alarm", wire::AlarmRequest());
     if (!alarms.ok()) {
       health.error = "Unable to fetch the alarm list";
+      if (absl::IsResourceExhausted(alarms.status()))
+        health.error += ": " + Tool::TextOf(alarms.status());
     } else if (!alarms->alarms().empty()) {
       health.error = "Active Alarm(s): ";
       for (const wire::AlarmMember& alarm : alarms->alarms()) {

@@ -4,6 +4,9 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <chrono>
+#include <future>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
@@ -115,6 +118,26 @@ std::string RosterText(const wire::RosterResponse& roster, const std::vector<Ros
                      roster.header().cluster_id(), size, roster.voters_size(), RosterTable(rows));
 }
 
+// Waits only briefly, because --endpoints often includes spares and stopped members.
+void WarnOfOtherClusters(Tool& tool, std::uint64_t shown) {
+  const std::vector<std::string> endpoints = EndpointsOf(tool.options());
+  if (endpoints.size() < 2) return;
+  std::map<std::string, std::future<absl::StatusOr<wire::StatusResponse>>> calls;
+  for (const std::string& endpoint : endpoints) {
+    const Client client = tool.ClientOf(endpoint).WithTimeout(std::chrono::seconds(1));
+    calls[endpoint] = std::async(std::launch::async, [client] {
+      return LocalCall<wire::StatusResponse>(client, "Maintenance/Status");
+    });
+  }
+  for (auto& [endpoint, call] : calls) {
+    const absl::StatusOr<wire::StatusResponse> status = call.get();
+    if (!status.ok() || status->header().cluster_id() == shown) continue;
+    Warn(fmt::format(
+        "{} belongs to another cluster, {:x}; name the members of one cluster only in --endpoints",
+        endpoint, status->header().cluster_id()));
+  }
+}
+
 class RosterStatusCommand : public Command {
  public:
   int Run(Tool& tool, const Words& words) override {
@@ -136,6 +159,7 @@ class RosterStatusCommand : public Command {
     } else {
       Print(RosterText(*roster, rows));
     }
+    WarnOfOtherClusters(tool, roster->header().cluster_id());
     return kDone;
   }
 };

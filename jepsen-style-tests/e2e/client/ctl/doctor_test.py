@@ -81,6 +81,15 @@ class DoctorTest(ToolTest):
 
 
 class MembersTest(DoctorTest):
+    def test_endpoint_health_names_a_rate_limit(self) -> None:
+        limits = pathlib.Path(self.directory, "limits.json")
+        limits.write_text(json.dumps({"limits": [{"per": "all", "methods": ["KV/Range"], "requests": "1/h"}]}))
+        self.cluster(flags=(f"--rate-limits-file={limits}",))
+        self.ctl("get", "k")
+        done = self.ctl("endpoint", "health")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"only a rate limit.*\nError: unhealthy cluster\n$")
+
     def test_healthy_cluster_then_lost_members_with_authentication(self) -> None:
         cluster = self.cluster(3, flags=("--bcrypt-cost=4",))
         self.expect("ok", {}, tolerance="The cluster tolerates 1 failure.")
