@@ -20,6 +20,7 @@
 #include "raft/base/posix_file_system.h"
 #include "raft/base/posix_scheduling.h"
 #include "raft/base/text.h"
+#include "raft/base/version.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/bootstrap/srv_discovery.h"
 #include "server/bootstrap/srv_records.h"
@@ -42,7 +43,9 @@
 #include "server/net/service_manager.h"
 #include "server/security.h"
 #include "server/server.h"
+#include "server/server_options.h"
 #include "server/storage.h"
+#include "server/tls_vitals.h"
 
 extern char** environ;
 
@@ -208,10 +211,18 @@ class MemberRun {
  private:
   // A node may wait forever, so the service manager must not wait for it.
   WaitingOptions WaitingOptionsOf(ServerSecurity& security) {
+    const auto vitals = [this, &security] {
+      conclavepb::MemberVitals own;
+      AddTlsVitals(security.expiry(), !config_.certs_dir.empty(), own);
+      return own.SerializeAsString();
+    };
     return {.seed = SeedFromSystem(),
             .peer_security = security.peers(),
             .client_security = security.clients(),
             .metrics_security = security.metrics(),
+            .check_files = [this] { return CheckMemberFiles(config_, file_system_, &clock_); },
+            .vitals = vitals,
+            .add_metrics = std::bind_front(AddTlsMetricsOf, std::cref(security.expiry())),
             .listening = [this] { NotifyReady(); },
             .stop_wanted = [this] { return stopping_; }};
   }
@@ -369,6 +380,8 @@ int Main(const std::vector<std::string>& arguments) {
   if (!log_options.ok()) return Fail(log_options.status());
   const absl::StatusOr<std::unique_ptr<LogSession>> log = LogSession::Start(*log_options);
   if (!log.ok()) return Fail(log.status());
+  Log(LogLevel::kInfo, "starting Conclave",
+      {{"version", ConclaveVersion()}, {"commit", ConclaveCommit()}});
   for (const std::string& warning : parsed->warnings) Log(LogLevel::kWarn, warning);
   if (absl::Status status = TakeDiscoveredMembers(file_system, parsed->config); !status.ok()) {
     return Fail(status);

@@ -16,10 +16,10 @@
 #include "server/api/probes.h"
 #include "server/console/console.h"
 #include "server/forming/data_marks.h"
+#include "server/forming/socket_join_transport.h"
 #include "server/gateway/gateway.h"
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
-#include "server/metrics/tls_metrics.h"
 #include "server/net/address.h"
 #include "server/ofrep/ofrep_routes.h"
 #include "server/security.h"
@@ -197,6 +197,9 @@ absl::Status Server::StartMember(uint64_t seed) {
     AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
     vitals.set_uses_join(!config_.join.empty());
   };
+  vitals_transport_ = std::make_unique<SocketJoinTransport>(loop_, security_->peers(), config_,
+                                                            PeerMethod::kVitals);
+  options->vitals_transport = vitals_transport_.get();
   options->autopilot.transport = locator_->transport();
   options->autopilot.locate = std::bind_front(&MemberLocator::Locate, locator_);
   guard_ = std::make_unique<RollbackGuard>(peers_.get());
@@ -240,9 +243,7 @@ absl::Status Server::StartClients() {
   telemetry_ = std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(),
                                            storage_, &member_->range_budget(),
                                            request_memory_.get(), member_->context().autopilot);
-  AddTlsMetrics(
-      telemetry_->registry(), [this] { return security_->expiry().Times(); },
-      [this](const std::string& use) { return !security_->expiry().ReloadError(use).empty(); });
+  AddTlsMetricsOf(security_->expiry(), telemetry_->registry());
 
   ServerContext shared;
   shared.loop = loop_;
@@ -302,8 +303,9 @@ absl::Status Server::StartZooKeeper(const ServerContext& clients) {
   absl::StatusOr<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
       config_, clients,
       {&member_->zookeeper(), peers_.get(), security_->clients(), &telemetry_->registry()});
-  if (port.ok()) zookeeper_ = *std::move(port);
-  return port.status();
+  if (!port.ok()) return port.status();
+  zookeeper_ = *std::move(port);
+  return absl::OkStatus();
 }
 
 Http2Options Server::FrontEndOptions() const {

@@ -123,7 +123,8 @@ class Server : private NodeObserver {
   std::unique_ptr<LimitsFile> limits_file_;
   std::unique_ptr<AuditLog> audit_log_;
   std::unique_ptr<Member> member_;
-  Node* node_ = nullptr;  // the member's
+  std::unique_ptr<JoinTransport> vitals_transport_;  // its pending calls refer to the member
+  Node* node_ = nullptr;                             // the member's
   std::unique_ptr<RootReset> root_reset_;
   std::unique_ptr<RequestMemory> request_memory_;
   std::unique_ptr<Telemetry> telemetry_;

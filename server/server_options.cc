@@ -1,14 +1,17 @@
 #include "server/server_options.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "server/audit/audit_output.h"
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
 #include "server/config/check_tls.h"
 #include "server/config/validate.h"
+#include "server/limits/limits_file.h"
 #include "server/logging/log.h"
 #include "server/zookeeper/port.h"
 
@@ -117,6 +120,22 @@ absl::StatusOr<MemberOptions> MemberOptionsOf(const ServerConfig& config, const 
                        .autopilot = AutopilotOptionsOf(config),
                        .authentication = *std::move(authentication),
                        .zookeeper = *std::move(zookeeper)};
+}
+
+absl::Status CheckMemberFiles(const ServerConfig& config, FileSystem& files, const Clock* clock) {
+  std::vector<std::string> warnings;  // the member logs them
+  absl::Status status =
+      MakeTokens(config.auth_token, Seconds(config.auth_token_ttl), files, clock, warnings)
+          .status();
+  status.Update(zookeeper::OptionsOf(config, files).status());
+  if (!config.rate_limits_file.empty())
+    status.Update(LimitsFile::Check(config.rate_limits_file, &files));
+  // Opening and closing a pipe would make its reader exit.
+  std::error_code ignored;
+  if (!config.audit_log.empty() && !std::filesystem::is_fifo(config.audit_log, ignored)) {
+    status.Update(OpenAuditOutput(config.audit_log).status());
+  }
+  return status;
 }
 
 }  // namespace conclave::server

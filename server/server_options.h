@@ -17,4 +17,8 @@ absl::StatusOr<MemberOptions> MemberOptionsOf(const ServerConfig& config, const 
                                               Executor* passwords, const Clock* clock,
                                               uint64_t seed);
 
+// Returns the error with which a member would fail to start because of its rate limits, token keys,
+// SASL users or audit log. A node checks this before it asks for a voter's place.
+absl::Status CheckMemberFiles(const ServerConfig& config, FileSystem& files, const Clock* clock);
+
 }  // namespace conclave::server

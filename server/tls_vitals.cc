@@ -3,6 +3,7 @@
 #include <ctime>
 
 #include "client/credentials/issuer.h"
+#include "server/metrics/tls_metrics.h"
 
 namespace conclave::server {
 
@@ -35,6 +36,12 @@ void AddTlsVitals(const ExpiryMonitor& monitor, bool has_certs_dir,
     client.set_subject(certificate.subject);
     client.set_expiry_seconds(certificate.expiry);
   }
+}
+
+void AddTlsMetricsOf(const ExpiryMonitor& monitor, MetricRegistry& registry) {
+  AddTlsMetrics(
+      registry, [&monitor] { return monitor.Times(); },
+      [&monitor](const std::string& use) { return !monitor.ReloadError(use).empty(); });
 }
 
 }  // namespace conclave::server

@@ -132,14 +132,26 @@ class CertRevoke : public Command {
       Print(fmt::format("Revoked the certificate {} of {}, which was valid until {}.\n",
                         each.serial, Visible(each.name), credentials::DateOf(each.expires)));
     }
-    Print(
-        fmt::format("To put this into effect, install {} on every member, read replica and spare.\n"
-                    "Open connections stay open until you restart the members, one at a time.\n",
-                    Visible(folder_ + credentials::kMemberFolder)));
+    Print(fmt::format(
+        "To put this into effect, install {} on every member, read replica and spare.\n"
+        "`conclavectl doctor` warns while their lists differ. It cannot check a stopped spare.\n"
+        "Open connections stay open until you restart the members, one at a time.\n",
+        Visible(folder_ + credentials::kMemberFolder)));
+    if (std::ranges::count(added, "root", &credentials::CertificateFacts::name) != 0)
+      WarnIfRootIsLockedOut(folder);
     return kDone;
   }
 
  private:
+  static void WarnIfRootIsLockedOut(CertsFolder& folder) {
+    const Certificates issued = folder.IssuedTo("root");
+    if (!issued.empty() && !folder.Revoked().contains(issued.back().serial)) return;
+    Warn(
+        fmt::format("root's current certificate is revoked; to keep administering the cluster, "
+                    "run `conclavectl cert client root --dir {}`",
+                    folder.path()));
+  }
+
   Certificates OfUser(const CertsFolder& folder, const std::string& user) const {
     RequireCertificateName(user, "revoke");
     Certificates chosen = folder.IssuedTo(user);

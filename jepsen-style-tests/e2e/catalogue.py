@@ -183,6 +183,7 @@ for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
 for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", "adopting": CTL, "changed_settings": CTL}.items():
     add(f"forming_{topic}", "e2e full", f"e2e.forming.{topic}_test", programs)
 add("forming_identity", "e2e full", "e2e.forming.identity_test", CTL)
+add("forming_stale_files", "e2e full", "e2e.forming.stale_files_test", CTL)
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
 add("production_systemd", "e2e slow full packaging", "e2e.compat.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
     "cpack mmdebstrap systemd-nspawn unshare nsenter ip pgrep", cost=450, skips=True)
@@ -257,7 +258,7 @@ WITH_IO_THREADS = """
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
-    zookeeper_shells restore_fencing_full chaos_security_static
+    zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

@@ -87,8 +87,8 @@ diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
   return facts;
 }
 
-// One call, which replies when all members have answered or timed out.
-struct Examination {
+// One call, which replies when all members and then all spares have answered or timed out.
+struct Examination : std::enable_shared_from_this<Examination> {
   void OnStatuses(const conclavepb::MembersStatusResponse& statuses) {
     answers = statuses;
     for (const conclavepb::MemberStatus& answer : statuses.members()) {
@@ -115,6 +115,29 @@ struct Examination {
 
   void FinishOne() {
     if (--pending > 0 || !call->open()) return;
+    if (spares != nullptr) facts.spares = diagnosis::SparesToAsk(facts);
+    if (facts.spares.empty()) return Reply();
+    pending = facts.spares.size();
+    for (size_t i = 0; i < facts.spares.size(); ++i) {
+      spares->Ask(facts.spares[i].peer_url, "",
+                  [self = shared_from_this(), i](const auto& replies) {
+                    self->OnSpareVitals(i, replies.front().response);
+                  });
+    }
+    executor->RunAt(executor->Now() + kVitalsTimeout, [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->Reply();
+    });
+  }
+
+  void OnSpareVitals(size_t index, const absl::StatusOr<std::string>& answer) {
+    conclavepb::MemberVitals vitals;
+    if (answer.ok() && vitals.ParseFromString(*answer))
+      facts.spares[index].vitals = std::move(vitals);
+    if (--pending == 0) Reply();
+  }
+
+  void Reply() {
+    if (std::exchange(replied, true) || !call->open()) return;
     conclavepb::DiagnosisResponse response = diagnosis::Diagnose(facts);
     *response.mutable_header() = answers.header();
     *response.mutable_members() = answers.members();
@@ -123,20 +146,25 @@ struct Examination {
   }
 
   CallRef call;
+  Executor* executor = nullptr;
+  JoinTransport* spares = nullptr;
   const Clock* clock = nullptr;
   int64_t started_ms = 0;
   int64_t asked_ms = 0;
   diagnosis::ClusterFacts facts;
   conclavepb::MembersStatusResponse answers;
   size_t pending = 0;
+  bool replied = false;
 };
 
 }  // namespace
 
-DiagnosisService::DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals process_vitals)
+DiagnosisService::DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals process_vitals,
+                                   JoinTransport* spares)
     : node_(node),
       peers_(peers),
       process_vitals_(std::move(process_vitals)),
+      spares_(spares),
       started_ms_(node->clock().WallMilliseconds()) {
   peers_->SetHandler(PeerMethod::kVitals, [this](std::string_view, PeerCalls::Answer answer) {
     answer(OwnVitals().SerializeAsString());
@@ -175,6 +203,8 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
 void DiagnosisService::Diagnose(const ApiContext& context, const CallRef& call) const {
   const auto examination = std::make_shared<Examination>();
   examination->call = call;
+  examination->executor = node_->lane();
+  examination->spares = spares_;
   examination->clock = &node_->clock();
   examination->started_ms = started_ms_;
   examination->asked_ms = node_->clock().WallMilliseconds();

@@ -17,6 +17,7 @@ namespace conclave::server {
 
 struct ApiContext;
 class Autopilot;
+class JoinTransport;
 
 class DiagnosisService {
  public:
@@ -24,7 +25,9 @@ class DiagnosisService {
   using ProcessVitals = std::function<void(conclavepb::MemberVitals&)>;
 
   // Answers the other members' calls from now on. `process_vitals` may be empty. Nothing is owned.
-  DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals process_vitals);
+  // `spares` calls PeerMethod::kVitals at a spare's URL, and may be null.
+  DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals process_vitals,
+                   JoinTransport* spares);
   ~DiagnosisService();
   DiagnosisService(const DiagnosisService&) = delete;
   DiagnosisService& operator=(const DiagnosisService&) = delete;
@@ -39,6 +42,7 @@ class DiagnosisService {
   Node* const node_;
   PeerCalls* const peers_;
   const ProcessVitals process_vitals_;
+  JoinTransport* const spares_;
   const int64_t started_ms_;
   const Autopilot* autopilot_ = nullptr;  // set by AddTo
 };

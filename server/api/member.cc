@@ -59,7 +59,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       range_budget_(options_.ranges.budget, node_->lane()),
       config_checks_(kConfigChecks, node_->lane(), options.authentication.background),
       flags_(node_->lane(), options.authentication.background),
-      diagnosis_(node_.get(), peers, std::move(options.process_vitals)),
+      diagnosis_(node_.get(), peers, std::move(options.process_vitals), options.vitals_transport),
       authentication_(std::move(options.authentication), node_.get()),
       context_{.node = node_.get(),
                .leader_guard = &leader_guard_,

@@ -42,6 +42,7 @@ struct MemberOptions {
   AuditLog* audit_log = nullptr;
   NodeObserver* observer = nullptr;
   DiagnosisService::ProcessVitals process_vitals = {};
+  JoinTransport* vitals_transport = nullptr;
 };
 
 class Member : private NodeObserver {

@@ -131,6 +131,18 @@ std::vector<std::string> MembersWithoutVitals(const ClusterFacts& facts) {
   return names;
 }
 
+std::vector<SpareFacts> SparesToAsk(const ClusterFacts& facts) {
+  const MemberFacts& own = MemberWithId(facts, facts.own_id);
+  if (!own.vitals || own.vitals->trust().empty()) return {};
+  std::vector<SpareFacts> spares;
+  const conclavepb::RosterResponse roster = MergedRoster(facts);
+  for (const conclavepb::WaitingNode& node : roster.waiting()) {
+    if (node.spare() && !node.peer_urls().empty())
+      spares.push_back({node.name(), node.peer_urls(0)});
+  }
+  return spares;
+}
+
 conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   conclavepb::DiagnosisResponse response;
   response.set_member(facts.own_name);
@@ -148,14 +160,16 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   for (const health::Member& member : cluster.members) {
     if (!member.answers) response.add_silent_members(member.id);
   }
-  for (const MemberFacts& member : facts.members) {
-    if (!member.vitals) continue;
-    for (const conclavepb::MemberTrust& trust : member.vitals->trust()) {
+  const auto add_trust = [&response](const auto& node) {
+    if (!node.vitals) return;
+    for (const conclavepb::MemberTrust& trust : node.vitals->trust()) {
       conclavepb::MemberTrust& named = *response.add_trust();
       named = trust;
-      named.set_member(member.name);
+      named.set_member(node.name);
     }
-  }
+  };
+  std::ranges::for_each(facts.members, add_trust);
+  std::ranges::for_each(facts.spares, add_trust);
   return response;
 }
 

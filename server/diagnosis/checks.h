@@ -29,4 +29,7 @@ std::vector<Check> ResourceChecks(const ClusterFacts& facts);
 // Returns the checks of certificates, trust and authentication.
 std::vector<Check> SecurityChecks(const ClusterFacts& facts);
 
+// Returns the spares that the members have reported, without vitals. Returns none without TLS.
+std::vector<SpareFacts> SparesToAsk(const ClusterFacts& facts);
+
 }  // namespace conclave::server::diagnosis

@@ -25,6 +25,13 @@ struct MemberFacts {
   int64_t clock_offset_ms = 0;
 };
 
+struct SpareFacts {
+  std::string name = {};
+  std::string peer_url = {};
+  std::optional<conclavepb::MemberVitals> vitals =
+      {};  // only its TLS files; empty without an answer
+};
+
 struct AlarmFacts {
   etcdserverpb::AlarmType type = etcdserverpb::NONE;
   uint64_t member = 0;
@@ -36,6 +43,7 @@ struct ClusterFacts {
   uint64_t own_id = 0;
   int64_t now_seconds = 0;  // since the Unix epoch
   std::vector<MemberFacts> members = {};
+  std::vector<SpareFacts> spares = {};
   std::vector<AlarmFacts> alarms = {};
   int64_t keys = 0;
   int64_t revision = 0;

@@ -118,16 +118,17 @@ Check CheckTrust(const ClusterFacts& facts) {
   }
   if (cas.empty()) return Skipped("trust", "TLS is not in use.");
   constexpr const char* kCopyCas =
-      "Copy the current TLS files to every member, and wait 5 seconds. Until then, do not continue "
+      "Copy the current TLS files to every member and spare, and wait 5 seconds. Until then, do "
+      "not continue "
       "a CA rotation.";
   Check check = Passed("trust", "All members have the same CAs and revocation lists.");
   for (const auto& [use, groups] : cas) ReportDifference(groups, use + " CAs", kCopyCas, check);
   ReportDifference(issuers, "signing CAs", kCopyCas, check);
   for (const auto& [use, groups] : revoked) {
-    ReportDifference(
-        groups, use + " revocation lists",
-        "Give every member the current list. Until then, some accept a revoked certificate.",
-        check);
+    ReportDifference(groups, use + " revocation lists",
+                     "Give every member and spare the current list. Until then, some accept a "
+                     "revoked certificate.",
+                     check);
   }
   return NotCheckedOn(check, missing);
 }
@@ -152,7 +153,12 @@ Check CheckAuthentication(const ClusterFacts& facts) {
 }  // namespace
 
 std::vector<Check> SecurityChecks(const ClusterFacts& facts) {
-  return {CheckCertificates(facts), CheckTrust(facts), CheckAuthentication(facts)};
+  // A spare can become a member at any time, with the files that it has.
+  ClusterFacts all = facts;
+  for (const SpareFacts& spare : facts.spares) {
+    all.members.push_back({.name = spare.name, .vitals = spare.vitals});
+  }
+  return {CheckCertificates(all), CheckTrust(all), CheckAuthentication(facts)};
 }
 
 }  // namespace conclave::server::diagnosis

@@ -4,4 +4,4 @@ conclave_library(conclave_joiner
 
 conclave_library(conclave_forming
   SOURCES bootstrap_from.cc socket_join_transport.cc waiting_node.cc own_host.cc
-  DEPS conclave_http2 conclave_joiner conclave_logging conclave_net conclave_peer conclave_restore nlohmann_json::nlohmann_json)
+  DEPS conclave_http2 conclave_joiner conclave_logging conclave_metrics conclave_net conclave_peer conclave_restore nlohmann_json::nlohmann_json)

@@ -275,10 +275,15 @@ std::string Joiner::ReasonOfCluster() const {
 std::string Joiner::ObstacleOf(const Response& response) const {
   if (!response.message.ok()) {
     if (SEEDED_BUG(kSilenceCountsAsEmpty)) return "";
+    const std::string error(MessageOf(response.message.status()));
+    if (error.find(" certificate") != std::string::npos ||
+        error.find("unknown ca") != std::string::npos) {
+      return fmt::format("{}; install the current TLS files on both nodes", error);
+    }
     return fmt::format(
         "no cluster was found, and none is created until {} reports that it is "
         "empty: {}",
-        response.address, MessageOf(response.message.status()));
+        response.address, error);
   }
   const peerpb::EmptyNode& node = response.message->empty();
   if (node.id() == id_) return "";

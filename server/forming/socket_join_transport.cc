@@ -12,6 +12,8 @@ namespace {
 
 // Covers connecting, both handshakes and the response.
 constexpr Duration kExchangeTimeout = Seconds(4);
+// Any client can request a diagnosis, and each exchange takes a thread and a socket.
+constexpr size_t kVitalsExchangesMax = 64;
 
 // Returns a URL for each node behind `url`. A name with one address is kept, so that the node's
 // certificate can be verified against it. Blocks.
@@ -40,6 +42,11 @@ SocketJoinTransport::~SocketJoinTransport() {
 }
 
 void SocketJoinTransport::Ask(const std::string& url, const std::string& request, Done done) {
+  if (method_ == PeerMethod::kVitals && exchanges_.size() >= kVitalsExchangesMax) {
+    return loop_->Post([alive = alive_, url, done = std::move(done)]() mutable {
+      if (*alive) done({Reply{url, absl::ResourceExhaustedError("too many calls in progress")}});
+    });
+  }
   if (idle_resolvers_.empty()) {
     idle_resolvers_.push_back(
         resolvers_.emplace_back(std::make_unique<PosixExecutor>("names")).get());
@@ -74,7 +81,7 @@ void SocketJoinTransport::Call(uint64_t number, const std::string& url,
                                                  .seed = number,
                                                  .ask_again = kExchangeTimeout,
                                                  .security = security_,
-                                                 .method = PeerMethod::kJoin,
+                                                 .method = method_,
                                                  .request = exchange.request},
                                     [this, number, index](absl::StatusOr<std::string> response) {
                                       OnAnswer(number, index, std::move(response));

@@ -21,9 +21,11 @@ class SocketJoinTransport : public JoinTransport {
  public:
   // Of a name with both IPv4 and IPv6 addresses, only the kind on which this node listens is
   // called. All pointers must outlive the transport.
-  SocketJoinTransport(EventLoop* loop, TransportSecurity* security, const ServerConfig& config)
+  SocketJoinTransport(EventLoop* loop, TransportSecurity* security, const ServerConfig& config,
+                      PeerMethod method = PeerMethod::kJoin)
       : loop_(loop),
         security_(security),
+        method_(method),
         ipv6_(config.listen_peer_urls.front().host.find(':') != std::string::npos) {}
   // Drops the calls in progress. Blocks until the name lookups in progress have returned.
   ~SocketJoinTransport() override;
@@ -51,6 +53,7 @@ class SocketJoinTransport : public JoinTransport {
 
   EventLoop* const loop_;
   TransportSecurity* const security_;
+  const PeerMethod method_;
   const bool ipv6_;
   // A thread for each concurrent exchange, so that a slow name does not delay the others.
   std::vector<std::unique_ptr<PosixExecutor>> resolvers_;

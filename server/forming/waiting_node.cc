@@ -17,6 +17,7 @@
 #include "server/http2/listen_urls.h"
 #include "server/http2/server.h"
 #include "server/logging/log.h"
+#include "server/metrics/waiting_metrics.h"
 #include "server/peer/peer_network.h"
 
 namespace conclave::server {
@@ -35,7 +36,8 @@ HttpRoute FixedRoute(std::string path, std::function<HttpResponse()> make) {
           }};
 }
 
-std::vector<HttpRoute> WaitingRoutes(const std::function<std::string()>& why) {
+std::vector<HttpRoute> WaitingRoutes(const std::function<std::string()>& why,
+                                     MetricRegistry* registry) {
   const auto reason = [why] { return "waiting to join a cluster: " + why(); };
   const auto ready = [reason] {
     return HttpResponse{.code = 503,
@@ -49,10 +51,13 @@ std::vector<HttpRoute> WaitingRoutes(const std::function<std::string()>& why) {
         .content_type = "application/json",
         .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)};
   };
-  // An empty page of metrics keeps a spare from being reported as a member that is down.
+  const auto metrics = [registry] {
+    return HttpResponse{.content_type = std::string(kMetricsContentType),
+                        .body = registry->Render()};
+  };
   return {FixedRoute("/livez", [] { return HttpResponse{.body = "ok\n"}; }),
           FixedRoute("/readyz", ready), FixedRoute("/health", health),
-          FixedRoute("/metrics", [] { return HttpResponse(); })};
+          FixedRoute("/metrics", metrics)};
 }
 
 JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64_t seed) {
@@ -94,10 +99,18 @@ class WaitingPorts {
                        [handlers](std::string_view request, PeerCalls::Answer answer) {
                          answer(handlers.answer(request));
                        });
+    peers_->SetHandler(PeerMethod::kVitals,
+                       [vitals = options.vitals](std::string_view, PeerCalls::Answer answer) {
+                         answer(vitals());
+                       });
+    options.add_metrics(metrics_);
+    AddWaitingMetrics(metrics_, [reason = handlers.reason] {
+      return reason().find("is a spare") != std::string::npos;
+    });
 
     ServerContext context;
     context.loop = loop;
-    context.routes = WaitingRoutes(handlers.reason);
+    context.routes = WaitingRoutes(handlers.reason, &metrics_);
     context.reuse_port = config.socket_reuse_port;
     // Without methods the server closes gRPC connections, so clients try another endpoint.
     Http2Server& probes = probes_.emplace(std::move(context));
@@ -114,6 +127,7 @@ class WaitingPorts {
  private:
   PosixExecutor background_{"background"};
   std::unique_ptr<PeerNetwork> peers_;
+  MetricRegistry metrics_;
   std::optional<Http2Server> probes_;
 };
 
@@ -123,6 +137,7 @@ absl::StatusOr<Identity> WaitForCluster(const ServerConfig& config, FileSystem& 
                                         const WaitingOptions& options) {
   absl::StatusOr<std::unique_ptr<DataDir>> reserved = DataDir::Reserve(fs, config);
   if (!reserved.ok()) return reserved.status();
+  if (absl::Status status = options.check_files(); !status.ok()) return status;
   loop->RunTurn(Duration::zero());  // updates the loop's time
   SocketJoinTransport transport(loop, options.peer_security, config);
   std::optional<Identity> identity;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -11,6 +12,7 @@
 #include "server/bootstrap/identity.h"
 #include "server/config/config.h"
 #include "server/forming/member_locator.h"
+#include "server/metrics/registry.h"
 #include "server/net/event_loop.h"
 #include "server/net/transport_security.h"
 
@@ -21,6 +23,9 @@ struct WaitingOptions {
   TransportSecurity* peer_security = nullptr;
   TransportSecurity* client_security = nullptr;
   TransportSecurity* metrics_security = nullptr;
+  std::function<absl::Status()> check_files;  // called once the data directory exists
+  std::function<std::string()> vitals;        // returns a conclavepb.MemberVitals
+  std::function<void(MetricRegistry&)> add_metrics;
   std::function<void()> listening;    // called once all ports are open
   std::function<bool()> stop_wanted;  // asked after each turn of the loop
 };

@@ -74,6 +74,10 @@ absl::StatusOr<std::unique_ptr<LimitsFile>> LimitsFile::Start(const std::string&
   return file;
 }
 
+absl::Status LimitsFile::Check(const std::string& path, FileSystem* files) {
+  return Reader(path, files).Read().status();
+}
+
 LimitsFile::LimitsFile(std::shared_ptr<Reader> reader, RateLimits* limits, Executor* lane,
                        Executor* background, LogLine log)
     : reader_(std::move(reader)),

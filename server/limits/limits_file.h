@@ -27,6 +27,8 @@ class LimitsFile {
                                                            FileSystem* files, RateLimits* limits,
                                                            Executor* lane, Executor* background,
                                                            LogLine log);
+  // Reads the file, and returns the error that Start would return.
+  static absl::Status Check(const std::string& path, FileSystem* files);
   ~LimitsFile();
   LimitsFile(const LimitsFile&) = delete;
   LimitsFile& operator=(const LimitsFile&) = delete;

@@ -12,6 +12,7 @@
 #include "server/metrics/registry.h"
 #include "server/metrics/server_metrics.h"
 #include "server/metrics/tls_metrics.h"
+#include "server/metrics/waiting_metrics.h"
 #include "server/zookeeper/metrics.h"
 
 namespace conclave::server {
@@ -55,6 +56,7 @@ std::vector<MetricFamily> AllMetricFamilies() {
   });
   ProbeMetrics(registry).OnCheck("readyz", "serializable_read", true);
   AddProcessMetrics(registry);
+  AddWaitingMetrics(registry, [] { return false; });
   AddTlsMetrics(
       registry,
       [] {

@@ -349,7 +349,9 @@ void PeerNetwork::OnMessages(PeerSession*, std::vector<raft::Message>& messages)
 void PeerNetwork::OnCall(PeerSession* session, const CallFrame& call) {
   const auto handler = handlers_.find(call.method);
   const bool may_ask =
-      !session->guest() || call.method == PeerMethod::kMembers || call.method == PeerMethod::kJoin;
+      !session->guest() || call.method == PeerMethod::kMembers ||
+      call.method == PeerMethod::kJoin ||
+      (call.method == PeerMethod::kVitals && options_.cluster_id == 0);  // a member asks a spare
   if (handler == handlers_.end() || !may_ask) {
     session->SendAnswer(call.call, absl::UnimplementedError("no such call between members here"));
     return;

@@ -36,28 +36,36 @@ std::string OutdatedFile(const wire::MemberTrust& trust, CertsFolder& folder,
   return lacks_entries ? credentials::kClientCrl : "";
 }
 
+// Returns the problem of a member or spare, to follow its name, or an empty string.
+std::string TrustProblem(const wire::DiagnosisResponse& diagnosis, const std::string& name,
+                         CertsFolder& folder, const std::string& signer_sha256) {
+  std::set<std::string> uses;
+  std::string outdated;
+  for (const wire::MemberTrust& trust : diagnosis.trust()) {
+    if (trust.member() != name) continue;
+    uses.insert(trust.use());
+    if (outdated.empty()) outdated = OutdatedFile(trust, folder, signer_sha256);
+  }
+  if (!uses.contains("peer") || !uses.contains("client")) return "does not report its CAs";
+  return outdated.empty() ? "" : "has not loaded the current " + outdated.substr(1);
+}
+
 std::vector<std::string> CompareCas(const wire::DiagnosisResponse& diagnosis, CertsFolder& folder,
                                     const std::string& signer_sha256) {
   if (diagnosis.members().empty()) return {"the cluster's release does not report its CAs"};
   std::vector<std::string> problems;
   for (const auto& status : diagnosis.members()) {
     const std::string& name = status.member().name();
-    std::set<std::string> uses;
-    std::string outdated;
-    for (const wire::MemberTrust& trust : diagnosis.trust()) {
-      if (trust.member() != name) continue;
-      uses.insert(trust.use());
-      if (outdated.empty()) outdated = OutdatedFile(trust, folder, signer_sha256);
-    }
     const std::string label = name.empty() ? fmt::format("{:x}", status.member().id()) : name;
-    if (!status.has_status()) {
-      problems.push_back(label + " does not answer");
-    } else if (!uses.contains("peer") || !uses.contains("client")) {
-      problems.push_back(label + " does not report its CAs");
-    } else if (!outdated.empty()) {
-      problems.push_back(
-          fmt::format("{} has not loaded the current {}", label, outdated.substr(1)));
-    }
+    const std::string problem = status.has_status()
+                                    ? TrustProblem(diagnosis, name, folder, signer_sha256)
+                                    : "does not answer";
+    if (!problem.empty()) problems.push_back(fmt::format("{} {}", label, problem));
+  }
+  for (const wire::WaitingNode& node : diagnosis.roster().waiting()) {
+    if (!node.spare()) continue;
+    const std::string problem = TrustProblem(diagnosis, node.name(), folder, signer_sha256);
+    if (!problem.empty()) problems.push_back(fmt::format("the spare {} {}", node.name(), problem));
   }
   return problems;
 }

@@ -10,7 +10,7 @@
 
 namespace conclave::ctl {
 
-// Returns one problem for each member that is not known to use the folder's CAs and revocations.
+// Returns one problem for each member or spare that may lack the folder's CAs or revocations.
 // Unless `signer_sha256` is empty, each member's own certificate must also come from that CA.
 // Connects as the folder's root unless `options` have a certificate. Blocks for some seconds if
 // there is a problem, because members may be about to reload their files.

@@ -50,17 +50,26 @@ std::int64_t DaysOfReplacement(const credentials::CertificateFacts& old, const C
   return cut_short ? std::max(days, kClientCertificateDays) : days;
 }
 
+void ReportSkippedUsers(std::vector<std::string> users, const char* state) {
+  constexpr std::size_t kNamesMax = 5;
+  if (users.empty()) return;
+  const std::string more =
+      users.size() > kNamesMax ? fmt::format(" and {} more", users.size() - kNamesMax) : "";
+  users.resize(std::min(users.size(), kNamesMax));
+  Print(fmt::format("Skipped the users with {} certificates: {}{}.\n", state,
+                    fmt::join(users, ", "), more));
+}
+
 // Returns the users whose folders it has updated.
 std::vector<std::string> ChangeClientFolders(CertsFolder& folder, int step) {
   const credentials::Revocations revoked = folder.Revoked();
   const Certificates cas = folder.ReadCertificates(MemberFile(credentials::kClientCa));
-  std::vector<std::string> updated;
+  std::vector<std::string> updated, expired_users, revoked_users;
   for (const std::string& user : folder.Users()) {
     const credentials::CertificateFacts current = folder.IssuedTo(user).back();
     const std::int64_t days = DaysOfReplacement(current, cas);
     if (days == 0 || revoked.contains(current.serial)) {
-      Print(fmt::format("Skipped {}, whose certificate {}.\n", Visible(user),
-                        days == 0 ? "has expired" : "is revoked"));
+      (days == 0 ? expired_users : revoked_users).push_back(Visible(user));
       continue;
     }
     if (step == kSignWithNew) {
@@ -71,6 +80,8 @@ std::vector<std::string> ChangeClientFolders(CertsFolder& folder, int step) {
     }
     updated.push_back(Visible(user));
   }
+  ReportSkippedUsers(expired_users, "expired");
+  ReportSkippedUsers(revoked_users, "revoked");
   return updated;
 }
 
@@ -143,7 +154,9 @@ class CertRotate : public Command {
     const std::vector<std::string> problems = MembersWithOtherCas(
         tool.options(), folder, step == kTrustBoth ? "" : new_ca.front().sha256);
     if (problems.empty())
-      return Print(fmt::format("All members use the files of step {}.\n", step));
+      return Print(fmt::format(
+          "All members use the files of step {}, as do the spares that `cluster status` lists.\n",
+          step));
     throw Failure(
         kError,
         fmt::format("cannot continue after step {} of 3: {}", step, fmt::join(problems, "; ")),

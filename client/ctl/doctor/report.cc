@@ -95,6 +95,27 @@ void CheckEndpoint(const Observations& seen, const MemberSample& sample,
                 : sample.advice);
 }
 
+// A member with outdated TLS files is silent to its peers, but this client has seen the cause.
+void AddTlsCauses(const Observations& seen, const wire::DiagnosisResponse& diagnosis,
+                  Report& report) {
+  for (const MemberSample& sample : seen.members) {
+    if (sample.error.find(" certificate") == std::string::npos ||
+        std::ranges::count(diagnosis.silent_members(), sample.id) == 0) {
+      continue;
+    }
+    for (Check::Finding& finding : *report.At("members").mutable_findings()) {
+      if (finding.member() != sample.name) continue;
+      if (finding.text().find(sample.error) == std::string::npos) {
+        finding.set_text(fmt::format("{} This client's error: {}.", finding.text(), sample.error));
+      }
+      finding.set_remedy(
+          "Install the current TLS files on it, because it may have missed a renewal or a CA "
+          "rotation. If it has them, read its log.");
+      break;
+    }
+  }
+}
+
 std::string WhyNoDiagnosis(const Observations& seen) {
   if (seen.diagnoses.empty())
     return "No member reported its status, so the cluster was not checked.";
@@ -126,13 +147,14 @@ void AddFinding(Check& check, health::Severity severity, std::string member, std
   health::WriteFinding({severity, std::move(member), std::move(text), std::move(remedy)}, check);
 }
 
-// Prefers the newest leader. In a partition without one, prefers the larger side.
+// Prefers the newest leader. In a partition without one, prefers the larger side, and a voter.
 const wire::DiagnosisResponse* BestDiagnosis(const Observations& seen) {
   const auto rank = [&seen](const MemberSample& sample) {
     const bool has_leader = sample.status->leader() != 0;
     return std::tuple(has_leader, has_leader ? sample.status->raftterm() : 0,
                       sample.status->leader() == sample.id,
-                      -DiagnosisOf(seen, sample)->silent_members_size());
+                      -DiagnosisOf(seen, sample)->silent_members_size(),
+                      !sample.status->islearner());
   };
   const MemberSample* best = nullptr;
   for (const MemberSample& sample : seen.samples) {
@@ -164,6 +186,7 @@ Report MakeReport(const Observations& observations, const wire::DiagnosisRespons
   report.member = diagnosis->member();
   report.cluster_id = diagnosis->header().cluster_id();
   report.checks.insert(report.checks.end(), diagnosis->checks().begin(), diagnosis->checks().end());
+  AddTlsCauses(observations, *diagnosis, report);
   if (!observations.read_error.empty() && report.At("quorum").result() != Check::CRITICAL &&
       report.At("alarms").result() != Check::CRITICAL) {
     AddFinding(report.At("quorum"), health::kOutage, "",

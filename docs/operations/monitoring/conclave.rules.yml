@@ -68,6 +68,14 @@ groups:
           summary: "A node cannot join {{ or $labels.cluster $labels.job }} without an operator"
           description: "conclavectl doctor names the node and the remedy."
 
+      - alert: ConclaveNodeWaiting
+        expr: conclave_waiting_as_spare == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is neither a member nor a usable spare"
+          description: "Its log and /readyz give the reason, such as outdated TLS files (docs/operations/forming.md)."
+
   - name: conclave
     rules:
       - alert: ConclaveMemberFenced

@@ -4,6 +4,7 @@
 """
 
 import json
+import pathlib
 import unittest
 
 from e2e.support.joining import Nodes
@@ -23,11 +24,36 @@ class FirstStartTest(unittest.TestCase):
                 self.assertEqual(node.request("/livez")[0], 200)
                 self.assertEqual(node.request("/health")[0], 503)
                 self.assertFalse(node.has_data())
+                self.assertIn("\nconclave_waiting_as_spare 0\n", node.request("/metrics")[1])
+                self.assertRegex(node.log(), r"starting Conclave.* version=\d")
             self.assertEqual(nodes[3].terminate(), 0)
             voters = nodes.form()
             self.assertEqual(len({node.ids()[0] for node in voters}), 1)
             nodes.ctl("put", "k", "v", via=[nodes[1]])
             self.assertEqual(nodes.ctl("get", "k", via=[nodes[2]]), "k\nv\n")
+
+    def test_a_node_with_an_unusable_file_exits_instead_of_waiting(self):
+        with Nodes(3) as nodes:
+            node, invalid = nodes[0], pathlib.Path(nodes.directory, "invalid")
+            invalid.write_text("limits: [")
+            node.set_flag("--listen-zookeeper-urls", nodes[1].client_url)
+            for flag, value in (("--rate-limits-file", invalid), ("--zookeeper-sasl-users-file", invalid),
+                                ("--auth-token", f"jwt,sign-method=RS256,priv-key={invalid}"), ("--audit-log", invalid / "log")):
+                node.set_flag(flag, value)
+                node.start()
+                self.assertEqual(node.wait_exited(), 1)
+                self.assertRegex(node.log(), f"conclave: {flag}.*{invalid}")
+                node.set_flag(flag, None)
+            node.wipe()
+            node.set_flag("--audit-log", f"{node.data_dir}/audit.log")
+            node.start()
+            node.wait_waiting("reports that it is empty")
+
+    def test_cluster_status_warns_of_an_endpoint_in_another_cluster(self):
+        with Nodes(1, size=1) as first, Nodes(1, size=1) as second:
+            both = first.form() + second.form()
+            self.assertEqual(first.ctl("cluster", "status", via=both).count("belongs to another cluster"), 1)
+            self.assertNotIn("Warning", first.ctl("cluster", "status", via=[first[0], first[0]]))
 
     def test_a_node_with_another_token_blocks_the_bootstrap(self):
         with Nodes(3) as nodes:

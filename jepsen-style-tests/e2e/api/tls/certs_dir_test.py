@@ -306,13 +306,24 @@ class CertsTest(unittest.TestCase):
         (self.root / "tls.key").mkdir()
         self.assertNotEqual(self.cert(*proceed, check=False).returncode, 0)
         (self.root / "tls.key").rmdir()
-        self.assertRegex(self.cert("rotate").stdout, r"(?s)interrupted.*Skipped expired.*Skipped revoked.*Step 2 of 3.*users: ada, root\.")
+        self.assertRegex(self.cert("rotate").stdout, r"(?s)interrupted.*: expired.*: revoked.*Step 2 of 3.*users: ada, root\.")
         self.cert(*proceed)
         self.assertIn("complete", self.cert(*proceed).stdout)
         member, = self.cluster().members
         self.ask(member, "get", "k", user="ada")
         for folder in (self.certs / "clients/revoked", self.certs / "clients/expired"):
             self.assert_rejected(member.client_port, self.context(folder / "tls.crt", folder / "tls.key"), "UNKNOWN_CA")
+
+    def test_revoking_the_current_certificate_of_root_warns_and_rotation_summarizes_revoked_users(self):
+        self.cert("init")
+        self.cert("client", "root")
+        self.assertEqual(self.cert("revoke", "root", "--keep-current").stderr, "")
+        self.assertIn("cert client root", self.cert("revoke", "root").stderr)
+        for user in "abcdef":
+            self.cert("client", user)
+            self.assertEqual(self.cert("revoke", user).stderr, "")
+        self.assertEqual(re.findall("Skipped.*", self.cert("rotate").stdout),
+                         ["Skipped the users with revoked certificates: a, b, c, d, e and 2 more."])
 
     def test_documented_revocation_rejects_all_certificates_of_the_user_without_a_restart(self):
         member, = self.cluster().members
