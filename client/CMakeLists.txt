@@ -32,7 +32,8 @@ endif()
 
 conclave_test(client_test SOURCES client_test.cc DEPS conclave_client)
 
-conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc DEPS conclave_client_threads)
+conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc APART backup/segment_reader_test.cc
+  DEPS conclave_client_threads conclave_backup_archive)
 
 add_subdirectory(examples)
 add_subdirectory(ctl)
