@@ -6,6 +6,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <ctime>
 #include <string>
 #include <vector>
 
@@ -20,12 +21,20 @@ namespace conclave::backup {
 namespace {
 
 std::atomic<bool> stop_requested = false;
+std::atomic<int64_t> first_signal_ms = 0;
 
-// The first signal stops the command in order, and the second one ends the process.
+// The first signal stops the command in order, and a later one ends the process. Signals within a
+// second count as one, because `timeout` signals both the process and its group.
 void HandleSignals() {
   struct sigaction action {};
   action.sa_handler = [](int signal) {
-    if (stop_requested.exchange(true)) std::_Exit(128 + signal);
+    timespec now{};
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    const int64_t now_ms = now.tv_sec * 1'000 + now.tv_nsec / 1'000'000;
+    int64_t first_ms = 0;
+    const bool is_first = first_signal_ms.compare_exchange_strong(first_ms, now_ms);
+    if (!is_first && now_ms - first_ms >= 1'000) std::_Exit(128 + signal);
+    stop_requested = true;
   };
   action.sa_flags = SA_RESTART;
   sigaction(SIGINT, &action, nullptr);
@@ -51,6 +60,19 @@ void TakeUrl(const std::string& command, const std::vector<std::string>& words, 
   to.url = last == 0 ? "." : path.substr(0, last);
 }
 
+// Shells leave the tilde in --to=~/backup, and so does systemd.
+void RejectTildes(const Invocation& invocation) {
+  const ctl::BackupFlags& flags = invocation.flags;
+  for (const std::string& path : {invocation.url, flags.output, flags.temp_dir, flags.member[0]}) {
+    if (path != "~" && !path.starts_with("~/")) continue;
+    throw ctl::Failure(
+        ctl::kBadArguments,
+        fmt::format(
+            "the ~ in {0} was not expanded; write the full path, or ./{0} for a folder named ~",
+            path));
+  }
+}
+
 int RunCommand(const std::string& command, const std::vector<std::string>& arguments) {
   if (command != "run" && command != "list" && command != "verify" && command != "restore") {
     throw ctl::Failure(ctl::kBadArguments,
@@ -71,6 +93,7 @@ int RunCommand(const std::string& command, const std::vector<std::string>& argum
     }
   }
   TakeUrl(command, words.All(), invocation);
+  RejectTildes(invocation);
   const std::string& format = invocation.options.format;
   if (format != "simple" && (command != "list" || format != "json")) {
     PrintLine(fmt::format("Warning: backup {} has no output format {}", command, format));

@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import time
 import unittest
@@ -217,6 +218,14 @@ class ContinuousBackupTest(unittest.TestCase):
             self.member.start()
             agent.catch_up()
 
+    def test_two_quick_signals_count_as_one(self):
+        with self.agent("--interval=1h") as agent:
+            agent.wait_above("verified_timestamp_seconds")
+            revision = self.put("last")
+            agent.process.send_signal(signal.SIGINT)  # the kernel could merge two equal signals
+            agent.stop()
+        self.assertEqual(timelines(self.archive)[0]["last_revision"], revision)
+
     def test_rejects_wrong_arguments(self):
         run = ("run", f"--endpoints={self.member.client_address}")
         to, restore = f"--to={self.archive}", ("restore", self.archive, f"--output={self.output}")
@@ -225,6 +234,7 @@ class ContinuousBackupTest(unittest.TestCase):
             (128, "--keep: expected a duration", (*run, to, "--keep=7")),
             (128, "--interval: expected a duration", (*run, to, "--interval=0s")),
             (128, "unsupported archive URL", (*run, "--to=gs://bucket")),
+            (128, "was not expanded", (*run, "--to=~/archive")),
             (1, "--temp-dir", (*run, to, f"--temp-dir={self.archive}/absent")),
             (1, "Address already in use", (*run, to, f"--listen-metrics={self.member.client_address}")),
             (128, "exclude each other", (*restore, "--revision=2", "--time=2020-01-01 00:00")),
