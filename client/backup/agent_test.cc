@@ -328,6 +328,7 @@ TEST_F(AgentTest, KeepsTimesDuringAnOutageOfTheStore) {
   const absl::StatusOr<Restored> restored = Restore({.time_ms = time_ms});
   ASSERT_TRUE(restored.ok()) << restored.status();
   EXPECT_EQ(restored->records, cluster_.At(41));
+  EXPECT_THAT(log_, Contains("the archive accepts uploads again"));
   EXPECT_EQ(RestorableTimes(Timelines()[0]).size(), 1U);
 }
 
@@ -469,6 +470,42 @@ TEST_F(AgentTest, ANewSnapshotHealsALostSegment) {
   Pass(11 * kMinuteMs);
   EXPECT_THAT(log_, Contains(HasSubstr("are missing, so no snapshot leads to revision 11")));
   ExpectRestores(cluster_.revision(), cluster_.revision());
+}
+
+TEST_F(AgentTest, ANewSnapshotHealsATruncatedSegment) {
+  options_.snapshot_every_ms = 600 * kMinuteMs;
+  for (const bool restarts : {true, false}) {
+    for (const size_t size : {0, 60}) {
+      store_.objects.clear();
+      Restart();
+      Work(15);
+      Restart();
+      Pass(5'000);  // the agent has read the intact segment
+      const Timeline timeline = Timelines()[0];
+      store_.objects[timeline.KeyOf(timeline.segments.at(2))].resize(size);
+      ASSERT_FALSE(Restore({}).ok());
+      EXPECT_EQ(Timelines()[0].FindTruncated(timeline.snapshots[0]).has_value(), size == 0);
+      if (restarts) Restart();
+      Pass(restarts ? 10'000 : 11 * kMinuteMs);
+      EXPECT_GT(status().verification_failures, 0U);
+      EXPECT_EQ(Timelines()[0].snapshots.size(), 2U);
+      ExpectRestores(cluster_.revision(), cluster_.revision());
+    }
+  }
+}
+
+TEST_F(AgentTest, RestoresATimeInAnOutageWithoutWrites) {
+  Work(2);
+  Pass(4'000);
+  Restart(0);
+  Pass(kMinuteMs);
+  const int64_t time_ms = now_ms_ - 1'000;
+  Restart();
+  Pass(4'000);
+  Work(5);
+  ASSERT_EQ(Refusal({.time_ms = time_ms}), "");
+  EXPECT_EQ(Restore({.time_ms = time_ms})->records, cluster_.At(3));
+  EXPECT_THAT(WarningAt(time_ms), HasSubstr("no key changed"));
 }
 
 TEST_F(AgentTest, PrunesAFullArchiveOnceObjectsExpireAndNotBefore) {

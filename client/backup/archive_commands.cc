@@ -32,6 +32,17 @@ std::vector<Timeline> NamedTimelines(ObjectStore& store, const Invocation& invoc
   return {*Require(ChooseTimeline(all, invocation.flags.timeline))};
 }
 
+// Returns why the newest revision cannot be restored, as far as a listing shows, or "".
+std::string ListedDamage(const Timeline& timeline) {
+  if (!timeline.CanRestore(timeline.LastRevision())) {
+    return fmt::format("no snapshot leads to the newest revision, {}", timeline.LastRevision());
+  }
+  const std::optional<Name> truncated = timeline.FindTruncated(timeline.snapshots.back());
+  if (!truncated) return "";
+  return fmt::format("object {} is truncated, so restores that need it fail",
+                     timeline.KeyOf(*truncated));
+}
+
 nlohmann::ordered_json JsonOf(const Timeline& timeline) {
   nlohmann::ordered_json ranges = nlohmann::ordered_json::array();
   for (const RevisionRange& range : timeline.Restorable()) {
@@ -48,7 +59,7 @@ nlohmann::ordered_json JsonOf(const Timeline& timeline) {
           {"last_revision", timeline.LastRevision()},
           {"last_time", timeline.LastTime() / 1000},
           {"verified_time", timeline.verified.empty() ? 0 : timeline.verified.back().to_ms / 1000},
-          {"restorable", timeline.CanRestore(timeline.LastRevision())},
+          {"restorable", ListedDamage(timeline).empty()},
           {"revisions", ranges},
           {"snapshots", snapshots},
           {"segments", timeline.segments.size()},
@@ -67,10 +78,8 @@ void PrintTimeline(const Timeline& timeline) {
     fmt::print("  snapshot   {}, revision {}, {}\n", TimeText(snapshot.to_ms), snapshot.last,
                timeline.IsVerified(snapshot) ? "verified" : "not verified");
   }
-  if (!timeline.CanRestore(timeline.LastRevision())) {
-    fmt::print("  warning    no snapshot leads to the newest revision, {}\n",
-               timeline.LastRevision());
-  }
+  const std::string damage = ListedDamage(timeline);
+  if (!damage.empty()) fmt::print("  warning    {}\n", damage);
 }
 
 std::optional<int64_t> RevisionFlag(std::string_view flag, const std::string& text, int64_t least) {
@@ -172,6 +181,7 @@ RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& worksp
   RestoreSubject subject{.timeline = timeline.name(), .revision = point.revision};
   if (member && member->initial_cluster.size() > 1) {
     subject.member = member->name;
+    subject.cluster_size = member->initial_cluster.size();
     subject.token = member->initial_cluster_token;
   }
   const int64_t final_revision =
@@ -241,8 +251,12 @@ int VerifyArchive(const Invocation& invocation) {
                RangesText(timeline.Restorable()));
     passed = passed && result.problems.empty();
   }
-  if (!passed) throw ctl::Failure(ctl::kError, "the archive has failed verification");
-  return ctl::kDone;
+  if (passed) return ctl::kDone;
+  throw ctl::Failure(
+      ctl::kError, "the archive has failed verification",
+      "Put back missing or corrupt objects if you have a copy. Otherwise keep `conclavectl backup "
+      "run` running: restores from its next snapshot do not need them. Verification fails until "
+      "they are pruned after --keep, or until you delete their timeline if it is an old one.");
 }
 
 int RestoreArchive(const Invocation& invocation) {

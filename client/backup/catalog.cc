@@ -142,6 +142,20 @@ bool Timeline::CanRestore(int64_t revision) const {
   });
 }
 
+std::optional<Name> Timeline::FindTruncated(const Name& snapshot) const {
+  constexpr uint32_t kHeadAndChecksumBytes = 48;
+  if (snapshot.listed_bytes < kHeadAndChecksumBytes) return snapshot;
+  for (const Name& name : segments) {
+    if (name.listed_bytes < kHeadAndChecksumBytes && !name.Precedes(snapshot)) return name;
+  }
+  for (const Name& name : others) {
+    const bool is_its_part = name.kind == Kind::kPart && !name.unfinished &&
+                             name.from_ms == snapshot.from_ms && name.to_ms == snapshot.to_ms;
+    if (is_its_part && name.listed_bytes < kHeadAndChecksumBytes) return name;
+  }
+  return std::nullopt;
+}
+
 void CatalogBuilder::Add(std::string_view key, uint64_t bytes) {
   const size_t slash = key.find('/');
   if (slash == std::string_view::npos) return;
@@ -153,6 +167,8 @@ void CatalogBuilder::Add(std::string_view key, uint64_t bytes) {
   });
   if (timeline == timelines_.end()) timeline = timelines_.insert(timeline, *named);
   timeline->others.push_back(*name);
+  timeline->others.back().listed_bytes =
+      static_cast<uint32_t>(std::min<uint64_t>(bytes, UINT32_MAX));
   timeline->bytes += bytes;
 }
 

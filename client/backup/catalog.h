@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 namespace conclave::backup {
@@ -29,10 +30,13 @@ struct Name {
   // shows the store at some moment between the two.
   int64_t from_ms = 0;
   int64_t to_ms = 0;
-  uint64_t id = 0;          // random, so that agents never overwrite each other's objects
-  bool unfinished = false;  // a temporary file of a folder
+  uint64_t id = 0;            // random, so that agents never overwrite each other's objects
+  bool unfinished = false;    // a temporary file of a folder
+  uint32_t listed_bytes = 0;  // the object's size in a listing; not part of the name
 
-  auto operator<=>(const Name&) const = default;
+  auto Fields() const { return std::tie(kind, first, last, from_ms, to_ms, id, unfinished); }
+  std::strong_ordering operator<=>(const Name& other) const { return Fields() <=> other.Fields(); }
+  bool operator==(const Name& other) const { return Fields() == other.Fields(); }
 
   // Parses the result of Text.
   static std::optional<Name> Parse(std::string_view text);
@@ -84,6 +88,8 @@ struct Timeline {
   std::vector<RevisionRange> Restorable() const;
   // Returns true if Restorable contains `revision`.
   bool CanRestore(int64_t revision) const;
+  // Returns an object that restores from `snapshot` need, and that is too short to be valid.
+  std::optional<Name> FindTruncated(const Name& snapshot) const;
 };
 
 // Sorts the keys of a listing into timelines. It takes 56 bytes for each object.

@@ -36,7 +36,7 @@ std::function<void(const absl::Status&)> RetryPrinter(std::chrono::nanoseconds l
 void Require(const absl::Status& status) {
   if (status.ok()) return;
   const int exit_status = absl::IsCancelled(status) ? ctl::kInterrupted : ctl::kError;
-  throw ctl::Failure(exit_status, std::string(MessageOf(status)));
+  throw ctl::Failure(exit_status, MessageWithSpaceRemedy(status));
 }
 
 void PrintLine(const std::string& text) {

@@ -367,7 +367,10 @@ absl::Status Recorder::Upload() {
     absl::Status status = WriteObject(store_, timeline_.KeyOf(name), uploads_.front().second);
     const bool had_failed = std::exchange(upload_failed_, !status.ok());
     if (!status.ok()) return status;
-    if (had_failed) agent_.Update([](AgentStatus& s) { ++s.outages; });
+    if (had_failed) {
+      agent_.log("the archive accepts uploads again");
+      agent_.Update([](AgentStatus& s) { ++s.outages; });
+    }
     if (name.kind != Kind::kSegment) continue;
     agent_.Update([&name](AgentStatus& s) {
       ++s.segments;

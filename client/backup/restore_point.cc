@@ -10,8 +10,8 @@
 namespace conclave::backup {
 namespace {
 
-// A restore by time fails if the last mark is older than this, because it would silently lose the
-// writes in between.
+// A restore by time fails if the last mark is older than this, unless the next mark shows that
+// there were no writes in between.
 constexpr int64_t kMarkAgeMaxMs = 30'000;
 // Above this age the agent has missed a mark, and the restore warns.
 constexpr int64_t kMarkAgeUsualMs = 2'000;
@@ -152,18 +152,25 @@ absl::StatusOr<RestorePoint> FindByTime(ObjectStore& store, const Timeline& time
   const int64_t limit =
       is_stale && !in_gap ? RevisionLimitAt(store, timeline, near.next, time_ms) : 0;
   const std::string advice = UntimedAdvice(point.revision, limit);
-  if (point.revision != 0 && (in_gap || time_ms - point.marked_ms > kMarkAgeMaxMs)) {
+  const bool in_outage = time_ms - point.marked_ms > kMarkAgeMaxMs;
+  const bool may_lack_writes = near.next == nullptr || !advice.empty();
+  if (point.revision != 0 && (in_gap || (in_outage && may_lack_writes))) {
     return refuse(fmt::format(
         "{}; the nearest restorable time is {} (revision {}){}{}",
         in_gap ? CauseOfGap(store, timeline, reach) : "the agent recorded nothing at that time",
         TimeText(point.marked_ms), point.revision,
         near.next_ms == kAnyTime ? "" : fmt::format(", or {}", TimeText(near.next_ms)), advice));
   }
-  if (is_stale && (near.next == nullptr || !advice.empty())) {
+  if (is_stale && may_lack_writes) {
     point.warning = fmt::format(
         "the agent recorded no time from {} to {}, so this restore lacks any writes "
         "in between{}",
         TimeText(point.marked_ms), TimeText(time_ms), advice);
+  } else if (in_outage) {
+    point.warning = fmt::format(
+        "the agent recorded nothing from {} to {}; no key changed in between, but users and roles "
+        "may have",
+        TimeText(point.marked_ms), TimeText(near.next_ms));
   }
   if (absl::Status s = AddSnapshot(store, timeline, point); !s.ok()) return s;
   return point;

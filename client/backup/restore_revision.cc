@@ -55,17 +55,32 @@ absl::StatusOr<kv::RaisedRevision> ChooseRestoredRevision(ObjectStore& store,
   const std::string prefix = RestoreRecordPrefix(subject, latest);
   std::erase_if(records, [&](const std::string& key) { return !key.starts_with(prefix); });
   const bool repeated = std::ranges::count(records, RestoreRecordKey(subject, latest)) > 0;
-  if (!records.empty() && !repeated && latest > subject.revision) {
+  // A minority cannot have accepted writes, so its revision is still unused.
+  const bool may_have_served = repeated && records.size() > subject.cluster_size / 2;
+  if (!records.empty() && !may_have_served && latest > subject.revision) {
     return kv::RaisedRevision{.revision = latest};
   }
   // Concurrent restores agree on a round number, even while the archive grows.
   const int64_t steps = known / kv::kRestoreRevisionStep + 2;
   kv::RaisedRevision next{.revision = steps * kv::kRestoreRevisionStep};
+  if (repeated && records.size() < subject.cluster_size) {
+    return absl::FailedPreconditionError(fmt::format(
+        "cannot tell whether this begins a new restore: the last one covers {} of {} members, "
+        "including {}; if they have not been started since, pass --bump-revision={} to match them; "
+        "otherwise pass --bump-revision={}, and then restore all other members again",
+        records.size(), subject.cluster_size, subject.member, latest - subject.revision,
+        next.revision - subject.revision));
+  }
   if (repeated) {
     next.warning = fmt::format(
         "member {} was restored before, so this starts a new cluster and the other members must be "
         "restored again; to match the earlier restore instead, pass --bump-revision={}",
         subject.member, latest - subject.revision);
+  } else if (latest > 0) {
+    next.warning = fmt::format(
+        "the archive's last restore was of other data or for another cluster, so this starts a new "
+        "cluster; restore all other members after this one, with --revision={}",
+        subject.revision);
   }
   return next;
 }

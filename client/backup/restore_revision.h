@@ -20,11 +20,13 @@ struct RestoreSubject {
   // The name of one of several members, and their cluster token. Otherwise both are empty.
   std::string member = {};
   std::string token = {};
+  size_t cluster_size = 1;
 };
 
 // Returns a revision above all that the archive has recorded. A member gets the revision of the
-// latest restore instead if that restored the same data, and only for other members of its cluster.
-// Returns the errors of the listing.
+// latest restore instead if that restored the same data, and only for other members of its cluster
+// or for a minority. Fails with FailedPrecondition if the member may belong to either that restore
+// or a new one, and with the errors of the listing.
 absl::StatusOr<kv::RaisedRevision> ChooseRestoredRevision(ObjectStore& store,
                                                           const std::vector<Timeline>& timelines,
                                                           const RestoreSubject& subject,

@@ -120,7 +120,9 @@ int RunAgent(const Invocation& invocation) {
   std::thread snapshots([&] {
     while (!stopping) {
       const absl::Status status = snapshotter.Step();
-      if (!status.ok() && !stopping) agent.log(fmt::format("retrying: {}", MessageOf(status)));
+      if (!status.ok() && !stopping) {
+        agent.log(fmt::format("retrying: {}", MessageWithSpaceRemedy(status)));
+      }
       PauseUnlessStopping(1, stopping);
     }
     PauseUnlessStopping(10, recording_ended);

@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "client/backup/pruning.h"
+#include "client/backup/segment_reader.h"
 #include "client/backup/verify.h"
+#include "raft/base/text.h"
 #include "server/restore/snapshot_image.h"
 
 namespace conclave::backup {
@@ -80,7 +82,8 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   const Timeline& timeline = *listed;
   const Name newest = NewestUntil(timeline.snapshots, agent_.now_ms());
   const int64_t verified_ms = NewestUntil(timeline.verified, agent_.now_ms()).to_ms;
-  if (timeline.IsVerified(newest)) unrestorable_ = 0;
+  if (timeline.IsVerified(newest) && failed_ != newest) unrestorable_ = 0;
+  absl::Status result = DetectDamage(timeline, newest);
   const bool is_covered =
       newest.last >= status.archived_revision || timeline.CanRestore(status.archived_revision);
   const bool has_lost_objects = !is_covered && status.covered_session == status.session;
@@ -97,7 +100,6 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   });
   // Verification comes first. Otherwise it would never run if snapshots take longer than their
   // interval.
-  absl::Status result;
   if (newest != Name() && !timeline.IsVerified(newest) && failed_ != newest) {
     if (status.archived_revision < newest.last) {
       awaited_revision_ = newest.last;
@@ -123,6 +125,42 @@ absl::Status Snapshotter::Maintain(const AgentStatus& status) {
   }
   result.Update(saved);
   return result;
+}
+
+// Finds damage that has occurred since the verification of `newest`, and makes a snapshot due.
+absl::Status Snapshotter::DetectDamage(const Timeline& timeline, const Name& newest) {
+  const bool was_examined = timeline.IsVerified(newest) || failed_ == newest;
+  if (!was_examined || unrestorable_ > 0) return absl::OkStatus();
+  absl::Status status = ReadChangedSegments(timeline, newest);
+  const std::optional<Name> truncated = timeline.FindTruncated(newest);
+  if (status.ok() && truncated) status = ReadObject(store_, timeline.KeyOf(*truncated)).status();
+  if (!absl::IsDataLoss(status)) return status;
+  agent_.log(fmt::format("verification failed: {}; saving a new snapshot", MessageOf(status)));
+  agent_.Update([](AgentStatus& s) { ++s.verification_failures; });
+  failed_ = newest;
+  unrestorable_ = 1;
+  return absl::OkStatus();
+}
+
+// Reads each segment after `newest` once, and again if its size changes.
+absl::Status Snapshotter::ReadChangedSegments(const Timeline& timeline, const Name& newest) {
+  std::vector<Name> names = timeline.segments;
+  std::erase_if(names, [&](const Name& name) {
+    const auto known = std::ranges::lower_bound(intact_, name);
+    return name.Precedes(newest) ||
+           (known != intact_.end() && *known == name && known->listed_bytes == name.listed_bytes);
+  });
+  SegmentReader reader(store_, timeline, names);
+  const auto ignore = [](const mvccpb::Event&) { return absl::OkStatus(); };
+  for (size_t i = 0; i < names.size(); ++i) {
+    Segment segment;
+    absl::Status status = reader.Next(segment);
+    if (status.ok()) status = ReadEvents(store_, timeline, segment, newest.last, ignore);
+    if (status.ok()) status = workspace_.progress("checking segments", i + 1, names.size());
+    if (!status.ok()) return status;
+  }
+  intact_ = timeline.segments;
+  return absl::OkStatus();
 }
 
 // Objects are pruned as soon as they expire, so a full archive has nothing left to prune.
@@ -160,7 +198,7 @@ absl::Status Snapshotter::Save(const Timeline& timeline, int64_t archived_revisi
   const auto append = [&](std::string_view bytes) {
     if (absl::Status s = (*file)->WriteAt(size, bytes); !s.ok()) return s;
     size += bytes.size();
-    return workspace_.progress("saving a snapshot, MiB", size >> 20, 0);
+    return workspace_.progress(fmt::format("saving a snapshot: {} MiB", size >> 20), 0, 0);
   };
   if (absl::Status s = source_.Snapshot(append); !s.ok()) return s;
   const absl::StatusOr<Checkpoint> after = source_.Check({});

@@ -1,6 +1,6 @@
 // Saves snapshots to the timeline that the Recorder writes, verifies them, and prunes what is older
 // than the retention. It decides from a listing of the archive, so a restarted agent or a second
-// one does not repeat work, and a lost segment is healed by a new snapshot. One thread.
+// one does not repeat work, and a new snapshot heals a lost or corrupt segment. One thread.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,8 @@ class Snapshotter {
 
  private:
   absl::Status Maintain(const AgentStatus& status);
+  absl::Status DetectDamage(const Timeline& timeline, const Name& newest);
+  absl::Status ReadChangedSegments(const Timeline& timeline, const Name& newest);
   int64_t TimeUntilSnapshotMs(const Name& newest) const;
   int64_t TimeUntilListingMs(const Timeline& timeline) const;
   absl::Status Save(const Timeline& timeline, int64_t archived_revision);
@@ -51,6 +53,7 @@ class Snapshotter {
   std::optional<Name> failed_;    // a snapshot whose verification has found a problem
   std::optional<Name> unmarked_;  // a verified snapshot whose marker did not fit into the archive
   std::vector<Name> abandoned_;   // the latest snapshots whose upload has failed
+  std::vector<Name> intact_;      // the segments of the last listing that showed no damage
   int64_t unrestorable_ = 0;      // consecutive verifications that could not replay to the end
   int64_t pruned_ms_ = 0;         // when this agent last began to prune
   int64_t saved_ms_ = 0;          // when this agent last saved a snapshot

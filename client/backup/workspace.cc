@@ -31,6 +31,14 @@ void RemoveAbandonedFolders(FileSystem& fs, const std::string& parent) {
 
 }  // namespace
 
+std::string MessageWithSpaceRemedy(const absl::Status& status) {
+  std::string text(status.message());
+  if (absl::IsResourceExhausted(status) && text.find(kScratchPrefix) != std::string::npos) {
+    text += "; choose a --temp-dir with free space for three snapshots";
+  }
+  return text;
+}
+
 absl::StatusOr<std::unique_ptr<ScratchFolder>> ScratchFolder::Create(const std::string& parent) {
   std::unique_ptr<ScratchFolder> folder(new ScratchFolder());
   RemoveAbandonedFolders(folder->fs_, parent);

@@ -20,6 +20,9 @@ struct Workspace {
   std::function<absl::Status(std::string_view task, uint64_t done, uint64_t total)> progress;
 };
 
+// Returns the message of `status`, with a remedy if it says that a ScratchFolder is full.
+std::string MessageWithSpaceRemedy(const absl::Status& status);
+
 // A private folder that the destructor removes. Its files are never synced.
 class ScratchFolder {
  public:

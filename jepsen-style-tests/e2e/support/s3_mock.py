@@ -59,7 +59,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def list_objects(self, query: dict[str, str]) -> Response:
         after, size = base64.b64decode(query.get("continuation-token", "").removeprefix(PAGING_PREFIX)).decode(), self.server.page
         names = sorted(name for name in list(self.server.objects) if name.startswith(query["prefix"]) and name > after)
-        page = "".join(f"<Contents><Key>{escape(name)}</Key><Size>1</Size></Contents>" for name in names[:size])
+        page = "".join(f"<Contents><Key>{escape(name)}</Key><Size>{len(self.server.objects.get(name, ()))}</Size></Contents>"
+                       for name in names[:size])
         if len(names) > size:
             token = PAGING_PREFIX + base64.b64encode(names[size - 1].encode()).decode()
             page += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{token}</NextContinuationToken>"

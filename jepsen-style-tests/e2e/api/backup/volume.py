@@ -29,6 +29,7 @@ def exercise(cluster: Cluster, store: rpc.Connection, volume: str) -> None:
     space = os.statvfs(volume)
     Path(volume, "other").write_bytes(bytes(space.f_bavail * space.f_frsize))
     assert os.statvfs(volume).f_bavail == 0
+    assert "choose a --temp-dir" in backup("verify", volume, f"--temp-dir={volume}", status=1)
     store.call("KV.Put", key=b"while full", value=b"v")
     with Agent(volume, cluster.endpoints, "--keep=1s", "--interval=1s") as agent:
         agent.wait_above("archived_revision", 1)

@@ -187,12 +187,12 @@ class SeparateMembersTest(unittest.TestCase):
         self.revision = call(self.cluster.members[0], "KV.Put", key=b"k").header.revision
         self.archive = archive_of(self.cluster)
 
-    def restore(self, member: Member, *flags: str) -> str:
+    def restore(self, member: Member, *flags: str, status: int = 0) -> str:
         member.kill()
-        shutil.rmtree(member.data_dir)
+        shutil.rmtree(member.data_dir, ignore_errors=True)
         identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
         return backup("restore", self.archive, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                      f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags)
+                      f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags, status=status)
 
     def expect_equal_stores_at_a_higher_revision(self) -> None:
         self.cluster.start()
@@ -214,4 +214,11 @@ class SeparateMembersTest(unittest.TestCase):
             self.restore(member)
         (advice,) = re.findall(r"--bump-revision=\d+", self.restore(members[1]))
         self.restore(members[1], advice)
+        self.expect_equal_stores_at_a_higher_revision()
+
+        # The second member has begun a restore above, which the first one now joins.
+        self.restore(members[0])
+        matching, _ = re.findall(r"--bump-revision=\d+", self.restore(members[1], status=1))
+        self.restore(members[1], matching)
+        self.restore(members[2])
         self.expect_equal_stores_at_a_higher_revision()

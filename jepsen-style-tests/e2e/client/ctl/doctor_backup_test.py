@@ -3,16 +3,32 @@
     python3 -m e2e ctl_doctor_backup [unittest's arguments]
 """
 
+import glob
 import os
 from unittest import mock
 
 from cluster.preload import Preload
 from e2e.client.ctl.doctor_test import DoctorTest
-from e2e.support.backup_agent import Agent
+from e2e.support.backup_agent import Agent, backup
 from e2e.support.settings import FAULTS_LIBRARY
 
 
 class BackupTest(DoctorTest):
+    def test_an_empty_segment_is_reported_until_an_agent_saves_a_snapshot(self) -> None:
+        cluster = self.cluster()
+        archive = f"{self.directory}/archive"
+        with Agent(archive, cluster.endpoints) as agent:
+            agent.wait_above("verified_timestamp_seconds")
+            agent.catch_up()
+            agent.stop()
+            os.truncate(sorted(glob.glob(f"{archive}/*/segments/*"))[-2], 0)
+            self.expect("warning", {"backup": "that can be restored"}, f"--backup={archive}")
+            self.assertRegex(backup("verify", archive, status=1), "(?s)truncated.*its next snapshot")
+            agent.start()
+            agent.catch_up()
+            self.expect("ok", {}, f"--backup={archive}")
+        backup("restore", archive, f"--output={self.directory}/restored.db")
+
     def test_missing_current_and_old_backup(self) -> None:
         cluster = self.cluster()
         archive = f"{self.directory}/archive"
