@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -60,11 +61,13 @@ void TakeUrl(const std::string& command, const std::vector<std::string>& words, 
   to.url = last == 0 ? "." : path.substr(0, last);
 }
 
-// Shells leave the tilde in --to=~/backup, and so does systemd.
+// Shells leave the tilde in --to=~/backup, and so does systemd. An earlier release may have created
+// that folder, and then it stays in use.
 void RejectTildes(const Invocation& invocation) {
   const ctl::BackupFlags& flags = invocation.flags;
   for (const std::string& path : {invocation.url, flags.output, flags.temp_dir, flags.member[0]}) {
     if (path != "~" && !path.starts_with("~/")) continue;
+    if (std::error_code error; std::filesystem::is_directory(path, error)) continue;
     throw ctl::Failure(
         ctl::kBadArguments,
         fmt::format(
