@@ -28,8 +28,8 @@ struct MemberFacts {
 struct SpareFacts {
   std::string name = {};
   std::string peer_url = {};
-  std::optional<conclavepb::MemberVitals> vitals =
-      {};  // only its TLS files; empty without an answer
+  // Has only its TLS files, and is empty if the spare did not respond.
+  std::optional<conclavepb::MemberVitals> vitals = {};
 };
 
 struct AlarmFacts {

@@ -119,8 +119,7 @@ Check CheckTrust(const ClusterFacts& facts) {
   if (cas.empty()) return Skipped("trust", "TLS is not in use.");
   constexpr const char* kCopyCas =
       "Copy the current TLS files to every member and spare, and wait 5 seconds. Until then, do "
-      "not continue "
-      "a CA rotation.";
+      "not continue a CA rotation.";
   Check check = Passed("trust", "All members have the same CAs and revocation lists.");
   for (const auto& [use, groups] : cas) ReportDifference(groups, use + " CAs", kCopyCas, check);
   ReportDifference(issuers, "signing CAs", kCopyCas, check);
