@@ -241,7 +241,7 @@ absl::Status Server::StartClients() {
   request_memory_ =
       std::make_unique<RequestMemory>(RequestMemory::LimitFor(body_bytes_max), body_bytes_max);
   telemetry_ = std::make_unique<Telemetry>(config_, member_->methods(), loop_, node_, peers_.get(),
-                                           storage_, &member_->range_budget(),
+                                           storage_, &member_->reply_budget(),
                                            request_memory_.get(), member_->context().autopilot);
   AddTlsMetricsOf(security_->expiry(), telemetry_->registry());
 
@@ -511,6 +511,8 @@ void Server::OnIntegrityNews(IntegrityNews news, raft::NodeId member) {
                  {{"member", HexId(member)}});
   }
 }
+
+void Server::OnCorruption(std::string_view line) { Log(LogLevel::kError, line); }
 
 void Server::OnSnapshotNews(std::string_view line) { Log(LogLevel::kInfo, line); }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "server/config/validate.h"
 #include "server/limits/limits_file.h"
 #include "server/logging/log.h"
+#include "server/net/memory_limit.h"
 #include "server/zookeeper/port.h"
 
 namespace conclave::server {
@@ -28,13 +30,27 @@ raft::CoreConfig CoreConfigOf(const ServerConfig& config, raft::NodeId id) {
   return core;
 }
 
+// Returns the value of a flag whose default depends on the memory limit.
+uint64_t MemoryFlagOf(const ServerConfig& config, const std::string& flag, int64_t value) {
+  const auto usual = static_cast<uint64_t>(value);
+  if (config.IsGiven(flag)) return usual;
+  const std::optional<uint64_t> limit = ReadMemoryLimit();
+  const uint64_t bytes = BufferBytesWithin(limit, usual);
+  if (bytes < usual) {
+    Log(LogLevel::kInfo, "lowered a default to fit the memory limit",
+        {{"flag", flag}, {"value", bytes}, {"limit", *limit}});
+  }
+  return bytes;
+}
+
 ApiOptions ApiOptionsOf(const ServerConfig& config) {
   ApiOptions options;
   options.max_txn_ops = static_cast<size_t>(config.max_txn_ops);
   options.max_request_bytes = static_cast<size_t>(config.max_request_bytes);
   options.reported_version = config.reported_version;
   options.quota_bytes = QuotaBytesOf(config);
-  options.ranges.budget.bytes = static_cast<uint64_t>(config.range_memory_bytes);
+  options.ranges.budget.bytes =
+      MemoryFlagOf(config, "range-memory-bytes", config.range_memory_bytes);
   options.snapshots.bytes_per_second = static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
   return options;
 }
@@ -60,6 +76,11 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   }
   if (const absl::StatusOr<AutoCompaction> kept = AutoCompactionOf(config); kept.ok()) {
     options.auto_compaction = {.period = kept->period, .revisions = kept->revisions};
+    const bool is_zero = kept->period == Duration::zero() && kept->revisions == 0;
+    if (!is_zero || !config.IsGiven("auto-compaction-retention")) {
+      options.auto_compaction.under_pressure =
+          config.join.empty() ? UnderPressure::kWithTree : UnderPressure::kAlways;
+    }
   }
   return options;
 }
@@ -114,6 +135,10 @@ absl::StatusOr<MemberOptions> MemberOptionsOf(const ServerConfig& config, const 
   if (!authentication.ok()) return authentication.status();
   absl::StatusOr<zookeeper::Options> zookeeper = zookeeper::OptionsOf(config, files);
   if (!zookeeper.ok()) return zookeeper.status();
+  if (zookeeper->listening) {
+    zookeeper->watch_bytes_max =
+        MemoryFlagOf(config, "zookeeper-watch-memory-bytes", config.zookeeper_watch_memory_bytes);
+  }
   return MemberOptions{.node = NodeOptionsOf(config, *storage.data_dir, seed),
                        .api = ApiOptionsOf(config),
                        .membership = MemberKeeperOptionsOf(config, storage.data_dir->identity()),

@@ -55,12 +55,12 @@ void ReadRoster(const conclavepb::RosterResponse& roster, raft::NodeId self,
 
 Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
                      Node* node, PeerNetwork* peers, Storage* storage,
-                     const RangeBudget* range_budget, const RequestMemory* request_memory,
+                     const ReplyBudget* reply_budget, const RequestMemory* request_memory,
                      const Autopilot* autopilot)
     : node_(node),
       peers_(peers),
       storage_(storage),
-      range_budget_(range_budget),
+      reply_budget_(reply_budget),
       request_memory_(request_memory),
       autopilot_(autopilot),
       quota_bytes_(QuotaBytesOf(config)),
@@ -122,6 +122,9 @@ ServerReading Telemetry::Read() const {
   reading.proposals_failed = stats.proposals_failed;
   reading.fenced = node_->fenced();
   reading.divergences_found = stats.divergences_found;
+  reading.corruptions = stats.corruptions.size();
+  reading.corruptions_repaired = stats.corruptions_repaired;
+  reading.scrub_passes = stats.scrub_passes;
   reading.disk_lookups = stats.disk_lookups;
   reading.heartbeats_late = stats.late_heartbeats;
   reading.applies_slow = stats.slow_applies;
@@ -158,10 +161,13 @@ ServerReading Telemetry::Read() const {
   reading.watch_revisions_behind = watches.revisions_behind;
   reading.leases = store.lessor().size();
   reading.leases_expired = stats.leases_expired;
-  const RangeBudgetStats ranges = range_budget_->stats();
+  const ReplyBudgetStats ranges = reply_budget_->stats();
   reading.range_bytes = ranges.bytes;
   reading.ranges_waiting = ranges.waiting;
   reading.ranges_refused = ranges.refused;
+  reading.response_bytes = ranges.bytes + ranges.output_bytes;
+  reading.response_bytes_max = reply_budget_->bytes();
+  reading.response_evictions = ranges.evicted;
   const RequestMemoryStats requests = request_memory_->stats();
   reading.request_bytes = requests.bytes;
   reading.request_connections_waiting = requests.waiting;

@@ -9,7 +9,6 @@
 
 #include "kvstore/proto/diagnosis.pb.h"
 #include "raft/base/executor.h"
-#include "server/api/range_budget.h"
 #include "server/api/service.h"
 #include "server/config/config.h"
 #include "server/http2/http_route.h"
@@ -20,6 +19,7 @@
 #include "server/metrics/server_metrics.h"
 #include "server/metrics/slow_warnings.h"
 #include "server/peer/peer_network.h"
+#include "server/rpc/reply_budget.h"
 #include "server/storage.h"
 
 namespace conclave::server {
@@ -28,7 +28,7 @@ class Telemetry {
  public:
   // Nothing is owned; `methods` must be complete. Becomes the log's sync observer.
   Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
-            Node* node, PeerNetwork* peers, Storage* storage, const RangeBudget* range_budget,
+            Node* node, PeerNetwork* peers, Storage* storage, const ReplyBudget* reply_budget,
             const RequestMemory* request_memory, const Autopilot* autopilot);
   ~Telemetry();
   Telemetry(const Telemetry&) = delete;
@@ -58,7 +58,7 @@ class Telemetry {
   Node* const node_;
   PeerNetwork* const peers_;
   Storage* const storage_;
-  const RangeBudget* const range_budget_;
+  const ReplyBudget* const reply_budget_;
   const RequestMemory* const request_memory_;
   const Autopilot* const autopilot_;
   const int64_t quota_bytes_;

@@ -2,7 +2,7 @@ conclave_library(conclave_api
   SOURCES
     audited_call.cc auth_service.cc authentication.cc configuration_messages.cc downgrade.cc election_service.cc features_service.cc
     health_service.cc http_query.cc http_routes.cc inner_call.cc key_changes.cc leader_guard.cc lease_keeper.cc lease_service.cc
-    lock_service.cc member.cc member_keeper.cc member_statuses.cc probes.cc queues.cc range_budget.cc reconfiguration_check.cc
+    lock_service.cc member.cc member_keeper.cc member_statuses.cc probes.cc queues.cc reply_admission.cc reconfiguration_check.cc
     snapshot_stream.cc autopilot.cc autopilot_rules.cc diagnosis_service.cc configuration_backend.cc flag_cache.cc flag_service.cc
     roster_service.cc peer_features.cc backup_service.cc
   APART
@@ -18,7 +18,7 @@ conclave_library(conclave_api_testing SIMULATION
 conclave_test(conclave_api_test
   SOURCES
     admission_test.cc cluster_service_test.cc configuration_service_test.cc http_routes_test.cc kv_service_test.cc leader_guard_test.cc
-    lease_keeper_test.cc maintenance_service_test.cc member_statuses_test.cc probes_test.cc range_budget_test.cc
+    lease_keeper_test.cc maintenance_service_test.cc member_statuses_test.cc probes_test.cc
     reconfiguration_check_test.cc watch_service_test.cc auth_service_test.cc configuration_backend_test.cc downgrade_test.cc
     election_service_test.cc lock_service_test.cc snapshot_service_test.cc flag_cache_test.cc stream_admission_test.cc
     autopilot_rules_test.cc
@@ -26,6 +26,7 @@ conclave_test(conclave_api_test
   APART range_reply_test.cc
   APART request_identity_test.cc
   DEPS conclave_api_testing ONE_THREAD)
+conclave_test(reply_admission_test SOURCES reply_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(api_seeded_bugs_test
   SOURCES fenced_seeded_bugs_test.cc membership_seeded_bugs_test.cc range_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc

@@ -131,10 +131,9 @@ absl::Status JudgeLease(const ApiContext& context, Call& call, int64_t lease) {
   if (absl::Status status = Judge(context, call, Access::kUser); !status.ok()) return status;
   kv::Store& store = context.node->store();
   if (store.auth().IsRoot(call.principal())) return absl::OkStatus();
-  const std::vector<std::string> keys = store.lessor().Keys(lease);
-  if (keys.empty()) return absl::OkStatus();
+  if (store.lessor().Keys(lease, {}, 1).empty()) return absl::OkStatus();
   if (absl::Status status = JudgeForKeys(context, call); !status.ok()) return status;
-  return store.auth().CheckWrites(call.principal(), keys);
+  return store.auth().CheckLease(call.principal(), store.lessor(), lease);
 }
 
 absl::Status ReauthorizeUser(const ApiContext& context, Call& call) {

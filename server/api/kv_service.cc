@@ -11,6 +11,7 @@
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 #include "server/api/range_reply.h"
+#include "server/api/reply_admission.h"
 #include "server/api/service.h"
 #include "server/api/txn_reply.h"
 
@@ -28,43 +29,57 @@ using etcdserverpb::RangeRequest;
 using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
 
-// Whether a reply may wait for the disk, and everybody else with it.
-enum class Waits { kNo, kYes };
+// How far a read has come in its earlier attempts.
+struct Attempt {
+  bool may_wait_for_disk = false;  // and all other requests with it
+  ReplyGrant grant = nullptr;
+};
 
 template <typename Request>
-using Reply = void (*)(const ApiContext&, const CallRef&, const Request&, Waits);
+using Reply = void (*)(const ApiContext&, const CallRef&, const Request&, const Attempt&);
 
 // Judged as of the moment in which it is read: what was allowed when it arrived need not be.
 template <typename Request>
 void ReplyIfAllowed(const ApiContext& context, const CallRef& call, const Request& request,
-                    Reply<Request> reply, Waits waits) {
+                    Reply<Request> reply, const Attempt& attempt) {
   const absl::Status verdict = JudgeRequest(context, *call, request);
   if (!verdict.ok()) return call->Finish(verdict);
-  reply(context, call, request, waits);
+  reply(context, call, request, attempt);
 }
 
 // What the reply looks up is read on another lane; then it is made, once and for all.
 template <typename Request>
 void ReadFromDiskThenReply(const ApiContext& context, const CallRef& call, const Request& request,
-                           std::vector<kv::ColdRead> reads, Reply<Request> reply) {
+                           std::vector<kv::ColdRead> reads, Reply<Request> reply,
+                           const ReplyGrant& grant) {
   context.node->long_reads().ReadFromDisk(
-      std::move(reads), [context, call, request, reply](const absl::Status& status) {
+      std::move(reads), [context, call, request, reply, grant](const absl::Status& status) {
         if (!call->open()) return;
         if (!status.ok()) return call->Finish(status);
         if (context.node->fenced()) return call->Finish(kv::ErrCorrupt());
-        ReplyIfAllowed(context, call, request, reply, Waits::kYes);
+        ReplyIfAllowed(context, call, request, reply, {.may_wait_for_disk = true, .grant = grant});
       });
 }
 
+// Reads again when there is memory for a response of `bytes`.
+template <typename Request>
+void WaitThenReply(const ApiContext& context, const CallRef& call, const Request& request,
+                   size_t bytes, Reply<Request> reply, const ReplyGrant& grant) {
+  WaitForMemory(context, call, grant, bytes, request.SpaceUsedLong(),
+                [context, call, request, reply](const ReplyGrant& granted) {
+                  ReplyIfAllowed(context, call, request, reply, {.grant = granted});
+                });
+}
+
 void ReplyRange(const ApiContext& context, const CallRef& call, const RangeRequest& request,
-                Waits waits) {
+                const Attempt& attempt) {
   const kv::Store& store = context.node->store();
   std::string response;
   AppendHeader(context, store.revision(), response);
   absl::StatusOr<bool> whole = false;
   bool cold = false;
   {
-    const kv::CachedOnly cached_only(waits == Waits::kNo);
+    const kv::CachedOnly cached_only(!attempt.may_wait_for_disk);
     whole = store.RangeIfShort(request, &response);
     cold = cached_only.missed() && !SEEDED_BUG(kColdGetAnswered);
   }
@@ -72,22 +87,24 @@ void ReplyRange(const ApiContext& context, const CallRef& call, const RangeReque
   if (cold) {
     SIM_REACHED("api.range.cold");
     std::optional<std::vector<kv::ColdRead>> reads = store.ColdReads(request);
-    if (reads) return ReadFromDiskThenReply(context, call, request, *std::move(reads), ReplyRange);
+    if (reads)
+      return ReadFromDiskThenReply(context, call, request, *std::move(reads), ReplyRange,
+                                   attempt.grant);
   }
   // One that would hold up everybody else for long, by the reading of it and by the encoding.
   if (cold || !*whole) return ReplyLongRange(context, call, request);
-  call->SendBytes(response);
-  call->Finish(absl::OkStatus());
+  if (HasMemoryFor(context, attempt.grant, response.size())) return call->ReplyBytes(response);
+  WaitThenReply(context, call, request, response.size(), ReplyRange, attempt.grant);
 }
 
 void ReplyReadOnlyTxn(const ApiContext& context, const CallRef& call, const TxnRequest& request,
-                      Waits waits) {
+                      const Attempt& attempt) {
   const kv::Store& store = context.node->store();
   TxnResponse response;
   absl::StatusOr<bool> whole = false;
   bool cold = false;
   {
-    const kv::CachedOnly cached_only(waits == Waits::kNo);
+    const kv::CachedOnly cached_only(!attempt.may_wait_for_disk);
     whole = store.ReadTxnIfShort(request, &response);
     cold = cached_only.missed();
   }
@@ -95,12 +112,15 @@ void ReplyReadOnlyTxn(const ApiContext& context, const CallRef& call, const TxnR
     SIM_REACHED("api.txn.cold");
     std::optional<std::vector<kv::ColdRead>> reads = store.ColdReads(request);
     if (!reads) return ReplyLongTxn(context, call, request);
-    return ReadFromDiskThenReply(context, call, request, *std::move(reads), ReplyReadOnlyTxn);
+    return ReadFromDiskThenReply(context, call, request, *std::move(reads), ReplyReadOnlyTxn,
+                                 attempt.grant);
   }
   if (!whole.ok()) return call->Finish(whole.status());
   if (!*whole) return ReplyLongTxn(context, call, request);
   context.node->FillHeader(response.mutable_header());
-  call->Reply(response);
+  const size_t bytes = response.ByteSizeLong();
+  if (HasMemoryFor(context, attempt.grant, bytes)) return call->Reply(response);
+  WaitThenReply(context, call, request, bytes, ReplyReadOnlyTxn, attempt.grant);
 }
 
 // Runs `reply` at once if a stale answer is allowed, else after a read index; skipped if the client
@@ -111,7 +131,7 @@ void ReadThenReply(const ApiContext& context, const CallRef& call, Request& requ
   if (SEEDED_BUG(kReplicaSkipsReadIndex) && context.node->members().IsReplica()) {
     serializable = true;
   }
-  if (serializable) return reply(context, call, request, Waits::kNo);
+  if (serializable) return reply(context, call, request, {});
   context.node->Read(
       [context, call, reply, request = std::move(request)](const absl::Status& status) {
         if (!call->open()) {
@@ -119,7 +139,7 @@ void ReadThenReply(const ApiContext& context, const CallRef& call, Request& requ
           return;
         }
         if (!status.ok()) return call->Finish(status);
-        ReplyIfAllowed(context, call, request, reply, Waits::kNo);
+        ReplyIfAllowed(context, call, request, reply, {});
       });
 }
 
@@ -142,7 +162,7 @@ absl::Status CheckStreamable(const RangeRequest& request) {
 
 // Always on another lane.
 void ReplyStream(const ApiContext& context, const CallRef& call, const RangeRequest& request,
-                 Waits) {
+                 const Attempt&) {
   ReplyRangeStream(context, call, request);
 }
 
@@ -152,15 +172,22 @@ void RangeStream(const ApiContext& context, const CallRef& call, RangeRequest& r
   ReadThenReply(context, call, request, request.serializable(), ReplyStream);
 }
 
-void Put(const ApiContext& context, const CallRef& call, PutRequest&, std::string_view bytes) {
+void Put(const ApiContext& context, const CallRef& call, PutRequest& request,
+         std::string_view bytes) {
+  if (request.prev_kv()) {
+    return ProposeWithinBudget(context, call, {kv::CommandKind::kPut, bytes, bytes},
+                               kv::KeysOf(request));
+  }
   ProposeOnceAndReply<PutResponse>(context, call, kv::CommandKind::kPut, bytes, bytes);
 }
 
 void DeleteRange(const ApiContext& context, const CallRef& call, DeleteRangeRequest& request,
                  std::string_view bytes) {
-  if (!MayReadMuch(kv::KeysOf(request))) {
-    return ProposeOnceAndReply<DeleteRangeResponse>(context, call, kv::CommandKind::kDeleteRange,
-                                                    bytes, bytes);
+  if (absl::Status fits = context.node->space().CheckDelete(request); !fits.ok()) {
+    return call->Finish(fits);
+  }
+  if (const kv::RequestKeys keys = kv::KeysOf(request); !MayReadMuch(keys)) {
+    return ProposeWithinBudget(context, call, {kv::CommandKind::kDeleteRange, bytes, bytes}, keys);
   }
   TxnRequest reads;
   *reads.add_success()->mutable_request_delete_range() = request;
@@ -184,20 +211,23 @@ TxnRequest Decided(const kv::Store& store, const TxnRequest& request) {
 
 void Txn(const ApiContext& context, const CallRef& call, TxnRequest& request,
          std::string_view bytes) {
-  const bool may_read_much = MayReadMuch(kv::KeysOf(request));
   const bool changed = kv::SortBeforeLimit(request);
   if (kv::IsReadOnly(request)) {
     return ReadThenReply(context, call, request, kv::IsSerializable(request), ReplyReadOnlyTxn);
+  }
+  if (absl::Status fits = context.node->space().CheckDelete(request); !fits.ok()) {
+    return call->Finish(fits);
   }
   if (SEEDED_BUG(kCompareAtPropose)) request = Decided(context.node->store(), request);
   const std::string written =
       changed || SEEDED_BUG(kCompareAtPropose) ? request.SerializeAsString() : "";
   const std::string_view logged = written.empty() ? bytes : written;
-  if (may_read_much) {
+  const kv::RequestKeys keys = kv::KeysOf(request);
+  if (MayReadMuch(keys)) {
     return WriteAfterReading<TxnResponse>(context, call, request, kv::CommandKind::kTxn, logged,
                                           bytes);
   }
-  ProposeOnceAndReply<TxnResponse>(context, call, kv::CommandKind::kTxn, logged, bytes);
+  ProposeWithinBudget(context, call, {kv::CommandKind::kTxn, logged, bytes}, keys);
 }
 
 void ReplyCompaction(const ApiContext& context, const CallRef& call, kv::ApplyResult& result) {

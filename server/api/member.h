@@ -16,11 +16,11 @@
 #include "server/api/member_statuses.h"
 #include "server/api/peer_features.h"
 #include "server/api/queues.h"
-#include "server/api/range_budget.h"
 #include "server/api/service.h"
 #include "server/auth/work_queue.h"
 #include "server/peer/peer_calls.h"
 #include "server/rpc/dispatch.h"
+#include "server/rpc/reply_budget.h"
 #include "server/stages/node.h"
 #include "server/zookeeper/options.h"
 
@@ -60,7 +60,7 @@ class Member : private NodeObserver {
   const ApiContext& context() const { return context_; }
   const DispatchTable& methods() const { return methods_; }
   LeaseKeeper& leases() { return leases_; }
-  RangeBudget& range_budget() { return range_budget_; }
+  ReplyBudget& reply_budget() { return reply_budget_; }
   zookeeper::Service& zookeeper() { return *zookeeper_; }
 
  private:
@@ -75,7 +75,7 @@ class Member : private NodeObserver {
   MemberStatuses member_statuses_;
   PeerFeatures peer_features_;
   Autopilot autopilot_;
-  RangeBudget range_budget_;
+  ReplyBudget reply_budget_;
   WorkQueue config_checks_;
   FlagService flags_;
   DiagnosisService diagnosis_;

@@ -25,7 +25,10 @@ kv::WatchCreate WatchForFirst(const std::string& name) {
 }  // namespace
 
 Observation::Observation(const ApiContext& context, CallRef call, std::string name)
-    : context_(context), call_(std::move(call)), name_(std::move(name)) {}
+    : context_(context),
+      call_(std::move(call)),
+      memory_(context.reply_budget, call_),
+      name_(std::move(name)) {}
 
 Observation::~Observation() {
   if (timer_ != 0) context_.node->lane()->CancelTimer(timer_);
@@ -68,6 +71,7 @@ void Observation::OnLooked(absl::StatusOr<etcdserverpb::RangeResponse> response)
       *news.mutable_header() = response->header();
       *news.mutable_kv() = std::move(leader);
       call_->Send(news);
+      memory_.OnSent(news.ByteSizeLong());
     }
   }
   changes_.emplace(context_, call_, name_, std::vector{std::move(next)}, revision, [this] {

@@ -14,6 +14,7 @@
 #include "server/api/key_changes.h"
 #include "server/api/service.h"
 #include "server/rpc/call.h"
+#include "server/rpc/reply_account.h"
 
 namespace conclave::server {
 
@@ -35,6 +36,7 @@ class Observation final : public StreamHandler {
 
   const ApiContext context_;
   CallRef call_;
+  ReplyAccount memory_;
   const std::string name_;
   int64_t sent_ = 0;  // mod_revision of what the client was told last
   bool looked_ = false;

@@ -24,7 +24,7 @@ PacedAnswer::PacedAnswer(const ApiContext& context, CallRef call)
     : context_(context), call_(std::move(call)) {}
 
 void PacedAnswer::Start(uint64_t bytes) {
-  ReserveAnew(std::min(bytes, context_.range_budget->bytes()), [this] {
+  ReserveAnew(std::min(bytes, context_.reply_budget->bytes()), [this] {
     taken_at_ = context_.node->lane()->Now();
     ArmRoomCheck();
     GoOn();
@@ -35,7 +35,7 @@ void PacedAnswer::Start(uint64_t bytes) {
 void PacedAnswer::ReserveAnew(uint64_t bytes, absl::AnyInvocable<void()> done) {
   reservation_.Release();
   reservation_.Reserve(
-      context_.range_budget, bytes,
+      context_.reply_budget, bytes,
       [this, alive = alive_, done = std::move(done)](const absl::Status& status) mutable {
         if (!*alive) return;
         if (!status.ok()) return call_->Finish(status);

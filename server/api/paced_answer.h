@@ -1,4 +1,4 @@
-// What every answer does that may take up much memory: it waits for its share of RangeBudget, sends
+// What every answer does that may take up much memory: it waits for its share of ReplyBudget, sends
 // as the client takes it, gives up a client that takes nothing, and lets go of everything when the
 // call is over. The forms of an answer derive from it. On the raft lane.
 #pragma once
@@ -13,9 +13,9 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "google/protobuf/message_lite.h"
-#include "server/api/range_budget.h"
 #include "server/api/service.h"
 #include "server/rpc/call.h"
+#include "server/rpc/reply_budget.h"
 
 namespace conclave::server {
 
@@ -62,7 +62,7 @@ class PacedAnswer : public StreamHandler {
   const RangeReplyOptions& options() const { return context_.options->ranges; }
   Call& call() { return *call_; }
   const CallRef& call_ref() const { return call_; }
-  RangeBudget::Reservation& reservation() { return reservation_; }
+  ReplyBudget::Reservation& reservation() { return reservation_; }
   // False once the handler is gone: for callbacks.
   const std::shared_ptr<bool>& alive() const { return alive_; }
 
@@ -72,7 +72,7 @@ class PacedAnswer : public StreamHandler {
 
   const ApiContext context_;
   CallRef call_;
-  RangeBudget::Reservation reservation_;
+  ReplyBudget::Reservation reservation_;
   bool waits_for_room_ = false;
   TimerId room_timer_ = 0;
   uint64_t sent_ = 0;        // bytes given to the call

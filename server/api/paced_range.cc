@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/errors.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
@@ -81,11 +82,17 @@ bool PacedRange::FindView(bool needs_total) {
 
 template <typename Result, typename Read, typename Done>
 void PacedRange::ReadInView(Read read, Done done) {
-  auto result = std::make_shared<Result>();
+  auto result = std::make_shared<absl::StatusOr<Result>>();
   context().node->long_reads().ReadChunk(
-      *held_, [result, read = std::move(read)](const kv::RangeView& view) { *result = read(view); },
+      *held_,
+      [result, read = std::move(read)](const kv::RangeView& view) {
+        kv::CorruptionGuard guard(kv::CorruptionGuard::Covers::kValues);
+        result->emplace(read(view));
+        if (!guard.status().ok()) *result = kv::ErrCorrupt();
+      },
       [this, still = alive(), result, done = std::move(done)]() mutable {
-        if (*still && call().open()) done(*result);
+        if (!*still || !call().open()) return;
+        result->ok() ? done(**result) : call().Finish(result->status());
       });
 }
 

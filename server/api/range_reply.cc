@@ -304,7 +304,7 @@ class SortedRange : public RangeInTurn {
     constexpr uint64_t kMessageBytes = 160;
     const kv::Totals held = kv::HeldToSort(sorted_, all_, largest_);
     const uint64_t needed = 2 * held.bytes + kMessageBytes * held.keys;
-    const uint64_t budget = context().range_budget->bytes();
+    const uint64_t budget = context().reply_budget->bytes();
     if (needed > budget) {
       SIM_REACHED("api.range.sorted_too_large");
       return call().Finish(

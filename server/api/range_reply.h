@@ -1,6 +1,6 @@
 // Ranges that are not small, answered in pieces: each is read on the lane for long reads, as one
 // encoded string, when the client's flow control window has room for it. A range takes up about as
-// much memory as it has reserved of RangeBudget, whatever its size and however slow its client.
+// much memory as it has reserved of ReplyBudget, whatever its size and however slow its client.
 //
 // All pieces are of one revision. The view of the engine that gives them is held for a minute, or
 // until something was read in it, and not while there is no room for a piece; then reading goes on
@@ -13,15 +13,15 @@
 
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/base/time.h"
-#include "server/api/range_budget.h"
 #include "server/rpc/call.h"
+#include "server/rpc/reply_budget.h"
 
 namespace conclave::server {
 
 struct ApiContext;
 
 struct RangeReplyOptions {
-  RangeBudgetOptions budget = {};
+  ReplyBudgetOptions budget = {};
   size_t first_chunk_keys = 10;  // of a RangeStream (etcd-v3-behaviour.md section 3.3)
   // A unary answer of so many bytes is read once. So is one of so many if there is memory for it at
   // that moment; else it is read twice.

@@ -301,9 +301,9 @@ TEST(RangeReplyTest, AClientThatTakesNothingForAMinuteIsGivenUp) {
   EXPECT_FALSE(stopped.call().abandoned());
   api.Run(Seconds(15));
   EXPECT_TRUE(stopped.call().abandoned());
-  EXPECT_GT(api.member(0).range_budget().stats().bytes, 0u) << "until the transport has dropped it";
+  EXPECT_GT(api.member(0).reply_budget().stats().bytes, 0u) << "until the transport has dropped it";
   stopped.call().Close();
-  EXPECT_EQ(api.member(0).range_budget().stats().bytes, 0u);
+  EXPECT_EQ(api.member(0).reply_budget().stats().bytes, 0u);
 }
 
 TEST(RangeReplyTest, AnAnswerThatIsFinishedAndNotTakenIsGivenUpToo) {
@@ -326,7 +326,7 @@ TEST(RangeReplyTest, WhoLeavesGivesEverythingBackAtOnce) {
   const auto waiting = api.Start(0, kRangeStream, Everything().SerializeAsString());
   const auto leaves = api.Start(0, kRangeStream, Everything().SerializeAsString());
   api.Run(Seconds(1));
-  RangeBudget& budget = api.member(0).range_budget();
+  ReplyBudget& budget = api.member(0).reply_budget();
   EXPECT_EQ(budget.stats().bytes, 40'000u);
   EXPECT_EQ(budget.stats().waiting, 2u);
   leaves->Close();
@@ -348,7 +348,7 @@ TEST(RangeReplyTest, WhoFindsNoMemoryIsToldSo) {
   StoppedStream stopped(&api);
   EXPECT_EQ(api.StatusOf(kRange, Everything()),
             absl::ResourceExhaustedError("etcdserver: too many requests"));
-  EXPECT_EQ(api.member(0).range_budget().stats().refused, 1u);
+  EXPECT_EQ(api.member(0).reply_budget().stats().refused, 1u);
   RangeRequest small = Everything();
   small.set_limit(100);
   EXPECT_EQ(api.Ask<RangeResponse>(kRange, small)->kvs_size(), 100) << "small ones need none";
@@ -363,7 +363,7 @@ TEST(RangeReplyTest, WhatIsReadHoldsNoMoreMemoryThanItTakesUp) {
   stopped->BlockOutputAfterSend(1);
   api.Run(Seconds(1));
   EXPECT_FALSE(stopped->status().has_value());
-  const uint64_t bytes = api.member(0).range_budget().stats().bytes;
+  const uint64_t bytes = api.member(0).reply_budget().stats().bytes;
   EXPECT_GT(bytes, 5'000u);
   EXPECT_LT(bytes, 14'000u);
   EXPECT_EQ(api.Ask<RangeResponse>(kRange, Everything())->kvs_size(), 450);
@@ -413,7 +413,7 @@ TEST(RangeReplyTest, WhatIsCollectedIsSentWhateverHappensMeanwhile) {
   call->BlockOutputAfterSend(20);
   api.Run(Seconds(11));
   EXPECT_FALSE(call->status().has_value());
-  EXPECT_GT(api.member(0).range_budget().stats().bytes, 500'000u);
+  EXPECT_GT(api.member(0).reply_budget().stats().bytes, 500'000u);
   api.PutMany(2500, 210);
   etcdserverpb::CompactionRequest compact;
   compact.set_revision(api.cluster().store(0).revision());
@@ -424,7 +424,7 @@ TEST(RangeReplyTest, WhatIsCollectedIsSentWhateverHappensMeanwhile) {
   ASSERT_EQ(*call->status(), absl::OkStatus());
   EXPECT_TRUE(Equal(call->TakeSent<RangeResponse>()[0], *expected));
   call->Close();
-  EXPECT_EQ(api.member(0).range_budget().stats().bytes, 0u);
+  EXPECT_EQ(api.member(0).reply_budget().stats().bytes, 0u);
 }
 
 // Its message has begun with a size, so nothing can take the place of what is missing.

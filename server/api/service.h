@@ -17,10 +17,11 @@
 #include "kvstore/validate.h"
 #include "server/api/admission.h"
 #include "server/api/audited_call.h"
-#include "server/api/range_budget.h"
 #include "server/api/range_reply.h"
 #include "server/rpc/call.h"
 #include "server/rpc/dispatch.h"
+#include "server/rpc/reply_account.h"
+#include "server/rpc/reply_budget.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {
@@ -64,7 +65,7 @@ struct ApiContext {
   MemberKeeper* member_keeper = nullptr;
   Autopilot* autopilot = nullptr;
   MemberStatuses* member_statuses = nullptr;
-  RangeBudget* range_budget = nullptr;
+  ReplyBudget* reply_budget = nullptr;
   Authentication* authentication = nullptr;
   PeerFeatures* peer_features = nullptr;
   Queues* queues = nullptr;
@@ -116,15 +117,17 @@ void AppendHeader(const ApiContext& context, int64_t revision, std::string& resp
 absl::Status AnswerNotMade(int64_t revision);
 
 // Replicates `request` for the call's principal, and answers with the response type `R` of the
-// result, its header filled.
+// result, its header filled. Keeps `grant` until then.
 template <typename R>
 void ProposeAndReply(const ApiContext& context, const CallRef& call, kv::CommandKind kind,
-                     std::string_view request, const kv::RequestIdentity& identity = {}) {
+                     std::string_view request, const kv::RequestIdentity& identity = {},
+                     const std::shared_ptr<ReplyAccount>& grant = nullptr) {
   if (absl::Status status = CheckSize(context, request); !status.ok()) return call->Finish(status);
   Node* node = context.node;
   node->Propose(
       kind, request,
-      [node, call](kv::ApplyResult result) {
+      [node, call, grant](kv::ApplyResult result) {
+        if (grant != nullptr) grant->Release();
         if (!result.status.ok()) return call->Finish(result.status);
         R& response = std::get<R>(result.response);
         call->NoteResult(response);
@@ -221,6 +224,7 @@ void AddUnary(DispatchTable& table, std::string path, const ApiContext& context,
                    if (!ParseRequest(call, bytes, request, context.options->max_txn_ops)) return;
                    const Policy policy = PolicyOf(request);
                    if (!CheckServed(context, call, policy)) return;
+                   call->SetMeter(context.reply_budget, from);
                    if (!policy.leaderless && !CheckLeader(context, call)) return;
                    HandleIfAllowed(context, call, policy, request, bytes, handle);
                  },

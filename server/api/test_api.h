@@ -64,7 +64,7 @@ class TestApiMember : private NodeObserver {
   const DispatchTable& methods() const { return member_->methods(); }
   TestPeerCalls& peers() { return peers_; }
   LeaseKeeper& leases() { return member_->leases(); }
-  RangeBudget& range_budget() { return member_->range_budget(); }
+  ReplyBudget& reply_budget() { return member_->reply_budget(); }
   zookeeper::Service& zookeeper() { return member_->zookeeper(); }
   bool removed() const { return removed_; }
 

@@ -11,6 +11,7 @@
 #include "kvstore/mvcc/read_allowance.h"
 #include "raft/base/probe.h"
 #include "server/api/paced_answer.h"
+#include "server/api/reply_admission.h"
 
 namespace conclave::server {
 
@@ -47,7 +48,7 @@ class LongTxn : public PacedAnswer {
   LongTxn(const ApiContext& context, CallRef call, const TxnRequest& request, const Bounds& bounds)
       : PacedAnswer(context, std::move(call)),
         request_(request),
-        bounds_{bounds.keys, std::min(bounds.memory, context.range_budget->bytes())} {}
+        bounds_{bounds.keys, std::min(bounds.memory, context.reply_budget->bytes())} {}
 
  protected:
   struct Reading {
@@ -178,10 +179,9 @@ class WrittenTxn : public LongTxn {
 };
 
 // What cannot be carried out reads nothing.
-bool ReadsLittle(const kv::Store& store, const TxnRequest& reads) {
+bool ReadsLittle(const kv::Store& store, const TxnRequest& reads, TxnResponse& read) {
   const kv::CachedOnly cached_only;
-  TxnResponse unused;
-  const absl::StatusOr<bool> is_short = store.ReadTxnIfShort(reads, &unused);
+  const absl::StatusOr<bool> is_short = store.ReadTxnIfShort(reads, &read);
   return !cached_only.missed() && (!is_short.ok() || *is_short);
 }
 
@@ -208,8 +208,9 @@ void WriteAfterReading(const ApiContext& context, const CallRef& call, const Txn
   if (absl::Status status = CheckSize(context, request); !status.ok()) return call->Finish(status);
   const absl::StatusOr<kv::RequestIdentity> identity = IdentityOf(*call, as_sent);
   if (!identity.ok()) return call->Finish(identity.status());
-  if (ReadsLittle(context.node->store(), reads)) {
-    return ProposeAndReply<Response>(context, call, kind, request, *identity);
+  if (TxnResponse read; ReadsLittle(context.node->store(), reads, read)) {
+    return ProposeWithinBudget(context, call, {kind, request, as_sent, read.ByteSizeLong()},
+                               kv::KeysOf(reads));
   }
   SIM_REACHED("api.txn.read_before_log");
   BeginPaced<WrittenTxn<Response>>(context, call, kFirstMemory, reads, kind, request, *identity);

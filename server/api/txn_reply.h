@@ -1,6 +1,6 @@
 // Requests that read much besides what a range does: transactions, and deletes that answer with
 // what they have deleted. What one reads is read on a lane for long reads, while others go on, and
-// takes memory of RangeBudget until the client has it. Called by the KV service; on the raft lane.
+// takes memory of ReplyBudget until the client has it. Called by the KV service; on the raft lane.
 //
 // One that writes is carried out where everybody waits for it, on every member and with everything
 // that it reads. So before it goes into the log it is read as if it wrote nothing: one that takes

@@ -52,7 +52,7 @@ class TxnReplyTest : public ::testing::Test {
   kv::Store& store() { return api_.cluster().store(0); }
   void ExpectNothingReserved() {
     api_.Run(Seconds(1));
-    EXPECT_EQ(api_.member(0).range_budget().stats().bytes, 0u);
+    EXPECT_EQ(api_.member(0).reply_budget().stats().bytes, 0u);
   }
 
   TestApi api_;
@@ -64,7 +64,7 @@ TEST_F(TxnReplyTest, ALongOneThatReadsIsAnsweredWhole) {
   const auto call = api_.Start(0, kTxn, txn.SerializeAsString());
   api_.Run(Seconds(1));
   ASSERT_EQ(call->status(), absl::OkStatus());
-  EXPECT_GT(api_.member(0).range_budget().stats().bytes, 3'500'000u) << "until it is sent";
+  EXPECT_GT(api_.member(0).reply_budget().stats().bytes, 3'500'000u) << "until it is sent";
   const TxnResponse answer = call->TakeSent<TxnResponse>()[0];
   ExpectHeader(api_, answer.header(), store().revision());
   ASSERT_EQ(answer.responses_size(), 3);

@@ -14,6 +14,7 @@
 #include "raft/base/probe.h"
 #include "raft/base/text.h"
 #include "server/api/service.h"
+#include "server/rpc/reply_account.h"
 
 namespace conclave::server {
 
@@ -88,6 +89,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   WatchCall(const ApiContext& context, CallRef call)
       : context_(context),
         call_(std::move(call)),
+        memory_(context.reply_budget, call_),
         stream_(context.node->store().watches().NewStream(this)) {}
 
   void OnMessage(std::string_view bytes) override {
@@ -105,12 +107,18 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
 
   void OnClosed() override {
     *alive_ = false;
+    ReleaseGrant();
     stream_.reset();
     call_.reset();
   }
 
  private:
   static constexpr size_t kFreeCancelBytes = 64;
+  // Larger events are sent in parts, which the transport frees one by one.
+  static constexpr size_t kWholeEventBytesMax = 16 << 10;
+  static constexpr size_t kPartBytes = 256 << 10;
+  // The watcher that has waited for a grant may be gone.
+  static constexpr Duration kGrantLifetime = Seconds(1);
 
   void Handle(WatchRequest& request, size_t bytes) {
     switch (request.request_union_case()) {
@@ -214,6 +222,7 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
 
   void Send(kv::WatchMessage message) override {
     if (call_ == nullptr || !call_->open()) return;
+    if (message.bytes_before > 0) return SendParts(message.encoded_events);
     // Field by field into one buffer, for there may be a thousand of these for each put. The events
     // are encoded once for all watchers, and are the last field.
     bytes_.clear();
@@ -224,8 +233,58 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     kv::AppendNumberField(kCompactRevisionTag, message.compact_revision, bytes_);
     kv::AppendBytesField(kCancelReasonTag, message.cancel_reason, bytes_);
     kv::AppendNumberField(kFragmentTag, message.fragment, bytes_);
-    bytes_ += message.encoded_events;
+    const std::string_view events = message.encoded_events;
+    if (message.bytes_after > 0 || events.size() > kWholeEventBytesMax) {
+      call_->BeginMessage(bytes_.size() + events.size() + message.bytes_after);
+      SendParts(bytes_);
+      return SendParts(events);
+    }
+    bytes_ += events;
     call_->SendBytes(bytes_);
+    memory_.OnSent(bytes_.size());
+  }
+
+  void SendParts(std::string_view bytes) {
+    for (size_t at = 0; at < bytes.size(); at += kPartBytes) {
+      call_->SendPart(std::string(bytes.substr(at, kPartBytes)));
+    }
+    memory_.OnSent(bytes.size());
+  }
+
+  void Abort() override {
+    call_->Finish(
+        absl::UnavailableError("conclave: the revision being sent was compacted; watch again"));
+  }
+
+  bool Admit(size_t bytes) override {
+    if (memory_.waiting()) return false;
+    if (memory_.Allows(bytes)) {
+      if (grant_timer_ != 0 && bytes >= awaited_bytes_) ReleaseGrant();
+      return true;
+    }
+    CancelGrantTimer();
+    awaited_bytes_ = bytes;
+    memory_.Wait(bytes, [this] { OnGranted(); });
+    return false;
+  }
+
+  void OnGranted() {
+    Executor* const lane = context_.node->lane();
+    grant_timer_ = lane->RunAt(lane->Now() + kGrantLifetime, [this] {
+      grant_timer_ = 0;
+      ReleaseGrant();
+    });
+    stream_->Resume();
+    context_.node->apply().WakeWatches();
+  }
+
+  void ReleaseGrant() {
+    CancelGrantTimer();
+    memory_.Release();
+  }
+
+  void CancelGrantTimer() {
+    if (grant_timer_ != 0) context_.node->lane()->CancelTimer(std::exchange(grant_timer_, 0));
   }
 
   // Encoded. Most messages have the same as the one before.
@@ -241,10 +300,15 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     return header_;
   }
 
-  bool Writable() const override { return call_ != nullptr && call_->Writable(); }
+  bool Writable() const override {
+    return call_ != nullptr && call_->Writable() && !memory_.waiting();
+  }
 
   const ApiContext context_;
   CallRef call_;
+  ReplyAccount memory_;
+  size_t awaited_bytes_ = 0;  // of the events that last had to wait
+  TimerId grant_timer_ = 0;
   std::unique_ptr<kv::WatchStream> stream_;
   bool judging_ = false;
   bool any_create_ = false;

@@ -43,7 +43,7 @@ struct ServerConfig {
   int64_t quota_backend_bytes = 0;  // see QuotaBytesOf
   int64_t max_txn_ops = 128;
   int64_t max_request_bytes = 1'572'864;
-  int64_t range_memory_bytes = 256 << 20;  // ours; for the answers of ranges that are not small
+  int64_t range_memory_bytes = 256 << 20;            // ours; for all responses and events
   int64_t max_concurrent_streams = 4'294'967'295;    // of one connection
   Duration grpc_keepalive_min_time = Seconds(5);     // between two pings of a client
   Duration grpc_keepalive_interval = Seconds(7200);  // between two pings of the server; 0: none
@@ -122,6 +122,7 @@ struct ServerConfig {
   Duration zookeeper_max_session_timeout = Seconds(60);
   Duration zookeeper_reap_interval = Seconds(60);
   int64_t zookeeper_max_frame_bytes = 1'048'575;
+  int64_t zookeeper_watch_memory_bytes = 256 << 20;
   std::string zookeeper_require_auth = "auto";  // or true, false
   std::string zookeeper_sasl_users_file;
   std::string zookeeper_super_digest;

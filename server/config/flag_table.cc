@@ -126,8 +126,8 @@ constexpr Flag kFlags[] = {
     {.name = "range-memory-bytes",
      .group = G::kMember,
      .target = &C::range_memory_bytes,
-     .help =
-         "Total memory for large range responses, in bytes. Further large ranges wait for memory.",
+     .help = "Total memory for responses and watch events, in bytes. Further ones wait. The "
+             "default is at most an eighth of the container's memory limit.",
      .differs = kNotInEtcd,
      .min = 8 << 20},
     {.name = "max-concurrent-streams",
@@ -243,7 +243,8 @@ constexpr Flag kFlags[] = {
      .group = G::kClustering,
      .target = &C::auto_compaction_retention,
      .help = "History to keep: hours, a duration or a number of revisions. 0: no automatic "
-             "compaction."},
+             "compaction. With --join or the ZooKeeper tree, a nearly full store keeps less, "
+             "unless 0 is set explicitly."},
     {.name = "max-learners",
      .group = G::kClustering,
      .target = &C::max_learners,

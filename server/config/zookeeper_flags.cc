@@ -48,6 +48,13 @@ constexpr Flag kZooKeeperFlags[] = {
      .differs = kNotInEtcd,
      .min = 1024,
      .max = 32 << 20},
+    {.name = "zookeeper-watch-memory-bytes",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_watch_memory_bytes,
+     .help = "Total size of all watches. Above it, the connection with the most is closed. The "
+             "default is at most an eighth of the container's memory limit.",
+     .differs = kNotInEtcd,
+     .min = 1 << 20},
     {.name = "zookeeper-require-auth",
      .group = FlagGroup::kZooKeeper,
      .target = &ServerConfig::zookeeper_require_auth,

@@ -222,6 +222,10 @@ void GatewayCall::Send(const google::protobuf::MessageLite& message) {
 
 void GatewayCall::SendBytes(std::string_view message) {
   if (!open()) return;
+  if (!unwritten_.empty() && !message.empty()) {
+    BeginMessage(message.size());
+    return SendPart(std::string(message));
+  }
   CountSent(message.size());
   if (is_stream()) {
     WriteLine(message);
@@ -237,7 +241,7 @@ void GatewayCall::BeginMessage(size_t bytes) {
   CountSent(bytes);
   part_bytes_left_ = bytes;
   message_.clear();
-  if (!is_stream() && bytes > kWholeResponseBytesMax) pieces_.emplace(types_->response_type);
+  in_pieces_ = bytes > kWholeResponseBytesMax || !unwritten_.empty();
   AfterOutput(kMessagePrefixBytes);
 }
 
@@ -245,17 +249,14 @@ void GatewayCall::SendPart(std::string part) {
   if (!open()) return;
   CHECK(!part.empty() && part.size() <= part_bytes_left_);
   part_bytes_left_ -= part.size();
-  if (pieces_) {
+  if (in_pieces_) {
     untaken_bytes_ += part.size();
-    if (unwritten_.empty()) {
-      unwritten_ = std::move(part);
-    } else {
-      unwritten_ += part;
-    }
+    unwritten_bytes_ += part.size();
+    unwritten_.push_back({std::move(part), part_bytes_left_ == 0});
     return WriteSome();
   }
   message_ += part;
-  if (part_bytes_left_ == 0 && is_stream()) WriteLine(message_);
+  if (part_bytes_left_ == 0 && is_stream()) WriteLine(std::exchange(message_, {}));
   AfterOutput(part.size());
 }
 
@@ -265,20 +266,22 @@ void GatewayCall::WriteSome() {
     owes_writable_ = true;  // and goes on then
     return;
   }
-  const absl::StatusOr<std::string> json = NextPiece();
-  if (!json.ok()) {
-    std::string().swap(unwritten_);
-    written_ = 0;
-    if (open()) return Finish(json.status());
-    return EndResponse(json.status());
+  const size_t before = unwritten_bytes_;
+  while (!unwritten_.empty() && before - unwritten_bytes_ < kWrittenBytesMax) {
+    const absl::StatusOr<std::string> json = NextPiece();
+    if (!json.ok()) {
+      DropUnwritten();
+      if (open()) return Finish(json.status());
+      return EndResponse(json.status());
+    }
+    if (!json->empty()) Write(*json);
   }
-  if (!json->empty()) Write(*json);
-  TellTaken();
+  if (!started_ || response_->Writable()) TellTaken();
   if (!unwritten_.empty() || !response_->Writable()) owes_writable_ = true;
   if (!unwritten_.empty()) {
     WriteLater();
   } else if (finished_) {
-    EndResponse(absl::OkStatus());
+    EndResponse(status_);
   }
 }
 
@@ -293,16 +296,33 @@ void GatewayCall::WriteLater() {
 }
 
 absl::StatusOr<std::string> GatewayCall::NextPiece() {
-  const std::string_view bytes = std::string_view(unwritten_).substr(written_, kWrittenBytesMax);
-  absl::StatusOr<std::string> json = pieces_->Add(bytes);
+  std::string json;
+  // Stops at the end of a message, because a WebSocket needs each line in a write of its own.
+  const Part& part = unwritten_.front();
+  if (!pieces_) {
+    pieces_.emplace(types_->response_type);
+    if (is_stream()) json = "{\"result\":";
+  }
+  const std::string_view bytes = std::string_view(part.bytes).substr(written_, kWrittenBytesMax);
+  absl::StatusOr<std::string> piece = pieces_->Add(bytes);
+  if (!piece.ok()) return piece;
+  json += *piece;
   written_ += bytes.size();
-  if (unwritten_bytes() > 0) return json;
-  std::string().swap(unwritten_);
+  unwritten_bytes_ -= bytes.size();
+  if (written_ < part.bytes.size()) return json;
+  const bool ends_message = part.ends_message;
+  unwritten_.pop_front();
   written_ = 0;
-  if (!json.ok() || part_bytes_left_ > 0) return json;
-  const absl::StatusOr<std::string> rest = pieces_->End();
-  if (!rest.ok()) return rest;
-  return *json + *rest;
+  if (!ends_message) return json;
+  piece = pieces_->End();
+  if (!piece.ok()) return piece;
+  pieces_.reset();
+  return std::move(json) + *piece + (is_stream() ? "}\n" : "");
+}
+
+void GatewayCall::DropUnwritten() {
+  unwritten_.clear();
+  unwritten_bytes_ = written_ = 0;
 }
 
 void GatewayCall::WriteLine(std::string_view message) {
@@ -329,6 +349,7 @@ void GatewayCall::CountSent(size_t bytes) {
 // lane counts them as gRPC has them.
 void GatewayCall::AfterOutput(size_t bytes) {
   untaken_bytes_ += bytes;
+  if (!is_stream() && part_bytes_left_ == 0) return;  // a whole response counts until OnClosed
   if (started_ && !response_->Writable()) {
     owes_writable_ = true;
   } else {
@@ -337,8 +358,8 @@ void GatewayCall::AfterOutput(size_t bytes) {
 }
 
 void GatewayCall::TellTaken() {
-  const size_t taken = untaken_bytes_ - unwritten_bytes();
-  untaken_bytes_ = unwritten_bytes();
+  const size_t taken = untaken_bytes_ - unwritten_bytes_;
+  untaken_bytes_ = unwritten_bytes_;
   if (handler_ != nullptr) handler_->OnTaken(taken);
 }
 
@@ -360,14 +381,16 @@ void GatewayCall::Finish(const absl::Status& status) {
   finished_ = true;
   CancelTimer();
   ReportHandled(status.code());
-  if (status.ok() && !unwritten_.empty()) return;  // ends when all is written
+  status_ = status;
+  if ((status.ok() || is_stream()) && !unwritten_.empty()) return;  // ends when all is written
+  DropUnwritten();
   EndResponse(status);
 }
 
 void GatewayCall::EndResponse(const absl::Status& status) {
   if (started_) {
     const bool is_whole = status.ok() && part_bytes_left_ == 0;
-    if (!is_stream() && !is_whole) return response_->CutOff();
+    if (is_stream() ? pieces_.has_value() : !is_whole) return response_->CutOff();
     if (!status.ok()) Write(GatewayErrorLine(status));
     return response_->End();
   }
@@ -378,7 +401,8 @@ void GatewayCall::EndResponse(const absl::Status& status) {
     Write("");
     return response_->End();
   }
-  absl::StatusOr<std::string> json = ResponseToJson(types_->response_type, message_);
+  absl::StatusOr<std::string> json =
+      ResponseToJson(types_->response_type, std::exchange(message_, {}));
   if (!json.ok()) return response_->Respond(GatewayError(json.status()));
   response_->Respond({.content_type = "application/json",
                       .body = *std::move(json),
@@ -387,6 +411,7 @@ void GatewayCall::EndResponse(const absl::Status& status) {
 
 void GatewayCall::Abandon() {
   Finish(absl::ResourceExhaustedError("the client does not take the response"));
+  DropUnwritten();
   response_->CutOff();
 }
 
@@ -399,8 +424,9 @@ void GatewayCall::OnClosed() {
   closed_ = true;
   unread_ = {};
   std::string().swap(request_.body);
-  std::string().swap(unwritten_);
-  written_ = 0;
+  DropUnwritten();
+  pieces_.reset();
+  untaken_bytes_ = 0;
   if (const std::unique_ptr<StreamHandler> handler = std::move(handler_)) handler->OnClosed();
 }
 

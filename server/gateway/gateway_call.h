@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -83,7 +84,7 @@ class GatewayCall final : public Call,
   void WriteSome();
   void WriteLater();
   absl::StatusOr<std::string> NextPiece();
-  size_t unwritten_bytes() const { return unwritten_.size() - written_; }
+  void DropUnwritten();
   void EndResponse(const absl::Status& status);
   void ReportHandled(absl::StatusCode code);
   void CancelTimer();
@@ -106,10 +107,18 @@ class GatewayCall final : public Call,
   bool fed_ = false;       // the handler has got a message
   bool end_told_ = false;  // and knows that there is no further one
 
-  std::string message_;               // a response as far as it has come; that of a unary method
-  std::optional<JsonPieces> pieces_;  // instead, of a long one
-  std::string unwritten_;             // of that, what has come
-  size_t written_ = 0;                // of unwritten_
+  std::string message_;  // a response as far as it has come; that of a unary method
+  // Long messages, and those of a stream that follow them, are converted in pieces.
+  struct Part {
+    std::string bytes;
+    bool ends_message = false;
+  };
+  bool in_pieces_ = false;  // the message that is arriving
+  std::list<Part> unwritten_;
+  size_t unwritten_bytes_ = 0;
+  size_t written_ = 0;                // of the first part
+  std::optional<JsonPieces> pieces_;  // of the message that is being written
+  absl::Status status_;               // follows the parts
   bool writes_later_ = false;
   size_t part_bytes_left_ = 0;
   bool started_ = false;      // some of the response has been written

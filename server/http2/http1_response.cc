@@ -28,7 +28,7 @@ void Http1Response::Respond(const HttpResponse& response) {
   if (has_body) whole.headers.emplace_back("Content-Length", std::to_string(response.body.size()));
   WriteHead(whole);
   if (!asked_.head && has_body) connection_->Write(response.body);
-  Finish();
+  FinishWhenDrained();
 }
 
 void Http1Response::Start(const HttpResponse& beginning) {
@@ -67,12 +67,13 @@ void Http1Response::End() {
   if (connection_ == nullptr || state_ == State::kNew || state_ == State::kEnded) return;
   const bool in_chunks = state_ == State::kStarted && !asked_.is_http10 && !asked_.head;
   if (in_chunks) connection_->Write("0\r\n\r\n");
-  Finish();
+  FinishWhenDrained();
 }
 
 void Http1Response::CutOff() {
-  if (connection_ == nullptr || state_ == State::kEnded) return;
+  if (connection_ == nullptr || (state_ == State::kEnded && drain_timer_ == 0)) return;
   asked_.keep_alive = false;
+  if (!connection_->Writable()) connection_->CloseAfterFlush(Duration::zero());
   Finish();
 }
 
@@ -85,6 +86,7 @@ void Http1Response::SetHeldInput(const HeldInput& held) {
 }
 
 void Http1Response::OnWritable() {
+  if (drain_timer_ != 0) return Finish();
   if (listener_ == nullptr || state_ == State::kEnded || !std::exchange(owes_writable_, false)) {
     return;
   }
@@ -99,6 +101,7 @@ void Http1Response::OnInput(std::string_view bytes) {
 }
 
 void Http1Response::Detach() {
+  CancelDrainTimer();
   connection_ = nullptr;
   done_ = nullptr;
   TellClosed();
@@ -116,9 +119,23 @@ void Http1Response::WriteHead(const HttpResponse& response) {
   connection_->Write(head);
 }
 
+// A large response counts against the member's memory budget until its listener is notified.
+void Http1Response::FinishWhenDrained() {
+  constexpr Duration kDrainTimeout = Seconds(120);
+  if (listener_ == nullptr || connection_->Writable()) return Finish();
+  state_ = State::kEnded;
+  EventLoop* const loop = connection_->loop();
+  drain_timer_ = loop->RunAt(loop->Now() + kDrainTimeout, [this] { CutOff(); });
+}
+
+void Http1Response::CancelDrainTimer() {
+  if (drain_timer_ != 0) connection_->loop()->CancelTimer(std::exchange(drain_timer_, 0));
+}
+
 // A listener is not told from within the function that has ended the response; without one there is
 // nobody who could mind.
 void Http1Response::Finish() {
+  CancelDrainTimer();
   state_ = State::kEnded;
   if (listener_ == nullptr) return TellClosed();
   connection_->loop()->Post([self = shared_from_this()] { self->TellClosed(); });

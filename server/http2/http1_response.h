@@ -64,6 +64,8 @@ class Http1Response final : public HttpResponseWriter,
 
   void WriteHead(const HttpResponse& response);
   void Finish();
+  void FinishWhenDrained();
+  void CancelDrainTimer();
   void TellClosed();
 
   Connection* connection_;  // nullptr: it is over, or the connection has gone
@@ -74,6 +76,7 @@ class Http1Response final : public HttpResponseWriter,
   std::shared_ptr<HttpResponseListener> listener_;
   State state_ = State::kNew;
   bool owes_writable_ = false;
+  TimerId drain_timer_ = 0;  // runs while an ended response waits for its client
 };
 
 }  // namespace conclave::server

@@ -64,7 +64,7 @@ class HttpStream::Response final : public HttpResponseWriter {
   }
 
   void CutOff() override {
-    if (IsOpen()) call_->Abandon();
+    if (call_ != nullptr) call_->Abandon();
   }
 
   // No route asks for this, because an HTTP/2 request cannot have an Upgrade header.

@@ -26,6 +26,8 @@ void WritePrefix(size_t size, char* prefix) {
 OutputQueue::OutputQueue(std::string buffer) : buffer_(std::move(buffer)) { buffer_.clear(); }
 
 std::string& OutputQueue::Back() {
+  // Appending to a large part would double its memory.
+  if (!parts_.empty() && parts_.back().size() >= kLargePartBytes) parts_.emplace_back();
   if (!parts_.empty()) return parts_.back();
   if (taken_ >= kCompactBytes && taken_ >= buffer_.size() / 2) {
     buffer_.erase(0, taken_);
@@ -88,6 +90,7 @@ void OutputQueue::Take(size_t size) {
     parts_.erase(parts_.begin());
   }
   if (size_ > 0) return;
+  if (buffer_.capacity() > kLargePartBytes) std::string().swap(buffer_);
   buffer_.clear();
   taken_ = 0;
 }

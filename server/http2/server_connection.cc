@@ -19,6 +19,7 @@ ConnectionOptions OptionsOf(const ServerContext& context) {
   // HTTP/2 heeds Writable(); an HTTP/1 response is written whole, and one may be as large as all of
   // a connection's may.
   options.output_bytes_max = context.http2.connection_output_bytes_max;
+  options.idle_output_capacity = 128 << 10;
   options.read_portion = context.read_portion;
   return options;
 }

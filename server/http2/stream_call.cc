@@ -263,9 +263,14 @@ void StreamCall::OnHttpInputChanged() {
   session_->Enqueue(this);  // the session updates its account at the end of the turn
 }
 
-bool StreamCall::Writable() const {
-  return open() && output_.size() < session_->context().http2.call_output_high_mark;
+size_t StreamCall::HighMark() const {
+  // A route counts its output as taken while the stream is writable, so that must be little.
+  constexpr size_t kHttpHighMark = 64 << 10;
+  const size_t mark = session_->context().http2.call_output_high_mark;
+  return http_ != nullptr ? std::min(mark, kHttpHighMark) : mark;
 }
+
+bool StreamCall::Writable() const { return open() && output_.size() < HighMark(); }
 
 bool StreamCall::TakeOutput(size_t size) {
   output_.Take(size);
@@ -274,9 +279,7 @@ bool StreamCall::TakeOutput(size_t size) {
   return WritableIsDue();
 }
 
-bool StreamCall::WritableIsDue() const {
-  return owes_writable_ && output_.size() < session_->context().http2.call_output_high_mark / 2;
-}
+bool StreamCall::WritableIsDue() const { return owes_writable_ && output_.size() < HighMark() / 2; }
 
 void StreamCall::TellWritable() {
   // Several frames may have announced the room that the first telling has filled: then it is owed

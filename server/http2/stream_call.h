@@ -117,6 +117,7 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   void ReportHeld();
   void AfterSend(size_t message_bytes);
   void AfterOutput(size_t bytes);
+  size_t HighMark() const;
   bool WritableIsDue() const;
   void OnDeadline();
   void CancelTimer();

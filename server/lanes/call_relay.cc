@@ -70,6 +70,7 @@ class CallRelay::Client : public StreamHandler {
     if (call_->OnTaken(bytes)) events_->Push({.kind = Event::Kind::kRoom, .call = call_});
   }
   void OnClosed() override {
+    call_->OnClientGone();
     if (call_->end_is_known || SEEDED_BUG(kRelayedEndUntold)) return;
     events_->Push({.kind = Event::Kind::kClosed, .call = std::move(call_)});
   }
@@ -208,7 +209,7 @@ void CallRelay::Observe(const Observed& observed) {
 
 void CallRelay::Carry(RelayedAnswer& answer) {
   Call& client = *answer.call->client();
-  RelayedCall::SendTo(client, answer.messages);
+  RelayedCall::SendTo(client, answer);
   if (answer.status) client.Finish(*answer.status);
   if (answer.abandoned) client.Abandon();
   if (answer.status || answer.abandoned) answer.call->end_is_known = !answer.has_handler;
@@ -222,6 +223,7 @@ void CallRelay::Carry(RelayedAnswer& answer) {
       client.ResumeReading();
       break;
   }
+  std::string().swap(answer.messages);  // an assignment would keep its capacity
   answer = {};
 }
 

@@ -12,6 +12,7 @@ namespace conclave::server {
 namespace {
 
 constexpr size_t kPieceHeaderBytes = 1 + sizeof(uint32_t);
+constexpr size_t kMovedPartBytes = 16 << 10;
 
 }  // namespace
 
@@ -28,13 +29,18 @@ void RelayedCall::AppendPiece(Piece piece, size_t size) {
   PutFixed32(answer_.messages, static_cast<uint32_t>(size));
 }
 
-void RelayedCall::SendTo(Call& client, std::string_view messages) {
+void RelayedCall::SendTo(Call& client, RelayedAnswer& answer) {
+  std::string_view messages = answer.messages;
   while (!messages.empty()) {
     const Piece piece = static_cast<Piece>(messages.front());
     const size_t size = LoadFixed32(messages.data() + 1);
     messages.remove_prefix(kPieceHeaderBytes);
     if (piece == Piece::kBegin) {
       client.BeginMessage(size);
+      continue;
+    }
+    if (piece == Piece::kLargePart) {  // `size` is its index
+      client.SendPart(std::move(answer.large_parts[size]));
       continue;
     }
     const std::string_view bytes = messages.substr(0, size);
@@ -73,9 +79,15 @@ void RelayedCall::BeginMessage(size_t bytes) {
 
 void RelayedCall::SendPart(std::string part) {
   if (!open()) return;
-  AppendPiece(Piece::kPart, part.size());
-  answer_.messages.append(part);
-  AfterOutput(part.size());
+  const size_t size = part.size();
+  if (size < kMovedPartBytes) {
+    AppendPiece(Piece::kPart, size);
+    answer_.messages.append(part);
+  } else {
+    AppendPiece(Piece::kLargePart, answer_.large_parts.size());
+    answer_.large_parts.push_back(std::move(part));
+  }
+  AfterOutput(size);
 }
 
 void RelayedCall::AfterOutput(size_t bytes) {
@@ -84,7 +96,7 @@ void RelayedCall::AfterOutput(size_t bytes) {
   MarkDirty();
 }
 
-size_t RelayedCall::queued_bytes() const {
+size_t RelayedCall::UntakenBytes() const {
   // Taken first: it never overtakes what was sent.
   const uint64_t taken = taken_.load();
   return sent_.load(std::memory_order_acquire) - taken;

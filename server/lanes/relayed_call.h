@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "raft/base/executor.h"
 #include "server/rpc/call.h"
@@ -23,7 +24,8 @@ class RelayedCall;
 // What a service has done with a call in one turn, in the order in which it is carried out.
 struct RelayedAnswer {
   std::shared_ptr<RelayedCall> call;
-  std::string messages;  // encoded: RelayedCall::SendTo
+  std::string messages;                  // encoded: RelayedCall::SendTo
+  std::vector<std::string> large_parts;  // of the messages, which are moved and not copied
   std::optional<absl::Status> status;
   bool abandoned = false;
   bool has_handler = false;  // on the home lane: to be told of the end
@@ -61,8 +63,8 @@ class RelayedCall final : public Call, public std::enable_shared_from_this<Relay
   void SendPart(std::string part) override;
   void Finish(const absl::Status& status) override;
   void Abandon() override;
-  size_t queued_bytes() const override;
-  bool Writable() const override { return open() && queued_bytes() < output_high_mark_; }
+  size_t queued_bytes() const override { return client_gone_ ? 0 : UntakenBytes(); }
+  bool Writable() const override { return open() && UntakenBytes() < output_high_mark_; }
   void PauseReading() override;
   void ResumeReading() override;
   void SetHandler(std::unique_ptr<StreamHandler> handler) override;
@@ -77,19 +79,22 @@ class RelayedCall final : public Call, public std::enable_shared_from_this<Relay
 
   // On the I/O lane.
   const CallRef& client() const { return client_; }
-  static void SendTo(Call& client, std::string_view messages);
+  static void SendTo(Call& client, RelayedAnswer& answer);
+  // The client's call is closed, and has dropped its output.
+  void OnClientGone() { client_gone_ = true; }
   // The client has taken bytes of the response. True if the service is to be told of the room.
   [[nodiscard]] bool OnTaken(size_t bytes);
   // Whether the service need not be told of the end: it has answered, and has no handler.
   bool end_is_known = false;
 
  private:
-  enum class Piece : char { kMessage, kBegin, kPart };
+  enum class Piece : char { kMessage, kBegin, kPart, kLargePart };
 
   void AppendPiece(Piece piece, size_t size);
   void AfterOutput(size_t bytes);
+  size_t UntakenBytes() const;
   void OweWritable();
-  bool QueueIsLow() const { return queued_bytes() < output_high_mark_ / 2; }
+  bool QueueIsLow() const { return UntakenBytes() < output_high_mark_ / 2; }
   void Hold(std::string message);
   void DeliverHeld();
   void DropHeld();
@@ -115,6 +120,7 @@ class RelayedCall final : public Call, public std::enable_shared_from_this<Relay
   std::atomic<uint64_t> sent_ = 0;
   std::atomic<uint64_t> taken_ = 0;
   std::atomic<bool> owes_writable_ = false;
+  std::atomic<bool> client_gone_ = false;
 };
 
 }  // namespace conclave::server

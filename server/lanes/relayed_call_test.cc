@@ -22,8 +22,8 @@ TEST_F(RelayedCallTest, WhatIsSentInATurnIsOneAnswer) {
   call_->SendPart("o!");
   call_->Finish(absl::NotFoundError("why"));
   EXPECT_EQ(owner_->dirty, 1);
-  const RelayedAnswer answer = call_->TakeAnswer();
-  RelayedCall::SendTo(*client_, answer.messages);
+  RelayedAnswer answer = call_->TakeAnswer();
+  RelayedCall::SendTo(*client_, answer);
   EXPECT_THAT(client_->sent(), ElementsAre("one", "", "two!"));
   EXPECT_EQ(answer.status, absl::NotFoundError("why"));
   EXPECT_FALSE(answer.abandoned);

@@ -103,6 +103,12 @@ void ServerMetrics::AddRaftSeries() {
              &R::fenced);
   AddCounterOf("conclave_divergences_found_total",
                "Diverged members that this member has detected as leader.", &R::divergences_found);
+  AddGaugeOf("conclave_store_corruptions", "Corrupt values and tables that are not repaired yet.",
+             &R::corruptions);
+  AddCounterOf("conclave_store_repairs_total",
+               "Corrupt values and table blocks that were repaired.", &R::corruptions_repaired);
+  AddCounterOf("conclave_scrub_passes_total", "Completed checks of all files of the store.",
+               &R::scrub_passes);
   AddCounterOf("conclave_disk_lookups_total",
                "Key lookups that missed the cache and read from disk.", &R::disk_lookups);
 
@@ -187,21 +193,20 @@ void ServerMetrics::AddStoreSeries() {
                              "Latency of writing a batch of applied changes to the store, "
                              "including disk waits. The changes are already durable in the WAL.",
                              ExponentialBounds(0.001, 2, 14));
-  defragment_seconds_ = registry_.AddHistogram("etcd_disk_backend_defrag_duration_seconds",
-                                               "Duration of Defragment calls. They do little, "
-                                               "because the store reclaims space automatically.",
-                                               ExponentialBounds(0.1, 2, 13));
+  defragment_seconds_ =
+      registry_.AddHistogram("etcd_disk_backend_defrag_duration_seconds",
+                             "Duration of Defragment calls.", ExponentialBounds(0.1, 2, 13));
   snapshot_seconds_ = registry_.AddHistogram(
       "etcd_disk_backend_snapshot_duration_seconds",
       "Duration of a snapshot transfer to another member, from its first request to completion.",
       ExponentialBounds(0.01, 2, 17));
-  AddGaugeOf("conclave_range_memory_bytes",
-             "Memory in use by large range responses, limited by --range-memory-bytes.",
-             &R::range_bytes);
-  AddGaugeOf("conclave_ranges_waiting", "Range requests that are waiting for response memory.",
-             &R::ranges_waiting);
-  AddCounterOf("conclave_ranges_refused_total",
-               "Range requests rejected after a timeout while waiting for response memory.",
+  AddGaugeOf(
+      "conclave_range_memory_bytes",
+      "Part of the response memory that large ranges, transactions and snapshots have reserved.",
+      &R::range_bytes);
+  AddGaugeOf("conclave_ranges_waiting",
+             "Requests and streams that are waiting for response memory.", &R::ranges_waiting);
+  AddCounterOf("conclave_ranges_refused_total", "Requests rejected for lack of response memory.",
                &R::ranges_refused);
   AddCounterOf("conclave_log_lines_dropped_total",
                "Log lines dropped because a log output was too slow.", &R::log_lines_dropped);
@@ -209,6 +214,15 @@ void ServerMetrics::AddStoreSeries() {
 
 void ServerMetrics::AddOperationSeries() {
   using R = ServerReading;
+  AddGaugeOf("conclave_response_memory_bytes",
+             "Memory for responses and events that are being built or that clients have not read.",
+             &R::response_bytes);
+  AddGaugeOf("conclave_response_memory_limit_bytes",
+             "The value of --range-memory-bytes that is in effect.", &R::response_bytes_max);
+  AddCounterOf("conclave_response_memory_evictions_total",
+               "Calls and connections closed because their clients did not read while response "
+               "memory was short.",
+               &R::response_evictions);
   AddGaugeOf("conclave_request_memory_bytes",
              "Memory held for unfinished requests of all client connections.", &R::request_bytes);
   AddCounterOf("conclave_request_memory_evictions_total",

@@ -48,6 +48,9 @@ struct ServerReading {
   // Divergence (docs/operations/integrity.md).
   bool fenced = false;
   uint64_t divergences_found = 0;
+  uint64_t corruptions = 0;
+  uint64_t corruptions_repaired = 0;
+  uint64_t scrub_passes = 0;
   uint64_t disk_lookups = 0;
   // What was late.
   uint64_t heartbeats_late = 0;
@@ -82,6 +85,10 @@ struct ServerReading {
   uint64_t range_bytes = 0;     // reserved for them, now
   uint64_t ranges_waiting = 0;  // now
   uint64_t ranges_refused = 0;
+  // All responses and events.
+  uint64_t response_bytes = 0;
+  uint64_t response_bytes_max = 0;
+  uint64_t response_evictions = 0;
   // Unfinished requests.
   uint64_t request_bytes = 0;                // now
   uint64_t request_connections_waiting = 0;  // now

@@ -102,6 +102,12 @@ void Connection::SetWaitingForMemory(bool waits) {
   UpdateWatch();
 }
 
+void Connection::Poll() {
+  if (stream_ == nullptr || closing_ || destroyed_ != nullptr) return;
+  if (WantsInput() && !ReadOnce()) return;
+  if (stream_ != nullptr) Flush();
+}
+
 bool Connection::HasUnreadInput() const {
   int bytes = 0;
   return stream_ != nullptr && WantsInput() && ioctl(stream_->fd(), FIONREAD, &bytes) == 0 &&
@@ -199,7 +205,8 @@ bool Connection::Flush() {
   if (!blocked_) {
     sent_ = 0;
     output_.clear();
-    if (output_.capacity() > kKeepCapacity) std::string().swap(output_);
+    const size_t kept = above_high_mark_ ? kKeepCapacity : options_.idle_output_capacity;
+    if (output_.capacity() > kept) std::string().swap(output_);
     if (closing_ && input_ended_) return Fail(absl::OkStatus());
     if (closing_ && !std::exchange(output_shut_, true)) stream_->EndOutput();
   }

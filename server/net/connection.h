@@ -48,6 +48,8 @@ struct ConnectionOptions {
   // Writing beyond this closes the connection: its writer does not heed Writable(), or its peer has
   // stopped reading.
   size_t output_bytes_max = 64 << 20;
+  // After a burst of output, a larger buffer is freed.
+  size_t idle_output_capacity = 512 << 10;
   // How many bytes of input one turn takes, asked each time; null: all that the loop's buffer
   // holds. Must outlive the connection.
   const ReadPortion* read_portion = nullptr;
@@ -82,6 +84,9 @@ class Connection : private IoHandler, private TurnEndListener {
   // Limits each read to the current value of `limit`, which must outlive the connection. nullptr
   // removes the limit.
   void SetReadLimit(const std::atomic<size_t>* limit) { read_limit_ = limit; }
+  // Reads and writes once, for a caller that blocks the loop. Calls the handler as a turn of the
+  // loop does, and overwrites the loop's read buffer. Does nothing during a call of the handler.
+  void Poll();
   // Returns true if the connection is reading and the kernel has input for it.
   bool HasUnreadInput() const;
 

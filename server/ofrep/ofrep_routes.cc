@@ -109,8 +109,9 @@ class OfrepCall final : public Call, public HttpResponseListener {
   }
   void Abandon() override {
     Finish(absl::ResourceExhaustedError("too many responses are waiting"));
+    response_->CutOff();
   }
-  size_t queued_bytes() const override { return 0; }
+  size_t queued_bytes() const override { return unsent_bytes_; }
   bool Writable() const override { return open_; }
   void PauseReading() override {}
   void ResumeReading() override {}
@@ -119,6 +120,7 @@ class OfrepCall final : public Call, public HttpResponseListener {
   }
 
   void OnClosed() override {
+    unsent_bytes_ = 0;
     Close(absl::StatusCode::kCancelled);
     if (const std::unique_ptr<StreamHandler> handler = std::move(handler_)) handler->OnClosed();
   }
@@ -136,6 +138,7 @@ class OfrepCall final : public Call, public HttpResponseListener {
 
   HttpResponse Answer() {
     conclavepb::FlagsEvaluateResponse answer;
+    unsent_bytes_ = message_.size();
     CHECK(answer.ParseFromString(std::exchange(message_, {})));
     HttpResponse response{.code = static_cast<int>(answer.http_status()),
                           .content_type = "application/json",
@@ -163,6 +166,7 @@ class OfrepCall final : public Call, public HttpResponseListener {
   const Instant begun_;
   std::unique_ptr<StreamHandler> handler_;
   std::string message_;
+  size_t unsent_bytes_ = 0;
   bool open_ = true;
 };
 

@@ -48,6 +48,21 @@ struct CallPeer {
   std::string certificate_subject = {};  // in the form of RFC 2253
 };
 
+class Call;
+
+// Less output than this is part of the fixed cost of a call. It never waits for memory.
+inline constexpr size_t kUncountedOutputBytes = 1 << 10;
+
+// Counts the responses of unary calls (reply_budget.h).
+class OutputMeter {
+ public:
+  virtual ~OutputMeter() = default;
+  // Returns true if there is no memory for `reply`.
+  virtual bool Rejects(const google::protobuf::MessageLite& reply) = 0;
+  // Counts the output of `call` until its client has taken it.
+  virtual void CountReply(const std::weak_ptr<Call>& call) = 0;
+};
+
 class Call {
  public:
   virtual ~Call() = default;
@@ -104,13 +119,35 @@ class Call {
   // for a response that is sent as bytes or not at all.
   virtual void NoteResult(const google::protobuf::MessageLite& /*response*/) {}
 
+  // Makes Reply and ReplyBytes report to `meter`. `carrier` is this call, or the call that it wraps.
+  void SetMeter(OutputMeter* meter, const std::shared_ptr<Call>& carrier) {
+    meter_ = meter;
+    carrier_ = carrier;
+  }
+
   // Unary convenience: the one response and OK, or the error.
   void Reply(const google::protobuf::MessageLite& message) {
+    if (meter_ != nullptr && meter_->Rejects(message)) {
+      return Finish(absl::ResourceExhaustedError(
+          "the request was executed, but the member has no memory for its response"));
+    }
     Send(message);
-    Finish(absl::OkStatus());
+    FinishReply();
+  }
+  // Likewise, for a response that the budget has admitted.
+  void ReplyBytes(std::string_view message) {
+    SendBytes(message);
+    FinishReply();
   }
 
  private:
+  void FinishReply() {
+    Finish(absl::OkStatus());
+    if (meter_ != nullptr && queued_bytes() >= kUncountedOutputBytes) meter_->CountReply(carrier_);
+  }
+
+  OutputMeter* meter_ = nullptr;
+  std::weak_ptr<Call> carrier_;
   std::string user_;
   uint64_t principal_revision_ = 0;
 };

@@ -1,7 +1,9 @@
 #include "server/stages/long_reads.h"
 
 #include <algorithm>
+#include <atomic>
 
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/errors.h"
 
 namespace conclave::server {
@@ -11,6 +13,18 @@ namespace {
 constexpr size_t kLongReadsMax = 64;
 // Each takes a few hundred bytes in an executor's queue.
 constexpr size_t kDiskReadsMax = 10'000;
+
+// Makes `read` set `corrupt` instead of ending the process.
+Task Guarded(Task read, kv::CorruptionGuard::Covers covers,
+             std::shared_ptr<std::atomic<bool>> corrupt) {
+  return [read = std::move(read), covers, corrupt = std::move(corrupt)]() mutable {
+    kv::CorruptionGuard guard(covers);
+    read();
+    if (!guard.status().ok()) *corrupt = true;
+  };
+}
+
+absl::Status ResultOfRead(bool corrupt) { return corrupt ? kv::ErrCorrupt() : absl::OkStatus(); }
 
 }  // namespace
 
@@ -25,16 +39,22 @@ LongReads::LongReads(const Executors& executors, MemberStorage* storage, DiskRea
 void LongReads::Run(Task work, Done done) {
   if (running_ >= kLongReadsMax) return done(kv::ErrTooManyRequests());
   ++running_;
-  reads_.Run(std::move(work), [this, done = std::move(done)]() mutable {
+  const auto corrupt = std::make_shared<std::atomic<bool>>();
+  work = Guarded(std::move(work), kv::CorruptionGuard::Covers::kValues, corrupt);
+  reads_.Run(std::move(work), [this, corrupt, done = std::move(done)]() mutable {
     --running_;
-    done(absl::OkStatus());
+    done(ResultOfRead(*corrupt));
   });
 }
 
 void LongReads::ReadFromDisk(std::vector<kv::ColdRead> reads, Done done) {
   if (disk_reads_->under_way() >= kDiskReadsMax) return done(kv::ErrTooManyRequests());
+  const auto corrupt = std::make_shared<std::atomic<bool>>();
+  for (kv::ColdRead& read : reads) {
+    read = Guarded(std::move(read), kv::CorruptionGuard::Covers::kAll, corrupt);
+  }
   disk_reads_->Run(std::move(reads),
-                   [done = std::move(done)]() mutable { done(absl::OkStatus()); });
+                   [corrupt, done = std::move(done)]() mutable { done(ResultOfRead(*corrupt)); });
 }
 
 std::shared_ptr<HeldRange> LongReads::Hold(std::unique_ptr<kv::RangeView> view) {
@@ -74,6 +94,7 @@ void LongReads::ReleaseViews() {
 void LongReads::RunAfterReads(Task task) {
   std::vector<Executor*> readers = executors_.reads;
   readers.push_back(executors_.extra_reads);
+  if (executors_.peer_reads != nullptr) readers.push_back(executors_.peer_reads);
   readers.insert(readers.end(), executors_.disk_reads.begin(), executors_.disk_reads.end());
   RunAfterAll(std::move(readers),
               [background = executors_.background, task = std::move(task)]() mutable {

@@ -40,7 +40,7 @@ class LongReads {
   // Keeps `view` for calls of ReadChunk.
   std::shared_ptr<HeldRange> Hold(std::unique_ptr<kv::RangeView> view);
   // Runs `work` on a read executor, then calls `done`. The view must not be null. The caller bounds
-  // the number of chunks in progress (server/api/range_budget.h).
+  // the number of chunks in progress (server/rpc/reply_budget.h).
   void ReadChunk(const HeldRange& held, absl::AnyInvocable<void(const kv::RangeView&)> work,
                  Task done);
   // Returns true if at most one long read is in progress. Only then may it read several chunks

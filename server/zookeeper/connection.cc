@@ -16,7 +16,6 @@ constexpr size_t kQueuedMax = 1024;
 constexpr size_t kQueuedBytesMax = 4 << 20;
 // Other connections get a turn after so many requests.
 constexpr int kRequestsPerTurn = 256;
-constexpr size_t kWatchBytesMax = 256 << 20;
 
 }  // namespace
 
@@ -52,6 +51,7 @@ void Connection::OnFrame(std::string_view frame) {
     call_->PauseReading();
   }
   if (renewal_) renewal_->OnRequest();
+  if (op == tree::Op::kPing) AnswerPings();
   if (waiting_ != Waiting::kNothing) return;
   // A write waits for the end of this turn, so that the writes behind it can share its entry.
   tree::IsWrite(queue_.front().op) ? AdvanceSoon() : Advance();
@@ -99,7 +99,7 @@ void Connection::OnSessionResult(const ConnectRequest& request, absl::StatusOr<S
   renewal_.emplace(&context_, session_.id, Milliseconds(session_.timeout_ms), session_.renewed,
                    Renewal::Events{.confirmed = [this] { Advance(); },
                                    .failed = [this](CloseReason why) { OnRenewalFailed(why); }});
-  outbox_.emplace(call_.get(), &*renewal_);
+  outbox_.emplace(call_, &*renewal_, context_.reply_budget);
   owner_.OnSessionOpened(*this);
   renewal_->OnRequest();
   outbox_->Send(EncodeConnectReply(request, session_));
@@ -125,10 +125,12 @@ void Connection::Advance() {
     }
     RunFirst();
   }
+  AnswerPings();
   advancing_ = false;
+  owner_.EnforceWatchLimit();
   if (!outbox_) return;
   if (closes_after_reply_ && !outbox_->holds_frames()) return Close(*closes_after_reply_);
-  if (watches_.BytesOf(id_) > kWatchBytesMax) return Close(CloseReason::kLimit);
+  if (waiting_ == Waiting::kNothing) outbox_->memory().Release();
   if (reading_paused_ && queue_.size() <= kQueuedMax / 2 && queue_bytes_ <= kQueuedBytesMax / 2) {
     reading_paused_ = false;
     call_->ResumeReading();
@@ -184,6 +186,7 @@ bool Connection::Admit(Pending& pending, Duration& wait) {
 
 void Connection::Reply(tree::Error error, std::string_view body, int64_t zxid) {
   const Pending& first = queue_.front();
+  if (waiting_ != Waiting::kMemory) outbox_->memory().Release();
   outbox_->Reply(first.xid, zxid, error, body);
   const Duration latency = context_.Now() - first.received;
   stats_.latency_sum += latency;
@@ -213,6 +216,39 @@ void Connection::RetryAfter(Duration wait) {
   waiting_ = Waiting::kOther;
   context_.executor().RunAt(context_.Now() + wait, [self = shared_from_this()] {
     if (self->EndWait()) self->Advance();
+  });
+}
+
+void Connection::WaitForMemory(size_t bytes) {
+  waiting_ = Waiting::kMemory;
+  queue_.front().disk_rounds = 0;
+  outbox_->memory().Wait(bytes, [this] {
+    if (EndWait()) Advance();
+  });
+  RenewWhilePaused();
+}
+
+// Clients recognize the reply to a ping by its xid, so it may overtake other replies.
+void Connection::AnswerPings() {
+  while (waiting_ == Waiting::kMemory && outbox_ && outbox_->HasCapacity()) {
+    const auto ping = std::ranges::find(queue_, tree::Op::kPing, &Pending::op);
+    if (ping == queue_.end()) return;
+    std::rotate(queue_.begin(), ping, ping + 1);
+    Dispatch(queue_.front());
+  }
+}
+
+// While reading is paused, the client's pings do not arrive.
+void Connection::RenewWhilePaused() {
+  if (std::exchange(renewal_posted_, true)) return;
+  const Instant next = context_.Now() + Milliseconds(session_.timeout_ms) / 4;
+  context_.executor().RunAt(next, [weak = weak_from_this()] {
+    const std::shared_ptr<Connection> self = weak.lock();
+    if (self == nullptr || !self->renewal_) return;
+    self->renewal_posted_ = false;
+    if (self->waiting_ != Waiting::kMemory) return;
+    self->RenewWhilePaused();
+    if (self->reading_paused_) self->renewal_->OnRequest();
   });
 }
 

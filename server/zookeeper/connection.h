@@ -33,8 +33,8 @@ class ConnectionOwner {
   virtual ~ConnectionOwner() = default;
   // Returns OK if this member accepts handshakes, or else the reason for people.
   virtual absl::Status CheckServing() const = 0;
-  // Returns false while other long reads and their replies take too much memory.
-  virtual bool AdmitLongRead(const Connection& connection) = 0;
+  // Closes connections, perhaps the calling one, while all watches take too much memory.
+  virtual void EnforceWatchLimit() = 0;
   virtual void OnSessionOpened(const Connection& connection) = 0;
   // Logs why a client was rejected, because the protocol cannot tell the client.
   virtual void OnRejected(const CallPeer& peer, const absl::Status& why) = 0;
@@ -71,8 +71,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const Session& session() const { return session_; }  // its ID is 0 before the handshake is done
   const CallPeer& peer() const { return credentials_.peer(); }
   size_t queued() const { return queue_.size(); }
-  bool in_long_read() const { return waiting_ == Waiting::kLongRead; }
-  size_t unsent_bytes() const { return outbox_ ? outbox_->unsent_bytes() : 0; }
   uint64_t received() const { return received_; }
   uint64_t sent() const { return sent_; }
 
@@ -91,7 +89,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     }
   };
   // The step that the first request waits for.
-  enum class Waiting : uint8_t { kNothing, kHandshake, kLongRead, kClose, kOther };
+  enum class Waiting : uint8_t { kNothing, kHandshake, kLongRead, kMemory, kClose, kOther };
 
   // connection.cc: the handshake and the queue.
   void Connect(std::string_view frame);
@@ -108,6 +106,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Reply(tree::Error error, std::string_view body = {});
   void ReplyAndClose(tree::Error error, CloseReason reason, int64_t zxid);
   void RetryAfter(Duration wait);
+  // Runs the first request again when the member has memory for a reply of `bytes`.
+  void WaitForMemory(size_t bytes);
+  // These keep the session alive during that wait.
+  void AnswerPings();
+  void RenewWhilePaused();
   // Ends the wait of the first request. Returns false if the connection was closed meanwhile.
   bool EndWait();
 
@@ -147,6 +150,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool session_closed_ = false;  // by this connection, which has not replied yet
   bool advancing_ = false;
   bool advance_posted_ = false;
+  bool renewal_posted_ = false;
   bool reading_paused_ = false;
   uint64_t received_ = 0;
   uint64_t sent_ = 0;

@@ -129,13 +129,16 @@ void Connection::Read(Pending& first) {
       context_.nodes().Read(*request, credentials_.identities(), source, body);
   if (result.too_long) return ReadElsewhere(*request);
   if (WaitsForDisk(first, source)) return;
+  if (!outbox_->memory().Allows(body.size())) return WaitForMemory(body.size());
   WatchAfterRead(*request, result.error, id_, watches_);
   Reply(result.error, body);
 }
 
 // The watch is set as of the view, and its notifications wait for the reply.
 void Connection::ReadElsewhere(const tree::Request& request) {
-  if (!owner_.AdmitLongRead(*this)) return RetryAfter(kOverloadPause);
+  // The size of the reply is not known yet.
+  const size_t most = std::min<size_t>(tree::kReplyBytesMax, context_.reply_budget->bytes() / 2);
+  if (!outbox_->memory().Acquire(most)) return WaitForMemory(most);
   SIM_REACHED("zookeeper.long_read");
   const auto reply = std::make_shared<tree::Reply>(tree::Reply{.revision = context_.revision()});
   waiting_ = Waiting::kLongRead;
@@ -150,6 +153,7 @@ void Connection::ReadElsewhere(const tree::Request& request) {
       },
       [self = shared_from_this(), reply](const absl::Status& status) {
         if (!self->EndWait()) return;
+        if (absl::IsDataLoss(status)) return self->Close(CloseReason::kNotServing);
         if (!status.ok()) return self->RetryAfter(kOverloadPause);
         self->Reply(reply->error, reply->body, reply->revision);
         self->SendNotifications();
@@ -166,6 +170,7 @@ bool Connection::WaitsForDisk(Pending& first, const tree::Source& source) {
       context_.nodes().ColdReads(source),
       [self = shared_from_this(), &first](const absl::Status& status) {
         if (!self->EndWait()) return;
+        if (absl::IsDataLoss(status)) return self->Close(CloseReason::kNotServing);
         if (!status.ok()) return self->RetryAfter(kOverloadPause);
         ++first.disk_rounds;
         self->Advance();
@@ -197,6 +202,7 @@ void Connection::ListEphemerals(const Pending& first) {
   std::string body;
   tree::PutCount(body, paths.size());
   for (const std::string& path : paths) tree::PutString(body, path);
+  if (!outbox_->memory().Allows(body.size())) return WaitForMemory(body.size());
   Reply(body.size() > tree::kReplyBytesMax ? Error::kQuotaExceeded : Error::kOk, body);
 }
 

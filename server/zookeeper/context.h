@@ -10,6 +10,7 @@
 #include "kvstore/tree/tree.h"
 #include "server/audit/audit_log.h"
 #include "server/limits/rate_limits.h"
+#include "server/rpc/reply_budget.h"
 #include "server/stages/node.h"
 #include "server/zookeeper/options.h"
 
@@ -25,6 +26,7 @@ struct Context {
 
   Options options;
   Node* node = nullptr;
+  ReplyBudget* reply_budget = nullptr;
   RateLimits* rate_limits = nullptr;  // may be null
   AuditLog* audit_log = nullptr;      // may be null
   // Renews a lease at the leader.

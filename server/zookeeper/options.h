@@ -25,6 +25,7 @@ struct Options {
   // The history that is kept while the tree is enabled. 0: the operator has chosen a retention.
   Duration history_kept = Seconds(300);
   size_t frame_bytes_max = (1 << 20) - 1;
+  size_t watch_bytes_max = 256 << 20;  // of all connections
 
   RequireAuth require_auth = RequireAuth::kWhileEtcdAuthIsEnabled;
   std::string super_digest = {};                                    // "user:hash"

@@ -34,12 +34,16 @@ std::string EncodeNotification(int64_t zxid, tree::EventType type, std::string_v
 bool Outbox::AddEvent(int64_t revision, std::string frame) {
   if (events_.empty() && HasCapacity()) backlog_bytes_ = 0;
   backlog_bytes_ += frame.size();
+  held_bytes_ += frame.size();
+  memory_.SetHeld(held_bytes_);
   events_.push_back({revision, std::move(frame)});
-  return backlog_bytes_ <= kBacklogBytesMax;
+  // A notification cannot wait for memory, because it cannot be built again.
+  return backlog_bytes_ <= (memory_.budget().IsOverdrawn() ? kSmallOutputBytes : kBacklogBytesMax);
 }
 
 void Outbox::ReleaseEvents(int64_t up_to_revision) {
   for (; !events_.empty() && events_.front().revision <= up_to_revision; events_.pop_front()) {
+    held_bytes_ -= events_.front().frame.size();
     Send(events_.front().frame);
   }
 }
@@ -54,10 +58,17 @@ void Outbox::Reply(int32_t xid, int64_t zxid, tree::Error error, std::string_vie
 }
 
 void Outbox::Send(std::string_view frame) {
-  if (held_.empty() && renewal_.MaySend()) return call_.SendBytes(frame);
+  if (held_.empty() && renewal_.MaySend()) return Transmit(frame);
   SIM_REACHED("zookeeper.frame_held");
   held_.emplace_back(frame);
   held_bytes_ += frame.size();
+  memory_.SetHeld(held_bytes_);
+}
+
+void Outbox::Transmit(std::string_view frame) {
+  memory_.SetHeld(held_bytes_);
+  call_.SendBytes(frame);
+  memory_.OnSent(frame.size());
 }
 
 void Outbox::Resume() {
@@ -65,8 +76,10 @@ void Outbox::Resume() {
 }
 
 void Outbox::Flush() {
-  for (; !held_.empty(); held_.pop_front()) call_.SendBytes(held_.front());
-  held_bytes_ = 0;
+  for (; !held_.empty(); held_.pop_front()) {
+    held_bytes_ -= held_.front().size();
+    Transmit(held_.front());
+  }
 }
 
 }  // namespace conclave::server::zookeeper

@@ -10,6 +10,7 @@
 
 #include "kvstore/tree/protocol.h"
 #include "server/rpc/call.h"
+#include "server/rpc/reply_account.h"
 #include "server/zookeeper/renewal.h"
 
 namespace conclave::server::zookeeper {
@@ -18,8 +19,9 @@ std::string EncodeNotification(int64_t zxid, kv::tree::EventType type, std::stri
 
 class Outbox {
  public:
-  // Both must outlive the outbox.
-  Outbox(Call* call, const Renewal* renewal) : call_(*call), renewal_(*renewal) {}
+  // All must outlive the outbox.
+  Outbox(const CallRef& call, const Renewal* renewal, ReplyBudget* budget)
+      : call_(*call), renewal_(*renewal), memory_(budget, call) {}
 
   // Keeps a notification until a reply or ReleaseEvents sends it. Revisions must not decrease.
   // Returns false if the client has fallen too far behind.
@@ -35,7 +37,7 @@ class Outbox {
   void Flush();
 
   bool holds_frames() const { return !held_.empty(); }
-  size_t unsent_bytes() const { return held_bytes_ + call_.queued_bytes(); }
+  ReplyAccount& memory() { return memory_; }
   // Returns true if a reply would leave at once.
   bool HasCapacity() const { return held_.empty() && call_.Writable(); }
 
@@ -45,11 +47,14 @@ class Outbox {
     std::string frame;
   };
 
+  void Transmit(std::string_view frame);
+
   Call& call_;
   const Renewal& renewal_;
+  ReplyAccount memory_;
   std::deque<Event> events_;
   std::deque<std::string> held_;
-  size_t held_bytes_ = 0;
+  size_t held_bytes_ = 0;     // of both queues
   size_t backlog_bytes_ = 0;  // of notifications, since the client last kept up
   std::string frame_;         // reused
 };

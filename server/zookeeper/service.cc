@@ -14,12 +14,6 @@ namespace {
 // Clients reconnect in a loop, so rejections are logged only this often.
 constexpr Duration kWarningInterval = Seconds(10);
 
-// A long read counts with its largest possible reply until it is done.
-constexpr size_t kLongReplyBytesMax = 6 * tree::kReplyBytesMax;
-// While that memory is used up, a client that does not take its reply is disconnected.
-constexpr size_t kStalledBytesMin = 256 << 10;
-constexpr Duration kStalledAfter = Seconds(5);
-
 class CallEvents final : public StreamHandler {
  public:
   explicit CallEvents(std::weak_ptr<Connection> connection) : connection_(std::move(connection)) {}
@@ -100,25 +94,16 @@ void Service::CloseAllWhenQuarantined() {
   });
 }
 
-bool Service::AdmitLongRead(const Connection& connection) {
-  size_t bytes = 0;
-  Connection* stalled = nullptr;
-  std::erase_if(long_readers_, [&](const auto& entry) {
-    Connection& reader = *connections_.at(entry.first);
-    const size_t unsent = reader.unsent_bytes();
-    if (unsent >= kStalledBytesMin && context_.Now() - entry.second > kStalledAfter &&
-        &reader != &connection) {
-      stalled = &reader;
-    }
-    bytes += reader.in_long_read() ? tree::kReplyBytesMax : unsent;
-    return !reader.in_long_read() && unsent == 0;
-  });
-  if (bytes >= kLongReplyBytesMax) {
-    if (stalled != nullptr) stalled->Close(CloseReason::kLimit);
-    return false;
+void Service::EnforceWatchLimit() {
+  while (watches_.bytes() > context_.options.watch_bytes_max) {
+    Connection& largest = *connections_.at(watches_.Largest());
+    OnRejected(largest.peer(),
+               absl::ResourceExhaustedError(
+                   fmt::format("the watches of this member exceed --zookeeper-watch-memory-bytes "
+                               "({}), and this client has the most ({} bytes)",
+                               context_.options.watch_bytes_max, watches_.BytesOf(largest.id()))));
+    largest.Close(CloseReason::kLimit);
   }
-  long_readers_[connection.id()] = context_.Now();
-  return true;
 }
 
 void Service::OnSessionOpened(const Connection& connection) {
@@ -134,7 +119,6 @@ void Service::OnRejected(const CallPeer& peer, const absl::Status& why) {
 
 void Service::OnClosed(const Connection& connection) {
   by_session_.erase({connection.session().id, connection.id()});
-  long_readers_.erase(connection.id());
   connections_.erase(connection.id());
 }
 

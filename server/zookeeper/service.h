@@ -50,7 +50,7 @@ class Service : private ConnectionOwner, private tree::Listener {
   void CloseAllWhenQuarantined();
   void SendNotifications();
 
-  bool AdmitLongRead(const Connection& connection) override;
+  void EnforceWatchLimit() override;
   void OnSessionOpened(const Connection& connection) override;
   void OnClosed(const Connection& connection) override;
 
@@ -67,8 +67,6 @@ class Service : private ConnectionOwner, private tree::Listener {
   Connections connections_;
   std::set<std::pair<int64_t, ConnectionId>> by_session_;
   absl::btree_set<ConnectionId> notified_;  // since the last SendNotifications
-  // The start of each connection's last long read, while its reply may still be in memory.
-  std::map<ConnectionId, Instant> long_readers_;
   ConnectionId last_id_ = 0;
   Instant next_warning_ = Instant::min();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -118,6 +118,44 @@ TEST_F(ZooKeeperService, LongReadWaitsForMemoryUntilAStalledReaderIsClosed) {
   EXPECT_EQ(other.Heard(), "1:0 ");
 }
 
+TEST_F(ZooKeeperService, SessionsStayAliveWhileReadsWaitForMemory) {
+  Start(1);
+  const std::string read =
+      requests::Multi({1500, requests::Read(Op::kGetData, "/")}, Op::kMultiRead);
+  ReplyBudget& budget = api().member(0).reply_budget();
+  ReplyBudget::Reservation all;
+  all.Reserve(&budget, budget.bytes(), [](const absl::Status&) {});
+  Client pinging(api(), 0, 4000);
+  Client paused(api(), 0, 4000);
+  for (Client* client : {&pinging, &paused}) client->Send(read);
+  while (!paused.call->reading_paused()) paused.Send(requests::Read(Op::kExists, "/"));
+  pinging.Send(requests::Read(Op::kExists, "/"));
+  for (int i = 0; i < 10; ++i) {
+    pinging.Send(requests::Bare(Op::kPing));
+    api().Run(Seconds(1));
+    EXPECT_EQ(pinging.Heard(), "-2:0 ");
+  }
+  all.Release();
+  api().Run(Milliseconds(300));
+  EXPECT_EQ(pinging.Heard(), "1:0 2:0 ");
+  EXPECT_TRUE(paused.Heard().ends_with(" 1024:0 "));
+  EXPECT_EQ(budget.stats().output_bytes, 0);
+}
+
+TEST_F(ZooKeeperService, WatchLimitClosesTheConnectionWithTheMostWatches) {
+  Options options = Listening();
+  options.watch_bytes_max = 400;
+  Start(1, options);
+  Client most(api(), 0);
+  Client other(api(), 0);
+  for (const char* path : {"/a", "/b", "/c"}) most.Send(requests::Read(Op::kExists, path, true));
+  EXPECT_TRUE(most.call->open());
+  other.Send(requests::Read(Op::kExists, "/d", true));
+  EXPECT_FALSE(most.call->open());
+  EXPECT_TRUE(other.call->open());
+  EXPECT_EQ(api().member(0).zookeeper().watches().bytes(), 130);
+}
+
 TEST_F(ZooKeeperService, SessionEndsIfTheClientLeavesRightAfterItsClose) {
   Start(3);
   Client client(api(), api().follower());
@@ -234,16 +272,17 @@ TEST_F(ZooKeeperService, HistoryIsCompactedAfterItsRetention) {
   EXPECT_EQ(store().compact_revision(), revision);
 }
 
-TEST_F(ZooKeeperService, HistoryIsCompactedEarlyAboveHalfOfTheQuota) {
+TEST_F(ZooKeeperService, HistoryIsCompactedEarlyNearTheQuota) {
   NodeOptions nodes;
   nodes.space.quota_bytes = 1 << 20;
+  nodes.auto_compaction.under_pressure = UnderPressure::kWithTree;
   Start(1, Listening(), nodes);
-  for (int i = 0; i < 4; ++i) api().Put("a", std::string(100'000, 'v'));
+  for (int i = 0; i < 8; ++i) api().Put("a", std::string(100'000, 'v'));
   api().Run(Seconds(10));
-  EXPECT_GT(store().KeptBytes(), 400'000);
-  for (int i = 0; i < 2; ++i) api().Put("a", std::string(100'000, 'v'));
+  EXPECT_GT(store().KeptBytes(), 800'000);
+  api().Put("a", std::string(100'000, 'v'));
   api().Run(Seconds(10));
-  EXPECT_LT(store().KeptBytes(), 400'000);
+  EXPECT_NEAR(store().KeptBytes(), 700'000, 10'000);
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include "server/zookeeper/upkeep.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -17,7 +16,6 @@ constexpr Duration kEnableInterval = Milliseconds(100);
 constexpr Duration kWarnAfter = Seconds(3);
 
 constexpr Duration kSampleInterval = Seconds(1);
-constexpr Duration kHistoryKeptUnderPressure = Seconds(5);  // above half of the quota
 constexpr int kCompactionsPerPeriod = 5;
 
 }  // namespace
@@ -112,9 +110,7 @@ void Upkeep::Compact() {
   RunAfter(kSampleInterval, &Upkeep::Compact);
   const kv::Store& store = context_.node->store();
   const Instant now = context_.Now();
-  const uint64_t quota = context_.node->options().space.quota_bytes;
-  Duration kept = context_.options.history_kept;
-  if (quota != 0 && store.KeptBytes() > quota / 2) kept = std::min(kept, kHistoryKeptUnderPressure);
+  const Duration kept = context_.options.history_kept;
   samples_.push_back({now, store.revision()});
   while (samples_.size() > 1 && now - samples_[1].at >= kept) samples_.pop_front();
   const Sample& oldest = samples_.front();

@@ -29,6 +29,7 @@ void WatchTable::Add(ConnectionId connection, std::string_view path, WatchKinds 
     Watched& watched = by_connection_[connection];
     watched.entries.insert(&entry);
     watched.bytes += BytesOfWatch(path);
+    bytes_ += BytesOfWatch(path);
   }
   kinds |= kind;
   ++watches_;
@@ -58,6 +59,7 @@ bool WatchTable::Remove(ConnectionId connection, std::string_view path, WatchKin
   if (left != 0) return true;
   Watched& watched = by_connection_[connection];
   watched.bytes -= BytesOfWatch(path);
+  bytes_ -= BytesOfWatch(path);
   watched.entries.erase(&*entry);
   if (watched.entries.empty()) by_connection_.erase(connection);
   entry->second.erase(connection);
@@ -94,6 +96,12 @@ std::vector<ConnectionId> WatchTable::Fire(EventType type, std::string_view path
   std::ranges::sort(found);
   found.erase(std::unique(found.begin(), found.end()), found.end());
   return found;
+}
+
+ConnectionId WatchTable::Largest() const {
+  std::pair<size_t, ConnectionId> largest;
+  for (const auto& [id, watched] : by_connection_) largest = std::max(largest, {watched.bytes, id});
+  return largest.second;
 }
 
 size_t WatchTable::BytesOf(ConnectionId connection) const {

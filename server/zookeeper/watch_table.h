@@ -42,6 +42,9 @@ class WatchTable {
 
   // Returns about how much memory the watches of a connection take.
   size_t BytesOf(ConnectionId connection) const;
+  // Returns the connection whose watches take the most memory, or 0 if there are no watches.
+  ConnectionId Largest() const;
+  size_t bytes() const { return bytes_; }
   size_t watches() const { return watches_; }
   size_t paths() const { return by_path_.size(); }
   size_t connections() const { return by_connection_.size(); }
@@ -60,6 +63,7 @@ class WatchTable {
 
   absl::node_hash_map<std::string, Watchers> by_path_;
   absl::flat_hash_map<ConnectionId, Watched> by_connection_;
+  size_t bytes_ = 0;
   size_t watches_ = 0;
   size_t recursive_watches_ = 0;
 };

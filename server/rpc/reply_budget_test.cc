@@ -1,5 +1,5 @@
 // Memory for ranges: first come, first served, never more than there is, and nobody waits for ever.
-#include "server/api/range_budget.h"
+#include "server/rpc/reply_budget.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,12 +18,12 @@ namespace {
 
 using ::testing::ElementsAre;
 
-class RangeBudgetTest : public ::testing::Test {
+class ReplyBudgetTest : public ::testing::Test {
  protected:
   // Asks for `bytes`; what it is told becomes "<number>+" or "<number>-" in told_.
-  RangeBudget::Reservation& Ask(uint64_t bytes) {
+  ReplyBudget::Reservation& Ask(uint64_t bytes) {
     const int number = static_cast<int>(reservations_.size());
-    reservations_.push_back(std::make_unique<RangeBudget::Reservation>());
+    reservations_.push_back(std::make_unique<ReplyBudget::Reservation>());
     reservations_.back()->Reserve(&budget_, bytes, [this, number](const absl::Status& status) {
       if (!status.ok()) {
         EXPECT_EQ(status, kv::ErrTooManyRangeBytes());
@@ -34,12 +34,12 @@ class RangeBudgetTest : public ::testing::Test {
   }
 
   ManualExecutor lane_;
-  RangeBudget budget_{{.bytes = 100, .waiting_max = 3, .wait_max = Seconds(5)}, &lane_};
+  ReplyBudget budget_{{.bytes = 100, .waiting_max = 3, .wait_max = Seconds(5)}, &lane_};
   std::vector<std::string> told_;
-  std::deque<std::unique_ptr<RangeBudget::Reservation>> reservations_;
+  std::deque<std::unique_ptr<ReplyBudget::Reservation>> reservations_;
 };
 
-TEST_F(RangeBudgetTest, GivesAtOnceWhatIsThere) {
+TEST_F(ReplyBudgetTest, GivesAtOnceWhatIsThere) {
   Ask(60);
   Ask(40);
   EXPECT_THAT(told_, ElementsAre("0+", "1+"));
@@ -48,12 +48,12 @@ TEST_F(RangeBudgetTest, GivesAtOnceWhatIsThere) {
   EXPECT_THAT(told_, ElementsAre("0+", "1+", "2+"));
 }
 
-TEST_F(RangeBudgetTest, MoreIsGivenAtOnceOrNotAtAll) {
-  RangeBudget::Reservation& first = Ask(20);
+TEST_F(ReplyBudgetTest, MoreIsGivenAtOnceOrNotAtAll) {
+  ReplyBudget::Reservation& first = Ask(20);
   EXPECT_TRUE(first.Extend(30));
   EXPECT_FALSE(first.Extend(1)) << "half of all is for others";
   EXPECT_EQ(budget_.stats().bytes, 50u);
-  RangeBudget::Reservation& second = Ask(60);
+  ReplyBudget::Reservation& second = Ask(60);
   first.Release();
   EXPECT_THAT(told_, ElementsAre("0+", "1+"));
   EXPECT_FALSE(second.Extend(1));
@@ -62,8 +62,8 @@ TEST_F(RangeBudgetTest, MoreIsGivenAtOnceOrNotAtAll) {
   EXPECT_EQ(budget_.stats().bytes, 0u);
 }
 
-TEST_F(RangeBudgetTest, WhatIsNoLongerNeededIsForOthers) {
-  RangeBudget::Reservation& first = Ask(80);
+TEST_F(ReplyBudgetTest, WhatIsNoLongerNeededIsForOthers) {
+  ReplyBudget::Reservation& first = Ask(80);
   Ask(60);
   first.Keep(90);
   EXPECT_EQ(budget_.stats().bytes, 80u) << "that would be more";
@@ -76,9 +76,9 @@ TEST_F(RangeBudgetTest, WhatIsNoLongerNeededIsForOthers) {
   EXPECT_EQ(budget_.stats().bytes, 60u);
 }
 
-TEST_F(RangeBudgetTest, NoMoreIsGivenWhileSomebodyWaits) {
-  RangeBudget::Reservation& large = Ask(80);
-  RangeBudget::Reservation& small = Ask(10);
+TEST_F(ReplyBudgetTest, NoMoreIsGivenWhileSomebodyWaits) {
+  ReplyBudget::Reservation& large = Ask(80);
+  ReplyBudget::Reservation& small = Ask(10);
   Ask(95);
   large.Release();
   EXPECT_EQ(budget_.stats().waiting, 1u);
@@ -87,8 +87,8 @@ TEST_F(RangeBudgetTest, NoMoreIsGivenWhileSomebodyWaits) {
   EXPECT_THAT(told_, ElementsAre("0+", "1+", "2+"));
 }
 
-TEST_F(RangeBudgetTest, ALargeOneIsNotPassedOver) {
-  RangeBudget::Reservation& first = Ask(60);
+TEST_F(ReplyBudgetTest, ALargeOneIsNotPassedOver) {
+  ReplyBudget::Reservation& first = Ask(60);
   Ask(90);
   Ask(10);  // there is room for it
   EXPECT_THAT(told_, ElementsAre("0+"));
@@ -98,9 +98,9 @@ TEST_F(RangeBudgetTest, ALargeOneIsNotPassedOver) {
   EXPECT_EQ(budget_.stats().bytes, 100u);
 }
 
-TEST_F(RangeBudgetTest, WhoLeavesTheQueueHoldsNobodyUp) {
+TEST_F(ReplyBudgetTest, WhoLeavesTheQueueHoldsNobodyUp) {
   Ask(60);
-  RangeBudget::Reservation& large = Ask(90);
+  ReplyBudget::Reservation& large = Ask(90);
   Ask(10);
   large.Release();
   EXPECT_THAT(told_, ElementsAre("0+", "2+"));
@@ -108,7 +108,7 @@ TEST_F(RangeBudgetTest, WhoLeavesTheQueueHoldsNobodyUp) {
   EXPECT_EQ(budget_.stats().waiting, 0u);
 }
 
-TEST_F(RangeBudgetTest, NobodyWaitsLongerThanItsTime) {
+TEST_F(ReplyBudgetTest, NobodyWaitsLongerThanItsTime) {
   Ask(60);
   lane_.Advance(Seconds(1));
   Ask(90);
@@ -123,7 +123,7 @@ TEST_F(RangeBudgetTest, NobodyWaitsLongerThanItsTime) {
   EXPECT_EQ(told_.size(), 3u);
 }
 
-TEST_F(RangeBudgetTest, TheQueueHasABound) {
+TEST_F(ReplyBudgetTest, TheQueueHasABound) {
   Ask(100);
   for (int i = 0; i < 3; ++i) Ask(1);
   EXPECT_THAT(told_, ElementsAre("0+"));
@@ -136,8 +136,8 @@ TEST_F(RangeBudgetTest, TheQueueHasABound) {
   EXPECT_EQ(budget_.stats().refused, 1u);
 }
 
-TEST_F(RangeBudgetTest, AnAnswerMayReserveAgain) {
-  RangeBudget::Reservation reservation;
+TEST_F(ReplyBudgetTest, AnAnswerMayReserveAgain) {
+  ReplyBudget::Reservation reservation;
   int told = 0;
   reservation.Reserve(&budget_, 100, [&](const absl::Status&) {
     ++told;
@@ -148,7 +148,7 @@ TEST_F(RangeBudgetTest, AnAnswerMayReserveAgain) {
   EXPECT_EQ(budget_.stats().bytes, 50u);
 }
 
-TEST_F(RangeBudgetTest, IsNeverExceededAndNothingIsLost) {
+TEST_F(ReplyBudgetTest, IsNeverExceededAndNothingIsLost) {
   Random random(5);
   uint64_t asked = 0, granted = 0, refused = 0;
   for (int round = 0; round < 5000; ++round) {
