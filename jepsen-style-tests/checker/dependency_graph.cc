@@ -210,6 +210,7 @@ std::optional<AnomalousCycle> FindAnomalousCycle(size_t node_count,
   }
   // Real time alone has no cycles, and the last kinds of the table cover all others.
   CHECK_MSG(false, "a cycle of no kind");
+  return {};
 }
 
 }  // namespace conclave::checker

@@ -122,6 +122,7 @@ std::string Explain(const Dependency& dependency, const std::vector<AppendTxn>& 
       break;
   }
   CHECK_MSG(false, "no such dependency");
+  return {};
 }
 
 std::string Explain(const AnomalousCycle& cycle, const std::vector<AppendTxn>& history,
