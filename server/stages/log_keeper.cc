@@ -9,25 +9,31 @@
 namespace conclave::server {
 
 LogKeeper::LogKeeper(const LogKeeperOptions& options, Executor* lane, Executor* background,
-                     const std::shared_ptr<kv::Engine>* engine, Compacted compacted)
+                     const std::shared_ptr<kv::Engine>* engine, Compacted compacted,
+                     const raft::RecoveredState& recovered)
     : options_(options),
       lane_(lane),
       background_(background),
       engine_(engine),
-      compacted_(std::move(compacted)) {}
+      compacted_(std::move(compacted)) {
+  if (!recovered.entries.empty()) flushed_ = recovered.entries.front().index;
+  for (const raft::Entry& entry : recovered.entries) {
+    if (entry.index <= recovered.applied) inherited_bytes_ += raft::EntryBytes(entry);
+  }
+}
 
 LogKeeper::~LogKeeper() { *alive_ = false; }
 
 void LogKeeper::OnApplied(raft::LogIndex index, size_t bytes) {
   bytes_ += bytes;
   applied_ = index;
-  if (flushed_ == raft::LogIndex(0))
-    flushed_ = index;  // the first drain of this run: count from here
+  if (flushed_ == raft::LogIndex(0)) flushed_ = index;  // the log was empty: count from here
   if (flushing_) {
     SIM_REACHED("stages.log.applied_during_flush");
     return;
   }
-  if (bytes_ < options_.bytes_max && index - flushed_ < options_.entries_max) return;
+  const size_t logged = inherited_bytes_ + bytes_;
+  if (logged < options_.bytes_max && index - flushed_ < options_.entries_max) return;
   StartFlush(index);
 }
 
@@ -39,6 +45,7 @@ void LogKeeper::FlushSoon() {
 
 void LogKeeper::OnInstalled(raft::LogIndex index) {
   bytes_ = 0;
+  inherited_bytes_ = 0;
   applied_ = index;
   flushed_ = index;
   OnDurable(index);
@@ -52,6 +59,7 @@ void LogKeeper::Hold(std::optional<raft::LogIndex> index) {
 void LogKeeper::StartFlush(raft::LogIndex index) {
   flushing_ = true;
   flush_wanted_ = false;
+  inherited_bytes_ = 0;
   flushing_bytes_ = std::exchange(bytes_, 0);
   flushed_ = index;
   // The background lane must not touch this object: it may be gone by then.

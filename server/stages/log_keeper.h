@@ -12,6 +12,7 @@
 #include "kvstore/engine/engine.h"
 #include "raft/base/executor.h"
 #include "raft/base/types.h"
+#include "raft/core/core.h"
 
 namespace conclave::server {
 
@@ -24,9 +25,11 @@ class LogKeeper {
  public:
   using Compacted = absl::AnyInvocable<void(raft::LogIndex)>;
 
-  // `engine` may come to be another one (OnInstalled).
+  // `engine` may come to be another one (OnInstalled). The entries that earlier runs left in
+  // `recovered` count toward the limits.
   LogKeeper(const LogKeeperOptions& options, Executor* lane, Executor* background,
-            const std::shared_ptr<kv::Engine>* engine, Compacted compacted);
+            const std::shared_ptr<kv::Engine>* engine, Compacted compacted,
+            const raft::RecoveredState& recovered = {});
   ~LogKeeper();
   LogKeeper(const LogKeeper&) = delete;
   LogKeeper& operator=(const LogKeeper&) = delete;
@@ -60,6 +63,7 @@ class LogKeeper {
   raft::LogIndex durable_;
   std::optional<raft::LogIndex> held_;
   size_t bytes_ = 0;
+  size_t inherited_bytes_ = 0;  // applied in earlier runs; 0 after the first flush
   size_t flushing_bytes_ = 0;
   bool flushing_ = false;
   bool flush_wanted_ = false;  // since the flush under way began
