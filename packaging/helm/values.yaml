@@ -45,7 +45,8 @@ zookeeper:
   # Serves ZooKeeper's clients on port 2181 of the Services, with TLS if tls.enabled is true. This changes the data format permanently.
   enabled: false
 
-# More flags for members and read replicas, such as --auto-compaction-retention=1h.
+# More flags for members and read replicas, such as --auto-compaction-retention=1h. Without that flag, the oldest history is compacted
+# when the store is nearly full.
 extraArgs: []
 # More variables and volumes for members, read replicas and the backup agent, such as the CA of an S3 server.
 extraEnv: []

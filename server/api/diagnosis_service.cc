@@ -7,12 +7,14 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "kvstore/proto/diagnosis.pb.h"
 #include "raft/base/text.h"
 #include "server/api/autopilot.h"
 #include "server/api/member_statuses.h"
 #include "server/api/service.h"
 #include "server/diagnosis/checks.h"
+#include "server/stages/pressure_compactor.h"
 
 namespace conclavepb {
 
@@ -188,6 +190,13 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
   vitals.set_kept_bytes(static_cast<int64_t>(node_->store().KeptBytes()));
   const AutoCompactorOptions& compaction = node_->options().auto_compaction;
   vitals.set_auto_compaction(compaction.period > Duration::zero() || compaction.revisions > 0);
+  vitals.set_compacts_under_pressure(node_->pressure().enabled());
+  if (const auto& last = node_->pressure().last()) {
+    conclavepb::MemberVitals::PressureCompaction& reported = *vitals.mutable_pressure_compaction();
+    reported.set_revision(last->revision);
+    reported.set_seconds_ago((node_->lane()->Now() - last->at) / Seconds(1));
+    reported.set_for_disk(last->for_disk);
+  }
   for (const raft::NodeId peer : node_->core().configuration().Members()) {
     if (peer != node_->id() && peers_->ConnectedSince(peer)) {
       vitals.add_connected_peers(peer.value());
@@ -196,6 +205,12 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
   if (autopilot_ != nullptr) {
     *vitals.mutable_roster() = RosterWithoutAdmitted(*autopilot_, *node_, *peers_);
   }
+  const NodeStats stats = node_->stats();
+  conclavepb::MemberVitals::Files& files = *vitals.mutable_files();
+  // A path may contain any bytes, but the message requires UTF-8.
+  for (const std::string& text : stats.corruptions) files.add_corruptions(absl::CHexEscape(text));
+  files.set_repaired(stats.corruptions_repaired);
+  files.set_last_repair(absl::CHexEscape(stats.last_repair));
   if (process_vitals_) process_vitals_(vitals);
   return vitals;
 }

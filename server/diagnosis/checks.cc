@@ -5,6 +5,7 @@
 #include "client/health/quorum.h"
 #include "client/health/rules.h"
 #include "client/health/staleness.h"
+#include "server/diagnosis/corruption_check.h"
 
 namespace conclave::server::diagnosis {
 namespace {
@@ -151,6 +152,7 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   response.set_staleness(health::StalenessOf(cluster, facts.own_id));
   health::WriteChecks(health::CheckHealth(cluster), response);
   AttachAlarms(facts, response);
+  health::WriteChecks({CorruptionCheck(facts)}, response);
   health::WriteChecks(ResourceChecks(facts), response);
   health::WriteChecks(SecurityChecks(facts), response);
   // Only the client can read the archive, and it then replaces this check.

@@ -81,6 +81,17 @@ TEST(DiagnosisTest, HealthyClustersHaveNoFindings) {
   EXPECT_THAT(Found(Healthy(2)), ElementsAre("tolerance"));
 }
 
+TEST(DiagnosisTest, CompactionUnderPressureIsReportedForAnHour) {
+  ClusterFacts facts = Healthy(3);
+  auto& compaction = *facts.members[1].vitals->mutable_pressure_compaction();
+  compaction.set_for_disk(true);
+  compaction.set_seconds_ago(3599);
+  ASSERT_THAT(Found(facts), ElementsAre("compaction"));
+  EXPECT_THAT(CheckOf(facts, "compaction").findings(0).text(), HasSubstr("its disk"));
+  compaction.set_seconds_ago(3600);
+  EXPECT_THAT(Found(facts), IsEmpty());
+}
+
 TEST(DiagnosisTest, ReplicasDoNotCountTowardsTheQuorum) {
   ClusterFacts facts = Healthy(3, 4);
   EXPECT_EQ(CheckOf(facts, "tolerance").summary(), "The cluster tolerates 1 failure.");

@@ -17,6 +17,7 @@ namespace {
 constexpr int64_t kSlowSyncMs = 100;
 constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
 constexpr int64_t kClockOffsetMsMax = 1000;
+constexpr int64_t kPressureReportedSeconds = 3600;
 
 // Finds broken links between voters that both answer. They can stall the next election.
 Check CheckNetwork(const ClusterFacts& facts) {
@@ -74,18 +75,34 @@ Check CheckData(const ClusterFacts& facts) {
                 "are mounted.");
 }
 
+void AddPressureFinding(const MemberFacts& member, Check& check) {
+  if (!member.vitals || !member.vitals->has_pressure_compaction()) return;
+  const auto& last = member.vitals->pressure_compaction();
+  if (last.seconds_ago() >= kPressureReportedSeconds) return;
+  AddFinding(
+      check, health::kNotice, member.name,
+      fmt::format("{} compacted the history up to revision {}, because its {} was nearly full.",
+                  member.name, last.revision(), last.for_disk() ? "disk" : "quota"),
+      fmt::format("{}, or set an --auto-compaction-retention whose history fits.",
+                  last.for_disk() ? "Enlarge the disk" : "Raise --quota-backend-bytes"));
+}
+
 // Kubernetes compacts by itself, so a missing flag is a finding only when the history is large.
 Check CheckCompaction(const ClusterFacts& facts) {
   std::vector<std::string> automatic;
   std::vector<std::string> manual;
+  bool under_pressure = false;
   for (const MemberFacts& member : facts.members) {
     if (!member.votes || !member.vitals) continue;
     (member.vitals->auto_compaction() ? automatic : manual).push_back(member.name);
+    under_pressure = under_pressure || member.vitals->compacts_under_pressure();
   }
+  const char* const without_retention = under_pressure ? "on when space is short" : "off";
   Check check =
       Passed("compaction", fmt::format("The history has {}, and automatic compaction is {}.",
                                        Counted(facts.uncompacted_revisions, "revision"),
-                                       automatic.empty() ? "off" : "on"));
+                                       automatic.empty() ? without_retention : "on"));
+  for (const MemberFacts& member : facts.members) AddPressureFinding(member, check);
   if (!automatic.empty() && !manual.empty()) {
     AddFinding(check, health::kNotice, "",
                fmt::format("Automatic compaction is off on {}. It runs only on the leader.",
@@ -94,7 +111,8 @@ Check CheckCompaction(const ClusterFacts& facts) {
   }
   const int64_t quota = facts.quota_bytes > 0 ? facts.quota_bytes : kDefaultQuotaBytes;
   const bool is_large = facts.kept_bytes >= static_cast<uint64_t>(quota / 4);
-  if (automatic.empty() && is_large && facts.uncompacted_revisions > 2 * facts.keys) {
+  if (automatic.empty() && !under_pressure && is_large &&
+      facts.uncompacted_revisions > 2 * facts.keys) {
     AddFinding(
         check, health::kNotice, "",
         fmt::format("The store keeps {} for {}, and automatic compaction is off.",

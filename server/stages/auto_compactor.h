@@ -14,10 +14,14 @@
 
 namespace conclave::server {
 
-// At most one of the two; both zero: nothing is compacted.
+// When a member compacts because it is short of space (pressure_compactor.h).
+enum class UnderPressure { kNever, kWithTree, kAlways };
+
+// At most one of `period` and `revisions`; both zero: AutoCompactor compacts nothing.
 struct AutoCompactorOptions {
   Duration period{};      // history kept, by time
   int64_t revisions = 0;  // history kept, by count
+  UnderPressure under_pressure = UnderPressure::kNever;
 };
 
 class AutoCompactor {

@@ -5,26 +5,17 @@
 
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
+#include "server/stages/store_space.h"
 
 namespace conclave::server {
 
 namespace {
 
-constexpr uint64_t kFreePartOfQuota = 20;
 // The disks are looked at after this many applied bytes. Unflushed bytes count in such steps.
 constexpr uint64_t kStepBytes = 4 << 20;
 
 using etcdserverpb::AlarmMember;
 using etcdserverpb::AlarmRequest;
-
-// Whether one of the directories is short of space. What cannot be asked is no reason for alarm.
-bool IsShort(FileSystem& file_system, const SpaceWatchOptions& options, uint64_t unflushed) {
-  return std::any_of(options.directories.begin(), options.directories.end(),
-                     [&](const std::string& directory) {
-                       const absl::StatusOr<uint64_t> free = file_system.FreeBytes(directory);
-                       return free.ok() && *free < options.free_bytes_min + unflushed;
-                     });
-}
 
 // The alarm stops the writes of the whole cluster, which does not depend on a read replica.
 bool MayRaiseAlarm(const kv::Store& store, raft::NodeId member) {
@@ -42,21 +33,31 @@ SpaceWatch::SpaceWatch(SpaceWatchOptions options, raft::NodeId member, Executor*
       file_system_(file_system),
       store_(store),
       proposer_(proposer),
-      observer_(std::move(observer)) {}
+      observer_(std::move(observer)),
+      store_space_(std::make_unique<StoreSpace>(store, options_.quota_bytes)) {}
 
 SpaceWatch::~SpaceWatch() {
   *alive_ = false;
   if (timer_ != 0) lane_->CancelTimer(timer_);
 }
 
-void SpaceWatch::Start(absl::AnyInvocable<uint64_t()> unflushed_bytes) {
-  unflushed_bytes_ = std::move(unflushed_bytes);
+void SpaceWatch::Start(const std::shared_ptr<kv::Engine>* engine, LongReads* reads,
+                       absl::AnyInvocable<uint64_t()> unflushed_bytes, Task flush) {
+  unflushed_bytes_ = [engine, of_log = std::move(unflushed_bytes)]() mutable {
+    return std::max(of_log(), (*engine)->BufferedBytes());
+  };
+  store_space_->Start({.executor = lane_,
+                       .engine = engine,
+                       .reads = reads,
+                       .flush = std::move(flush),
+                       .changed = [this] { Judge(); }});
   Look();
 }
 
 void SpaceWatch::OnApplied(size_t bytes) {
   applied_bytes_ += bytes;
-  if (applied_bytes_ < kStepBytes || timer_ == 0) return;
+  store_space_->OnApplied(bytes);
+  if (timer_ == 0 || (applied_bytes_ < kStepBytes && !store_space_->NeedsDiskCheck())) return;
   lane_->CancelTimer(std::exchange(timer_, 0));
   Look();
 }
@@ -75,28 +76,33 @@ void SpaceWatch::LookLater() {
 
 void SpaceWatch::Look() {
   applied_bytes_ = 0;
-  if (file_system_ == nullptr) return OnLooked(false);
-  auto found = std::make_shared<bool>(false);
+  if (file_system_ == nullptr) return OnLooked({kUnlimitedBytes}, 0);
+  auto found = std::make_shared<std::vector<uint64_t>>();
   const uint64_t unflushed = unflushed_bytes_() / kStepBytes * kStepBytes;
   file_system_->RunInBackground(
-      [file_system = file_system_, options = options_, unflushed, found] {
-        *found = IsShort(*file_system, options, unflushed);
+      [file_system = file_system_, directories = options_.directories, found] {
+        // What cannot be asked is no reason for alarm.
+        for (const std::string& directory : directories) {
+          found->push_back(file_system->FreeBytes(directory).value_or(kUnlimitedBytes));
+        }
         return absl::OkStatus();
       },
       lane_,
-      [this, alive = alive_, found](const absl::Status&) {
-        if (*alive) OnLooked(*found);
+      [this, alive = alive_, found, unflushed](const absl::Status&) {
+        if (*alive) OnLooked(*found, unflushed);
       });
 }
 
-void SpaceWatch::OnLooked(bool disk_short) {
-  disk_short_ = disk_short;
+void SpaceWatch::OnLooked(const std::vector<uint64_t>& free_bytes, uint64_t unflushed) {
+  const uint64_t needed = options_.free_bytes_min + unflushed;
+  disk_short_ = std::ranges::min(free_bytes) < needed;
+  store_space_->OnDiskChecked(free_bytes.back(), needed);
   Judge();
   LookLater();
 }
 
 void SpaceWatch::Judge() {
-  const bool low = disk_short_ || log_short_;
+  const bool low = disk_short_ || log_short_ || store_space_->disk_headroom() < 0;
   if (low != std::exchange(low_, low)) {
     observer_(low ? SpaceNews::kDiskShort : SpaceNews::kDiskHasRoom);
   }
@@ -110,7 +116,7 @@ void SpaceWatch::Judge() {
 
 bool SpaceWatch::HasRoomFor(uint64_t bytes) {
   if (options_.quota_bytes == 0 || SEEDED_BUG(kQuotaIgnored)) return true;
-  if (store_->KeptBytes() + bytes < options_.quota_bytes) return true;
+  if (store_space_->Admit(bytes)) return true;
   if (IsNearlyFull() && MayRaiseAlarm(*store_, member_)) {
     if (!proposing_ && !AlarmIsOn()) observer_(SpaceNews::kQuotaReached);
     RaiseAlarm();
@@ -118,16 +124,25 @@ bool SpaceWatch::HasRoomFor(uint64_t bytes) {
   return false;
 }
 
+absl::Status SpaceWatch::CheckDelete(const etcdserverpb::DeleteRangeRequest& request) const {
+  return store_space_->CheckDelete(request);
+}
+
+absl::Status SpaceWatch::CheckDelete(const etcdserverpb::TxnRequest& request) const {
+  return store_space_->CheckDelete(request);
+}
+
 // Between this and the quota nothing is raised and nothing lifted, or the alarm would come and go
 // with every delete, and with a request that never fits.
 bool SpaceWatch::IsNearlyFull() const {
   const uint64_t quota = options_.quota_bytes;
-  return quota != 0 && store_->KeptBytes() > quota - quota / kFreePartOfQuota;
+  return quota != 0 && store_space_->ChargedBytes() > quota - quota / kFreePartOfQuota;
 }
 
 void SpaceWatch::LiftOwnAlarm() {
   if (!store_->IsQuotaAlarmOn(member_.value()) || SEEDED_BUG(kQuotaAlarmKept)) return;
   if (IsNearlyFull() || lane_->Now() < last_low_ + options_.calm) return;
+  if (store_space_->surveying()) return;
   SIM_REACHED("stages.space.alarm_lifted");
   if (!proposing_) observer_(SpaceNews::kQuotaHasRoom);
   ProposeAlarm(AlarmRequest::DEACTIVATE, member_.value());

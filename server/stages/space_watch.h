@@ -22,9 +22,13 @@
 
 namespace conclave::server {
 
+class LongReads;
+class StoreSpace;
+
 struct SpaceWatchOptions {
-  std::vector<std::string> directories = {};  // of the log and of the engine
-  // Space is short if less than this is left after the engine has flushed what it holds.
+  std::vector<std::string> directories = {};  // of the log, and last the engine's
+  // Space is short if less than this is left after the engine has flushed what it holds. The
+  // engine's disk also needs the reserve of store_space.h.
   uint64_t free_bytes_min = 64 << 20;
   Duration look_every = Seconds(1);
   // How long there must have been enough before the alarm ends, or it would come and go each second
@@ -51,23 +55,30 @@ class SpaceWatch {
   SpaceWatch(const SpaceWatch&) = delete;
   SpaceWatch& operator=(const SpaceWatch&) = delete;
 
-  // `unflushed_bytes` returns how much the engine has yet to write.
-  void Start(absl::AnyInvocable<uint64_t()> unflushed_bytes);
+  // `unflushed_bytes` returns how much the engine has yet to write. `flush` starts a flush that
+  // also truncates the log.
+  void Start(const std::shared_ptr<kv::Engine>* engine, LongReads* reads,
+             absl::AnyInvocable<uint64_t()> unflushed_bytes, Task flush);
   // Looks at the disks early if writes are fast enough to fill them between two looks.
   void OnApplied(size_t bytes);
   // From the log: it has given up its reserve, or made it anew (Wal::SetSpaceObserver).
   void SetLogShort(bool is_short);
 
   bool low() const { return low_; }
+  // Returns the store's use of its quota and its disk.
+  StoreSpace& store_space() { return *store_space_; }
 
   // Whether the store may come to keep `bytes` more. If not, and it is nearly full, the alarm is
   // raised. What is under way in the log is not counted: the store may pass its quota by that.
   bool HasRoomFor(uint64_t bytes);
+  // Returns ResourceExhausted if the disk cannot take the rows that this delete would write.
+  absl::Status CheckDelete(const etcdserverpb::DeleteRangeRequest& request) const;
+  absl::Status CheckDelete(const etcdserverpb::TxnRequest& request) const;
 
  private:
   void LookLater();
   void Look();
-  void OnLooked(bool disk_short);
+  void OnLooked(const std::vector<uint64_t>& free_bytes, uint64_t unflushed);
   void Judge();
   bool AlarmIsOn() const;
   bool IsNearlyFull() const;
@@ -84,6 +95,7 @@ class SpaceWatch {
   Proposer* const proposer_;
   Observer observer_;
   absl::AnyInvocable<uint64_t()> unflushed_bytes_;
+  std::unique_ptr<StoreSpace> store_space_;
   uint64_t applied_bytes_ = 0;  // since the last look began
   bool disk_short_ = false;
   bool log_short_ = false;

@@ -337,6 +337,18 @@ class ResourcesTest(DoctorTest):
         self.run_all("compaction 11")
         self.expect("ok", {})
 
+    def test_compaction_under_pressure_unless_the_retention_is_zero(self) -> None:
+        overwrite = "put key " + "v" * 99_000
+        for retention in ("1h", "0"):
+            flags = ("--quota-backend-bytes=1000000", f"--auto-compaction-retention={retention}")
+            with ProductionCluster(Binary.of(SERVER), 1, flags=flags) as cluster:
+                self.environment |= {name: value for name, value in cluster.environment.items() if name.startswith("ETCDCTL_")}
+                self.run_all(*[overwrite] * 9)
+                if retention == "0":
+                    self.expect("warning", {"quota": "m0 uses 89%"})
+                else:
+                    self.expect("warning", {"compaction": "because its quota was nearly full"})
+
     def test_corrupt_alarm(self) -> None:
         member = self.cluster(3).members[0]
         member_id = status_of(member, HANG_LIMIT_S).member_id

@@ -1,0 +1,143 @@
+#include "server/stages/pressure_compactor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kvstore/errors.h"
+#include "kvstore/proto/rpc.pb.h"
+#include "kvstore/tree/tree.h"
+
+namespace conclave::server {
+namespace {
+
+constexpr Duration kPressureCheckInterval = Milliseconds(500);
+// A compaction starts when less than this part of the quota is free.
+constexpr int64_t kLowPartOfQuota = 5;
+// A kept byte frees at most about this much disk space.
+constexpr int64_t kDiskPerKeptByte = 4;
+
+uint64_t AtLeastZero(int64_t bytes) { return static_cast<uint64_t>(std::max<int64_t>(bytes, 0)); }
+
+// Aims at one and a half times the low headroom. If the live keys leave less, some history remains
+// until the alarm is near, so that watchers and backup agents can still resume.
+kv::CompactionGoal GoalFor(int64_t headroom, int64_t low_headroom, int64_t until_alarm) {
+  return {.wanted = AtLeastZero(low_headroom + low_headroom / 2 - headroom),
+          .spared = AtLeastZero(until_alarm / 2)};
+}
+
+}  // namespace
+
+bool PressureCompactor::Trigger::IsDue(int64_t headroom, int64_t low_headroom) {
+  peak_ = std::max(peak_, headroom);
+  return headroom < low_headroom && peak_ > 0 && headroom < peak_ - peak_ / 4;
+}
+
+PressureCompactor::PressureCompactor(Parts parts) : parts_(std::move(parts)) {}
+
+PressureCompactor::~PressureCompactor() {
+  *alive_ = false;
+  if (timer_ != 0) parts_.executor->CancelTimer(timer_);
+}
+
+void PressureCompactor::Start() {
+  if (parts_.mode != UnderPressure::kNever) Tick();
+}
+
+bool PressureCompactor::enabled() const {
+  return parts_.mode == UnderPressure::kAlways ||
+         (parts_.mode == UnderPressure::kWithTree && parts_.store->tree().enabled());
+}
+
+bool PressureCompactor::IsReady() {
+  const kv::Store& store = *parts_.store;
+  return enabled() && !busy_ && !paused_ &&
+         store.compacted_physically() >= store.compact_revision() && parts_.may_decide();
+}
+
+void PressureCompactor::OnApplied() {
+  if (IsReady()) CheckQuota(/*rejected_bytes=*/0, /*has_alarm=*/false);
+}
+
+void PressureCompactor::Tick() {
+  Executor& executor = *parts_.executor;
+  timer_ = executor.RunAt(executor.Now() + kPressureCheckInterval, [this] { Tick(); });
+  paused_ = false;
+  if (!IsReady()) return;
+  const bool has_new_history = parts_.store->revision() != scanned_revision_;
+  CheckQuota(parts_.space->TakeRejectedBytes(),
+             has_new_history && parts_.store->IsAlarmOn(etcdserverpb::NOSPACE));
+  if (IsReady()) CheckDisk(has_new_history);
+}
+
+void PressureCompactor::CheckQuota(uint64_t rejected_bytes, bool has_alarm) {
+  const auto quota = static_cast<int64_t>(parts_.space->quota_bytes());
+  if (quota == 0) return;
+  const int64_t headroom = quota - static_cast<int64_t>(parts_.space->ChargedBytes());
+  const int64_t low = quota / kLowPartOfQuota;
+  const int64_t until_alarm = headroom - quota / static_cast<int64_t>(kFreePartOfQuota);
+  if (quota_trigger_.IsDue(headroom, low) || (has_alarm && until_alarm < 0)) {
+    quota_trigger_.OnDecided(headroom);
+    Compact(GoalFor(headroom, low, until_alarm), /*for_disk=*/false);
+  } else if (until_alarm >= 0 && std::cmp_greater_equal(rejected_bytes, headroom)) {
+    // A large request can fail long before the store is full.
+    const uint64_t missing = rejected_bytes - headroom + 1;
+    Compact({.wanted = missing, .useful_min = missing}, /*for_disk=*/false);
+  }
+}
+
+void PressureCompactor::CheckDisk(bool has_new_history) {
+  const int64_t headroom = parts_.space->disk_headroom();
+  const int64_t low = parts_.space->LowDiskHeadroom();
+  if (!disk_trigger_.IsDue(headroom, low) && !(headroom < 0 && has_new_history)) {
+    return awaited_reclaim_.reset();
+  }
+  // History that is already compacted may free enough.
+  if (!awaited_reclaim_) awaited_reclaim_ = parts_.store->compact_revision();
+  if (!parts_.space->Reclaim(*awaited_reclaim_)) return;
+  awaited_reclaim_.reset();
+  disk_trigger_.OnDecided(headroom);
+  // Sparing must end before the alarm, because one revision may hold most of the history.
+  kv::CompactionGoal goal = GoalFor(headroom, low, headroom - low / 4);
+  // The history stays if other files have filled the disk, and it is too small to help.
+  goal.useful_min = AtLeastZero(-headroom / kDiskPerKeptByte);
+  Compact(goal, /*for_disk=*/true);
+}
+
+void PressureCompactor::Compact(const kv::CompactionGoal& goal, bool for_disk) {
+  busy_ = true;
+  scanned_revision_ = parts_.store->revision();
+  parts_.space->Measure(
+      [goal, compacted = parts_.store->compact_revision()](const kv::EngineReader& view) {
+        return static_cast<uint64_t>(kv::ChooseCompaction(view, compacted, goal));
+      },
+      [this, for_disk](std::optional<uint64_t> revision) {
+        busy_ = false;
+        if (!revision || !parts_.may_decide()) return RetryLater();
+        if (*revision != 0) Propose(static_cast<int64_t>(*revision), for_disk);
+      });
+}
+
+void PressureCompactor::Propose(int64_t revision, bool for_disk) {
+  busy_ = true;
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(revision);
+  parts_.proposer->Propose(
+      kv::CommandKind::kCompact, request.SerializeAsString(),
+      [this, alive = alive_, revision, for_disk](const kv::ApplyResult& result) {
+        if (!*alive) return;
+        busy_ = false;
+        if (!result.status.ok() && result.status != kv::ErrCompacted()) return RetryLater();
+        last_ = {.at = parts_.executor->Now(), .revision = revision, .for_disk = for_disk};
+        scanned_revision_ = 0;  // the scan stopped before the end of the history
+        if (for_disk) parts_.space->Reclaim(revision);
+      },
+      {}, parts_.store->auth().enabled() ? kv::Principal::Member() : kv::Principal());
+}
+
+void PressureCompactor::RetryLater() {
+  quota_trigger_ = {};
+  disk_trigger_ = {};
+  paused_ = true;
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,84 @@
+// Compacts the oldest history when this member's quota or disk would soon make puts fail. Every
+// member that can raise NOSPACE decides for itself, because only it knows its disk. Members that
+// decide at the same time choose about the same revision. Owned by Node, on the main event loop.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "absl/functional/any_invocable.h"
+#include "kvstore/mvcc/space_survey.h"
+#include "kvstore/store.h"
+#include "raft/base/executor.h"
+#include "raft/base/time.h"
+#include "server/stages/auto_compactor.h"
+#include "server/stages/proposer.h"
+#include "server/stages/store_space.h"
+
+namespace conclave::server {
+
+class PressureCompactor {
+ public:
+  // Nothing is owned.
+  struct Parts {
+    UnderPressure mode;
+    Executor* executor;
+    kv::Store* store;
+    StoreSpace* space;
+    Proposer* proposer;
+    absl::AnyInvocable<bool()> may_decide;  // false for a read replica or an unreliable state
+  };
+  struct Compaction {
+    Instant at;
+    int64_t revision = 0;
+    bool for_disk = false;  // or for the quota
+  };
+
+  explicit PressureCompactor(Parts parts);
+  ~PressureCompactor();
+  PressureCompactor(const PressureCompactor&) = delete;
+  PressureCompactor& operator=(const PressureCompactor&) = delete;
+
+  // Starts the periodic checks.
+  void Start();
+  // Checks the quota, which fast writes can fill between two periodic checks.
+  void OnApplied();
+
+  // Returns true if this member compacts under pressure.
+  bool enabled() const;
+  // Returns the latest compaction that this run of the member needed.
+  const std::optional<Compaction>& last() const { return last_; }
+
+ private:
+  // Limits the scans of the history: the next is due when a quarter of the headroom has been used.
+  class Trigger {
+   public:
+    bool IsDue(int64_t headroom, int64_t low_headroom);
+    void OnDecided(int64_t headroom) { peak_ = headroom; }
+
+   private:
+    int64_t peak_ = INT64_MAX;  // the most headroom since the last decision
+  };
+
+  void Tick();
+  bool IsReady();
+  void CheckQuota(uint64_t rejected_bytes, bool has_alarm);
+  void CheckDisk(bool has_new_history);
+  void Compact(const kv::CompactionGoal& goal, bool for_disk);
+  void Propose(int64_t revision, bool for_disk);
+  void RetryLater();
+
+  Parts parts_;
+  Trigger quota_trigger_;
+  Trigger disk_trigger_;
+  int64_t scanned_revision_ = 0;
+  std::optional<int64_t> awaited_reclaim_;
+  bool busy_ = false;
+  bool paused_ = false;  // until the next periodic check
+  std::optional<Compaction> last_;
+  TimerId timer_ = 0;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::server
