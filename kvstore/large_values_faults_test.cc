@@ -173,7 +173,14 @@ TEST_F(LargeValueFaultsTest, TheCollectorDoesNotCopyACorruptValue) {
   store.disk().FlipBits(FilesEndingIn(store.fs(), ".values").at(0), 100, 1);
   store.Delete(LargeKey(1), "kez");
   CompactAll(store);
-  EXPECT_THAT(EndOf([&] { store.engine().Flush(); }), HasSubstr("checksum mismatch"));
+  const std::vector<std::string> files = FilesEndingIn(store.fs(), ".values");
+  store.engine().Flush();
+  EXPECT_EQ(FilesEndingIn(store.fs(), ".values"), files);
+  EXPECT_THAT(EndOf([&] { store.Read(LargeKey(0)); }), HasSubstr("checksum mismatch"));
+  store.Delete(LargeKey(0));
+  CompactAll(store);
+  for (int flush = 0; flush < 2; ++flush) store.engine().Flush();
+  EXPECT_EQ(BytesEndingIn(store.fs(), ".values"), 0u);
 }
 
 TEST_F(LargeValueFaultsTest, AMissingFileIsFoundWhenTheEngineOpens) {

@@ -142,10 +142,12 @@ absl::Status TakeDiscoveredMembers(FileSystem& file_system, ServerConfig& config
 class ServerThreads {
  public:
   explicit ServerThreads(EventLoop* loop)
-      : lanes_{
-            .loop = loop,
-            .executors = {.main = loop, .background = &background_, .extra_reads = &reads_beside_},
-            .passwords = &passwords_} {
+      : lanes_{.loop = loop,
+               .executors = {.main = loop,
+                             .background = &background_,
+                             .extra_reads = &reads_beside_,
+                             .peer_reads = &peer_reads_},
+               .passwords = &passwords_} {
     AddReaders(LongReadLanes(std::thread::hardware_concurrency()), "reads", Scheduling::kYielding,
                lanes_.executors.reads);
     AddReaders(kDiskReadLanes, "disk-read", Scheduling::kUsual, lanes_.executors.disk_reads);
@@ -163,6 +165,7 @@ class ServerThreads {
   PosixExecutor background_{"background"};
   std::vector<std::unique_ptr<PosixExecutor>> readers_;
   PosixExecutor reads_beside_{"reads-beside"};  // for one at a time, which the others can bear
+  PosixExecutor peer_reads_{"peer-reads"};
   PosixExecutor passwords_{"passwords", Scheduling::kYielding};
   ServerLanes lanes_;
 };

@@ -12,6 +12,7 @@
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/lease/lessor.h"
 #include "kvstore/mvcc/kept_bytes.h"
@@ -19,6 +20,7 @@
 #include "kvstore/mvcc/record.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/proto/lease.pb.h"
+#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {
@@ -106,6 +108,7 @@ uint64_t MostBytesOfHistory(const StoreView& view) {
 }
 
 uint64_t PagesOf(const StoreView& view) {
+  CorruptionGuard ignored;  // Read fails when it reaches the same rows
   uint64_t bytes = MostBytesOfHistory(view);
   const std::unique_ptr<Iterator> it = view.engine->NewIterator();
   for (size_t part = 1; part < Parts().size(); ++part) {
@@ -133,7 +136,12 @@ BackupImage::BackupImage(const StoreView& view) : pages_(PagesOf(view)), writer_
 absl::StatusOr<std::string> BackupImage::Read(const StoreView& view, size_t bytes) {
   size_t read = 0;
   while (part_ < Parts().size() && read < bytes) {
+    CorruptionGuard guard;
     const absl::StatusOr<size_t> more = ReadEntries(*view.engine, bytes - read);
+    if (!guard.status().ok()) {
+      return absl::DataLossError(fmt::format(
+          "cannot save snapshot: {}; save it from another member", MessageOf(guard.status())));
+    }
     if (!more.ok()) return more.status();
     read += *more;
   }

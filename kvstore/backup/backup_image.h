@@ -27,6 +27,7 @@ class BackupImage {
   // Reads about `bytes` more of the store, and returns what has been written since: maybe nothing,
   // for pages are written when they are full. Always in the view that it was made with. Internal if
   // the store holds more than it has counted; FailedPrecondition if a name in it is too long.
+  // DataLoss if the store is corrupt. The image is unusable after an error.
   absl::StatusOr<std::string> Read(const StoreView& view, size_t bytes);
   // All of it has been returned.
   bool complete() const { return writer_.complete(); }

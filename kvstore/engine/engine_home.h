@@ -49,6 +49,9 @@ class EngineHome {
   virtual absl::Status DropIncoming() = 0;
   // Removes what Adopt has replaced, which must be closed; OK if there is nothing.
   virtual absl::Status RemoveOld() = 0;
+  // A damaged engine outlives Adopt and restarts, because its replacement may still have to replay
+  // the log. Removes it, once that is complete. OK if there is none.
+  virtual absl::Status RemoveDamaged() { return absl::OkStatus(); }
 };
 
 }  // namespace conclave::kv

@@ -43,6 +43,7 @@ class LevelDbHome : public EngineHome {
   absl::Status Adopt() override;
   absl::Status DropIncoming() override;
   absl::Status RemoveOld() override;
+  absl::Status RemoveDamaged() override { return old_is_damaged_ ? RemoveOld() : absl::OkStatus(); }
 
  private:
   std::string CurrentPath() const { return fmt::format("{}/{}", directory_, kCurrent); }
@@ -76,6 +77,7 @@ class LevelDbHome : public EngineHome {
   absl::Status unknown_;  // not OK: the disk has lost which one is live, and all are given up
   uint64_t incoming_ = 0;
   uint64_t old_ = 0;
+  bool old_is_damaged_ = false;  // and db-damaged names it
 };
 
 // ---- Start. ----
@@ -125,8 +127,12 @@ absl::Status LevelDbHome::Begin() {
 
 absl::Status LevelDbHome::RemoveOthers(const std::vector<std::string>& names) {
   bool is_durable = false;  // which one is live: a run that was killed may not have come to that
+  const uint64_t marked = fs_->Exists(DamagedPath()) ? ReadNumber(DamagedPath()).value_or(0) : 0;
+  old_is_damaged_ = marked != 0 && marked < live_;
+  if (old_is_damaged_) old_ = marked;
   for (const std::string& name : names) {
     if (!NumberOf(name) || name == NameOf(live_)) continue;
+    if (old_is_damaged_ && name == NameOf(old_)) continue;
     SIM_REACHED("kv.home.remains_removed");
     absl::Status status = is_durable ? absl::OkStatus() : fs_->SyncDirectory(directory_);
     if (status.ok()) status = Remove(directory_ + "/" + name);
@@ -211,19 +217,25 @@ absl::StatusOr<std::unique_ptr<Engine>> LevelDbHome::StartIncoming() {
 absl::Status LevelDbHome::Adopt() {
   CHECK_MSG(incoming_ != 0, "no incoming engine to adopt");
   if (absl::Status status = RemoveOld(); !status.ok()) return status;
+  if (damaged_) {
+    // The mark keeps the engine across restarts. An unreadable one would apply to both engines.
+    absl::Status marked = ReplaceFile(*fs_, DamagedPath(), fmt::format("{}\n", live_));
+    if (!marked.ok()) return marked;
+  }
   if (absl::Status status = SetCurrent(incoming_); !status.ok()) return status;
   old_ = std::exchange(live_, std::exchange(incoming_, 0));
   unknown_ = absl::OkStatus();
-  // A mark that cannot be read would be taken for one of every engine.
-  if (std::exchange(damaged_, false) && fs_->Exists(DamagedPath())) {
-    return fs_->Remove(DamagedPath());
-  }
+  old_is_damaged_ = std::exchange(damaged_, false);
   return absl::OkStatus();
 }
 
 absl::Status LevelDbHome::DropIncoming() { return RemoveEngine(incoming_); }
 
-absl::Status LevelDbHome::RemoveOld() { return RemoveEngine(old_); }
+absl::Status LevelDbHome::RemoveOld() {
+  absl::Status status = RemoveEngine(old_);
+  if (!status.ok() || !std::exchange(old_is_damaged_, false)) return status;
+  return fs_->Exists(DamagedPath()) ? fs_->Remove(DamagedPath()) : status;
+}
 
 }  // namespace
 

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "kvstore/engine/cached_only.h"
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/merged_iterator.h"
+#include "kvstore/engine/table_iterator.h"
 #include "raft/base/hash64.h"
 #include "raft/base/probe.h"
 
@@ -43,6 +45,9 @@ class SeparatedReader::RestoringIterator : public Iterator {
   void Prev() override {
     stored_->Prev();
     LoadBackward();
+  }
+  void SetBounds(std::string_view begin, std::string_view end) override {
+    stored_->SetBounds(begin, end);
   }
   std::string_view value_or_pointer() const override {
     return reader_->WithoutFormatPrefix(key(), stored_->value());
@@ -121,7 +126,7 @@ std::unique_ptr<EngineView> SeparatedReader::NewView() const {
 std::unique_ptr<Iterator> SeparatedReader::NewIterator() const {
   std::unique_ptr<Iterator> stored;
   Sources sources = Freeze([&](const WriteBuffer::Runs& runs) {
-    stored = MergeOver(runs, NewTableIterator(database_, nullptr));
+    stored = MergeOver(runs, NewTableIterator(database_, nullptr, runs));
   });
   return std::make_unique<RestoringIterator>(this, std::move(sources), std::move(stored));
 }
@@ -151,7 +156,13 @@ absl::Status SeparatedReader::Follow(const Sources& sources, std::string_view ke
   if (!value || parsed->size > UINT32_MAX) return absl::DataLossError("a value pointer is corrupt");
   row.resize(parsed->head.size() + parsed->size);
   char* const out = std::copy(parsed->head.begin(), parsed->head.end(), row.data());
-  absl::Status status = files_->Read(*sources.files, value->id, *parsed, out);
+  absl::Status status =
+      database_.env->repair().ReadValue(*files_, *sources.files, value->id, *parsed, out);
+  if (absl::IsDataLoss(status) && !database_.env->repair().OnlyRestartRepairs() &&
+      CorruptionGuard::AbsorbValue(status)) {
+    std::fill_n(out, parsed->size, '\0');
+    return absl::OkStatus();
+  }
   if (!absl::IsNotFound(status)) return status;
   // Until it is flushed, the value is at the end of its history row.
   std::string_view owner;

@@ -24,7 +24,7 @@ inline constexpr std::string_view kValueFilesFormatPrefix = "8+";
 // Returns the DataLoss error for a pointer whose value is nowhere.
 absl::Status DanglingPointerError(ValueId id);
 
-// Any thread. A corrupt or missing value ends the process, like a corrupt table.
+// Any thread. A value that cannot be repaired ends the process, except under a CorruptionGuard.
 class SeparatedReader {
  public:
   // All arguments must outlive this and its views and iterators.

@@ -66,6 +66,29 @@ uint64_t ValueFileInfo::FileBytes() const {
   return DirectoryOffset(*this) + BlocksOf(*this) * kIdBytes + kCrcBytes;
 }
 
+// Tries each number of values, until the first index block matches its checksum or the directory.
+std::vector<std::pair<ValueId, uint32_t>> GuessValueIndex(std::string_view file) {
+  std::vector<std::pair<ValueId, uint32_t>> entries;
+  for (ValueFileInfo info{.count = 1}; info.FileBytes() + info.count <= file.size(); ++info.count) {
+    const std::string_view index = file.substr(file.size() - info.FileBytes());
+    if (LoadFixed32(index.data() + kIdBytes) != 0) continue;  // the first value's offset
+    const size_t first_bytes = std::min<size_t>(info.count, kEntriesPerBlock) * kIndexEntryBytes;
+    const bool intact =
+        Crc32c(index.substr(0, first_bytes)) == LoadFixed32(index.data() + first_bytes);
+    const bool in_directory = LoadId(index.data()) != ValueId() &&
+                              index.starts_with(index.substr(DirectoryOffset(info), kIdBytes));
+    if (!intact && !in_directory) continue;
+    entries.clear();
+    for (size_t i = 0; i < info.count; ++i) {
+      const char* const entry =
+          index.data() + i * kIndexEntryBytes + i / kEntriesPerBlock * kCrcBytes;
+      entries.emplace_back(LoadId(entry), LoadFixed32(entry + kIdBytes));
+    }
+    if (intact) break;
+  }
+  return entries;
+}
+
 ValueFileWriter::ValueFileWriter(FileSystem* fs, std::string path, uint64_t number,
                                  WithSpace with_space)
     : fs_(fs),
@@ -152,7 +175,7 @@ absl::StatusOr<std::unique_ptr<ValueFileReader>> ValueFileReader::Open(FileSyste
     cached_only->Miss();
     return absl::UnavailableError("");
   }
-  absl::StatusOr<std::unique_ptr<File>> file = fs.Open(path, OpenMode::kMustExist);
+  absl::StatusOr<std::unique_ptr<File>> file = fs.Open(path, OpenMode::kReadOnly);
   if (absl::IsNotFound(file.status())) return absl::DataLossError(path + " is missing");
   if (!file.ok()) return file.status();
   std::unique_ptr<ValueFileReader> reader(
@@ -173,6 +196,13 @@ absl::Status ValueFileReader::Read(ValueId id, const ValuePointer& pointer, char
   if (!status.ok() || Hash64({out, pointer.size}) == pointer.hash) return status;
   return absl::DataLossError(
       fmt::format("{}: checksum mismatch in the value of revision {}.{}", path_, id.main, id.sub));
+}
+
+absl::Status ValueFileReader::Overwrite(FileSystem& fs, ValueId id, std::string_view value) const {
+  const absl::StatusOr<uint32_t> offset = OffsetOf(id);
+  if (!offset.ok()) return offset.status();
+  const absl::StatusOr<std::unique_ptr<File>> file = fs.Open(path_, OpenMode::kMustExist);
+  return file.ok() ? (*file)->WriteAt(*offset, value) : file.status();
 }
 
 absl::StatusOr<uint32_t> ValueFileReader::OffsetOf(ValueId id) const {

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -84,6 +85,8 @@ class ValueFileReader {
   // Reads `pointer.size` bytes into `out`. Returns NotFound if the file has no such value, and
   // DataLoss if the value or the index is corrupt.
   absl::Status Read(ValueId id, const ValuePointer& pointer, char* out) const;
+  // Writes a value over its corrupt copy. Returns the errors of Read, and those of the disk.
+  absl::Status Overwrite(FileSystem& fs, ValueId id, std::string_view value) const;
 
  private:
   ValueFileReader(std::unique_ptr<File> file, std::string path, const ValueFileInfo& info,
@@ -101,6 +104,31 @@ class ValueFileReader {
   const uint64_t cache_id_;
   mutable ReadAhead::Reader ahead_;  // for values, which scans of history read in order
   std::vector<ValueId> directory_;
+};
+
+// Returns the IDs and offsets in the index of a file whose ValueFileInfo is unknown. Some may be
+// wrong. Returns none if the start of the index is not found.
+std::vector<std::pair<ValueId, uint32_t>> GuessValueIndex(std::string_view file);
+
+// A ValueFileReader with caches of its own, which therefore sees the file as it is now. If the file
+// cannot be opened, each call returns that error.
+class UncachedValueFile {
+ public:
+  UncachedValueFile(FileSystem& fs, const std::string& path, const ValueFileInfo& info)
+      : fs_(fs), reader_(ValueFileReader::Open(fs, path, info, cache_.get(), &ahead_)) {}
+
+  absl::Status Read(ValueId id, const ValuePointer& pointer, char* out) const {
+    return reader_.ok() ? (*reader_)->Read(id, pointer, out) : reader_.status();
+  }
+  absl::Status Overwrite(ValueId id, std::string_view value) const {
+    return reader_.ok() ? (*reader_)->Overwrite(fs_, id, value) : reader_.status();
+  }
+
+ private:
+  FileSystem& fs_;
+  const std::unique_ptr<leveldb::Cache> cache_{leveldb::NewLRUCache(64 << 10)};
+  ReadAhead ahead_;
+  const absl::StatusOr<std::unique_ptr<ValueFileReader>> reader_;
 };
 
 }  // namespace conclave::kv

@@ -29,6 +29,7 @@ enum class PeerMethod : uint8_t {
   kStatus = 8,           // nothing, and etcdserverpb.StatusResponse
   kJoin = 9,             // peerpb.JoinRequest and JoinResponse; a joining member may call it too
   kVitals = 10,          // nothing, and conclavepb.MemberVitals
+  kValues = 11,          // peerpb.ValuesRequest and Response
 };
 
 class PeerCalls {
@@ -50,6 +51,14 @@ class PeerCalls {
   // out in all cases.
   virtual void CallPeer(raft::NodeId peer, PeerMethod method, std::string request, Duration timeout,
                         Answer answer) = 0;
+
+  // Like CallPeer, but blocks the main event loop until the response arrives. Meanwhile the member
+  // handles only calls of the same method, so members that wait for each other do not deadlock.
+  virtual absl::StatusOr<std::string> CallPeerAndWait(raft::NodeId /*peer*/, PeerMethod /*method*/,
+                                                      const std::string& /*request*/,
+                                                      Duration /*timeout*/) {
+    return absl::UnavailableError("this transport cannot wait for a response");
+  }
 };
 
 }  // namespace conclave::server

@@ -86,6 +86,8 @@ class PeerLink : private PeerStreamOwner {
   // Requires open().
   void SendCall(const CallFrame& call);
   void Tick();
+  // See Connection::Poll. Requires open().
+  void Poll() { stream_->Poll(); }
   // Ends the connection and every attempt, without a call to the owner, for good.
   void Stop();
 

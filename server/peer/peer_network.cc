@@ -1,6 +1,9 @@
 #include "server/peer/peer_network.h"
 
 #include <algorithm>
+#include <chrono>
+#include <optional>
+#include <thread>
 #include <utility>
 
 #include "fmt/format.h"
@@ -141,6 +144,40 @@ void PeerNetwork::CallPeer(raft::NodeId peer, PeerMethod method, std::string req
   }
 }
 
+absl::StatusOr<std::string> PeerNetwork::CallPeerAndWait(raft::NodeId peer, PeerMethod method,
+                                                         const std::string& request,
+                                                         Duration timeout) {
+  constexpr Duration kPollPause = std::chrono::microseconds(200);
+  const auto found = peers_.find(peer);
+  if (found == peers_.end() || !found->second.link->open()) return kv::ErrNoLeader();
+  PeerLink& link = *found->second.link;
+  if (awaited_call_ != 0) return kv::ErrTooManyRequests();
+  std::optional<absl::StatusOr<std::string>> result;
+  awaited_method_ = method;
+  awaited_call_ = calls_.Add(peer, timeout, [&result](absl::StatusOr<std::string> answer) {
+    result.emplace(std::move(answer));
+  });
+  link.SendCall({.call = awaited_call_, .method = method, .request = request});
+  // The caller may be handling a client's request that is still in the loop's buffer.
+  const std::string callers_input(loop_->read_buffer(), EventLoop::kReadBufferSize);
+  for (Duration waited{}; !result && link.open() && waited < timeout; waited += kPollPause) {
+    PollConnections();
+    if (!result) std::this_thread::sleep_for(kPollPause);
+  }
+  std::ranges::copy(callers_input, loop_->read_buffer());
+  calls_.Finish(peer, std::exchange(awaited_call_, 0),
+                link.open() ? kv::ErrTimeout() : kv::ErrNoLeader());
+  return *std::move(result);
+}
+
+// Raft messages are delivered as usual, because their receiver only queues them.
+void PeerNetwork::PollConnections() {
+  for (auto& [id, peer] : peers_) {
+    if (peer.link->open()) peer.link->Poll();
+    if (peer.session != nullptr) peer.session->Poll();
+  }
+}
+
 void PeerNetwork::FailSoon(Answer answer, absl::Status why) {
   loop_->Post([answer = std::move(answer), why = std::move(why)]() mutable { answer(why); });
 }
@@ -278,6 +315,11 @@ void PeerNetwork::OnLinkOverflow(raft::NodeId peer) {
 }
 
 void PeerNetwork::OnAnswer(raft::NodeId peer, AnswerFrame answer) {
+  if (awaited_call_ != 0 && answer.call != awaited_call_) {
+    return loop_->Post([this, alive = alive_, peer, answer = std::move(answer)]() mutable {
+      if (*alive) OnAnswer(peer, std::move(answer));
+    });
+  }
   calls_.Finish(peer, answer.call, std::move(answer.answer));
 }
 
@@ -347,6 +389,13 @@ void PeerNetwork::OnMessages(PeerSession*, std::vector<raft::Message>& messages)
 }
 
 void PeerNetwork::OnCall(PeerSession* session, const CallFrame& call) {
+  if (awaited_call_ != 0 && call.method != awaited_method_) {
+    return loop_->Post([this, alive = alive_, number = session->number(), id = call.call,
+                        method = call.method, request = std::string(call.request)] {
+      if (!*alive || !sessions_.contains(number)) return;
+      OnCall(sessions_.at(number).get(), {.call = id, .method = method, .request = request});
+    });
+  }
   const auto handler = handlers_.find(call.method);
   const bool may_ask =
       !session->guest() || call.method == PeerMethod::kMembers ||

@@ -1,8 +1,8 @@
 // The network between members: raft::Transport and PeerCalls over TCP. Each member dials every
 // other and sends on the connection it dialled (PeerLink); what others send arrives on the
 // connections they dialled (PeerSession). Frames, handshake and pings are in peer-protocol.md.
-// On one lane, the loop's, which must be its owner's as well. Nothing here blocks and nothing
-// queues without a bound: what does not fit or has no connection is dropped and counted.
+// On one lane, the loop's, which must be its owner's as well. Only CallPeerAndWait blocks, and
+// nothing queues without a bound: what does not fit or has no connection is dropped and counted.
 #pragma once
 
 #include <cstdint>
@@ -75,6 +75,9 @@ class PeerNetwork : public raft::Transport,
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, PeerMethod method, std::string request, Duration timeout,
                 Answer answer) override;
+  absl::StatusOr<std::string> CallPeerAndWait(raft::NodeId peer, PeerMethod method,
+                                              const std::string& request,
+                                              Duration timeout) override;
 
   // The peers are these from now on: dials new ones, ends the connections of those that are no
   // longer listed an election timeout later (what they have to hand over, and answers that are due,
@@ -111,6 +114,8 @@ class PeerNetwork : public raft::Transport,
   void Accept(std::unique_ptr<ByteStream> socket);
   Duration TickInterval() const { return options_.election_timeout / kSilentTicksMax; }
   void DoubtAfterStandstill();
+  // Writes to and reads from each open connection with a member once.
+  void PollConnections();
 
   void OnRemoved(raft::NodeId peer) override;
   void OnLinkDown(raft::NodeId peer, bool was_open) override;
@@ -149,6 +154,8 @@ class PeerNetwork : public raft::Transport,
   Receiver receiver_;
   std::map<PeerMethod, Handler> handlers_;
   CallTable calls_;
+  uint64_t awaited_call_ = 0;  // during CallPeerAndWait, otherwise 0
+  PeerMethod awaited_method_ = {};
   std::map<raft::NodeId, Peer> peers_;
   std::map<uint64_t, std::unique_ptr<PeerSession>> sessions_;  // by number
   uint64_t last_session_ = 0;

@@ -49,6 +49,27 @@ class PeerCallsTest : public PeerNetworkTest {
   std::vector<Result> results_;
 };
 
+TEST_F(PeerCallsTest, AWaitingMemberHandlesCallsOfTheSameMethodAndDefersOthers) {
+  std::vector<PeerMethod> handled;
+  for (const PeerMethod method : {PeerMethod::kStatus, PeerMethod::kValues}) {
+    a_->network->SetHandler(method, [&handled, method](std::string_view, PeerCalls::Answer answer) {
+      handled.push_back(method);
+      answer(std::string());
+    });
+  }
+  b_->network->CallPeer(kA, PeerMethod::kStatus, "", Seconds(5),
+                        [this](Result result) { results_.push_back(std::move(result)); });
+  // The members share one loop, so neither runs while the other waits.
+  EXPECT_EQ(b_->network->CallPeerAndWait(kA, PeerMethod::kValues, "", Milliseconds(1)).status(),
+            kv::ErrTimeout());
+  for (int i = 0; i < 60'000 && handled.empty(); ++i) {
+    a_->network->CallPeerAndWait(kB, PeerMethod::kValues, "", Milliseconds(1)).IgnoreError();
+  }
+  EXPECT_EQ(handled, std::vector{PeerMethod::kValues});
+  RunUntilResults(1);
+  EXPECT_TRUE(results_[0].ok());
+}
+
 TEST_F(PeerCallsTest, AnswerComesBackWithTheMethodKnown) {
   Call("q");
   Call("r", Seconds(5), kB, PeerMethod::kLeaseTimeToLive);

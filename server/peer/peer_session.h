@@ -64,6 +64,8 @@ class PeerSession : private PeerStreamOwner {
   // A peer that dialled sends pings itself, and the pongs show it that this end is there. But its
   // pings wait behind what it sends, which may take longer than it bears silence.
   void Tick() { stream_.Tick(PeerStream::Pings::kIfMute); }
+  // See Connection::Poll.
+  void Poll() { stream_.Poll(); }
   // Ends the connection without a call to the owner.
   void Close();
 

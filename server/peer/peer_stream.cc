@@ -88,6 +88,10 @@ void PeerStream::Ping() {
   EndFrame();
 }
 
+void PeerStream::Poll() {
+  if (!closed()) connection_->Poll();
+}
+
 void PeerStream::Close() {
   if (closed()) return;
   final_bytes_sent_ = connection_->bytes_sent();

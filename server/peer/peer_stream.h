@@ -79,6 +79,9 @@ class PeerStream : private ConnectionHandler {
   // It has been silent for longer than half of the time after which it is given up.
   bool quiet() const { return !heard_since_tick_ && silent_ticks_ > kSilentTicksMax / 2; }
 
+  // See Connection::Poll. The owner may destroy the stream during the call.
+  void Poll();
+
   // Ends the connection at once and without a call to the owner.
   void Close();
   // Sends what is queued (a refusal), then ends; OnStreamClosed when done.

@@ -21,6 +21,9 @@ struct Executors {
   std::vector<Executor*> reads = {};       // long reads, at least one
   Executor* extra_reads = nullptr;         // a second executor for a long read that runs alone
   std::vector<Executor*> disk_reads = {};  // lookups that miss the cache, at least one
+  // Reads values for peers that repair their stores. All other executors may be waiting for such a
+  // read by a peer. If it is null, `main` reads them.
+  Executor* peer_reads = nullptr;
 };
 
 }  // namespace conclave::server

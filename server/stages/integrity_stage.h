@@ -72,7 +72,9 @@ class IntegrityStage {
   void Answer(std::string_view request, PeerCalls::Answer answer);
 
   // Nothing may be served from the state.
-  bool fenced() const { return diverged_ || alarmed_; }
+  bool fenced() const { return diverged_ || alarmed_ || replacing_; }
+  // Quarantines the member while its corrupt store is replaced. Does not notify the observer.
+  void SetReplacing(bool replacing) { replacing_ = replacing; }
   // The state was seen to be wrong, and is still there: it must be replaced.
   bool diverged() const { return diverged_; }
 
@@ -109,6 +111,7 @@ class IntegrityStage {
   ChainRing chains_;
   bool diverged_ = false;
   bool alarmed_ = false;
+  bool replacing_ = false;
   std::optional<ChainAt> told_;  // right at an entry that is not applied here yet
 
   // While leading.

@@ -11,6 +11,8 @@
 #include "raft/base/seeded_bug.h"
 #include "raft/base/text.h"
 #include "server/stages/advice.h"
+#include "server/stages/pressure_compactor.h"
+#include "server/stages/repair_stage.h"
 
 namespace conclave::server {
 
@@ -80,6 +82,9 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                 .quarantined = [this] { return fenced(); }},
                storage->recovered.core),
       backlog_(storage->recovered.core),
+      log_keeper_(
+          options.log_keeper, lane_, executors.background, &storage->engine,
+          [this](raft::LogIndex index) { raft_.Compacted(index); }, storage->recovered.core),
       transport_(transport, [this] { return integrity_.fenced(); }),
       core_(options.core, std::move(storage->recovered.core), options.seed, lane_->Now()),
       proposer_({.member = options.core.id,
@@ -104,8 +109,6 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
               .removed = [this] { log_keeper_.FlushSoon(); }}),
       leases_(LeaseOptions(options), lane_, &store().lessor(), &proposer_),
       compactor_(options.auto_compaction, lane_, &store(), &proposer_),
-      log_keeper_(options.log_keeper, lane_, executors.background, &storage->engine,
-                  [this](raft::LogIndex index) { raft_.Compacted(index); }),
       log_watchdog_(options.log_watchdog, lane_),
       space_(options.space, options.core.id, lane_,
              options.space.directories.empty() ? nullptr : storage->file_system, &store(),
@@ -167,6 +170,26 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                     [this](std::string_view request, PeerCalls::Answer answer) {
                       integrity_.Answer(request, std::move(answer));
                     });
+  pressure_ = std::make_unique<PressureCompactor>(PressureCompactor::Parts{
+      .mode = options.auto_compaction.under_pressure,
+      .executor = lane_,
+      .store = &store(),
+      .space = &space_.store_space(),
+      .proposer = &proposer_,
+      .may_decide = [this] { return may_serve() && !fenced() && !members_.IsReplica(); }});
+  repair_ = std::make_shared<RepairStage>(RepairStage::Parts{
+      .member = id(),
+      .scrub_pause = options_.scrub_pause,
+      .executors = executors,
+      .storage = storage_,
+      .peers = peers_,
+      .core = &core_,
+      .role = &role_,
+      .quarantined = [this] { return fenced(); },
+      .set_replacing = [this](bool replacing) { SetReplacing(replacing); },
+      .transfer_leadership = [this](raft::NodeId to) { raft_.Transfer(to); },
+      .log =
+          [this](std::string_view line) { observers_.Notify(&NodeObserver::OnCorruption, line); }});
   members_.Refresh();
   TakeFence();
 }
@@ -184,7 +207,10 @@ void Node::Start() {
     log_watchdog_.SetDiskFull(low);
     space_.SetLogShort(low);
   });
-  space_.Start([this] { return log_keeper_.unflushed_bytes(); });
+  space_.Start(
+      &storage_->engine, &long_reads_, [this] { return log_keeper_.unflushed_bytes(); },
+      [this] { log_keeper_.FlushSoon(); });
+  pressure_->Start();
   catch_up_.Start();
   if (fenced()) catch_up_.End();
   raft_.Wake();
@@ -199,7 +225,20 @@ void Node::Propose(kv::CommandKind kind, std::string_view request, Proposer::Don
     done({.status = kv::ErrTooManyRequests(), .response = {}});
     return;
   }
-  proposer_.Propose(kind, request, std::move(done), identity, principal);
+  using enum kv::CommandKind;
+  if (!repair_->corrupt() || (kind != kPut && kind != kDeleteRange && kind != kTxn)) {
+    return proposer_.Propose(kind, request, std::move(done), identity, principal);
+  }
+  // A committed write that needs a lost value would end the process at every replay.
+  const Bytes command = kv::EncodeCommand({kind, 0, 0}, request, identity, principal);
+  long_reads_.ReadFromDisk(
+      store().ColdReads(command.view()),
+      [this, command, done = std::move(done)](const absl::Status& status) mutable {
+        if (!status.ok()) return done({.status = status, .response = {}});
+        const kv::Command write = *kv::DecodeCommand(command.view());
+        proposer_.Propose(write.header.kind, write.request, std::move(done), write.identity,
+                          write.principal);
+      });
 }
 
 void Node::ReadAsLessor(ReadGate::Done done) {
@@ -232,19 +271,21 @@ void Node::FillHeader(etcdserverpb::ResponseHeader* header) const {
 }
 
 NodeStats Node::stats() const {
-  return {.leader_changes = leader_changes_,
-          .proposals_pending = proposer_.pending(),
-          .proposals_failed = proposer_.failed_total(),
-          .leases_expired = leases_.expired_total(),
-          .divergences_found = divergences_found_,
-          .disk_lookups = disk_reads_.total(),
-          .late_heartbeats = late_heartbeats_,
-          .slow_applies = apply_.slow_total(),
-          .slow_read_indexes = reads_.slow_total(),
-          .wal_busy = log_watchdog_.writing(),
-          .snapshots_sent = snapshot_source_.stats(),
-          .snapshots_fetched = snapshot_fetcher_.stats(),
-          .log_held_for_snapshots = snapshot_source_.held()};
+  NodeStats stats{.leader_changes = leader_changes_,
+                  .proposals_pending = proposer_.pending(),
+                  .proposals_failed = proposer_.failed_total(),
+                  .leases_expired = leases_.expired_total(),
+                  .divergences_found = divergences_found_,
+                  .disk_lookups = disk_reads_.total(),
+                  .late_heartbeats = late_heartbeats_,
+                  .slow_applies = apply_.slow_total(),
+                  .slow_read_indexes = reads_.slow_total(),
+                  .wal_busy = log_watchdog_.writing(),
+                  .snapshots_sent = snapshot_source_.stats(),
+                  .snapshots_fetched = snapshot_fetcher_.stats(),
+                  .log_held_for_snapshots = snapshot_source_.held()};
+  repair_->AddTo(stats);
+  return stats;
 }
 
 std::vector<raft::Proposal> Node::TakeProposals(raft::Term term, bool leading) {
@@ -295,6 +336,7 @@ void Node::OnApplied(const raft::Entry& last, size_t bytes) {
   proposer_.OnAppliedTerm(last.term);
   log_keeper_.OnApplied(last.index, bytes);
   space_.OnApplied(bytes);
+  pressure_->OnApplied();
   snapshot_source_.OnApplied(last.index, bytes);
   integrity_.OnApplied();
   raft_.Applied(last.index);
@@ -319,6 +361,7 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
   snapshot_source_.EndAll("this member is installing a snapshot");
   long_reads_.ReleaseViews();
   std::shared_ptr<kv::Engine> old = std::exchange(storage_->engine, std::move(engine));
+  repair_->OnInstalled(*old);
   const absl::Status adopted = store().Adopt(storage_->engine.get());
   if (!adopted.ok()) {
     Fatal(fmt::format("cannot read the snapshot from another member: {}: {}", MessageOf(adopted),
@@ -345,6 +388,7 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
   apply_.OnInstalled();
   integrity_.OnInstalled();
   rebuild_.OnInstalled();
+  SetReplacing(false);
   leases_.OnApplied(start.term);
   reads_.OnApplied(start.index);
   proposer_.OnInstalled(start.term);
@@ -363,6 +407,15 @@ void Node::OnIntegrityChanged() {
   catch_up_.End();  // every call is judged by itself from now on
   snapshot_source_.EndAll("this member is quarantined");
   fence_waiters_.TellAll();
+}
+
+void Node::SetReplacing(bool replacing) {
+  // An installation that has begun ends the quarantine itself.
+  if (!replacing && !integrity_.diverged() && !rebuild_.Cancel()) return;
+  const bool was_fenced = fenced();
+  integrity_.SetReplacing(replacing);
+  if (replacing) rebuild_.Start();
+  if (fenced() != was_fenced) OnIntegrityChanged();
 }
 
 void Node::TakeFence() {

@@ -47,6 +47,9 @@
 
 namespace conclave::server {
 
+class PressureCompactor;
+class RepairStage;
+
 struct NodeOptions {
   uint64_t cluster_id = 0;
   bool managed = false;  // --join created this member, so its cluster has a roster or will get one
@@ -65,6 +68,7 @@ struct NodeOptions {
   SnapshotSourceOptions snapshot_source = {};
   SnapshotFetcherOptions snapshot_fetcher = {};  // member is this one, first_session is drawn
   StateRebuildOptions rebuild = {};
+  Duration scrub_pause = Seconds(60);  // the least time between two checks of all files
 };
 
 class Node : private RaftStageOwner {
@@ -104,8 +108,11 @@ class Node : private RaftStageOwner {
     fence_waiters_.Add(std::move(with), std::move(fenced));
   }
   kv::Store& store() { return *storage_->store; }
+  // Returns the current engine. Do not keep the reference, because a snapshot replaces the engine.
+  kv::Engine& engine() { return *storage_->engine; }
   ApplyStage& apply() { return apply_; }
   SpaceWatch& space() { return space_; }
+  const PressureCompactor& pressure() const { return *pressure_; }
   LeaseStage& leases() { return leases_; }
   LongReads& long_reads() { return long_reads_; }
   MemberList& members() { return members_; }
@@ -140,6 +147,8 @@ class Node : private RaftStageOwner {
   void OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Engine> engine);
   void OnIntegrityChanged();
   void TakeFence();
+  // Starts or cancels the replacement of a corrupt store by the leader's state.
+  void SetReplacing(bool replacing);
   void OnIntegrityNews(IntegrityNews news, raft::NodeId member);
   // What the stages of a leader are told: a member that may not lead decides nothing.
   raft::RoleChange RoleToAct() const;
@@ -153,6 +162,7 @@ class Node : private RaftStageOwner {
   raft::RoleChange role_;
   MemberList members_;
   Backlog backlog_;
+  LogKeeper log_keeper_;
   FencedTransport transport_;
   raft::Core core_;
   Proposer proposer_;
@@ -161,7 +171,6 @@ class Node : private RaftStageOwner {
   ApplyStage apply_;
   LeaseStage leases_;
   AutoCompactor compactor_;
-  LogKeeper log_keeper_;
   LogWatchdog log_watchdog_;
   SpaceWatch space_;
   SnapshotSource snapshot_source_;
@@ -173,6 +182,8 @@ class Node : private RaftStageOwner {
   RaftStage raft_;
   LeadershipTransfer transfer_;
   LongReads long_reads_;
+  std::unique_ptr<PressureCompactor> pressure_;
+  std::shared_ptr<RepairStage> repair_;
   Waiters fence_waiters_;
   uint64_t leader_changes_ = 0;
   uint64_t divergences_found_ = 0;

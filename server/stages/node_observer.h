@@ -29,6 +29,8 @@ class NodeObserver {
   virtual void OnIntegrityNews(IntegrityNews /*event*/, raft::NodeId /*member*/) {}
   // Reports the progress of a snapshot transfer as a line for the log.
   virtual void OnSnapshotNews(std::string_view /*line*/) {}
+  // Reports that a corrupt file was found or repaired, as a line for the log.
+  virtual void OnCorruption(std::string_view /*line*/) {}
   // Report durations, for the metrics.
   virtual void OnSnapshotSent(Duration /*elapsed*/) {}
   virtual void OnStoreCommit(Duration /*elapsed*/) {}

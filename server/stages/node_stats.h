@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "server/stages/snapshot_fetcher.h"
 #include "server/stages/snapshot_source.h"
@@ -26,6 +28,10 @@ struct NodeStats {
   SnapshotFetcherStats snapshots_fetched = {};
   // The log after this index is kept for members that catch up from this member's snapshots.
   std::optional<raft::LogIndex> log_held_for_snapshots = std::nullopt;
+  std::vector<std::string> corruptions = {};  // of the store's files, not repaired yet
+  uint64_t corruptions_repaired = 0;
+  std::string last_repair = {};  // describes the latest of those
+  uint64_t scrub_passes = 0;
 };
 
 }  // namespace conclave::server

@@ -53,7 +53,7 @@ bool HasOtherVoters(const raft::WalContents& found, raft::NodeId member) {
                      [&](raft::NodeId other) { return other != member && latest.IsVoter(other); });
 }
 
-// A durable one that holds nothing.
+// A durable one that holds nothing. RepairStage removes the damaged one after the replay.
 absl::StatusOr<std::shared_ptr<kv::Engine>> ReplaceByEmpty(kv::EngineHome& home) {
   absl::StatusOr<std::unique_ptr<kv::Engine>> empty = home.StartIncoming();
   if (!empty.ok()) return empty.status();
@@ -63,7 +63,6 @@ absl::StatusOr<std::shared_ptr<kv::Engine>> ReplaceByEmpty(kv::EngineHome& home)
   if (absl::Status adopted = home.Adopt(); !adopted.ok()) return adopted;
   absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home.Open();
   if (!engine.ok()) return engine.status();
-  if (absl::Status removed = home.RemoveOld(); !removed.ok()) return removed;
   return *std::move(engine);
 }
 
@@ -76,16 +75,18 @@ absl::StatusOr<std::shared_ptr<kv::Engine>> OpenEngine(kv::EngineHome& home,
   if (opened.ok()) return *std::move(opened);
   if (!home.damaged()) return opened.status();
   const std::string_view damage = MessageOf(opened.status());
-  if (found.snapshot_index == LogIndex(0)) {
+  const bool alone = !HasOtherVoters(found, member);
+  if (found.snapshot_index == LogIndex(0) && (!alone || found.lost_through == LogIndex(0))) {
     SIM_REACHED("stages.recovery.state_from_log");
     *note = fmt::format("{}; rebuilding the store from the WAL", damage);
     return ReplaceByEmpty(home);
   }
-  if (!HasOtherVoters(found, member)) {
-    return absl::DataLossError(
-        fmt::format("{}; the WAL begins at entry {}, and there is no other member to fetch a "
-                    "snapshot from; restore this member from a backup",
-                    damage, found.snapshot_index.value() + 1));
+  if (alone) {
+    return absl::DataLossError(fmt::format(
+        "{}; the WAL begins at entry {}{}, and there is no other member to fetch a snapshot from; "
+        "restore this member from a backup, or run conclavectl snapshot salvage",
+        damage, found.snapshot_index.value() + 1,
+        found.lost_through == LogIndex(0) ? "" : " and is corrupt too"));
   }
   *note = fmt::format("{}; fetching a snapshot from another member", damage);
   return std::make_shared<kv::MemoryEngine>();

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/snapshot.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
@@ -183,10 +184,16 @@ void SnapshotSource::StartRead(raft::NodeId member, uint64_t id) {
   background_->Post([this, alive = alive_, lane = lane_, view = session->view, member, id,
                      after_key = session->question->after_key,
                      bytes = options_.chunk_bytes]() mutable {
+    kv::CorruptionGuard guard;
     std::string chunk = view->reader.Next(after_key, bytes);
     view = nullptr;  // here, not with the answer on the raft lane
-    lane->Post([this, alive, member, id, after_key, chunk = std::move(chunk)]() mutable {
-      if (*alive) OnRead(member, id, after_key, std::move(chunk));
+    lane->Post([this, alive, member, id, after_key, chunk = std::move(chunk),
+                read = guard.status()]() mutable {
+      if (!*alive || Find(member, id) == nullptr) return;
+      if (read.ok()) return OnRead(member, id, after_key, std::move(chunk));
+      Find(member, id)->log_is_there = false;  // so that the transfer counts as failed
+      End(sessions_.find(member), MessageOf(read));
+      TellHeld();
     });
   });
 }

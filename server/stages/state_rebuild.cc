@@ -50,6 +50,12 @@ void StateRebuild::OnInstalled() {
   apply_->Release();
 }
 
+bool StateRebuild::Cancel() {
+  if (installing_) return false;
+  OnInstalled();
+  return true;
+}
+
 void StateRebuild::Try() {
   timer_ = lane_->RunAt(lane_->Now() + options_.try_every, [this] {
     timer_ = 0;

@@ -42,6 +42,8 @@ class StateRebuild {
   // up to `through`, where the log begins.
   void StartWithoutState(raft::LogIndex through);
   void OnInstalled();
+  // Continues with the present state. Returns false if its replacement is being installed.
+  bool Cancel();
   bool under_way() const { return under_way_; }
 
   // A state is here (SnapshotFetcher::Observer): true if it is taken, and being installed.

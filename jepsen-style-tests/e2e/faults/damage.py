@@ -7,8 +7,8 @@ since it began. At the end each acknowledged write is read back through each
 member and the stores must be equal by HashKV. Then, with --alone, the same of a member by itself: its log is whole, so
 that it needs nobody.
 
-Value files are then corrupted, truncated and removed, with the same result: once each in a cluster of three, and with
---alone once each in a single member.
+Value files are then corrupted, truncated and removed: once each in a cluster of three, and with --alone once each in a
+single member. A corrupt value is repaired in place if there is a peer. Otherwise the store is rebuilt.
 
     conclave-chaos run --scenario damage --rounds 6 --alone
 """
@@ -110,8 +110,12 @@ def repair_value_file(member: Member, values: Values, harm: Callable[[str], None
         read_everything(member)
         return said(member, error)
     wait_until(noticed, HANG_LIMIT_S, f"{member.name} to log {error!r}")
-    # A member that finds the damage while it starts repairs it at once. Otherwise it exits first.
-    wait_until(lambda: said(member, note) or not member.is_running(), HANG_LIMIT_S, f"{member.name} to exit or to begin the repair")
+
+    def repairs_or_exits() -> bool:
+        read_everything(member)
+        return said(member, note) or not member.is_running()
+    # A member without peers exits when a read finds the damage.
+    wait_until(repairs_or_exits, HANG_LIMIT_S, f"{member.name} to exit or to begin the repair")
     if not member.is_running():
         member.start()
     member.wait_healthy()
@@ -204,7 +208,7 @@ def value_files_of_three(trial: Trial) -> None:
         values.put(cluster.leader(), VALUE_KEYS)
         for member, (harm, error) in zip(cluster.members, VALUE_DAMAGE, strict=True):
             values.expect_at(member)
-            repair_value_file(member, values, harm, error, FROM_PEER)
+            repair_value_file(member, values, harm, error, "repaired corrupt data" if harm is flip_first_byte else FROM_PEER)
         trial.compare({member.name: member.client_address for member in cluster.members})
     trial.check("a member with a damaged value file is repaired from its peers", True, "", len(VALUE_DAMAGE), "files")  # else it has raised
 

@@ -1,0 +1,138 @@
+#include "kvstore/engine/table_file.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "raft/base/coding.h"
+#include "raft/base/crc32c.h"
+
+namespace conclave::kv {
+namespace {
+
+constexpr size_t kTrailerBytes = 5;  // the compression (1) and the checksum (4)
+constexpr size_t kKeyTagBytes = 8;   // the sequence number and the kind
+constexpr uint32_t kCrcMask = 0xa282ead8;
+constexpr uint32_t kCrcPolynomial = 0x82f63b78;
+constexpr uint64_t kTableMagic = 0xdb4775248b80fb57;
+// The chance that other corruption looks like one flipped bit grows with the number of bits.
+constexpr size_t kCorrectedBytesMax = 16 << 10;
+
+// A CRC is linear, so the difference of two checksums depends only on the flipped bit's distance
+// from the end.
+std::optional<size_t> FindFlippedBit(std::string_view block) {
+  const std::string_view content = block.substr(0, block.size() - 4);
+  const uint32_t stored = LoadFixed32(block.data() + content.size());
+  if (const uint32_t flipped = stored ^ MaskedCrc(content); std::has_single_bit(flipped)) {
+    return 8 * content.size() + std::countr_zero(flipped);
+  }
+  const uint32_t difference = std::rotl(stored - kCrcMask, 15) ^ Crc32c(content);
+  uint32_t effect = kCrcPolynomial;
+  for (size_t bit = 8 * content.size(); bit-- > 0;) {
+    if (effect == difference) return bit;
+    effect = (effect >> 1) ^ ((effect & 1) != 0 ? kCrcPolynomial : 0);
+  }
+  return std::nullopt;
+}
+
+std::optional<TableBlock> ReadHandle(ByteReader& in, uint64_t file_bytes) {
+  TableBlock block;
+  block.offset = in.Varint();
+  block.size = in.Varint();
+  if (!in.ok() || block.offset > file_bytes || block.size > file_bytes - block.offset) {
+    return std::nullopt;
+  }
+  block.size += kTrailerBytes;
+  return block;
+}
+
+}  // namespace
+
+uint32_t MaskedCrc(std::string_view bytes) { return std::rotr(Crc32c(bytes), 15) + kCrcMask; }
+
+bool IsIntactBlock(std::string_view block) {
+  if (block.size() < kTrailerBytes) return false;
+  const size_t content = block.size() - 4;
+  return LoadFixed32(block.data() + content) == MaskedCrc(block.substr(0, content));
+}
+
+bool CorrectFlippedBit(std::span<char> block) {
+  if (block.size() < kTrailerBytes || block.size() > kCorrectedBytesMax) return false;
+  std::string corrected(block.begin(), block.end());
+  const std::optional<size_t> bit = FindFlippedBit(corrected);
+  if (!bit) return false;
+  corrected[*bit / 8] = static_cast<char>(corrected[*bit / 8] ^ (1 << (*bit % 8)));
+  if (!ParseBlock(corrected)) return false;
+  std::ranges::copy(corrected, block.begin());
+  return true;
+}
+
+std::optional<std::vector<TableEntry>> ParseBlock(std::string_view block) {
+  if (block.size() < kTrailerBytes + 4) return std::nullopt;
+  const size_t end = block.size() - kTrailerBytes - 4;
+  const uint64_t restart_bytes = uint64_t{4} * LoadFixed32(block.data() + end);
+  if (restart_bytes == 0 || restart_bytes > end) return std::nullopt;
+  std::vector<TableEntry> entries;
+  std::string key;
+  for (ByteReader in(block.substr(0, end - restart_bytes)); !in.finished();) {
+    const uint64_t shared = in.Varint();
+    const uint64_t own = in.Varint();
+    const uint64_t value_bytes = in.Varint();
+    if (shared > key.size()) return std::nullopt;
+    key.resize(shared);
+    key.append(in.Take(own));
+    const std::string_view value = in.Take(value_bytes);
+    if (!in.ok() || key.size() < kKeyTagBytes) return std::nullopt;
+    const size_t key_bytes = key.size() - kKeyTagBytes;
+    const uint64_t tag = LoadFixed64(key.data() + key_bytes);
+    TableEntry entry{key.substr(0, key_bytes), tag >> 8, (tag & 0xff) == 0, value};
+    if ((tag & 0xff) > 1 || (!entries.empty() && entry.key < entries.back().key)) {
+      return std::nullopt;
+    }
+    entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
+absl::Status ReadBlock(File& file, const std::string& path, uint64_t offset,
+                       std::span<char> block) {
+  const absl::StatusOr<size_t> read = file.ReadInto(offset, block.size(), block.data());
+  if (!read.ok() || *read == block.size()) return read.status();
+  return absl::DataLossError(path + " is truncated");
+}
+
+absl::StatusOr<std::vector<TableBlock>> ReadTableIndex(File& file, const std::string& path,
+                                                       BlockReader read) {
+  const absl::Status malformed = absl::DataLossError(path + " has no valid footer or index");
+  const absl::StatusOr<uint64_t> size = file.Size();
+  if (!size.ok()) return size.status();
+  if (*size < kTableFooterBytes) return malformed;
+  std::string footer(kTableFooterBytes, '\0');
+  absl::Status status = ReadBlock(file, path, *size - footer.size(), footer);
+  if (!status.ok()) return status;
+  ByteReader in(footer);
+  ReadHandle(in, *size);  // of the filter's index
+  const std::optional<TableBlock> handle = ReadHandle(in, *size);
+  if (!handle || LoadFixed64(footer.data() + footer.size() - 8) != kTableMagic) return malformed;
+  std::string index(handle->size, '\0');
+  status = read(handle->offset, index);
+  if (!status.ok()) return status;
+  std::optional<std::vector<TableEntry>> entries = ParseBlock(index);
+  if (!entries) return malformed;
+  std::vector<TableBlock> blocks;
+  for (TableEntry& entry : *entries) {
+    ByteReader value(entry.value);
+    const std::optional<TableBlock> block = ReadHandle(value, *size);
+    if (!block) return malformed;
+    blocks.push_back({block->offset, block->size, std::move(entry.key)});
+  }
+  return blocks;
+}
+
+std::string TablePath(const std::string& directory, uint64_t number) {
+  return fmt::format("{}/{:06}.ldb", directory, number);
+}
+
+}  // namespace conclave::kv

@@ -1,0 +1,40 @@
+#include "server/diagnosis/corruption_check.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "server/diagnosis/checks.h"
+
+namespace conclave::server::diagnosis {
+
+health::Check CorruptionCheck(const ClusterFacts& facts) {
+  Check check = Passed("files", "No member has reported corrupt data in its store.");
+  const bool has_source = std::ranges::any_of(facts.members, [](const MemberFacts& member) {
+    return member.votes && member.vitals && member.vitals->files().corruptions().empty();
+  });
+  const std::string remedy =
+      has_source ? "The member repairs itself from a healthy member. Check its disk."
+                 : "No healthy voter is reachable. Start the members that are down. If none is "
+                   "healthy, restore a backup, or stop this member and run `conclavectl snapshot "
+                   "salvage DATA_DIR --output FILE`.";
+  for (const MemberFacts& member : facts.members) {
+    if (!member.vitals) continue;
+    const conclavepb::MemberVitals::Files& files = member.vitals->files();
+    for (const std::string& corruption : files.corruptions()) {
+      AddFinding(check, health::kDanger, member.name,
+                 fmt::format("{} has corrupt data: {}.", member.name, corruption), remedy);
+    }
+    if (files.repaired() == 0) continue;
+    AddFinding(
+        check, health::kNotice, member.name,
+        fmt::format("{} has repaired corrupt data {} since it started, last in {}.", member.name,
+                    Counted(static_cast<int64_t>(files.repaired()), "time"), files.last_repair()),
+        "Check the machine's disk and memory. A restart of the member clears this warning.");
+  }
+  return health::NotCheckedOn(std::move(check), MembersWithoutVitals(facts));
+}
+
+}  // namespace conclave::server::diagnosis

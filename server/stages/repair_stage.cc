@@ -1,0 +1,247 @@
+#include "server/stages/repair_stage.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kvstore/engine/scrubber.h"
+#include "kvstore/errors.h"
+#include "raft/base/probe.h"
+#include "server/proto/peer.pb.h"
+
+namespace conclave::server {
+namespace {
+
+// A pass reads 4 MiB/s. After a start, the first pass and 64 MiB of the second read 64 MiB/s.
+constexpr uint64_t kScrubStepBytes = 256 << 10;
+constexpr Duration kScrubStepPause = Milliseconds(62);
+constexpr Duration kFastStepPause = Milliseconds(4);
+constexpr uint64_t kFastSteps = 256;
+// The pause after a pass is at least so many times as long as the pass.
+constexpr int kPausePerPass = 20;
+
+constexpr Duration kRepairInterval = Seconds(1);
+constexpr int kFailedRepairsMax = 3;
+
+// A table block has fewer values than this.
+constexpr int kCopiesMax = 1024;
+constexpr size_t kCopyBytesMax = 1 << 20;  // a response ends with the value that exceeds it
+constexpr size_t kPeerReadsMax = 256;
+
+void ReadCopies(const kv::Scrubber& scrubber, const peerpb::ValuesRequest& request,
+                peerpb::ValuesResponse& response) {
+  size_t bytes = 0;
+  for (const peerpb::ValuesRequest::Id& id : request.ids()) {
+    if (bytes >= kCopyBytesMax || id.main() > INT64_MAX) return;
+    std::string copy = scrubber.ReadCopy({id.main(), id.sub()});
+    bytes += copy.size();
+    response.add_values(std::move(copy));
+  }
+}
+
+}  // namespace
+
+RepairStage::RepairStage(Parts parts)
+    : parts_(std::move(parts)),
+      main_(parts_.executors.main),
+      values_(std::make_shared<PeerValues>(main_, parts_.peers,
+                                           [this](std::string_view line) {
+                                             corrupt_ = OwnCondition().corrupt;
+                                             parts_.log(line);
+                                           })),
+      background_(main_, {parts_.executors.background}, &parts_.storage->engine),
+      rebuilt_at_(parts_.core->last_index()) {
+  if (parts_.executors.peer_reads != nullptr) {
+    peer_reads_.emplace(main_, std::vector{parts_.executors.peer_reads}, &parts_.storage->engine);
+  }
+  parts_.peers->SetHandler(PeerMethod::kValues, std::bind_front(&RepairStage::Answer, this));
+  AttachEngine();
+}
+
+RepairStage::~RepairStage() {
+  *alive_ = false;
+  values_->Detach();
+  parts_.peers->SetHandler(PeerMethod::kValues, nullptr);
+  if (step_timer_ != 0) main_->CancelTimer(step_timer_);
+  if (tick_timer_ != 0) main_->CancelTimer(tick_timer_);
+}
+
+void RepairStage::AttachEngine() {
+  kv::Scrubber* const scrubber = parts_.storage->engine->scrubber();
+  if (scrubber == nullptr) return;
+  UpdateCluster();
+  scrubber->SetSource(values_);
+  if (std::exchange(started_, true)) return;
+  ScheduleStep(kFastStepPause);
+  tick_timer_ = main_->RunAt(main_->Now() + kRepairInterval, [this] { Tick(); });
+}
+
+void RepairStage::OnInstalled(kv::Engine& old) {
+  if (old.scrubber() != nullptr) {
+    const kv::RepairReport report = old.scrubber()->report();
+    earlier_.repaired += report.repaired + report.unrepaired.size();
+    if (report.repaired > 0) earlier_.last_repair = report.last_repair;
+    if (!report.unrepaired.empty()) earlier_.last_repair = report.unrepaired.begin()->second.text;
+  }
+  replacing_ = false;
+  failed_repairs_ = 0;
+  AttachEngine();
+}
+
+std::vector<raft::NodeId> RepairStage::OtherVoters() const {
+  std::vector<raft::NodeId> voters = parts_.core->configuration().voters;
+  std::erase(voters, parts_.member);
+  return voters;
+}
+
+void RepairStage::UpdateCluster() {
+  std::vector<raft::NodeId> peers = parts_.core->configuration().Members();
+  std::erase(peers, parts_.member);
+  const bool whole = parts_.core->Status().first_index <= raft::LogIndex(1);
+  values_->SetCluster({.peers = std::move(peers), .voters = OtherVoters(), .log_is_whole = whole});
+}
+
+kv::RepairReport RepairStage::Report() const {
+  const kv::Scrubber* const scrubber = parts_.storage->engine->scrubber();
+  return scrubber != nullptr ? scrubber->report() : kv::RepairReport();
+}
+
+void RepairStage::AddTo(NodeStats& stats) const {
+  const kv::RepairReport report = Report();
+  const MemberStorage& storage = *parts_.storage;
+  if (storage.recovered.state_lost && !storage.repair_note.empty()) {
+    stats.corruptions.push_back(storage.repair_note);
+  }
+  for (const auto& [part, corruption] : report.unrepaired) {
+    if (std::ranges::count(stats.corruptions, corruption.text) > 0) continue;
+    stats.corruptions.push_back(corruption.text);
+  }
+  stats.corruptions_repaired = earlier_.repaired + report.repaired;
+  stats.last_repair = report.repaired > 0 ? report.last_repair : earlier_.last_repair;
+  stats.scrub_passes = passes_ - std::min<uint64_t>(passes_, 1);
+}
+
+// ---- Calls of peers. ----
+
+StoreCondition RepairStage::OwnCondition() const {
+  const kv::RepairReport report = Report();
+  const auto is_readable = [](const auto& entry) { return entry.second.readable; };
+  return {.corrupt = !report.unrepaired.empty(),
+          .can_send_snapshot =
+              !parts_.quarantined() && std::ranges::all_of(report.unrepaired, is_readable)};
+}
+
+// A quarantined member responds too, because the caller verifies each copy.
+void RepairStage::Answer(std::string_view request, PeerCalls::Answer answer) {
+  peerpb::ValuesRequest parsed;
+  if (!parsed.ParseFromString(std::string(request)) || parsed.ids_size() > kCopiesMax) {
+    return answer(absl::InvalidArgumentError("invalid ValuesRequest"));
+  }
+  const auto response = std::make_shared<peerpb::ValuesResponse>();
+  const StoreCondition condition = OwnCondition();
+  response->set_corrupt(condition.corrupt);
+  response->set_can_send_snapshot(condition.can_send_snapshot);
+  const kv::Scrubber* const scrubber = parts_.storage->engine->scrubber();
+  if (scrubber == nullptr || parsed.ids().empty()) return answer(response->SerializeAsString());
+  // A waiting main event loop would not see another thread's result.
+  if (!peer_reads_ || values_->main_waits()) {
+    ReadCopies(*scrubber, parsed, *response);
+    return answer(response->SerializeAsString());
+  }
+  if (peer_reads_->least() >= kPeerReadsMax) return answer(kv::ErrTooManyRequests());
+  peer_reads_->Run(
+      [scrubber, parsed, response] { ReadCopies(*scrubber, parsed, *response); },
+      [response, answer = std::move(answer)]() mutable { answer(response->SerializeAsString()); });
+}
+
+// ---- Scrubbing. ----
+
+void RepairStage::ScheduleStep(Duration pause) {
+  step_timer_ = main_->RunAt(main_->Now() + pause, [this] { Step(); });
+}
+
+void RepairStage::Step() {
+  step_timer_ = 0;
+  const auto ended = std::make_shared<bool>();
+  kv::Scrubber* const scrubber = parts_.storage->engine->scrubber();
+  background_.Run([scrubber, ended] { *ended = scrubber->Step(kScrubStepBytes); },
+                  [this, ended] { OnStep(*ended); });
+}
+
+void RepairStage::OnStep(bool pass_ended) {
+  if (pass_ended && ++passes_ > 1) {
+    fast_steps_ = kFastSteps;
+    const Duration took = std::exchange(pass_time_, {});
+    return ScheduleStep(std::max<Duration>(parts_.scrub_pause, kPausePerPass * took));
+  }
+  // The scrubber makes no progress while its list is full.
+  if (Report().unrepaired.size() == kv::RepairReport::kListedMax) {
+    return ScheduleStep(kRepairInterval);
+  }
+  const bool fast = passes_ == 0 || ++fast_steps_ < kFastSteps;
+  const Duration pause = fast ? kFastStepPause : kScrubStepPause;
+  pass_time_ += pause;
+  ScheduleStep(pause);
+}
+
+// ---- Corruption that remains. ----
+
+void RepairStage::Tick() {
+  tick_timer_ = main_->RunAt(main_->Now() + kRepairInterval, [this] { Tick(); });
+  UpdateCluster();
+  RemoveDamagedStore();
+  corrupt_ = OwnCondition().corrupt;
+  // A quarantined member does not campaign, so the others may need it to elect a leader.
+  if (!corrupt_ || parts_.role->leader == raft::kNoNode) SetReplacing(false);
+  if (!corrupt_) failed_repairs_ = 0;
+  if (!corrupt_ || std::exchange(rechecking_, true)) return;
+  background_.Run([scrubber = parts_.storage->engine->scrubber()] { scrubber->Recheck(); },
+                  [this] {
+                    rechecking_ = false;
+                    AskForReplacement();
+                  });
+}
+
+// Snapshots come from the leader, so a leader first looks for a successor.
+void RepairStage::AskForReplacement() {
+  raft::NodeId peer = parts_.role->leader;
+  if (peer == parts_.member) {
+    const std::vector<raft::NodeId> voters = OtherVoters();
+    peer = voters.empty() ? raft::kNoNode : voters[next_voter_++ % voters.size()];
+  }
+  if (peer == raft::kNoNode) return;
+  parts_.peers->CallPeer(peer, PeerMethod::kValues, "", kRepairInterval,
+                         [this, alive = alive_, peer](const absl::StatusOr<std::string>& response) {
+                           const absl::StatusOr<StoreCondition> condition = ConditionIn(response);
+                           if (*alive && condition.ok()) OnCondition(peer, *condition);
+                         });
+}
+
+void RepairStage::OnCondition(raft::NodeId peer, const StoreCondition& condition) {
+  const StoreCondition own = OwnCondition();
+  if (!own.corrupt || !condition.can_send_snapshot) return SetReplacing(false);
+  if (++failed_repairs_ < kFailedRepairsMax) return;
+  if (peer == parts_.role->leader) return SetReplacing(true);
+  const bool is_better = !condition.corrupt || !own.can_send_snapshot;
+  if (parts_.role->leader == parts_.member && is_better) parts_.transfer_leadership(peer);
+}
+
+void RepairStage::SetReplacing(bool replacing) {
+  if (std::exchange(replacing_, replacing) == replacing) return;
+  if (replacing) SIM_REACHED("stages.repair.store_replaced");
+  parts_.log(replacing ? "cannot repair the store in place; fetching a snapshot from another member"
+                       : "stopped replacing the store; this member keeps serving from its own");
+  parts_.set_replacing(replacing);
+}
+
+void RepairStage::RemoveDamagedStore() {
+  const raft::LogIndex applied(parts_.storage->store->applied_index());
+  if (!rebuilt_at_ || applied < std::min(*rebuilt_at_, parts_.core->last_index())) return;
+  rebuilt_at_.reset();
+  // The next run tries again after an error.
+  parts_.executors.background->Post(
+      [home = parts_.storage->engine_home.get()] { home->RemoveDamaged().IgnoreError(); });
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,97 @@
+// Keeps the files of a member's store free of corruption (docs/operations/integrity.md). It paces
+// the scrubber, sends peers the values that they have lost, and has the store replaced if it cannot
+// be repaired and the leader's is readable. Owned by Node, on the main event loop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "kvstore/engine/read_repair.h"
+#include "raft/core/core.h"
+#include "server/peer/peer_calls.h"
+#include "server/stages/executors.h"
+#include "server/stages/member_storage.h"
+#include "server/stages/node_stats.h"
+#include "server/stages/peer_values.h"
+#include "server/stages/read_lanes.h"
+
+namespace conclave::server {
+
+class RepairStage {
+ public:
+  // The pointers must outlive the stage.
+  struct Parts {
+    raft::NodeId member;
+    Duration scrub_pause;
+    Executors executors;
+    MemberStorage* storage;
+    PeerCalls* peers;
+    const raft::Core* core;
+    const raft::RoleChange* role;
+    std::function<bool()> quarantined;
+    std::function<void(bool)> set_replacing;  // see Node::SetReplacing
+    std::function<void(raft::NodeId)> transfer_leadership;
+    std::function<void(std::string_view line)> log;
+  };
+
+  explicit RepairStage(Parts parts);
+  ~RepairStage();
+  RepairStage(const RepairStage&) = delete;
+  RepairStage& operator=(const RepairStage&) = delete;
+
+  // Starts over with the engine that has replaced `old`.
+  void OnInstalled(kv::Engine& old);
+  // Returns true if the store had unrepaired corruption within the last second. Cheap.
+  bool corrupt() const { return corrupt_; }
+  // Sets the fields about corruption.
+  void AddTo(NodeStats& stats) const;
+
+ private:
+  void AttachEngine();
+  std::vector<raft::NodeId> OtherVoters() const;
+  void UpdateCluster();
+  kv::RepairReport Report() const;
+  StoreCondition OwnCondition() const;
+  void Answer(std::string_view request, PeerCalls::Answer answer);
+
+  void ScheduleStep(Duration pause);
+  void Step();
+  void OnStep(bool pass_ended);
+
+  // Runs once a second.
+  void Tick();
+  void AskForReplacement();
+  void OnCondition(raft::NodeId peer, const StoreCondition& condition);
+  void SetReplacing(bool replacing);
+  void RemoveDamagedStore();
+
+  const Parts parts_;
+  Executor* const main_;
+  const std::shared_ptr<PeerValues> values_;
+  ReadLanes background_;
+  std::optional<ReadLanes> peer_reads_;
+  bool started_ = false;
+
+  TimerId step_timer_ = 0;
+  uint64_t passes_ = 0;
+  uint64_t fast_steps_ = 0;  // after the first pass
+  Duration pass_time_{};     // the sum of the pauses in this pass
+
+  TimerId tick_timer_ = 0;
+  bool corrupt_ = false;
+  bool rechecking_ = false;
+  size_t next_voter_ = 0;   // that a leader asks
+  int failed_repairs_ = 0;  // in a row, although a healthy peer responded
+  bool replacing_ = false;
+  kv::RepairReport earlier_;  // the repairs of replaced engines
+  // A store that was found corrupt at startup is kept until this entry is applied.
+  std::optional<raft::LogIndex> rebuilt_at_;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::server
