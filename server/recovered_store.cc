@@ -7,9 +7,7 @@
 #include "server/offline_log.h"
 
 namespace conclave::server {
-namespace {
 
-// Returns the position after the last entry.
 absl::StatusOr<raft::LogStart> ApplyWholeLog(const raft::RecoveredState& log, kv::Store& store) {
   raft::LogStart end{
       .index = log.snapshot_index, .term = log.snapshot_term, .configuration = log.configuration};
@@ -37,8 +35,6 @@ absl::StatusOr<raft::LogStart> ApplyWholeLog(const raft::RecoveredState& log, kv
   }
   return end;
 }
-
-}  // namespace
 
 absl::StatusOr<kv::RaisedRevision> RaiseRecoveredStore(MemberStorage& member,
                                                        const raft::WalOptions& wal,

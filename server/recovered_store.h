@@ -11,6 +11,10 @@
 
 namespace conclave::server {
 
+// Applies the entries that the store lacks, committed or not. Returns the position after the last
+// one, or the error of a configuration that cannot be decoded.
+absl::StatusOr<raft::LogStart> ApplyWholeLog(const raft::RecoveredState& log, kv::Store& store);
+
 // Applies the whole log of a cluster's only member, truncates the log and raises the revision.
 // Closes the WAL, the store and the engine. Blocks, and can be repeated after a crash. Returns the
 // disk's errors, or DataLoss.

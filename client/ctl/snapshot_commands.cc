@@ -131,6 +131,28 @@ class SnapshotImportZookeeper : public Command {
   bool allow_data_loss_ = false;
 };
 
+class SnapshotSalvage : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    flags.Text("--output", output_, "snapshot file to create");
+    flags.Text("--wal-dir", wal_directory_, "the member's --wal-dir, if it has one");
+  }
+
+  int Run(Tool&, const Words& words) override {
+    const std::vector<std::string> all = words.All();
+    if (all.size() != 1 || output_.empty()) {
+      throw Failure(kBadArguments, "snapshot salvage requires one data directory and --output",
+                    "conclavectl snapshot salvage /var/lib/conclave --output salvaged.db");
+    }
+    ExecuteSibling(kProgram,
+                   {"salvage", all[0], "--output=" + output_, "--wal-dir=" + wal_directory_});
+  }
+
+ private:
+  std::string output_;
+  std::string wal_directory_;
+};
+
 }  // namespace
 
 std::vector<CommandEntry> SnapshotCommands() {
@@ -138,6 +160,8 @@ std::vector<CommandEntry> SnapshotCommands() {
            "Verifies a snapshot file and prints its size and revision", Make<SnapshotStatus>},
           {"snapshot restore", "<filename>", "Creates a member's data directory from a snapshot",
            Make<SnapshotRestore>},
+          {"snapshot salvage", "<data-dir>",
+           "Saves the readable data of a corrupt member as a snapshot file", Make<SnapshotSalvage>},
           {"snapshot import-zookeeper", "<dataDir>",
            "Converts a stopped ZooKeeper server's data to a snapshot file",
            Make<SnapshotImportZookeeper>}};

@@ -16,3 +16,6 @@ conclave_test(conclave_kv_restore_test
   SOURCES bolt_reader_test.cc restore_store_test.cc tree_check_test.cc
   DEPS conclave_kv_backup conclave_kv_restore
   ONE_THREAD)
+
+conclave_library(conclave_kv_salvage SOURCES salvage_store.cc DEPS conclave_kv_restore OWN absl::strings)
+conclave_test(kv_corruption_test SOURCES corruption_test.cc DEPS conclave_kv_backup conclave_kv_salvage ONE_THREAD)

@@ -5,6 +5,8 @@
 //   conclave-snapshot restore FILE [--FLAG=X]...       makes the data directory of a new member
 //   conclave-snapshot import-zookeeper DIR --output FILE [--log-dir DIR] [--allow-data-loss]
 //                                                      converts ZooKeeper's files to a snapshot
+//   conclave-snapshot salvage DIR --output FILE [--wal-dir DIR]
+//                                                      saves what is readable of a corrupt member
 //
 // An input FILE may be compressed with gzip. "-" is standard input.
 // Errors are one line on standard error. Exit status: 0 done, 1 failed, 128 wrong arguments.
@@ -25,6 +27,7 @@
 #include "server/config/command_line.h"
 #include "server/net/descriptors.h"
 #include "server/restore/restore_member.h"
+#include "server/restore/salvage.h"
 #include "server/restore/snapshot_image.h"
 #include "server/restore/zookeeper/import.h"
 
@@ -163,6 +166,49 @@ int ImportZooKeeper(const std::vector<std::string>& arguments) {
   return 0;
 }
 
+absl::StatusOr<SalvageOptions> ParseSalvage(const std::vector<std::string>& arguments) {
+  const absl::Status usage =
+      absl::InvalidArgumentError("expected `salvage DATA_DIR --output FILE [--wal-dir DIR]`");
+  SalvageOptions options;
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    const std::string& argument = arguments[i];
+    const std::string name = argument.substr(0, argument.find('='));
+    if (name == "--output" || name == "--wal-dir") {
+      std::string& value = name == "--output" ? options.output : options.wal_directory;
+      if (name == argument && i + 1 == arguments.size()) return usage;
+      value = name == argument ? arguments[++i] : argument.substr(name.size() + 1);
+    } else if (!argument.starts_with('-') && options.data_directory.empty()) {
+      options.data_directory = argument;
+    } else {
+      return usage;
+    }
+  }
+  if (options.data_directory.empty() || options.output.empty()) return usage;
+  if (options.output == "-" || options.output.ends_with(".gz")) {
+    return absl::InvalidArgumentError(
+        "--output: the salvage writes an uncompressed file; name one without .gz");
+  }
+  return options;
+}
+
+int SalvageMember(const std::vector<std::string>& arguments) {
+  absl::StatusOr<SalvageOptions> options = ParseSalvage(arguments);
+  if (!options.ok()) return Fail(options.status(), kWrongArguments);
+  uint64_t losses = 0;
+  options->report = [&losses](const std::string& line) {
+    ++losses;
+    fmt::print("Lost: {}\n", line);
+  };
+  RaiseDescriptorLimit();
+  PosixFileSystem fs;
+  const absl::StatusOr<SalvageResult> result = Salvage(fs, *options);
+  if (!result.ok()) return Fail(result.status());
+  fmt::print("Wrote {}: {} keys at revision {}, after replaying {} WAL entries; {}\n",
+             options->output, result->keys, result->revision, result->replayed_entries,
+             losses == 0 ? "no key was lost" : fmt::format("see the {} loss(es) above", losses));
+  return 0;
+}
+
 int Main(const std::vector<std::string>& arguments) {
   if (arguments.size() == 2 && arguments[0] == "status") {
     return PrintStatus(arguments[1], DigestCheck::kRequiredOfSnapshots);
@@ -176,10 +222,13 @@ int Main(const std::vector<std::string>& arguments) {
   if (!arguments.empty() && arguments[0] == "import-zookeeper") {
     return ImportZooKeeper({arguments.begin() + 1, arguments.end()});
   }
-  return Fail(
-      absl::InvalidArgumentError("expected `status FILE`, `restore FILE` or `import-zookeeper "
-                                 "DATA_DIR`; see conclavectl snapshot --help"),
-      kWrongArguments);
+  if (!arguments.empty() && arguments[0] == "salvage") {
+    return SalvageMember({arguments.begin() + 1, arguments.end()});
+  }
+  return Fail(absl::InvalidArgumentError(
+                  "expected `status FILE`, `restore FILE`, `salvage DATA_DIR` or `import-zookeeper "
+                  "DATA_DIR`; see conclavectl snapshot --help"),
+              kWrongArguments);
 }
 
 }  // namespace

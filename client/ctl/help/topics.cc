@@ -93,6 +93,7 @@ constexpr std::pair<std::string_view, std::string_view> kCommandExamples[] = {
     {"snapshot save", "conclavectl snapshot save backup.db.gz --endpoints db1:2379"},
     {"snapshot status", "conclavectl snapshot status backup.db -w table"},
     {"snapshot restore", "conclavectl snapshot restore backup.db --data-dir restored.etcd"},
+    {"snapshot salvage", "conclavectl snapshot salvage /var/lib/conclave --output salvaged.db"},
     {"snapshot import-zookeeper",
      "conclavectl snapshot import-zookeeper /var/lib/zookeeper --output tree.db"},
     {"backup run", "conclavectl backup run --to s3://bucket/prod --keep 30d"},
