@@ -4,8 +4,10 @@ set_target_properties(leveldb::leveldb PROPERTIES INTERFACE_LINK_LIBRARIES Threa
 conclave_library(conclave_kv_engine
   SOURCES
     cached_only.cc corrupt_entry.cc leveldb_compaction.cc leveldb_engine.cc leveldb_home.cc leveldb_manifest.cc leveldb_reader.cc
-    memory_engine.cc memory_home.cc merged_iterator.cc persistent_map.cc read_ahead.cc separated_reader.cc separated_writer.cc snapshot.cc
+    memory_engine.cc memory_home.cc merge_space.cc merged_iterator.cc persistent_map.cc read_ahead.cc separated_reader.cc separated_writer.cc snapshot.cc
     sorted_run.cc value_collector.cc value_file.cc value_files.cc value_pointer.cc write_batch.cc write_buffer.cc leveldb_env.cc
+    compaction_gate.cc dead_spans.cc span_search.cc sweeper.cc table_iterator.cc table_list.cc table_merger.cc
+  APART read_repair.cc scrubber.cc table_file.cc table_salvage.cc
   DEPS conclave_base absl::strings absl::time fmt::fmt leveldb::leveldb)
 conclave_test(kv_engine_test
   SOURCES
@@ -16,3 +18,4 @@ conclave_test(kv_engine_test
   DEPS conclave_kv_engine)
 # On a drained engine, whose threads take turns with the caller's.
 conclave_test(engine_crash_images_test SOURCES leveldb_crash_images_test.cc DEPS conclave_kv_engine ONE_THREAD)
+conclave_test(deleted_rows_test SOURCES dead_spans_test.cc sweeper_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)

@@ -109,6 +109,10 @@ class Iterator {
   virtual std::string_view value() const = 0;    // until the next move
   // As value(), but reads no value file: returns the pointer instead (value_pointer.h).
   virtual std::string_view value_or_pointer() const { return value(); }
+  // Declares that the caller needs only the keys in [begin, end). An empty `end` means no upper
+  // bound. The iterator may then become invalid instead of skipping deleted rows outside the
+  // bounds. It may still return keys outside them, so the caller must check each key.
+  virtual void SetBounds(std::string_view /*begin*/, std::string_view /*end*/) {}
 
  protected:
   // Where each move has come to. Kept here, for whoever scans asks for it again and again.
@@ -140,12 +144,20 @@ class EngineReader {
 // number at a time; its iterators are each for one thread at a time.
 class EngineView : public EngineReader {};
 
+class Scrubber;
+
 class Engine : public EngineReader {
  public:
   // Atomic: after a crash all of a batch is there or nothing, and never a batch without all before
   // it, but for what LevelDbOptions::history_from says. Durable only after Flush.
   // Waits for the disk when far more was written than it has taken; who may not wait asks HasRoom.
   virtual void Write(const WriteBatch& batch) = 0;
+  // Does the part of Write whose time grows with the batch, on any thread, and changes nothing.
+  // Calling the result, once, has the effect of Write. The result may also be dropped, even after
+  // the engine is gone.
+  virtual absl::AnyInvocable<void()> PrepareWrite(WriteBatch batch) {
+    return [this, batch = std::move(batch)] { Write(batch); };
+  }
   // Whether the next Write, and a small one after it, need not wait.
   virtual bool HasRoom() const { return true; }
   // Runs `then` once when there is room: at once if there is, else on any thread, or never if the
@@ -172,9 +184,25 @@ class Engine : public EngineReader {
   // itself as well, only later.
   virtual void Reclaim(std::string_view begin, std::string_view end) = 0;
 
+  // Returns the result of a purge, or nothing while it runs. May outlive the engine.
+  using PurgeResult = absl::AnyInvocable<std::optional<absl::Status>()>;
+  // Starts to remove the values of all history rows deleted so far from the engine's files, along
+  // with their copies in replaced rows. Does not block. The result is ResourceExhausted if the disk
+  // is too full, and Aborted if a reader keeps the old data for too long or the engine is closed.
+  virtual PurgeResult Purge() {
+    return [] { return std::optional(absl::OkStatus()); };
+  }
+
   // Bytes on disk and waiting to go there, approximately; deleted and replaced keys count until
   // their space came back. Any thread; cheap.
   virtual uint64_t SizeBytes() const = 0;
+  // Returns the bytes that wait for a flush. Any thread; cheap.
+  virtual uint64_t BufferedBytes() const { return 0; }
+  // Returns the free disk space that merging the tables needs before it frees any. Likewise.
+  virtual uint64_t MergeBytes() const { return 0; }
+
+  // Returns the checker of the engine's files (scrubber.h), or null if it has none.
+  virtual Scrubber* scrubber() { return nullptr; }
 };
 
 }  // namespace conclave::kv

@@ -7,13 +7,18 @@
 #include <mutex>
 #include <utility>
 
-#include "absl/strings/numbers.h"
+#include "kvstore/engine/compaction_gate.h"
 #include "kvstore/engine/leveldb_compaction.h"
 #include "kvstore/engine/leveldb_env.h"
 #include "kvstore/engine/leveldb_reader.h"
+#include "kvstore/engine/merge_space.h"
 #include "kvstore/engine/merged_iterator.h"
+#include "kvstore/engine/scrubber.h"
 #include "kvstore/engine/separated_reader.h"
 #include "kvstore/engine/separated_writer.h"
+#include "kvstore/engine/span_search.h"
+#include "kvstore/engine/sweeper.h"
+#include "kvstore/engine/table_iterator.h"
 #include "kvstore/engine/value_collector.h"
 #include "kvstore/engine/write_buffer.h"
 #include "leveldb/cache.h"
@@ -61,26 +66,29 @@ class LevelDbEngine : public Engine {
         damaged_(options.damaged),
         space_given_up_(!options.waits_for_space),
         logger_(options.log),
-        cache_(leveldb::NewLRUCache(options.block_cache_bytes)),
+        cache_(NewCountingCache(options.block_cache_bytes)),
         filter_(leveldb::NewBloomFilterPolicy(kBloomBitsPerKey)),
         value_files_(fs, cache_.get(), static_cast<size_t>(options.open_value_files_max)),
         open_bytes_max_(buffer_bytes_max_) {}
 
   ~LevelDbEngine() override {
     StopWaitingForSpace();
+    if (sweeper_) sweeper_->Stop();
     EndFlushes();
     flusher_.reset();
-    collector_.reset();
+    if (collector_) collector_->Stop();
     env_.RefuseTables();
+    sweeper_.reset();
+    collector_.reset();
     reclaimer_.reset();
-    ++forced_compactions_;  // LevelDB waits for all that it has scheduled
-    ++awaited_compactions_;
-    env_.TryHeldCompaction();
+    gate_.OpenForGood();
   }
 
   absl::Status Open(const std::string& directory, const LevelDbOptions& options);
+  void StartSweeper(FileSystem* fs, const std::string& directory);
 
   void Write(const WriteBatch& batch) override;
+  absl::AnyInvocable<void()> PrepareWrite(WriteBatch batch) override;
   bool HasRoom() const override;
   void AwaitRoom(absl::AnyInvocable<void()> then) override;
   std::optional<std::string> Get(std::string_view key) const override {
@@ -92,13 +100,14 @@ class LevelDbEngine : public Engine {
   }
   std::unique_ptr<Iterator> NewIterator() const override {
     if (separated_) return separated_->NewIterator();
-    WriteBuffer::Runs runs = buffer_.View();
-    return MergeOver(std::move(runs), NewTableIterator(database(), nullptr));
+    const WriteBuffer::Runs runs = buffer_.View();
+    return MergeOver(runs, NewTableIterator(database(), nullptr, runs));
   }
   std::unique_ptr<EngineView> NewView() const override {
     if (separated_) return separated_->NewView();
     return std::make_unique<LevelDbView>(buffer_.View(), database());
   }
+  Scrubber* scrubber() override { return scrubber_ ? &*scrubber_ : nullptr; }
   void Flush() override;
   void StopWaitingForSpace() override {
     space_given_up_ = true;
@@ -106,13 +115,18 @@ class LevelDbEngine : public Engine {
   }
   absl::Status CheckSpace() const override { return env_.SpaceStatus(); }
   void Reclaim(std::string_view begin, std::string_view end) override;
+  PurgeResult Purge() override { return sweeper_ ? sweeper_->Purge() : Engine::Purge(); }
+  uint64_t BufferedBytes() const override { return buffer_.size_bytes(); }
+  uint64_t MergeBytes() const override { return SpaceForMerges(*db_, env_.SizeBytes()); }
   uint64_t SizeBytes() const override {
     return env_.SizeBytes() + value_files_.SizeBytes() + buffer_.size_bytes();
   }
 
  private:
-  Database database() const { return {&env_, db_.get(), &damaged_}; }
+  Database database() const { return {&env_, db_.get(), &damaged_, &readers_}; }
   std::optional<std::string> GetStored(std::string_view key) const;
+  // Adds a run that was made of a batch of `bytes` to the buffer. Waits as Write does.
+  void AddRun(std::shared_ptr<const SortedRun> run, size_t bytes, const LargeValues& large);
   // What Open says of an error of LevelDB's.
   absl::Status OpeningError(const std::string& directory, const leveldb::Status& status) const;
   // False if there was no space and it was not to be waited for; every other failure ends the
@@ -146,16 +160,11 @@ class LevelDbEngine : public Engine {
   bool WriteTable(const SortedRun& sealed, bool history, bool urgent);
   // Of a memtable with so many bytes. Tells no error: the next write does.
   void FinishTable(size_t bytes);
-  void CompactRange(std::string_view begin, std::string_view end);
   void ReclaimHistory();
-  // See leveldb_compaction.h.
-  bool IsCompactionDue() const;
-  int64_t TablesOfLevel0() const;
-  uint64_t PaceOfCompaction() const;
-  void CountLookup() const;
 
   mutable LevelDbEnv env_;
   const bool drained_;
+  mutable CompactionGate gate_{&env_, drained_};
   const size_t buffer_bytes_max_;
   const std::string history_from_;
   const ValueLayout layout_;
@@ -164,14 +173,12 @@ class LevelDbEngine : public Engine {
   LevelDbLogger logger_;
   const std::unique_ptr<leveldb::Cache> cache_;
   const std::unique_ptr<const leveldb::FilterPolicy> filter_;
+  const std::unique_ptr<const leveldb::Comparator> comparator_ = NewCountingComparator();
+  mutable TableReaders readers_;
   ValueFiles value_files_;
   std::unique_ptr<leveldb::DB> db_;  // after all it uses
   WriteBuffer buffer_;
-  std::atomic<int> forced_compactions_ = 0;   // under way, and at the end
-  std::atomic<int> awaited_compactions_ = 0;  // somebody waits for the one under way
-  std::atomic<bool> just_opened_ = !drained_;
-  mutable std::atomic<uint64_t> lookups_ = 0;
-  mutable std::atomic<bool> lookups_repay_ = false;  // what LevelDB wants to compact for them
+  std::mutex table_writes_;  // see TableMerger
 
   mutable std::mutex mutex_;
   std::condition_variable flushed_;
@@ -187,11 +194,13 @@ class LevelDbEngine : public Engine {
 
   // If the layout has values.
   std::optional<SeparatedReader> separated_;
+  std::optional<Scrubber> scrubber_;
   std::optional<ValueCollector> collector_;
 
   // Unless drained.
   std::unique_ptr<PosixExecutor> flusher_;
   std::unique_ptr<PosixExecutor> reclaimer_;
+  std::optional<Sweeper> sweeper_;
   // The flusher's: kept for its buffer, which is as large as what is flushed.
   leveldb::WriteBatch flushed_batch_;
   // Likewise: rows of history that were deleted since their space was last asked for.
@@ -206,6 +215,7 @@ class LevelDbEngine : public Engine {
 absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOptions& options) {
   leveldb::Options opening;
   opening.create_if_missing = !options.must_exist;
+  opening.comparator = comparator_.get();
   opening.env = &env_;
   opening.info_log = &logger_;
   opening.write_buffer_size = kMemtableBytes;
@@ -221,8 +231,7 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   const leveldb::Status opened = leveldb::DB::Open(opening, directory, &db);
   if (!opened.ok()) return OpeningError(directory, opened);
   db_.reset(db);
-  env_.SetCompactionRules({.is_due = [this] { return IsCompactionDue(); },
-                           .pace = [this] { return PaceOfCompaction(); }});
+  gate_.Attach(db);
   env_.Drain();
   // The collector cannot do this while it waits for the lock of a flush that waits for space.
   env_.SetWhileFull([this] { value_files_.RemoveUnused(); });
@@ -231,10 +240,7 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   if (!drained_) {
     flusher_ = std::make_unique<PosixExecutor>("engine-flush", Scheduling::kBulk);
     reclaimer_ = std::make_unique<PosixExecutor>("engine-reclaim", Scheduling::kBulk);
-    RunAfter(*reclaimer_, options.first_compaction_after, [this] {
-      just_opened_ = false;
-      env_.TryHeldCompaction();
-    });
+    RunAfter(*reclaimer_, options.first_compaction_after, [this] { gate_.EndStartup(); });
   }
   const leveldb::Status learned = env_.LearnFiles(directory);
   if (!learned.ok()) return OpeningError(directory, learned);
@@ -247,6 +253,8 @@ absl::Status LevelDbEngine::OpenValueFiles(const std::string& directory) {
   env_.Drain();
   if (status.ok() || status.IsNotFound()) status = ToLevelDb(value_files_.Open(directory, list));
   if (!status.ok()) return OpeningError(directory, status);
+  scrubber_.emplace(
+      Scrubber::Parts{this, db_.get(), &value_files_, &layout_, &env_.repair(), directory});
   separated_.emplace(&layout_, &buffer_, &value_files_, database());
   const auto replaced = [this] {
     TouchBuffer();
@@ -260,6 +268,13 @@ absl::Status LevelDbEngine::OpenValueFiles(const std::string& directory) {
                                            .replaced = replaced},
                      /*own_thread=*/!drained_);
   return absl::OkStatus();
+}
+
+void LevelDbEngine::StartSweeper(FileSystem* fs, const std::string& directory) {
+  const std::lock_guard lock(mutex_);  // publishes it to the flushes that the collector requests
+  sweeper_.emplace(Sweeper::Parts{this, fs, directory, database(), &gate_, &table_writes_,
+                                  &buffer_.dead_spans(), &value_files_,
+                                  collector_ ? &*collector_ : nullptr});
 }
 
 absl::Status LevelDbEngine::OpeningError(const std::string& directory,
@@ -281,19 +296,42 @@ std::optional<std::string> LevelDbEngine::GetStored(std::string_view key) const 
   const WriteBuffer::Found found = buffer_.Get(key, &value);
   if (found == WriteBuffer::Found::kValue) return value;
   if (found == WriteBuffer::Found::kDelete) return std::nullopt;
-  CountLookup();
+  gate_.CountLookup();
   return GetFromTables(database(), nullptr, key);
 }
 
 void LevelDbEngine::Write(const WriteBatch& batch) {
   if (batch.empty()) return;
+  LargeValues large = separated_ ? FindLargeValues(layout_, batch) : LargeValues();
+  WriteBatch stored = large.with_pointers ? *std::move(large.with_pointers) : WriteBatch(batch);
+  const size_t bytes = stored.size_bytes();
+  AddRun(std::make_shared<const SortedRun>(std::move(stored)), bytes, large);
+}
+
+absl::AnyInvocable<void()> LevelDbEngine::PrepareWrite(WriteBatch batch) {
+  if (batch.empty()) return [] {};
+  LargeValues large = separated_ ? FindLargeValues(layout_, batch) : LargeValues();
+  if (large.with_pointers) batch = *std::exchange(large.with_pointers, std::nullopt);
+  const size_t bytes = batch.size_bytes();
+  auto run = std::make_shared<const SortedRun>(std::move(batch));
+  auto spans = FindSpansBeforeWrite(database(), buffer_, run);
+  return [this, run = std::move(run), bytes, large, spans = std::move(spans)]() mutable {
+    AddRun(std::move(run), bytes, large);
+    buffer_.dead_spans().AddAll(*spans);
+  };
+}
+
+void LevelDbEngine::AddRun(std::shared_ptr<const SortedRun> run, size_t bytes,
+                           const LargeValues& large) {
   std::unique_lock lock(mutex_);
   const size_t bytes_max = 2 * buffer_bytes_max_;
   flushed_.wait(lock, [&] { return HasRoomLocked() || buffer_.open_bytes() < bytes_max; });
   lock.unlock();
-  LargeValues large = separated_ ? FindLargeValues(layout_, batch) : LargeValues();
-  buffer_.Add(large.with_pointers ? *std::move(large.with_pointers) : WriteBatch(batch),
-              large.put_bytes - large.put_bytes / kLargeValueDiscount);
+  // History is deleted below all history that is put.
+  const size_t oldest = run->LowerBound(history_from_);
+  const bool deletes_history = oldest < run->size() && run->is_delete(oldest);
+  buffer_.Add(std::move(run), bytes, large.put_bytes - large.put_bytes / kLargeValueDiscount);
+  if (deletes_history && sweeper_) sweeper_->OnHistoryDeleted();
   if (large.any_deleted) FlushSoon();
   if (buffer_.open_bytes() < buffer_bytes_max_) return;
   lock.lock();
@@ -323,7 +361,7 @@ void LevelDbEngine::AwaitRoom(absl::AnyInvocable<void()> then) {
 void LevelDbEngine::Flush() {
   std::unique_lock lock(mutex_);
   const uint64_t flush = RequestFlush(lock);
-  flushed_.wait(lock, [&] { return failed_ || flushes_ended_ >= flush; });
+  flushed_.wait(lock, [&] { return failed_ || ending_ || flushes_ended_ >= flush; });
 }
 
 uint64_t LevelDbEngine::RequestFlush(std::unique_lock<std::mutex>& lock) {
@@ -331,7 +369,7 @@ uint64_t LevelDbEngine::RequestFlush(std::unique_lock<std::mutex>& lock) {
     another_wanted_ = true;
     return flushes_started_ + 1;
   }
-  if (failed_ || !StartFlush()) return flushes_started_;
+  if (failed_ || ending_ || !StartFlush()) return flushes_started_;
   const uint64_t flush = flushes_started_;
   if (drained_) {
     lock.unlock();
@@ -377,12 +415,14 @@ void LevelDbEngine::NotifyWriters(std::unique_lock<std::mutex>& lock) {
 void LevelDbEngine::EndFlushes() {
   const std::lock_guard lock(mutex_);
   ending_ = true;
+  flushed_.notify_all();
 }
 
 // History first: after a crash in between, some of it is newer than the state, and the owner knows
 // what to do (LevelDbOptions::history_from). The other way round it would be missing.
 void LevelDbEngine::FlushSealed() {
   const std::shared_ptr<const SortedRun> sealed = buffer_.Sealed();
+  FindSpansBeforeFlush(database(), buffer_, *sealed, history_from_);
   const bool written = separated_ ? WriteSeparated(*sealed) : WriteTables(*sealed, false);
   if (written) buffer_.DropSealed();
   if (written && !drained_) ReclaimHistory();
@@ -391,6 +431,7 @@ void LevelDbEngine::FlushSealed() {
 }
 
 bool LevelDbEngine::WriteTables(const SortedRun& sealed, bool urgent) {
+  const std::lock_guard lock(table_writes_);
   const bool history_first = !SEEDED_BUG(kHistoryFlushedLast);
   return WriteTable(sealed, history_first, urgent) && WriteTable(sealed, !history_first, urgent);
 }
@@ -449,7 +490,10 @@ void LevelDbEngine::FlushSoon() {
 }
 
 bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history, bool urgent) {
-  leveldb::WriteBatch& batch = flushed_batch_;
+  // One huge command must not pin its memory.
+  leveldb::WriteBatch huge;
+  leveldb::WriteBatch& batch =
+      buffer_.size_bytes() > 3 * kLargeValueDiscount * buffer_bytes_max_ ? huge : flushed_batch_;
   batch.Clear();
   bool empty = true;
   const size_t history_begin =
@@ -492,21 +536,7 @@ void LevelDbEngine::FinishTable(size_t bytes) {
     db_->Write(leveldb::WriteOptions(), &nothing);
     return env_.AwaitFlush();
   }
-  // Writes a memtable out whatever is in it, before it looks at the range, and at the empty key
-  // there is nothing to compact. But it also waits for the compaction under way, which may take
-  // long.
-  ++awaited_compactions_;
-  CompactRange("", "");
-  --awaited_compactions_;
-}
-
-void LevelDbEngine::CompactRange(std::string_view begin, std::string_view end) {
-  ++forced_compactions_;
-  env_.TryHeldCompaction();
-  const leveldb::Slice first = ToSlice(begin);
-  const leveldb::Slice last = ToSlice(end);
-  db_->CompactRange(&first, &last);
-  --forced_compactions_;
+  gate_.WriteMemtable();
 }
 
 // Deletes of history lie in the tables of the rest, and would come to the tables that they empty
@@ -528,7 +558,7 @@ void LevelDbEngine::ReclaimHistory() {
   deleted_table_bytes_ = 0;
   if (all) deleted_inline_bytes_ = 0;
   reclaimer_->Post([this, begin = all ? "" : history_from_, end = last_history_delete_] {
-    CompactRange(begin, end);
+    gate_.CompactRange(begin, end);
     reclaiming_ = false;
     // Deletes that were flushed meanwhile may be the last ones. The next flush looks at them.
     if (reclaim_missed_.exchange(false)) {
@@ -538,35 +568,9 @@ void LevelDbEngine::ReclaimHistory() {
   });
 }
 
-void LevelDbEngine::CountLookup() const {
-  if (++lookups_ % kLookupsRepayingCompaction != 0) return;
-  lookups_repay_ = true;
-  env_.TryHeldCompaction();
-}
-
-bool LevelDbEngine::IsCompactionDue() const {
-  if (forced_compactions_ > 0 || lookups_repay_.exchange(false)) return true;
-  if (just_opened_ && CompactionPace(TablesOfLevel0()) > 0) return false;
-  std::string stats;
-  CHECK(db_->GetProperty("leveldb.stats", &stats));
-  return IsSizeCompactionDue(stats);
-}
-
-int64_t LevelDbEngine::TablesOfLevel0() const {
-  std::string tables;
-  int64_t count = 0;
-  CHECK(db_->GetProperty("leveldb.num-files-at-level0", &tables) &&
-        absl::SimpleAtoi(tables, &count));
-  return count;
-}
-
-uint64_t LevelDbEngine::PaceOfCompaction() const {
-  return drained_ || awaited_compactions_ > 0 ? 0 : CompactionPace(TablesOfLevel0());
-}
-
 void LevelDbEngine::Reclaim(std::string_view begin, std::string_view end) {
   Flush();
-  if (!drained_) CompactRange(begin, end);
+  if (!drained_) gate_.CompactRange(begin, end);
 }
 
 }  // namespace
@@ -577,6 +581,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenLevelDbEngine(FileSystem* fs,
   if (absl::Status status = fs->CreateDirectory(directory); !status.ok()) return status;
   auto engine = std::make_unique<LevelDbEngine>(fs, options);
   if (absl::Status status = engine->Open(directory, options); !status.ok()) return status;
+  if (!options.drained) engine->StartSweeper(fs, directory);
   return engine;
 }
 

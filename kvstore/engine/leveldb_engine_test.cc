@@ -308,7 +308,8 @@ TEST_F(LevelDbEngineDeathTest, ADamagedTableEndsTheProcessWhenRead) {
   engine_->Flush();
   engine_.reset();
   disk_.KillProcess();
-  for (const std::string& path : FilesWith(".ldb")) disk_.FlipBits(path, 20, 0x01);
+  // A single flipped bit would be repaired.
+  for (const std::string& path : FilesWith(".ldb")) disk_.FlipBits(path, 20, 0xff);
   Open();
   EXPECT_EXIT(CountBatches(), ::testing::ExitedWithCode(1), "storage engine");
 }

@@ -13,9 +13,8 @@
 #include "absl/time/clock.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/leveldb_manifest.h"
+#include "kvstore/engine/table_file.h"
 #include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
 #include "raft/base/seeded_bug.h"
 #include "raft/base/text.h"
 
@@ -72,27 +71,18 @@ class SequentialDiskFile : public leveldb::SequentialFile {
   uint64_t offset_ = 0;
 };
 
-// What a table consists of, but for its end (LevelDB's doc/table_format.md): content, a byte that
-// says how it is compressed, and the masked sum over both.
-constexpr size_t kBlockTrailerBytes = 5;
-constexpr size_t kTableFooterBytes = 48;
-
-bool IsIntact(std::string_view block) {
-  constexpr uint32_t kMask = 0xa282ead8;
-  if (block.size() < kBlockTrailerBytes) return false;
-  const size_t summed = block.size() - sizeof(uint32_t);
-  const uint32_t sum = Crc32c(block.substr(0, summed));
-  return LoadFixed32(block.data() + summed) == ((sum >> 15) | (sum << 17)) + kMask;
-}
-
 // A table file, whose blocks are checked as they are read: LevelDB would, but not by the CPU's own
 // instruction. One descriptor serves all who read it at once: with one for each reader a few
 // hundred tables could take all that the process may have.
 class RandomAccessDiskFile : public leveldb::RandomAccessFile {
  public:
   RandomAccessDiskFile(std::string path, std::unique_ptr<File> file, uint64_t file_bytes,
-                       ReadAhead* ahead)
-      : path_(std::move(path)), file_(std::move(file)), file_bytes_(file_bytes), reader_(ahead) {}
+                       ReadAhead* ahead, ReadRepair* repair)
+      : path_(std::move(path)),
+        file_(std::move(file)),
+        file_bytes_(file_bytes),
+        reader_(ahead),
+        repair_(repair) {}
 
   leveldb::Status Read(uint64_t offset, size_t size, leveldb::Slice* result,
                        char* scratch) const override {
@@ -101,11 +91,12 @@ class RandomAccessDiskFile : public leveldb::RandomAccessFile {
                                             ? file_->ReadIfCached(offset, size, scratch)
                                             : reader_.Read(*file_, offset, size, scratch);
     if (cached_only != nullptr && absl::IsUnavailable(read.status())) cached_only->Miss();
-    if (!read.ok()) return ToLevelDb(read.status());
-    *result = leveldb::Slice(scratch, *read);
-    if (IsFooter(offset, size) || IsIntact({scratch, *read})) return leveldb::Status::OK();
-    return leveldb::Status::Corruption(
-        fmt::format("{}: checksum mismatch in the block at offset {}", path_, offset));
+    *result = leveldb::Slice(scratch, read.value_or(0));
+    const bool corrupt =
+        read.ok() ? !IsIntactBlock({scratch, *read}) : absl::IsDataLoss(read.status());
+    if (!corrupt || IsFooter(offset, size)) return ToLevelDb(read.status());
+    *result = leveldb::Slice(scratch, size);
+    return ToLevelDb(repair_->RereadBlock(*file_, path_, offset, {scratch, size}));
   }
 
  private:
@@ -118,6 +109,7 @@ class RandomAccessDiskFile : public leveldb::RandomAccessFile {
   const std::unique_ptr<File> file_;
   const uint64_t file_bytes_;
   mutable ReadAhead::Reader reader_;
+  ReadRepair* const repair_;
 };
 
 class HeldLock : public leveldb::FileLock {
@@ -269,7 +261,7 @@ leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
   if (!opened.ok()) return ToLevelDb(opened.status());
   const absl::StatusOr<uint64_t> size = (*opened)->Size();
   if (!size.ok()) return ToLevelDb(size.status());
-  *file = new RandomAccessDiskFile(path, *std::move(opened), *size, &read_ahead_);
+  *file = new RandomAccessDiskFile(path, *std::move(opened), *size, &read_ahead_, &repair_);
   return leveldb::Status::OK();
 }
 

@@ -25,6 +25,7 @@
 
 #include "absl/status/status.h"
 #include "kvstore/engine/read_ahead.h"
+#include "kvstore/engine/read_repair.h"
 #include "leveldb/env.h"
 #include "raft/base/file_system.h"
 #include "raft/base/posix_executor.h"
@@ -32,6 +33,9 @@
 namespace conclave::kv {
 
 inline leveldb::Slice ToSlice(std::string_view text) { return {text.data(), text.size()}; }
+inline std::string_view FromSlice(const leveldb::Slice& slice) {
+  return {slice.data(), slice.size()};
+}
 
 // What the disk cannot read any more is damage like what it reads wrongly.
 leveldb::Status ToLevelDb(const absl::Status& status);
@@ -84,6 +88,8 @@ class LevelDbEnv : public leveldb::Env {
   // opened them yet, and the directory is not read again. LevelDB asks for its files after each
   // compaction, with the lock that every lookup needs, and thousands take milliseconds to read.
   leveldb::Status LearnFiles(const std::string& directory);
+
+  ReadRepair& repair() { return repair_; }
 
   // Of all files this environment has seen.
   uint64_t SizeBytes() const;
@@ -139,6 +145,7 @@ class LevelDbEnv : public leveldb::Env {
   const bool drained_;
   const uint64_t write_back_bytes_;  // 0: with the sync at the end
   ReadAhead read_ahead_;             // in tables
+  ReadRepair repair_{fs_};
   std::function<void()> while_full_;
   mutable std::mutex mutex_;
   bool running_background_ = false;  // guarded by mutex_, like all below

@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include "kvstore/engine/cached_only.h"
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/merged_iterator.h"
+#include "kvstore/engine/table_iterator.h"
 #include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {
-
-std::string_view FromSlice(const leveldb::Slice& slice) { return {slice.data(), slice.size()}; }
 
 leveldb::ReadOptions Reading(const leveldb::Snapshot* snapshot) {
   leveldb::ReadOptions options;
@@ -17,64 +17,41 @@ leveldb::ReadOptions Reading(const leveldb::Snapshot* snapshot) {
   return options;
 }
 
-// Views are for what reads much and once: its blocks would only drive out of the cache what others
-// read again and again.
-leveldb::ReadOptions Scanning(const leveldb::Snapshot* snapshot) {
-  leveldb::ReadOptions options = Reading(snapshot);
-  options.fill_cache = snapshot == nullptr;
-  return options;
+}  // namespace
+
+uint64_t TableReaders::OpenView() {
+  const std::lock_guard lock(mutex_);
+  views_.insert(next_view_);
+  return next_view_++;
 }
 
-class LevelDbIterator : public Iterator {
- public:
-  LevelDbIterator(Database database, const leveldb::Snapshot* snapshot)
-      : database_(database), it_(database.db->NewIterator(Scanning(snapshot))) {}
-  // LevelDB passes over a block that it cannot read, or ends there, and only the status tells.
-  ~LevelDbIterator() override {
-    if (!CachedOnly::HasMissed()) database_.OrDie(it_->status(), "scan");
-  }
+void TableReaders::CloseView(uint64_t view) {
+  const std::lock_guard lock(mutex_);
+  views_.erase(view);
+}
 
-  void Seek(std::string_view target) override {
-    it_->Seek(ToSlice(target));
-    Load();
-  }
-  void SeekForPrev(std::string_view target) override {
-    it_->Seek(ToSlice(target));
-    if (!it_->Valid()) {
-      it_->SeekToLast();
-    } else if (FromSlice(it_->key()) != target) {
-      it_->Prev();
-    }
-    Load();
-  }
-  void Next() override {
-    it_->Next();
-    Load();
-  }
-  void Prev() override {
-    it_->Prev();
-    Load();
-  }
-  std::string_view value() const override { return FromSlice(it_->value()); }
+uint64_t TableReaders::NextView() const {
+  const std::lock_guard lock(mutex_);
+  return next_view_;
+}
 
- private:
-  void Load() {
-    database_.env->Drain();
-    it_->Valid() && !CachedOnly::HasMissed() ? StandOn(FromSlice(it_->key())) : StandNowhere();
-  }
-
-  const Database database_;
-  const std::unique_ptr<leveldb::Iterator> it_;
-};
-
-}  // namespace
+bool TableReaders::HasViewBefore(uint64_t view) const {
+  const std::lock_guard lock(mutex_);
+  return !views_.empty() && *views_.begin() < view;
+}
 
 void Database::OrDie(const leveldb::Status& status, std::string_view what) const {
   if (status.ok()) return;
-  if (status.IsCorruption() && *damaged) (*damaged)();
-  Fatal(fmt::format("storage engine: {}: {}: {}", what, status.ToString(),
-                    status.IsCorruption() ? "restart this member to rebuild its store"
-                                          : "fix the system error, then restart this member"));
+  std::string_view advice = "fix the system error, then restart this member";
+  if (status.IsCorruption()) {
+    if (CorruptionGuard::AbsorbTable(absl::DataLossError(status.ToString()))) return;
+    const bool discard = env->repair().MayDiscardStore();
+    if (discard && *damaged) (*damaged)();
+    advice = discard ? "restart this member to rebuild its store"
+                     : "no healthy member is reachable, so the store is kept; restart this member "
+                       "and run conclavectl doctor";
+  }
+  Fatal(fmt::format("storage engine: {}: {}: {}", what, status.ToString(), advice));
 }
 
 void Database::OrDie(const absl::Status& status, std::string_view what) const {
@@ -88,11 +65,12 @@ std::optional<std::string> GetFromTables(Database database, const leveldb::Snaps
   database.env->Drain();
   if (status.IsNotFound() || CachedOnly::HasMissed()) return std::nullopt;
   database.OrDie(status, "read");
+  if (!status.ok()) return std::nullopt;  // under a CorruptionGuard
   return value;
 }
 
 std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Snapshot* snapshot) {
-  return std::make_unique<LevelDbIterator>(database, snapshot);
+  return NewTableIterator(database, snapshot, {});
 }
 
 std::optional<std::string> LevelDbView::Get(std::string_view key) const {
@@ -104,7 +82,7 @@ std::optional<std::string> LevelDbView::Get(std::string_view key) const {
 }
 
 std::unique_ptr<Iterator> LevelDbView::NewIterator() const {
-  return MergeOver(runs_, NewTableIterator(database_, snapshot_));
+  return MergeOver(runs_, NewTableIterator(database_, snapshot_, runs_));
 }
 
 }  // namespace conclave::kv

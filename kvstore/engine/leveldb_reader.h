@@ -2,9 +2,13 @@
 // pointers included (see separated_reader.h). A failed read ends the process. Any thread.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,12 +21,31 @@
 
 namespace conclave::kv {
 
+// The state that all readers of one database share. Views are numbered in the order of opening.
+class TableReaders {
+ public:
+  uint64_t OpenView();
+  void CloseView(uint64_t view);
+  // Returns the number that the next view will get.
+  uint64_t NextView() const;
+  // Returns true if a view with a lower number is open. LevelDB keeps all rows that it can see.
+  bool HasViewBefore(uint64_t view) const;
+
+  std::atomic<uint64_t> seek_steps = 0;  // the last measured cost of a seek to a live row
+
+ private:
+  mutable std::mutex mutex_;
+  uint64_t next_view_ = 0;
+  std::set<uint64_t> views_;
+};
+
 // A database and the background work that reads of it may cause: LevelDB counts them, and compacts
 // what is often read in vain.
 struct Database {
   LevelDbEnv* env;
   leveldb::DB* db;
   const std::function<void()>* damaged;  // LevelDbOptions::damaged
+  TableReaders* readers;
 
   // End the process unless the status is OK.
   void OrDie(const leveldb::Status& status, std::string_view what) const;
@@ -38,8 +61,14 @@ std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Sna
 class LevelDbView : public EngineView {
  public:
   LevelDbView(WriteBuffer::Runs runs, Database database)
-      : runs_(std::move(runs)), database_(database), snapshot_(database.db->GetSnapshot()) {}
-  ~LevelDbView() override { database_.db->ReleaseSnapshot(snapshot_); }
+      : runs_(std::move(runs)),
+        database_(database),
+        number_(database.readers->OpenView()),
+        snapshot_(database.db->GetSnapshot()) {}
+  ~LevelDbView() override {
+    database_.db->ReleaseSnapshot(snapshot_);
+    database_.readers->CloseView(number_);
+  }
   LevelDbView(const LevelDbView&) = delete;
   LevelDbView& operator=(const LevelDbView&) = delete;
 
@@ -49,6 +78,7 @@ class LevelDbView : public EngineView {
  private:
   const WriteBuffer::Runs runs_;
   const Database database_;
+  const uint64_t number_;
   const leveldb::Snapshot* const snapshot_;
 };
 

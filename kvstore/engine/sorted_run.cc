@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstring>
-#include <limits>
 #include <span>
 
-#include "raft/base/check.h"
+#include "kvstore/engine/engine_steps.h"
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
@@ -15,6 +15,8 @@ namespace {
 // Rows of the older of two runs one after the other, when it looks as if there were many more: keys
 // of history only grow, so those of the older run are all below the newer one's.
 constexpr size_t kStreak = 8;
+// Shorter streaks of deletes are stepped over instead of indexed.
+constexpr size_t kIndexedDeletesMin = 16;
 
 using Operations = std::vector<WriteBatch::Operation>;
 
@@ -96,7 +98,6 @@ SortedRun::SortedRun(WriteBatch batch) {
     operations.push_back(operation);
     keys_bytes += operation.key.size();
   }
-  CHECK(keys_bytes <= std::numeric_limits<uint32_t>::max());
   rows_.reserve(operations.size());
   keys_.reserve(keys_bytes);
   const WriteBatch::Operation* before = nullptr;
@@ -105,16 +106,16 @@ SortedRun::SortedRun(WriteBatch batch) {
     if (before != nullptr && change.key == before->key) continue;
     before = &change;
     rows_.push_back(
-        {.key = static_cast<uint32_t>(keys_.size()),
+        {.key = keys_.size(),
          .value_size = static_cast<uint32_t>(change.value.size()) + change.deleted_bytes,
          .value = change.is_delete ? nullptr : change.value.data()});
     keys_.append(change.key);
   }
   buffers_.push_back(buffer);
+  IndexDeletes();
 }
 
 SortedRun::SortedRun(const SortedRun& newer, const SortedRun& older) {
-  CHECK(newer.keys_.size() + older.keys_.size() <= std::numeric_limits<uint32_t>::max());
   rows_.reserve(newer.size() + older.size());
   keys_.reserve(newer.keys_.size() + older.keys_.size());
   size_t i = 0;
@@ -145,11 +146,32 @@ SortedRun::SortedRun(const SortedRun& newer, const SortedRun& older) {
   buffers_.reserve(newer.buffers_.size() + older.buffers_.size());
   buffers_ = newer.buffers_;
   buffers_.insert(buffers_.end(), older.buffers_.begin(), older.buffers_.end());
+  if (newer.has_deletes_ || older.has_deletes_) IndexDeletes();
+}
+
+void SortedRun::IndexDeletes() {
+  for (size_t row = 0; row < size(); ++row) {
+    if (!is_delete(row)) continue;
+    has_deletes_ = true;
+    const size_t begin = row;
+    while (row < size() && is_delete(row)) ++row;
+    if (row - begin >= kIndexedDeletesMin) delete_streaks_.push_back({begin, row});
+  }
+}
+
+size_t SortedRun::SkipDeletes(size_t row, bool forward) const {
+  const auto streak = std::partition_point(delete_streaks_.begin(), delete_streaks_.end(),
+                                           [row](const Streak& other) { return other.end <= row; });
+  if (streak != delete_streaks_.end() && streak->begin <= row) {
+    return forward ? streak->end : streak->begin - 1;
+  }
+  for (; row < size() && is_delete(row); forward ? ++row : --row) ++engine_steps;
+  return row;
 }
 
 void SortedRun::Append(const SortedRun& from, size_t row) {
   Row copy = from.rows_[row];
-  copy.key = static_cast<uint32_t>(keys_.size());
+  copy.key = keys_.size();
   rows_.push_back(copy);
   keys_.append(from.key(row));
 }
@@ -161,7 +183,7 @@ void SortedRun::AppendRows(const SortedRun& from, size_t begin, size_t end) {
   const size_t keys_to = keys_.size();
   for (size_t row = begin; row < end; ++row) {
     Row copy = from.rows_[row];
-    copy.key = static_cast<uint32_t>(keys_to + (copy.key - keys_begin));
+    copy.key = keys_to + (copy.key - keys_begin);
     rows_.push_back(copy);
   }
   keys_.append(from.keys_, keys_begin, keys_end - keys_begin);
@@ -169,6 +191,7 @@ void SortedRun::AppendRows(const SortedRun& from, size_t begin, size_t end) {
 
 size_t SortedRun::LowerBound(std::string_view key, size_t begin) const {
   size_t end = rows_.size();
+  engine_steps += static_cast<uint64_t>(std::bit_width(end - begin));
   while (begin < end) {
     const size_t middle = begin + (end - begin) / 2;
     if (this->key(middle) < key) {

@@ -35,10 +35,32 @@ class SortedRun {
 
   // The first row whose key is not below `key`; size() if there is none.
   size_t LowerBound(std::string_view key) const { return LowerBound(key, 0); }
+  // Returns the first row whose key is above `key`, or size().
+  size_t UpperBound(std::string_view key) const {
+    const size_t row = LowerBound(key);
+    return row < size() && this->key(row) == key ? row + 1 : row;
+  }
+
+  // Returns the first put from `row` on, or size(). Takes logarithmic time at most.
+  size_t NextPut(size_t row) const {
+    return row < size() && is_delete(row) ? SkipDeletes(row, /*forward=*/true) : row;
+  }
+  // Returns the last put up to `row`, or SIZE_MAX.
+  size_t PreviousPut(size_t row) const {
+    return row < size() && is_delete(row) ? SkipDeletes(row, /*forward=*/false) : row;
+  }
+  // The rows from `begin` to before `end`.
+  struct Streak {
+    size_t begin;
+    size_t end;
+  };
+  // Returns the long streaks of consecutive deletes, in ascending order.
+  const std::vector<Streak>& delete_streaks() const { return delete_streaks_; }
 
  private:
-  struct Row {
-    uint32_t key;         // where in keys_
+  // Packed, because merges copy rows and the padding would be a sixth of each.
+  struct [[gnu::packed]] Row {
+    uint64_t key;         // where in keys_
     uint32_t value_size;  // of a delete: deleted_bytes
     const char* value;    // in one of buffers_; null for a delete
   };
@@ -50,12 +72,16 @@ class SortedRun {
   size_t LowerBound(std::string_view key, size_t begin) const;
   void Append(const SortedRun& from, size_t row);
   void AppendRows(const SortedRun& from, size_t begin, size_t end);
+  void IndexDeletes();
+  size_t SkipDeletes(size_t row, bool forward) const;
 
   // Keys lie side by side, for merges and searches go through them; values stay where the batches
   // had them, whose bytes all runs share that were made of them.
   std::vector<Row> rows_;
   std::string keys_;
   std::vector<std::shared_ptr<const std::string>> buffers_;
+  bool has_deletes_ = false;
+  std::vector<Streak> delete_streaks_;
 };
 
 }  // namespace conclave::kv

@@ -39,14 +39,19 @@ FileSpan DeadFiles(std::span<const FileUsage> files) {
   return span.begin < span.end ? span : FileSpan();
 }
 
+// A merge at least doubles the file that a value is in, so each value is copied only a few times.
 FileSpan SmallFiles(std::span<const FileUsage> files, uint64_t bytes_max) {
   for (size_t begin = 0; begin + kSmallFilesMerged <= files.size(); ++begin) {
-    size_t end = begin;
-    for (uint64_t live = 0; end < files.size(); ++end) {
-      live += files[end].live_bytes;
+    FileSpan span;
+    uint64_t live = 0;
+    uint64_t largest = 0;
+    for (size_t end = begin + 1; end <= files.size(); ++end) {
+      live += files[end - 1].live_bytes;
+      largest = std::max(largest, files[end - 1].live_bytes);
       if (live > bytes_max) break;
+      if (end - begin >= kSmallFilesMerged && 2 * largest <= live) span = {begin, end};
     }
-    if (end - begin >= kSmallFilesMerged) return {begin, end};
+    if (span != FileSpan()) return span;
   }
   return {};
 }
@@ -121,6 +126,7 @@ void ValueCollector::Run() {
 }
 
 absl::StatusOr<bool> ValueCollector::CollectOnce() {
+  const std::lock_guard copying(copying_);
   ValueFiles& files = *parts_.files;
   std::unique_lock lock = files.LockChanges();
   std::shared_ptr<const ValueFileList> list = files.Current();
@@ -143,6 +149,41 @@ absl::StatusOr<bool> ValueCollector::CollectOnce() {
   }
   if (old.empty() || live > space) return absl::ResourceExhaustedError("no space for a copy");
   list.reset();
+  if (absl::Status status = Collect(old, std::move(lock)); !status.ok()) return status;
+  return true;
+}
+
+std::vector<uint64_t> ValueCollector::FilesWithDeadValues() {
+  const std::lock_guard copying(copying_);
+  const std::unique_lock lock = parts_.files->LockChanges();
+  ValueFileList list = *parts_.files->Current();
+  std::ranges::sort(list, {},
+                    [](const auto& file) { return file->info.value_bytes - file->dead_bytes; });
+  std::vector<uint64_t> numbers;
+  for (const std::shared_ptr<ValueFile>& file : list) {
+    if (file->dead_bytes > 0) numbers.push_back(file->info.number);
+  }
+  return numbers;
+}
+
+absl::Status ValueCollector::Rewrite(uint64_t number) {
+  const std::lock_guard copying(copying_);
+  std::unique_lock lock = parts_.files->LockChanges();
+  ValueFileList old = *parts_.files->Current();
+  std::erase_if(old, [number](const auto& file) { return file->info.number != number; });
+  if (old.empty()) return absl::OkStatus();
+  if (old.front()->info.value_bytes - DeadBytesOf(old) > SpaceForCopy(parts_.files->FreeBytes())) {
+    return absl::ResourceExhaustedError(
+        "the disk is too full to copy a value file; delete and compact more, or enlarge the "
+        "volume");
+  }
+  absl::Status status = Collect(old, std::move(lock));
+  if (status.ok()) parts_.replaced();
+  return status;
+}
+
+absl::Status ValueCollector::Collect(const ValueFileList& old, std::unique_lock<std::mutex> lock) {
+  ValueFiles& files = *parts_.files;
   const uint64_t dead_before = DeadBytesOf(old);
   const LevelDbView tables({}, parts_.database);
   lock.unlock();
@@ -164,7 +205,7 @@ absl::StatusOr<bool> ValueCollector::CollectOnce() {
     merged = ValueFile{.info = writer.info(), .dead_bytes = dead};
   }
   files.Replace(old, merged);
-  return true;
+  return absl::OkStatus();
 }
 
 // Only a flush frees the files that a copy replaces, so a copy must not take that flush's space. On
@@ -179,17 +220,24 @@ absl::Status ValueCollector::CopyLiveValues(const ValueFileList& old,
                                             std::unique_ptr<Iterator> rows,
                                             ValueFileWriter& writer) const {
   const ValueLayout& layout = *parts_.layout;
+  ReadRepair& repair = parts_.database.env->repair();
+  // As on a full disk, the collector retries later. By then the value may be repaired or deleted.
+  const auto postpone = [] {
+    return absl::ResourceExhaustedError("a value file is corrupt; run conclavectl doctor");
+  };
+  if (repair.HasLostValue(old.front()->info.first, old.back()->info.last)) return postpone();
   std::string value;
   rows->Seek(layout.owner_key(old.front()->info.first));
   if (SEEDED_BUG(kLiveValueNotCopied) && rows->Valid()) rows->Next();
   for (; rows->Valid(); rows->Next()) {
-    if (stop_) return absl::CancelledError();
+    if (stop_) return absl::AbortedError("the store was closed; retry");
     const std::optional<ValueId> id = layout.owned_id(rows->key());
     if (!id || *id > old.back()->info.last) break;
     const std::optional<ValuePointer> pointer = ParseValuePointer(rows->value());
     if (!pointer) continue;
     value.resize(pointer->size);
-    absl::Status status = parts_.files->Read(old, *id, *pointer, value.data());
+    absl::Status status = repair.ReadValue(*parts_.files, old, *id, *pointer, value.data());
+    if (absl::IsDataLoss(status)) return postpone();
     if (absl::IsNotFound(status)) return DanglingPointerError(*id);
     if (status.ok()) status = writer.Add(*id, value);
     if (!status.ok()) return status;

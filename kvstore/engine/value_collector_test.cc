@@ -39,5 +39,14 @@ TEST(ValueCollectorTest, MergesEightSmallFilesInARow) {
   EXPECT_EQ(Choose(files), (FileSpan{1, 9}));
 }
 
+TEST(ValueCollectorTest, DoesNotRecopyALargeFileForItsSmallNeighbours) {
+  std::vector<FileUsage> files(8, {1, 0});
+  files.front().live_bytes = 30;
+  EXPECT_EQ(Choose(files), FileSpan());
+  files.push_back({1, 0});
+  files.push_back({10, 0});
+  EXPECT_EQ(Choose(files), (FileSpan{1, 9}));
+}
+
 }  // namespace
 }  // namespace conclave::kv

@@ -13,12 +13,6 @@
 namespace conclave::kv {
 namespace {
 
-constexpr std::string_view kValueFileSuffix = ".values";
-
-std::string ValueFileName(uint64_t number) {
-  return fmt::format("{:06}{}", number, kValueFileSuffix);
-}
-
 leveldb::Slice ReaderKey(const uint64_t& number) {
   return {reinterpret_cast<const char*>(&number), sizeof(number)};
 }
@@ -49,6 +43,10 @@ std::optional<ValueFileList> ParseList(std::string_view stored) {
 }
 
 }  // namespace
+
+std::string ValueFileName(uint64_t number) {
+  return fmt::format("{:06}{}", number, kValueFileSuffix);
+}
 
 ValueFiles::ValueFiles(FileSystem* fs, leveldb::Cache* block_cache, size_t open_files_max)
     : fs_(fs), block_cache_(block_cache), readers_(leveldb::NewLRUCache(open_files_max)) {}

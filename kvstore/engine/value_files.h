@@ -24,6 +24,11 @@
 
 namespace conclave::kv {
 
+inline constexpr std::string_view kValueFileSuffix = ".values";
+
+// Returns the name of a value file in the engine's directory.
+std::string ValueFileName(uint64_t number);
+
 struct ValueFile {
   ValueFileInfo info;
   uint64_t dead_bytes = 0;  // guarded by ValueFiles::LockChanges
@@ -47,6 +52,7 @@ class ValueFiles {
   // Reads a value from the files of `list`. Returns the errors of ValueFileReader.
   absl::Status Read(const ValueFileList& list, ValueId id, const ValuePointer& pointer,
                     char* out) const;
+  std::string PathOf(uint64_t number) const;
   // Includes replaced files until they are removed.
   uint64_t SizeBytes() const { return size_bytes_; }
   // Returns the free space of the disk, or UINT64_MAX if that is unknown.
@@ -83,7 +89,6 @@ class ValueFiles {
  private:
   using Replaced = std::pair<ValueFileInfo, std::weak_ptr<ValueFile>>;
 
-  std::string PathOf(uint64_t number) const;
   absl::Status RemoveLeftovers(const ValueFileList& list);
   void Publish(ValueFileList list);
 

@@ -22,7 +22,10 @@ bool ShouldMerge(const SortedRun& newer, const SortedRun& older) {
 
 void WriteBuffer::Add(WriteBatch batch, size_t discount) {
   const size_t bytes = batch.size_bytes();
-  auto run = std::make_shared<const SortedRun>(std::move(batch));
+  Add(std::make_shared<const SortedRun>(std::move(batch)), bytes, discount);
+}
+
+void WriteBuffer::Add(std::shared_ptr<const SortedRun> run, size_t bytes, size_t discount) {
   std::lock_guard lock(mutex_);
   open_bytes_ += bytes;
   open_discount_ += discount;
@@ -46,21 +49,32 @@ bool WriteBuffer::Seal() {
 
 std::shared_ptr<const SortedRun> WriteBuffer::Sealed() {
   std::unique_lock lock(mutex_);
-  Runs runs = sealed_;
+  RunList runs = sealed_;
   lock.unlock();
   CHECK(!runs.empty());
-  // The small ones first.
+  // The smallest neighbours first, so that a huge run is copied at most twice.
+  while (runs.size() > 1) {
+    auto best = runs.begin();
+    for (auto it = runs.begin(); it + 1 != runs.end(); ++it) {
+      if (it[0]->size() + it[1]->size() < best[0]->size() + best[1]->size()) best = it;
+    }
+    best[0] = std::make_shared<const SortedRun>(*best[0], *best[1]);
+    runs.erase(best + 1);
+  }
   std::shared_ptr<const SortedRun> all = runs.front();
-  for (size_t i = 1; i < runs.size(); ++i) all = std::make_shared<const SortedRun>(*all, *runs[i]);
   lock.lock();
-  sealed_ = {all};
+  sealed_.swap(runs);
+  lock.unlock();  // before the replaced runs are freed
   return all;
 }
 
 void WriteBuffer::DropSealed() {
-  Runs dropped;  // freed without the lock
+  const std::shared_ptr<const SortedRun> dropped = Sealed();  // freed without the lock
+  SpanList spans = dead_spans_.Known()->tables->SplitBy(*dropped);
   std::lock_guard lock(mutex_);
-  dropped = std::exchange(sealed_, {});
+  // Under the same lock, because the old spans hold only for readers that have the sealed run.
+  dead_spans_.OnFlushed(std::move(spans));
+  sealed_.clear();
   sealed_bytes_ = 0;
 }
 
@@ -85,12 +99,12 @@ WriteBuffer::Found WriteBuffer::Get(std::string_view key, std::string* value) co
 
 WriteBuffer::Runs WriteBuffer::View() const {
   std::lock_guard lock(mutex_);
-  Runs runs = open_;
+  Runs runs = {open_, dead_spans_.Known(), &dead_spans_};
   runs.insert(runs.end(), sealed_.begin(), sealed_.end());
   return runs;
 }
 
-WriteBuffer::Found FindIn(const WriteBuffer::Runs& runs, std::string_view key,
+WriteBuffer::Found FindIn(const WriteBuffer::RunList& runs, std::string_view key,
                           std::string_view* value) {
   for (const std::shared_ptr<const SortedRun>& run : runs) {
     const size_t row = run->LowerBound(key);

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kvstore/engine/dead_spans.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/engine/sorted_run.h"
 
@@ -23,10 +24,17 @@ namespace conclave::kv {
 class WriteBuffer {
  public:
   // Newest first: of a key the first run that has it counts.
-  using Runs = std::vector<std::shared_ptr<const SortedRun>>;
+  using RunList = std::vector<std::shared_ptr<const SortedRun>>;
+  // The runs at one moment, with the dead spans that hold for their readers.
+  struct Runs : RunList {
+    std::shared_ptr<const KnownSpans> known = nullptr;  // null: readers use no spans
+    DeadSpans* dead_spans = nullptr;                    // receives the spans that readers find
+  };
 
   // `discount` of the batch's bytes do not count in open_bytes.
   void Add(WriteBatch batch, size_t discount = 0);
+  // Adds a run that was made of a batch of `bytes`.
+  void Add(std::shared_ptr<const SortedRun> run, size_t bytes, size_t discount);
 
   // What is being written becomes what is sealed, of which there must be nothing. False if there is
   // nothing to seal.
@@ -45,18 +53,20 @@ class WriteBuffer {
   Found Get(std::string_view key, std::string* value) const;
   // All of it as it is now.
   Runs View() const;
+  DeadSpans& dead_spans() { return dead_spans_; }
 
  private:
+  mutable DeadSpans dead_spans_;
   mutable std::mutex mutex_;
-  Runs open_;  // guarded by mutex_, like all below
+  RunList open_;  // guarded by mutex_, like all below
   size_t open_bytes_ = 0;
   size_t open_discount_ = 0;
-  Runs sealed_;
+  RunList sealed_;
   size_t sealed_bytes_ = 0;
 };
 
 // As WriteBuffer::Get, of a view. The value points into the runs.
-WriteBuffer::Found FindIn(const WriteBuffer::Runs& runs, std::string_view key,
+WriteBuffer::Found FindIn(const WriteBuffer::RunList& runs, std::string_view key,
                           std::string_view* value);
 
 }  // namespace conclave::kv

@@ -138,15 +138,19 @@ absl::Status Lessor::Grant(int64_t id, int64_t ttl_seconds, uint64_t index, Writ
 }
 
 absl::Status Lessor::Revoke(int64_t id, WriteBatch& batch) {
-  const auto found = leases_.find(id);
-  if (found == leases_.end()) return ErrLeaseNotFound();
+  if (!leases_.contains(id)) return ErrLeaseNotFound();
   for (const std::string& key : Keys(id)) Detach(id, key, batch);
-  SetEnd(id, found->second, kNever);
-  SetLook(id, found->second, kNever);
-  under_way_.erase(id);
-  leases_.erase(found);
+  Forget(id);
   batch.Delete(LeaseKey(id));
   return absl::OkStatus();
+}
+
+void Lessor::Forget(int64_t id) {
+  Lease& lease = leases_.at(id);
+  SetEnd(id, lease, kNever);
+  SetLook(id, lease, kNever);
+  under_way_.erase(id);
+  leases_.erase(id);
 }
 
 void Lessor::Expire(int64_t id, WriteBatch& batch) {
@@ -199,6 +203,8 @@ std::vector<std::string> Lessor::Keys(int64_t id, std::string_view from, size_t 
   std::vector<std::string> keys;
   const std::string prefix = IdKey(kAttachmentPrefix, id);
   const std::unique_ptr<Iterator> it = engine_->NewIterator();
+  it->SetBounds(prefix, id == INT64_MAX ? std::string(1, kAttachmentPrefix + 1)
+                                        : IdKey(kAttachmentPrefix, id + 1));
   for (it->Seek(AttachmentKey(id, from)); it->Valid() && it->key().starts_with(prefix);
        it->Next()) {
     keys.emplace_back(it->key().substr(prefix.size()));

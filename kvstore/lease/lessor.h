@@ -87,6 +87,8 @@ class Lessor {
   // Forgets the lease and its attachments; the caller deletes the keys first. Error: lease not
   // found. Sees attachments as Keys does.
   absl::Status Revoke(int64_t id, WriteBatch& batch);
+  // Drops an existing lease from memory, for a caller that deletes its rows in another way.
+  void Forget(int64_t id);
   // Makes an existing lease run out for good, also under later leaders. So the leader proposes
   // another revoke, which continues one that has deleted only some of the keys.
   void Expire(int64_t id, WriteBatch& batch);

@@ -15,6 +15,14 @@ std::optional<std::string_view> KeyAt(const Iterator& it) {
   return it.key().substr(1);
 }
 
+std::unique_ptr<Iterator> NewIteratorFor(const EngineReader& engine, const KeySpan& span) {
+  std::unique_ptr<Iterator> it = engine.NewIterator();
+  const bool has_end = !span.single && !span.unbounded;
+  it->SetBounds(LatestKey(span.begin),
+                has_end ? LatestKey(span.end) : std::string(1, kLatestPrefix + 1));
+  return it;
+}
+
 }  // namespace
 
 bool Latest::Find(std::string_view key, std::optional<std::string_view>& record) const {
@@ -49,7 +57,7 @@ void Latest::Scan(const KeySpan& span, Values values, VisitRecord visit) const {
     if (record) visit(span.begin, ReadRecord(*record, span.begin));
     return;
   }
-  const std::unique_ptr<Iterator> it = engine_->NewIterator();
+  const std::unique_ptr<Iterator> it = NewIteratorFor(*engine_, span);
   it->Seek(LatestKey(span.begin));
   std::optional<Drain::Change> changed = drain_->FirstFrom(span.begin);
   while (true) {
@@ -71,7 +79,7 @@ void Latest::Scan(const KeySpan& span, Values values, VisitRecord visit) const {
 
 void Latest::ScanBackward(const KeySpan& span, Values values, VisitRecord visit) const {
   CHECK(!drain_->has_changes());
-  const std::unique_ptr<Iterator> it = engine_->NewIterator();
+  const std::unique_ptr<Iterator> it = NewIteratorFor(*engine_, span);
   if (span.single) {
     it->SeekForPrev(LatestKey(span.begin));
   } else if (span.unbounded) {

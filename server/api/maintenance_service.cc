@@ -1,5 +1,6 @@
 // The Maintenance service (etcd-v3-behaviour.md section 10).
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -56,9 +57,34 @@ void Alarm(const ApiContext& context, const CallRef& call, AlarmRequest& request
   }
 }
 
-// Space comes back by itself (docs/internals/storage.md), so there is nothing to wait for.
-void Defragment(const ApiContext&, const CallRef& call, DefragmentRequest&, std::string_view) {
-  call->Reply(DefragmentResponse());
+// The engine's thread may outlive the main event loop, so it cannot post the result.
+void ReplyWhenPurged(Executor* executor, const CallRef& call, kv::Engine::PurgeResult result) {
+  constexpr Duration kPollInterval = Milliseconds(10);
+  if (const std::optional<absl::Status> status = result()) {
+    if (status->ok()) return call->Reply(DefragmentResponse());
+    return call->Finish({status->code(), "cannot defragment: " + std::string(status->message())});
+  }
+  if (!call->open()) return;  // the purge continues, and a retry waits for it
+  executor->RunAt(executor->Now() + kPollInterval,
+                  [executor, call, result = std::move(result)]() mutable {
+                    ReplyWhenPurged(executor, call, std::move(result));
+                  });
+}
+
+// Removes all compacted values from this member's tables and value files. The linearizable read
+// makes a follower apply a compaction that another member has just acknowledged. A member without a
+// leader skips it, because etcd's Defragment needs no quorum.
+void Defragment(const ApiContext& context, const CallRef& call, DefragmentRequest&,
+                std::string_view) {
+  Node* const node = context.node;
+  const auto purge = [node, call](const absl::Status& read) {
+    if (!read.ok()) return call->Finish(read);
+    node->apply().WhenCompacted(node->store().compact_revision(), [node, call] {
+      ReplyWhenPurged(node->lane(), call, node->engine().Purge());
+    });
+  };
+  if (node->role().leader == raft::kNoNode || node->fenced()) return purge(absl::OkStatus());
+  node->Read(purge);
 }
 
 // As of now, and answered later: a store of some size takes a while to read.

@@ -1,0 +1,53 @@
+// Decides when LevelDB's compactions run and how fast, by the rules of leveldb_compaction.h, and
+// forces them. Any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <string_view>
+
+#include "kvstore/engine/leveldb_env.h"
+#include "leveldb/db.h"
+
+namespace conclave::kv {
+
+class CompactionGate {
+ public:
+  // `drained` as in LevelDbOptions. The gate must outlive the database.
+  CompactionGate(LevelDbEnv* env, bool drained)
+      : env_(env), drained_(drained), just_opened_(!drained) {}
+
+  // Installs the rules, once the database is open.
+  void Attach(leveldb::DB* db);
+  // Ends the time after the start in which only urgent compactions run.
+  void EndStartup();
+  // Lets all work through, because LevelDB waits for it when it closes.
+  void OpenForGood();
+  // Counts a lookup in the tables. Many of them pay for a compaction.
+  void CountLookup();
+
+  // Merges the tables that overlap [first, last] down to the deepest level that has one. Blocks.
+  void CompactRange(std::string_view first, std::string_view last);
+  // Writes the memtable to a table, and removes unused tables. Blocks, also for a running
+  // compaction, which is no longer throttled.
+  void WriteMemtable();
+
+ private:
+  void Force(std::string_view first, std::string_view last);
+  bool IsDue();
+  int64_t TablesOfLevel0() const;
+  uint64_t Pace() const;
+
+  LevelDbEnv* const env_;
+  const bool drained_;
+  leveldb::DB* db_ = nullptr;
+  std::mutex range_mutex_;  // one CompactRange at a time
+  std::atomic<int> forced_ = 0;
+  std::atomic<int> awaited_ = 0;  // callers that wait for the running compaction
+  std::atomic<bool> just_opened_;
+  std::atomic<uint64_t> lookups_ = 0;
+  std::atomic<bool> lookups_repay_ = false;
+};
+
+}  // namespace conclave::kv
