@@ -104,7 +104,11 @@ class PosixDescriptor {
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     const int result =
         ::sync_file_range(fd_, static_cast<off_t>(offset), static_cast<off_t>(size), kAll);
-    return result == 0 ? absl::OkStatus() : ErrnoStatus(errno, "sync_file_range", path_);
+    // Some sandboxes lack or forbid the call. It only paces writes, and Sync makes them durable.
+    if (result == 0 || errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM) {
+      return absl::OkStatus();
+    }
+    return ErrnoStatus(errno, "sync_file_range", path_);
   }
 
  private:
