@@ -50,7 +50,7 @@ absl::Status MvccStore::Judge(const Command& command) {
 absl::Status MvccStore::JudgeKeys(const Principal& principal, const RequestKeys& keys) {
   absl::Status status = auth_.CheckKeys(principal, keys);
   // Who may end a lease's keys by not renewing it must be allowed to write them.
-  std::set<int64_t> checked;  // a check reads all keys of the lease, so it must not repeat per put
+  std::set<int64_t> checked;  // a check reads the engine, so it must not repeat per put
   for (const UsedKeys& used : keys.uses) {
     if (status.ok() && used.lease != 0 && checked.insert(used.lease).second) {
       status = JudgeLease(principal, used.lease);
@@ -64,7 +64,7 @@ absl::Status MvccStore::JudgeLease(const Principal& principal, int64_t lease) {
   if (absl::Status status = auth_.CheckUser(principal); !status.ok()) return status;
   if (auth_.IsRoot(principal)) return absl::OkStatus();
   WriteOut();  // the lessor reads the attached keys from the engine
-  return auth_.CheckWrites(principal, lessor_.Keys(lease));
+  return auth_.CheckLease(principal, lessor_, lease);
 }
 
 }  // namespace conclave::kv

@@ -90,6 +90,26 @@ TEST_P(JudgeCommandTest, WhatIsRefusedHasNoEffect) {
   EXPECT_EQ(store_->revision(), before + 3);
 }
 
+TEST_P(JudgeCommandTest, ALeaseNeedsPermissionForKeysBeforeBetweenAndAfterTheGrants) {
+  AuthChange change;
+  auto& grant = *change.mutable_role_grant_permission();
+  grant.set_name("writer");
+  grant.mutable_perm()->set_key("m");
+  grant.mutable_perm()->set_range_end("p");
+  grant.mutable_perm()->set_permtype(authpb::Permission::WRITE);
+  Change(change);
+  etcdserverpb::LeaseGrantRequest lease;
+  lease.set_id(5);
+  ASSERT_TRUE(store_.RunFor(Of("root"), CommandKind::kLeaseGrant, lease).status.ok());
+  for (const char* key : {"a", "m", "n", "ozz"}) ASSERT_TRUE(Put(Of("alice"), key, 5).ok());
+  for (const char* foreign : {"0", "aa", "b", "p", "z"}) {
+    ASSERT_TRUE(Put(Of("root"), foreign, 5).ok());
+    EXPECT_EQ(Put(Of("alice"), "a", 5), ErrPermissionDenied()) << foreign;
+    ASSERT_TRUE(Put(Of("root"), foreign).ok());
+    EXPECT_TRUE(Put(Of("alice"), "a", 5).ok()) << foreign;
+  }
+}
+
 TEST_P(JudgeCommandTest, NobodyIsGivenTheResultOfAnothersRequest) {
   etcdserverpb::TxnRequest txn;
   txn.add_success()->mutable_request_put()->set_key("a");

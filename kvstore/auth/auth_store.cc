@@ -486,13 +486,18 @@ absl::Status AuthStore::CheckReads(const Principal& principal,
   return CheckKeys(principal, read);
 }
 
-absl::Status AuthStore::CheckWrites(const Principal& principal,
-                                    const std::vector<std::string>& keys) const {
-  RequestKeys written;
-  for (const std::string& key : keys) {
-    written.uses.push_back({.span = KeySpan::Of(key, {}), .use = KeyUse::kPut});
+absl::Status AuthStore::CheckLease(const Principal& principal, const Lessor& lessor,
+                                   int64_t lease) const {
+  if (absl::Status status = CheckUser(principal); !status.ok() || IsRoot(principal)) return status;
+  const KeySet& writes = RightsOf(principal.user).writes;
+  std::vector<std::string> next = lessor.Keys(lease, {}, 1);
+  while (!next.empty()) {
+    const std::optional<std::string_view> missing = writes.FirstMissingFrom(next.front());
+    if (!missing) break;
+    if (*missing == next.front()) return ErrPermissionDenied();
+    next = lessor.Keys(lease, *missing, 1);
   }
-  return CheckKeys(principal, written);
+  return absl::OkStatus();
 }
 
 }  // namespace conclave::kv

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "kvstore/auth/key_set.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/lease/lessor.h"
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/principal.h"
 #include "kvstore/proto/auth_change.pb.h"
@@ -91,9 +92,10 @@ class AuthStore {
   absl::Status CheckRoot(const Principal& principal) const;
   // Users who may read what the request reads, and write what it writes, in both branches.
   absl::Status CheckKeys(const Principal& principal, const RequestKeys& keys) const;
-  // Users who may read, or write, all of these keys; of a lease, for example.
+  // Users who may read all of these keys; of a lease, for example.
   absl::Status CheckReads(const Principal& principal, const std::vector<std::string>& keys) const;
-  absl::Status CheckWrites(const Principal& principal, const std::vector<std::string>& keys) const;
+  // Users who may write all keys of the lease. Reads one key per permission, not all of them.
+  absl::Status CheckLease(const Principal& principal, const Lessor& lessor, int64_t lease) const;
   // All keys that a user may read, to be looked at elsewhere.
   KeySet Reads(const Principal& principal) const { return RightsOf(principal.user).reads; }
   // May do everything: no keys need to be looked up to judge it.

@@ -136,6 +136,11 @@ class AuthStoreTest : public testing::Test, private SignInObserver {
   void OnAllSignedOut() override { told_.emplace_back("nobody has any"); }
 };
 
+bool AliceMayWrite(const AuthStore& auth, std::string_view key) {
+  const UsedKeys put{.span = KeySpan::Of(key, {}), .use = KeyUse::kPut};
+  return auth.CheckKeys({"alice", auth.revision()}, {.uses = {put}, .parents = {0}}).ok();
+}
+
 TEST_F(AuthStoreTest, JudgesKeysByAllRolesOfAUser) {
   EXPECT_TRUE(Put("alice", "a").ok());
   EXPECT_EQ(Put("alice", "c"), ErrPermissionDenied());
@@ -308,7 +313,7 @@ authpb::Role RoleWithVoidPermissions() {
 
 void ExpectOnlyKIsWritable(const AuthStore& auth) {
   for (const std::string key : {"a", "k", "m", "z"}) {
-    EXPECT_EQ(auth.CheckWrites({"alice", auth.revision()}, {key}).ok(), key == "k") << key;
+    EXPECT_EQ(AliceMayWrite(auth, key), key == "k") << key;
   }
 }
 
@@ -327,7 +332,7 @@ TEST_F(AuthStoreTest, TheUpgradeDropsVoidPermissionsThatAnEarlierReleaseHasResto
   earlier.Put("m/role/writer", RoleWithVoidPermissions().SerializeAsString());
   engine_.Write(earlier);
   ASSERT_TRUE(auth_.Load(engine_).ok());
-  ASSERT_TRUE(auth_.CheckWrites({"alice", auth_.revision()}, {"a"}).ok()) << "as it was applied";
+  ASSERT_TRUE(AliceMayWrite(auth_, "a")) << "as it was applied";
   WriteBatch upgrade;
   auth_.Upgrade(upgrade);
   ExpectOnlyKIsWritable(auth_);

@@ -1,6 +1,7 @@
 #include "kvstore/auth/key_set.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace conclave::kv {
@@ -35,14 +36,18 @@ void KeySet::Add(std::string_view key, std::string_view range_end) {
 
 bool KeySet::Covers(const KeySpan& span) const {
   const bool single = span.single || (!span.unbounded && span.end <= span.begin);
-  const auto after = std::upper_bound(
-      intervals_.begin(), intervals_.end(), span.begin,
-      [](std::string_view key, const Interval& interval) { return key < interval.begin; });
-  if (after == intervals_.begin()) return false;
-  const Interval& interval = *std::prev(after);
-  if (interval.unbounded) return true;
+  const std::optional<std::string_view> missing = FirstMissingFrom(span.begin);
+  if (!missing) return true;
   if (span.unbounded) return false;
-  return single ? interval.end > span.begin : interval.end >= span.end;
+  return single ? *missing > span.begin : *missing >= span.end;
+}
+
+std::optional<std::string_view> KeySet::FirstMissingFrom(std::string_view key) const {
+  const auto after = std::ranges::upper_bound(intervals_, key, std::less<>(), &Interval::begin);
+  if (after == intervals_.begin()) return key;
+  const Interval& interval = *std::prev(after);
+  if (interval.unbounded) return std::nullopt;
+  return std::max<std::string_view>(key, interval.end);
 }
 
 }  // namespace conclave::kv

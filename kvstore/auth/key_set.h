@@ -2,6 +2,7 @@
 // any lane.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,8 @@ class KeySet {
   // A range without keys, for it ends where it begins or before, is judged by its first one, as in
   // etcd.
   bool Covers(const KeySpan& span) const;
+  // Returns the least key at or after `key` that is not in the set, or nullopt if there is none.
+  std::optional<std::string_view> FirstMissingFrom(std::string_view key) const;
 
  private:
   struct Interval {
