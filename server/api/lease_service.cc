@@ -105,11 +105,17 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
 
  private:
   static constexpr size_t kWaitingMax = 1024;
-  static constexpr size_t kUnderWayMax = 128;
+  static constexpr size_t kRenewingMax = 128;
+  // Includes the responses that wait behind a slow renewal, such as that of a lease whose many keys
+  // are being deleted. The stream's other leases must not expire meanwhile.
+  static constexpr size_t kUnderWayMax = 16 << 10;
 
   using Response = std::optional<absl::StatusOr<LeaseKeepAliveResponse>>;
 
   bool IsOpen() const { return call_ != nullptr && !finished_; }
+  bool CanAsk() const {
+    return renewing_ < kRenewingMax && under_way_.size() < kUnderWayMax && call_->Writable();
+  }
 
   // Sends the responses that are due and starts waiting requests. A renewal may complete inside it.
   void Advance() {
@@ -118,7 +124,7 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
     while (IsOpen()) {
       if (!under_way_.empty() && under_way_.front()->has_value()) {
         AnswerFirst();
-      } else if (!waiting_.empty() && under_way_.size() < kUnderWayMax && call_->Writable()) {
+      } else if (!waiting_.empty() && CanAsk()) {
         AskNext();
       } else {
         break;
@@ -133,6 +139,7 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
   void AskNext() {
     const LeaseKeepAliveRequest request = waiting_.front();
     waiting_.pop_front();
+    ++renewing_;
     const std::shared_ptr<Response> response =
         under_way_.emplace_back(std::make_shared<Response>());
     const absl::Status verdict = JudgeLease(context_, *call_, request.id());
@@ -164,6 +171,7 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
     context_.lease_keeper->KeepAlive(request, [self = shared_from_this(), response](
                                                   absl::StatusOr<LeaseKeepAliveResponse> renewed) {
       *response = std::move(renewed);
+      --self->renewing_;
       self->Advance();
     });
   }
@@ -185,6 +193,7 @@ class KeepAliveCall : public StreamHandler, public std::enable_shared_from_this<
   CallRef call_;
   std::deque<LeaseKeepAliveRequest> waiting_;
   std::deque<std::shared_ptr<Response>> under_way_;
+  size_t renewing_ = 0;  // of those under way
   bool advancing_ = false;
   bool half_closed_ = false;
   bool finished_ = false;

@@ -209,6 +209,27 @@ TEST(KeepAliveTest, RenewalsOfOneStreamDoNotWaitForEachOther) {
   EXPECT_FALSE(call->reading_paused());
 }
 
+TEST(KeepAliveTest, ARenewalThatWaitsForTheStoreLetsNoOtherLeaseExpire) {
+  TestApi api;
+  ASSERT_TRUE(api.StatusOf(kGrant, GrantOf(10, 2)).ok());
+  ASSERT_TRUE(api.StatusOf(kGrant, GrantOf(11, 60)).ok());
+  api.cluster().node(0).apply().Hold();
+  const auto revoke = api.Start(0, kRevoke, Of<LeaseRevokeRequest>(11).SerializeAsString());
+  api.Run(Milliseconds(100));
+  const auto call = api.Start(0, kKeepAlive);
+  KeepAlive(*call, 11);
+  for (int i = 0; i < 500; ++i) {
+    KeepAlive(*call, 10);
+    api.Run(Milliseconds(10));
+  }
+  ASSERT_THAT(Answers(*call), IsEmpty());
+  api.cluster().node(0).apply().Release();
+  api.Run(Milliseconds(100));
+  std::vector<std::pair<int64_t, int64_t>> expected(501, {10, 2});
+  expected.front() = {11, 0};
+  EXPECT_EQ(Answers(*call), expected);
+}
+
 TEST(KeepAliveTest, HalfCloseOfAnIdleStreamEndsItAtOnce) {
   TestApi api;
   const auto call = api.Start(0, kKeepAlive);
