@@ -4,7 +4,9 @@ conclave_library(conclave_kv_common
   DEPS conclave_base conclave_kv_tree_wire conclave_protos absl::status absl::statusor fmt::fmt)
 
 conclave_library(conclave_kvstore
-  SOURCES alarms.cc apply_command.cc apply_tree.cc chain.cc judge_command.cc members.cc mvcc_store.cc restored_revision.cc result_table.cc store_state.cc validate.cc
+  SOURCES
+    alarms.cc apply_command.cc apply_tree.cc chain.cc judge_command.cc large_command.cc members.cc mvcc_store.cc restored_revision.cc
+    result_table.cc store_state.cc validate.cc
   DEPS conclave_kv_auth conclave_kv_common conclave_kv_engine conclave_kv_lease conclave_kv_mvcc conclave_kv_tree conclave_kv_watch)
 conclave_library(conclave_kv_oracle_rules
   SOURCES oracle_rules.cc
@@ -20,6 +22,7 @@ conclave_test(conclave_kvstore_test
   APART members_test.cc range_test.cc validate_test.cc
   APART txn_read_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN)
+conclave_test(kv_large_command_test SOURCES large_command_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
   SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc

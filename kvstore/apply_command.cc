@@ -131,6 +131,7 @@ ApplyResult MvccStore::ApplyDeleteRange(std::string_view request, bool want_resp
     result.status = ErrNoSpace();
     return result;
   }
+  if (DeferDelete(IsLarge(KeysOf(delete_range_)))) return result;
   if (!may_wait_ && delete_range_.range_end().empty()) {
     const CachedOnly cached_only;
     keys_->latest.LookUp(delete_range_.key(), ValuesFor(delete_range_));
@@ -162,12 +163,15 @@ ApplyResult MvccStore::ApplyTransaction(std::string_view request, bool want_resp
     WriteOut();
   }
   PreparedTxn prepared(&txn);
+  const bool may_be_large = IsLarge(keys);
   {
-    const CachedOnly cached_only(!may_wait_);
+    // A command is deferred only once, so a cache miss must not use that up.
+    const CachedOnly cached_only(!may_wait_ && !may_be_large);
     result.status = prepared.Prepare(*keys_, lessor_);
     if (IsCold(cached_only)) return result;
   }
   if (!result.status.ok()) return result;
+  if (DeferDelete(may_be_large && IsLarge(prepared.Taken(keys)))) return result;
   prepared.Apply(keys_.get(), &lessor_, answer_,
                  Wanted<etcdserverpb::TxnResponse>(want_response, result));
   result.whole = !answer_.spent();
@@ -203,6 +207,11 @@ std::vector<ColdRead> MvccStore::ColdReadsOf(const RequestKeys& keys) const {
 }
 
 std::vector<ColdRead> MvccStore::ColdReads(std::string_view command) const {
+  if (large_ != nullptr && !large_->started && large_->command == command) {
+    std::vector<ColdRead> work;
+    work.push_back(StartLarge());
+    return work;
+  }
   const absl::StatusOr<Command> decoded = DecodeCommand(command);
   if (!decoded.ok()) return {};
   switch (decoded->header.kind) {
@@ -279,19 +288,24 @@ absl::Status MvccStore::RevokeLease(int64_t id) {
     return ErrLeaseNotFound();
   }
   // Many sessions may end together. The main event loop gets a turn between their steps.
-  cold_ = !may_wait_ && tree_.HasDeletedStep();
+  const bool is_session = tree_.enabled() && tree_.NewSource(/*may_wait=*/true).Session(id);
+  cold_ = !may_wait_ && is_session && tree_.HasDeletedStep();
   if (cold_) return absl::OkStatus();
   if (!keys_->drain.empty()) SIM_REACHED("lease.revoked_amid_drain");
   if (!SEEDED_BUG(kRevokeMissesDrain)) {
     WriteOut();  // the lessor reads the attached keys from the engine
   }
   WriteTxn write(keys_.get(), &lessor_);
-  if (tree_.enabled() && !tree_.EndSession(id, write)) {
+  if (is_session && !tree_.EndSession(id, write)) {
     write.Finish();
     lessor_.Expire(id, keys_->drain.batch());
     return absl::OkStatus();
   }
-  for (const std::string& key : lessor_.Keys(id)) {
+  const bool may_defer = !may_wait_ && !is_session;
+  const size_t limit = may_defer ? options_.large_delete_keys : SIZE_MAX;
+  const std::vector<std::string> keys = lessor_.Keys(id, {}, limit);
+  if (may_defer && DeferDelete(DeletesMany(keys, limit), id)) return absl::OkStatus();
+  for (const std::string& key : keys) {
     if (!tree_.enabled() || !tree::OverlapsTree(KeySpan::Of(key, ""))) write.DeleteKey(key);
   }
   write.Finish();

@@ -12,6 +12,7 @@
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/compaction.h"
 #include "kvstore/mvcc/hash.h"
+#include "kvstore/mvcc/history_view.h"
 #include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/mvcc/key_change.h"
 #include "kvstore/mvcc/range.h"
@@ -110,7 +111,8 @@ MvccStore::MvccStore(Engine* engine, const StoreOptions& options)
       tree_(keys_.get(), &lessor_, {options.long_txn_keys, options.long_txn_bytes},
             options.session_end_nodes_max),
       results_(options.results),
-      watches_(WatchHub::New(options.watch, this, options.seed)) {}
+      watches_(WatchHub::New(options.watch, this, options.seed,
+                             [this] { return NewHistoryView(*engine_); })) {}
 
 // ---- Start. ----
 
@@ -134,6 +136,7 @@ absl::Status MvccStore::LoadAll() {
   if (status.ok()) status = alarms_.Load(*engine_);
   if (status.ok()) status = auth_.Load(*engine_);
   if (status.ok()) status = results_.Load(engine_);
+  committed_keys_ = keys_->totals.keys();
   tree_.Load(keys_.get(), *format == kFormatWithTree);
   return status;
 }
@@ -194,6 +197,7 @@ void MvccStore::ApplyNothing(uint64_t index, uint64_t term) {
 
 ApplyResult MvccStore::Apply(uint64_t index, uint64_t term, std::string_view command,
                              bool want_response) {
+  if (auto large = FinishLarge(index, want_response)) return *std::move(large);
   BeginEntry(index);
   ApplyResult result = ApplyEncoded(index, command, want_response);
   EndEntry(index, term, result.status);
@@ -202,10 +206,17 @@ ApplyResult MvccStore::Apply(uint64_t index, uint64_t term, std::string_view com
 
 std::optional<ApplyResult> MvccStore::ApplyIfCached(uint64_t index, uint64_t term,
                                                     std::string_view command, bool want_response) {
+  if (auto large = FinishLarge(index, want_response)) return large;
   BeginEntry(index);
   may_wait_ = false;
   ApplyResult result = ApplyEncoded(index, command, want_response);
   may_wait_ = true;
+  if (large_ != nullptr) {
+    large_->index = index;
+    large_->term = term;
+    large_->command = command;
+    large_->want_response = want_response;
+  }
   if (std::exchange(cold_, false)) return std::nullopt;
   EndEntry(index, term, result.status);
   return result;
@@ -264,8 +275,7 @@ ApplyResult MvccStore::ApplyOnce(uint64_t index, const Command& command, bool wa
   return result;
 }
 
-void MvccStore::WriteOut() {
-  if (written_index_ == position_.index) return;
+void MvccStore::FinishBatch() {
   keys_->totals.WriteChanged(keys_->drain.batch());
   PutKeptBytes(keys_->kept_bytes, keys_->drain.batch());
   SaveProgress(keys_.get());
@@ -274,6 +284,11 @@ void MvccStore::WriteOut() {
   state.position.index = SEEDED_BUG(kAppliedIndexApart) ? written_index_ : position_.index;
   state.position.term = position_.term;
   keys_->drain.batch().Put(kStateKey, EncodeState(state));
+}
+
+void MvccStore::WriteOut() {
+  if (written_index_ == position_.index) return;
+  FinishBatch();
   keys_->drain.WriteOut(*engine_, keys_->cache);
   keys_->latest.OnWritten();
   entry_begin_ = 0;
@@ -284,12 +299,16 @@ void MvccStore::WriteOut() {
 void MvccStore::Commit() {
   WriteOut();
   const std::vector<SharedRevisionEvents> events = keys_->drain.TakeEvents();
+  const std::shared_ptr<const LargeCommand> large = std::exchange(unpublished_, nullptr);
+  if (large && options_.recorder) options_.recorder(large->events);
   if (!events.empty() && options_.recorder) options_.recorder(events);
   watches_->SetPermissionsVersion(PermissionsVersionOf(auth_));
+  committed_keys_ = keys_->totals.keys();
   if (!watches_->any_streams()) {
     watches_->PassOver(keys_->revision);
-  } else if (!events.empty()) {
-    watches_->Publish(events);
+  } else {
+    if (large) watches_->PublishFromHistory(large->revision, {large->changed});
+    if (!events.empty()) watches_->Publish(events);
   }
   if (std::exchange(compacted_, false)) watches_->Compacted(keys_->compact_revision);
   tree_.Publish();
@@ -305,6 +324,7 @@ absl::Status MvccStore::Adopt(Engine* engine) {
   const OperationCounts counts = keys_->counts;
   keys_ = std::make_unique<KeySpace>(engine, options_.record_cache_bytes);
   keys_->counts = counts;
+  large_ = nullptr;
   members_ = {};
   alarms_ = {};
   if (absl::Status status = LoadAll(); !status.ok()) return status;
@@ -346,6 +366,16 @@ absl::StatusOr<bool> MvccStore::RangeIfShort(const etcdserverpb::RangeRequest& r
   const bool whole = ReadShortRange(*keys_, request, options_.long_range_bytes, *response);
   if (whole && !CachedOnly::HasMissed()) ++keys_->counts.ranges;
   return whole;
+}
+
+uint64_t MvccStore::PairBytes(const KeySpan& span, uint64_t bytes_max) const {
+  constexpr uint64_t kPairOverheadBytes = 80;
+  uint64_t bytes = 0;
+  keys_->latest.Scan(span, Values::kMayOmit, [&](std::string_view key, const RecordView& record) {
+    bytes += key.size() + record.value_bytes() + kPairOverheadBytes;
+    return bytes < bytes_max;
+  });
+  return bytes;
 }
 
 std::optional<std::string> MvccStore::KeyPast(std::string_view key, int64_t bytes) const {
@@ -475,6 +505,10 @@ std::optional<Record> MvccStore::RecordAt(std::string_view key, Revision revisio
   return keys_->past.RecordAt(key, revision);
 }
 
-bool MvccStore::CompactStep() { return kv::CompactStep(keys_.get(), options_.compaction_batch); }
+bool MvccStore::CompactStep() {
+  // A large command's batch continues the state in which the command started.
+  if (large_ != nullptr) return true;
+  return kv::CompactStep(keys_.get(), options_.compaction_batch);
+}
 
 }  // namespace conclave::kv

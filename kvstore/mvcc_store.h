@@ -11,6 +11,7 @@
 #include "kvstore/alarms.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/cached_only.h"
+#include "kvstore/large_command.h"
 #include "kvstore/members.h"
 #include "kvstore/mvcc/hash.h"
 #include "kvstore/mvcc/key_space.h"
@@ -74,6 +75,7 @@ class MvccStore final : public Store {
   std::unique_ptr<RangeView> ViewCompactedRange(const etcdserverpb::RangeRequest& request,
                                                 const RangeProgress& progress) const override;
   std::optional<std::string> KeyPast(std::string_view key, int64_t bytes) const override;
+  uint64_t PairBytes(const KeySpan& span, uint64_t bytes_max) const override;
   absl::StatusOr<RangeWork> PrepareRange(const etcdserverpb::RangeRequest& request) const override;
   absl::StatusOr<bool> ReadTxnIfShort(const etcdserverpb::TxnRequest& request,
                                       etcdserverpb::TxnResponse* response) const override;
@@ -118,6 +120,21 @@ class MvccStore final : public Store {
   void EndEntry(uint64_t index, uint64_t term, const absl::Status& outcome);
   // Makes the engine hold all commands applied so far, in the middle of a drain or at its end.
   void WriteOut();
+  // Adds the totals and the position to the drain's batch.
+  void FinishBatch();
+
+  // Large commands (large_command.cc).
+  // Defers a command that is large, or whose drain has deleted enough, and then returns true. The
+  // command must not have changed anything yet.
+  bool DeferDelete(bool large, std::optional<int64_t> revoked_lease = std::nullopt);
+  // Returns true if the command may be deferred and deletes many of these keys.
+  bool IsLarge(const RequestKeys& keys) const;
+  // Returns the work of the deferred command, for another thread.
+  ColdRead StartLarge() const;
+  // Loads this temporary store, applies the command, and returns its batch.
+  WriteBatch RunLarge(LargeCommand& large);
+  // Takes over the outcome of that work. Returns nullopt if there is none.
+  std::optional<ApplyResult> FinishLarge(uint64_t index, bool want_response);
 
   // Whether the command that is being applied has to wait, and so may not go on.
   bool IsCold(const CachedOnly& cached_only);
@@ -191,6 +208,10 @@ class MvccStore final : public Store {
   bool may_wait_ = true;  // for the disk, in the command that is being applied
   bool cold_ = false;     // it would have to
   ReadAllowance answer_;  // for its response
+
+  std::shared_ptr<LargeCommand> large_;  // the next entry, if it was deferred for its size
+  std::shared_ptr<const LargeCommand> unpublished_;  // the first entry of this drain, if large
+  int64_t committed_keys_ = 0;                       // the number of keys before this drain
 
   // Parsed into again and again, for their buffers.
   etcdserverpb::PutRequest put_;

@@ -80,6 +80,9 @@ struct StoreOptions {
   // the background, if it only reads.
   int64_t long_txn_keys = 2000;
   size_t long_txn_bytes = 1 << 20;
+  // A command that deletes this many keys, about 10 ms of work, is applied on another thread
+  // (large_command.h). Smaller commands end their drain when they have deleted as many together.
+  size_t large_delete_keys = 4000;
   // That the response to a command may take up. Whoever proposes one sees to it that this is
   // enough.
   size_t answer_memory_max = 512 << 20;
@@ -153,7 +156,8 @@ class Store : public History {
                             bool want_response) = 0;
   // As Apply, but with nothing done, and nothing returned, if what the command looks up is not in
   // memory: then somebody runs its ColdReads, and Apply need not wait long. One that looks up a
-  // range, or reads the past, may wait all the same.
+  // range, or reads the past, may wait all the same. A large command is deferred in the same way:
+  // after Commit, its ColdReads do its work.
   virtual std::optional<ApplyResult> ApplyIfCached(uint64_t index, uint64_t term,
                                                    std::string_view command,
                                                    bool want_response) = 0;
@@ -232,6 +236,9 @@ class Store : public History {
   // A key some `bytes` of an answer past this one, so that another may read from there on
   // meanwhile; nothing if there are none so far. Of the state as it is now.
   virtual std::optional<std::string> KeyPast(std::string_view key, int64_t bytes) const = 0;
+  // Returns about how many bytes the present pairs of `span` take in a response. Stops counting at
+  // `bytes_max`, and reads no value file.
+  virtual uint64_t PairBytes(const KeySpan& /*span*/, uint64_t /*bytes_max*/) const { return 0; }
   // Any other, as of now, to be read and sorted whole on another lane.
   virtual absl::StatusOr<RangeWork> PrepareRange(
       const etcdserverpb::RangeRequest& request) const = 0;

@@ -176,6 +176,8 @@ add("released_programs", "e2e ci packaging", "packaging/released",
 
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
+add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
+add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
 add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
 for client, tools in {"jetcd": "java mvn", "etcd3": "node npm"}.items():
@@ -202,6 +204,7 @@ for way in ("subproject", "installed"):
 OLD_SERVER = "git cmake ninja protoc"
 add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "conclave conclave-crash-load conclave-chaos-clients", OLD_SERVER)
 add_variant("released_mixed_437198c", "e2e slow full load", "released_mixed", arguments="--previous 437198c")
+add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, "protoc")
 add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
 # These two look for helm and Kubernetes' programs themselves, also in build/kubernetes.
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
@@ -230,7 +233,9 @@ add("chaos_report_browser", "e2e timing", "e2e.tools.chaos.report_browser_test",
 add_variant("bench_smoke_timing", "e2e timing", "bench_smoke", old_kernel=False)
 add_variant("differential_check_perf", "e2e slow timing", "differential", arguments="--topic check_perf")
 add_variant("forming_load_timing", "e2e timing", "forming_load")
+add_variant("large_delete_timing", "e2e timing", "large_delete", arguments="--keys 1000000")
 add_variant("ranges_timing", "e2e timing", "ranges", arguments="")
+add("disk_remedy", "e2e timing", "e2e.faults.disk.remedy_test", CTL, "protoc")
 add("disk", "e2e timing", "e2e.faults.disk.scenario", "conclave conclave-crash-load", "protoc",
     arguments="--seed 1 --load {bin}/conclave-crash-load")
 add_scenario("crash_timing", "timing", "crash --exchange {bin}/conclave", "conclave-crash-load")
@@ -258,7 +263,7 @@ WITH_IO_THREADS = """
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
-    zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files
+    zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

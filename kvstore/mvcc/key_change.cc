@@ -64,6 +64,11 @@ void WriteChange(const EventView& event, const ReplacedRecord& replaced, KeySpac
 void BalanceTotals(KeySpace& keys) {
   if (!keys.totals.needs_balance()) return;
   WriteBatch batch;
+  BalanceTotals(keys, batch);
+  if (!batch.empty()) keys.engine->Write(batch);
+}
+
+void BalanceTotals(KeySpace& keys, WriteBatch& batch) {
   keys.totals.Balance(
       [&keys](const KeySpan& span, KeyTotals::Visit visit) {
         keys.latest.Scan(span, Values::kMayOmit,
@@ -73,7 +78,6 @@ void BalanceTotals(KeySpace& keys) {
                          });
       },
       batch);
-  if (!batch.empty()) keys.engine->Write(batch);
 }
 
 }  // namespace conclave::kv

@@ -32,5 +32,7 @@ void WriteChange(const EventView& event, const ReplacedRecord& replaced, KeySpac
 
 // After a drain was written out: evens out the buckets of the totals, if that is due.
 void BalanceTotals(KeySpace& keys);
+// Does the same after KeyTotals::WriteChanged, and adds the rows to `batch`.
+void BalanceTotals(KeySpace& keys, WriteBatch& batch);
 
 }  // namespace conclave::kv

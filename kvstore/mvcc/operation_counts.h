@@ -13,6 +13,13 @@ struct OperationCounts {
   uint64_t txns = 0;     // commands and reads of several operations
 
   uint64_t operations() const { return ranges + puts + deletes; }
+  OperationCounts& operator+=(const OperationCounts& other) {
+    ranges += other.ranges;
+    puts += other.puts;
+    deletes += other.deletes;
+    txns += other.txns;
+    return *this;
+  }
 };
 
 }  // namespace conclave::kv

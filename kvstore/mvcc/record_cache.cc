@@ -85,6 +85,14 @@ void RecordCache::Put(std::string_view key, std::optional<std::string_view> reco
   MakeRoom(0);  // a string may take more than it was asked to
 }
 
+void RecordCache::Clear() {
+  entries_.clear();
+  slots_.clear();
+  free_.clear();
+  bytes_ = 0;
+  hand_ = 0;
+}
+
 void RecordCache::MakeRoom(size_t bytes) {
   // Ends: whatever is live is passed over once at most.
   while (bytes_ + bytes > bytes_max_) {

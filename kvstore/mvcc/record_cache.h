@@ -37,6 +37,8 @@ class RecordCache {
   // The engine now holds this. Others are forgotten for it, those not asked for lately first; a
   // record that is large beside the bound is not remembered.
   void Put(std::string_view key, std::optional<std::string_view> record);
+  // Forgets all records.
+  void Clear();
 
   // At most bytes_max; what an entry takes is counted with its share of the containers.
   size_t bytes() const { return bytes_; }

@@ -1,5 +1,6 @@
 #include "kvstore/mvcc/txn.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 #include <vector>
@@ -258,6 +259,17 @@ absl::Status PreparedTxn::Prepare(const KeySpace& keys, const Lessor& lessor) {
   FindPath(keys.latest, *request_, unbounded, path_);
   PathReader checked(path_);
   return Check(keys, lessor, *request_, checked);
+}
+
+RequestKeys PreparedTxn::Taken(RequestKeys keys) const {
+  std::vector<bool> taken(2 * keys.parents.size());
+  PathReader path(path_);
+  for (size_t txn = 0; txn < keys.parents.size(); ++txn) {
+    if (txn == 0 || taken[keys.parents[txn]]) taken[2 * txn + (path.Next() ? 0 : 1)] = true;
+  }
+  const auto skipped = [&taken](const UsedKeys& used) { return !taken[used.branch]; };
+  keys.uses.erase(std::remove_if(keys.uses.begin(), keys.uses.end(), skipped), keys.uses.end());
+  return keys;
 }
 
 void PreparedTxn::Apply(KeySpace* keys, Lessor* lessor, ReadAllowance& allowance,

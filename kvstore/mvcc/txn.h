@@ -10,6 +10,7 @@
 #include "kvstore/mvcc/key_space.h"
 #include "kvstore/mvcc/range.h"
 #include "kvstore/mvcc/read_allowance.h"
+#include "kvstore/mvcc/request_keys.h"
 #include "kvstore/proto/rpc.pb.h"
 
 namespace conclave::kv {
@@ -22,6 +23,8 @@ class PreparedTxn {
   // Decides which branches are taken and looks up what Apply will, as far as that is single keys.
   // Errors, of the taken branches: future revision, compacted, lease not found, key not found.
   absl::Status Prepare(const KeySpace& keys, const Lessor& lessor);
+  // After Prepare, returns those of the transaction's `keys` that are in the taken branches.
+  RequestKeys Taken(RequestKeys keys) const;
   // After a Prepare that was OK. `response` may be null. If it uses up the allowance, only its
   // header is right; all is written nevertheless.
   void Apply(KeySpace* keys, Lessor* lessor, ReadAllowance& allowance,

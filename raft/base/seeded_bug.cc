@@ -420,6 +420,13 @@ constexpr Story kStories[] = {
      "zookeeper: early-expiry"},
     {kCloseAnsweredEarly, "closeSession is answered while the session still has nodes",
      "zookeeper: survived-close"},
+    {kLargeDeleteKeepsCache, "the record cache keeps the keys that a large command deleted",
+     "linearizability"},
+    {kLargeDeleteNotWatched, "watchers miss the last key of a large command", "watch"},
+    {kLargeRevokeKeepsLease, "a lease with many keys survives its revoke in memory", "lease"},
+    {kRepairNotVerified, "a repair stores a peer's copy of a value without checking its hash",
+     "scrub"},
+    {kScrubSkipsValues, "the scrubber does not read the values in value files", "scrub"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

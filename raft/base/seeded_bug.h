@@ -247,7 +247,14 @@
   BUG(kMissedEventNotSent, 226)         \
   BUG(kConnectionOutlivesSnapshot, 227) \
   BUG(kReplyWithoutRenewal, 228)        \
-  BUG(kCloseAnsweredEarly, 229)
+  BUG(kCloseAnsweredEarly, 229)         \
+  /* Large commands. */                 \
+  BUG(kLargeDeleteKeepsCache, 230)      \
+  BUG(kLargeDeleteNotWatched, 231)      \
+  BUG(kLargeRevokeKeepsLease, 232)      \
+  /* Corrupt values. */                 \
+  BUG(kRepairNotVerified, 233)          \
+  BUG(kScrubSkipsValues, 234)
 
 namespace conclave {
 

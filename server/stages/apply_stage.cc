@@ -100,7 +100,8 @@ void ApplyStage::DropHeld() {
 
 void ApplyStage::ApplySlice() {
   if (holding_ || held_.empty() || reading_ || !HasRoom()) return;
-  ApplyHeld(std::exchange(first_may_wait_, false) ? Waits::kFirst : Waits::kNone);
+  // Even if it has been forgotten again: it is not to be read for without end.
+  ApplyHeld(held_.front().index == read_for_ ? Waits::kFirst : Waits::kNone);
   ScheduleSlice();
 }
 
@@ -122,14 +123,17 @@ void ApplyStage::ApplyNow(std::vector<raft::Entry> entries, Waits waits) {
   const Instant begun = clock_->Now();
   size_t bytes = 0;
   size_t applied = 0;
-  for (; applied < entries.size(); ++applied) {
+  bool full = false;
+  for (; applied < entries.size() && !full; ++applied) {
     if (applied % kEntriesPrefetched == 0) Prefetch(std::span(entries).subspan(applied));
     const bool may_wait = waits == Waits::kFirst && applied == 0;
     if (!ApplyOne(entries[applied], may_wait)) break;
     bytes += raft::EntryBytes(entries[applied]);
+    // A large command may have filled the write buffer, and another write would then block.
+    full = may_wait && !store_->HasRoom();
   }
-  const bool cold = applied < entries.size();
-  if (cold) HoldFrom(entries, applied);
+  const bool cold = applied < entries.size() && !full;
+  HoldFrom(entries, applied);
   if (applied > 0) EndDrain(begun, entries[applied - 1], bytes);
   if (cold) ReadAhead();
 }
@@ -151,9 +155,10 @@ void ApplyStage::HoldFrom(std::vector<raft::Entry>& entries, size_t first) {
 }
 
 void ApplyStage::ReadAhead() {
-  if (reading_) return;
+  if (reading_ || held_.empty()) return;
   SIM_REACHED("stages.apply.reads_ahead");
   reading_ = true;
+  read_for_ = held_.front().index;
   std::vector<kv::ColdRead> reads;
   const size_t looked_at = std::min(held_.size(), kEntriesReadAhead);
   for (size_t i = 0; i < looked_at && reads.size() < kEntriesReadAhead; ++i) {
@@ -170,8 +175,6 @@ void ApplyStage::ReadAhead() {
 void ApplyStage::OnRead() {
   if (SEEDED_BUG(kColdReadForgotten)) return;
   reading_ = false;
-  // Even if it has been forgotten again: it is not to be read for without end.
-  first_may_wait_ = true;
   ScheduleSlice();
 }
 

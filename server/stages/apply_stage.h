@@ -139,8 +139,8 @@ class ApplyStage {
   size_t held_bytes_ = 0;
   bool slice_posted_ = false;
   bool awaiting_room_ = false;
-  bool reading_ = false;         // what held entries look up
-  bool first_may_wait_ = false;  // of the held ones: it was read for
+  bool reading_ = false;     // what held entries look up
+  raft::LogIndex read_for_;  // the held entry for which the last read began
   std::optional<raft::LogIndex> given_;
   std::vector<Result> results_;  // of this drain, handed over after its commit
   bool watches_posted_ = false;

@@ -254,6 +254,28 @@ TEST_F(ApplyStageTest, WhatHasGoneFromMemoryAgainIsWaitedFor) {
   EXPECT_THAT(answers_, SizeIs(2));
 }
 
+TEST_F(ApplyStageTest, ALargeDeleteRunsOnAnotherThreadAndLaterEntriesWaitForItsFlush) {
+  const size_t keys = kv::StoreOptions().large_delete_keys;
+  for (size_t i = 0; i < keys; ++i) stage_.Apply({NextPut(std::to_string(i))});
+  answers_.clear();
+  etcdserverpb::DeleteRangeRequest request;
+  request.set_key("0");
+  request.set_range_end("a");
+  const Bytes command = Propose(kv::CommandKind::kDeleteRange, request.SerializeAsString());
+  stage_.Apply({Next(raft::EntryKind::kCommand, command), NextPut("later")});
+  lane_.Advance(Seconds(1));
+  EXPECT_THAT(answers_, SizeIs(0));
+
+  engine_.on_write = [this] { engine_.SetBehind(true); };
+  disk_lane_.RunPosted();
+  lane_.Advance(Seconds(1));
+  EXPECT_THAT(answers_, SizeIs(1));
+  EXPECT_EQ(store_->Stats().keys, 0);
+  engine_.SetBehind(false);
+  lane_.Advance(Seconds(1));
+  EXPECT_THAT(answers_, SizeIs(2));
+}
+
 TEST_F(ApplyStageTest, NeverWaitsForTheEngineHoweverMuchIsHeld) {
   const Bytes large = Propose(kv::CommandKind::kPut, Put(std::string(1 << 20, 'k')));
   engine_.SetBehind(true);

@@ -49,7 +49,7 @@ class PeakMemory:
 
 def load(member: Member, keys: int, value_bytes: int) -> None:
     """Keys in order, with values that do not repeat."""
-    with rpc.Connection(member.client_address) as connection:
+    with rpc.Connection(member.client_address, member.client_tls) as connection:
         put = connection.undecoded("KV.Txn")
         under_way = []
         for first in range(0, keys, TXN_OPS):
