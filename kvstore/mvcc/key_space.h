@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "kvstore/engine/engine.h"
+#include "kvstore/mvcc/count_cache.h"
 #include "kvstore/mvcc/drain.h"
 #include "kvstore/mvcc/event.h"
 #include "kvstore/mvcc/key_totals.h"
@@ -44,6 +46,7 @@ struct KeySpace {
   RecordCache cache;
   Latest latest;
   Past past;
+  const std::shared_ptr<CountCache> past_counts = std::make_shared<CountCache>();
   KeyTotals totals;
   uint64_t kept_bytes = 0;    // kept_bytes.h
   uint64_t replaced_sum = 0;  // of the records that the present entry replaces or deletes

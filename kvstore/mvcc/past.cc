@@ -7,6 +7,8 @@
 
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corrupt_entry.h"
+#include "kvstore/mvcc/pointed_keys.h"
+#include "kvstore/mvcc/span_rows.h"
 #include "raft/base/check.h"
 #include "raft/base/coding.h"
 #include "raft/base/probe.h"
@@ -15,22 +17,124 @@
 namespace conclave::kv {
 namespace {
 
-// Steps to the next key before it is sought: most keys have few versions, and a step is cheaper
-// than a search.
-constexpr int kStepsBeforeSeek = 8;
+// Reads the keys of a span as they were at a revision. The keys that were live then are live now, or
+// have been deleted since and have a pointer for that.
+class PastScan {
+ public:
+  PastScan(const EngineReader* engine, const KeySpan& span, int64_t revision)
+      : engine_(engine), span_(span), revision_(revision), pointed_(*engine, span) {}
 
-bool At(const Iterator& it, std::string_view prefix) {
-  return it.Valid() && it.key().starts_with(prefix);
-}
-
-// Moves past all pointers that start with `prefix`.
-void LeaveKey(Iterator& it, const std::string& prefix) {
-  for (int i = 0; i < kStepsBeforeSeek; ++i) {
-    if (!At(it, prefix)) return;
-    it.Next();
+  void Scan(Values values, VisitRecord visit) {
+    EachKey([&](std::string_view key, const RecordView* latest) {
+      if (latest != nullptr && latest->mod.main <= revision_) {
+        if (values == Values::kMayOmit || latest->omitted_bytes == 0) return visit(key, *latest);
+        if (live_ != nullptr) return visit(key, ReadRecord(live_->value(), key));
+        const std::optional<std::string> row = engine_->Get(LatestKey(key));
+        return row && visit(key, ReadRecord(*row, key));
+      }
+      std::optional<Revision> change = StateBeforePointer(key);
+      if (change && latest == nullptr) SIM_REACHED("kv.range.key_deleted_since");
+      if (!change && ExistedThen(latest)) change = latest->mod;
+      return !change || VisitFrom(key, *change, values, visit);
+    });
   }
-  if (!At(it, prefix)) return;
-  it.Seek(prefix + std::string(13, '\xff'));  // no revision is all ones
+
+  std::optional<int64_t> Count(size_t keys_max) {
+    int64_t count = 0;
+    size_t examined = 0;
+    EachKey([&](std::string_view key, const RecordView* latest) {
+      if (++examined > keys_max) return false;
+      if (ExistedThen(latest)) {
+        ++count;
+      } else if (const std::optional<Revision> change = StateBeforePointer(key)) {
+        if (change->main <= revision_ ||
+            (ReadPut(key, *change, Values::kMayOmit) && ExistedThen(&put_.record)))
+          ++count;
+      }
+      return true;
+    });
+    return examined > keys_max ? std::nullopt : std::optional(count);
+  }
+
+ private:
+  // Calls `visit` with each live or pointed key and its latest record, if any, until it returns
+  // false. The record's value may be omitted.
+  template <typename Visit>
+  void EachKey(Visit visit) {
+    if (span_.single) {
+      const std::optional<std::string> row = engine_->GetValueOrPointer(LatestKey(span_.begin));
+      const RecordView latest = row ? ReadRecord(*row, span_.begin) : RecordView();
+      visit(span_.begin, row ? &latest : nullptr);
+      return;
+    }
+    live_ = SeekSpanRows(*engine_, span_, SetLatestKey);
+    for (; AtLatestRow(*live_, span_); live_->Next()) {
+      const std::string_view key = live_->key().substr(1);
+      for (; pointed_.key() && *pointed_.key() < key; pointed_.Next()) {
+        if (!visit(*pointed_.key(), nullptr)) return;
+      }
+      const RecordView latest = ReadRecord(live_->value_or_pointer(), key);
+      if (!visit(key, &latest)) return;
+      if (pointed_.key() == key) pointed_.Next();
+    }
+    while (pointed_.key() && visit(*pointed_.key(), nullptr)) pointed_.Next();
+  }
+
+  // Returns true if the key of a record, which was not replaced by the revision, was live then.
+  bool ExistedThen(const RecordView* record) const {
+    return record != nullptr && record->create_revision <= revision_;
+  }
+
+  // Returns the put before the key's oldest pointer after the revision, if there is one.
+  std::optional<Revision> StateBeforePointer(std::string_view key) {
+    if (pointed_.key() != key) return std::nullopt;
+    const std::optional<PointedKeys::Pointer> pointer =
+        pointed_.FirstFrom({SEEDED_BUG(kOwnPointerFollowed) ? revision_ : revision_ + 1, 0});
+    if (!pointer || pointer->before.main == 0) return std::nullopt;
+    return pointer->before;
+  }
+
+  // Sets put_. Returns false after a cache miss (cached_only.h).
+  bool ReadPut(std::string_view key, Revision change, Values values) {
+    row_ = RowOf(*engine_, HistoryKey(change), values);
+    if (CachedOnly::HasMissed()) return false;
+    put_ = row_ ? ReadEvent(*row_, change) : EventView();
+    if (put_.key != key || put_.is_delete) {
+      EndForCorruptEntry("history of key", key,
+                         fmt::format("a put at revision {}.{}", change.main, change.sub));
+    }
+    return true;
+  }
+
+  // Follows the key's history back from one of its changes to its state at the revision.
+  bool VisitFrom(std::string_view key, Revision change, Values values, VisitRecord visit) {
+    for (; change.main != 0; change = put_.previous) {
+      if (!ReadPut(key, change, change.main <= revision_ ? values : Values::kMayOmit)) return false;
+      if (change.main <= revision_) {
+        SIM_REACHED("kv.range.version_from_history");
+        return visit(key, put_.record);
+      }
+      if (!ExistedThen(&put_.record)) break;
+    }
+    SIM_REACHED("kv.range.key_younger_than_revision");
+    return true;
+  }
+
+  const EngineReader* const engine_;
+  const KeySpan span_;
+  const int64_t revision_;
+  PointedKeys pointed_;
+  std::unique_ptr<Iterator> live_;  // null for a single key
+  std::optional<std::string> row_;
+  EventView put_;  // points into row_
+};
+
+}  // namespace
+
+void SetPointer(Revision before, std::string& out) {
+  out.clear();
+  PutVarint(out, static_cast<uint64_t>(before.main));
+  PutVarint(out, static_cast<uint64_t>(before.sub));
 }
 
 Revision ReadPointer(std::string_view value, std::string_view key) {
@@ -42,148 +146,18 @@ Revision ReadPointer(std::string_view value, std::string_view key) {
   return before;
 }
 
-// The keys of a span that have pointers, ascending.
-class PointedKeys {
- public:
-  PointedKeys(const EngineReader* engine, const KeySpan& span)
-      : span_(span), it_(engine->NewIterator()) {
-    SetPointerPrefix(span.begin, prefix_);
-    it_->Seek(prefix_);
-    Load();
-  }
-
-  // Nothing once there are no more.
-  const std::optional<std::string>& key() const { return key_; }
-  void Next() {
-    LeaveKey(*it_, prefix_);
-    Load();
-  }
-
-  // Where the key's state before its oldest pointer after `revision` is; nothing if it has no such
-  // pointer. Once for each key.
-  std::optional<Revision> StateBefore(int64_t revision) {
-    std::string target = prefix_;
-    AppendRevision({SEEDED_BUG(kOwnPointerFollowed) ? revision : revision + 1, 0}, target);
-    it_->Seek(target);
-    if (!At(*it_, prefix_)) return std::nullopt;
-    return ReadPointer(it_->value(), *key_);
-  }
-
- private:
-  void Load() {
-    key_.reset();
-    if (!At(*it_, std::string_view(&kPointerPrefix, 1))) return;
-    const std::optional<std::string_view> prefix = ParsePointerPrefix(it_->key());
-    if (!prefix) EndForCorruptEntry("pointer", it_->key(), "a key and a revision");
-    prefix_ = *prefix;
-    key_ = KeyOfPointerPrefix(prefix_);
-    if (span_.IsPast(*key_)) key_.reset();
-  }
-
-  const KeySpan span_;
-  const std::unique_ptr<Iterator> it_;
-  std::string prefix_;
-  std::optional<std::string> key_;
-};
-
-// One Past::Scan. The keys that were live then are live now, or have been deleted since and have a
-// pointer for that.
-class PastScan {
- public:
-  PastScan(const EngineReader* engine, const KeySpan& span, int64_t revision, Values values,
-           VisitRecord visit)
-      : engine_(engine),
-        span_(span),
-        revision_(revision),
-        values_(values),
-        visit_(visit),
-        pointed_(engine, span) {}
-
-  void Run() {
-    const Drain nothing;
-    Latest(engine_, &nothing, nullptr)
-        .Scan(span_, values_, [this](std::string_view key, const RecordView& record) {
-          VisitDeleted(key);
-          if (goes_on_) VisitLive(key, record);
-          return goes_on_;
-        });
-    VisitDeleted(std::nullopt);
-  }
-
- private:
-  // The keys before `end`, or all that are left, that are not live now.
-  void VisitDeleted(std::optional<std::string_view> end) {
-    while (goes_on_ && pointed_.key() && (!end || *pointed_.key() < *end)) {
-      if (const std::optional<Revision> state = pointed_.StateBefore(revision_)) {
-        SIM_REACHED("kv.range.key_deleted_since");
-        VisitFrom(*pointed_.key(), *state);
-      }
-      pointed_.Next();
-    }
-  }
-
-  void VisitLive(std::string_view key, const RecordView& latest) {
-    const bool has_pointers = pointed_.key() == key;
-    if (latest.mod.main <= revision_) {
-      goes_on_ = visit_(key, latest);
-    } else {
-      const std::optional<Revision> state =
-          has_pointers ? pointed_.StateBefore(revision_) : std::nullopt;
-      VisitFrom(key, state.value_or(latest.mod));
-    }
-    if (has_pointers) pointed_.Next();
-  }
-
-  // Follows the key's history back from one of its changes to its state at the revision.
-  void VisitFrom(std::string_view key, Revision change) {
-    while (change.main != 0) {
-      const Values values = change.main <= revision_ ? values_ : Values::kMayOmit;
-      event_ = RowOf(*engine_, HistoryKey(change), values);
-      if (CachedOnly::HasMissed()) return;
-      const EventView event = event_ ? ReadEvent(*event_, change) : EventView();
-      if (event.key != key || event.is_delete) {
-        EndForCorruptEntry("history of key", key,
-                           fmt::format("a put at revision {}.{}", change.main, change.sub));
-      }
-      if (change.main <= revision_) {
-        SIM_REACHED("kv.range.version_from_history");
-        goes_on_ = visit_(key, event.record);
-        return;
-      }
-      change = event.previous;
-    }
-    SIM_REACHED("kv.range.key_younger_than_revision");
-  }
-
-  const EngineReader* const engine_;
-  const KeySpan span_;
-  const int64_t revision_;
-  const Values values_;
-  const VisitRecord visit_;
-  PointedKeys pointed_;
-  bool goes_on_ = true;
-  std::optional<std::string> event_;  // the last that was read
-};
-
-}  // namespace
-
-void SetPointer(Revision before, std::string& out) {
-  out.clear();
-  PutVarint(out, static_cast<uint64_t>(before.main));
-  PutVarint(out, static_cast<uint64_t>(before.sub));
-}
-
 void Past::Scan(const KeySpan& span, int64_t revision, Values values, VisitRecord visit) const {
-  PastScan(engine_, span, revision, values, visit).Run();
+  PastScan(engine_, span, revision).Scan(values, visit);
 }
 
-int64_t Past::Count(const KeySpan& span, int64_t revision) const {
-  int64_t count = 0;
-  Scan(span, revision, Values::kMayOmit, [&](std::string_view, const RecordView&) {
-    ++count;
-    return true;
-  });
-  return count;
+std::optional<int64_t> Past::Count(const KeySpan& span, int64_t revision, size_t keys_max) const {
+  return PastScan(engine_, span, revision).Count(keys_max);
+}
+
+bool Past::HasMorePointedKeys(const KeySpan& span, size_t keys) const {
+  PointedKeys pointed(*engine_, span);
+  for (; pointed.key() && keys > 0; --keys) pointed.Next();
+  return pointed.key().has_value();
 }
 
 std::optional<Revision> Past::ChangeBehind(std::string_view key, int64_t revision) const {
@@ -239,7 +213,6 @@ std::vector<SharedRevisionEvents> Past::ReadEvents(int64_t from, size_t revision
       if (revisions.size() >= revisions_max || bytes > bytes_max) return false;
       current.revision = revision;
     }
-    if (SEEDED_BUG(kRevisionCutOnCatchUp) && bytes > bytes_max) return false;
     bytes += event.key.size() + event.record.value.size();
     current.events.push_back(event.Copy());
     return true;

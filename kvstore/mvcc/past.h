@@ -27,6 +27,7 @@ inline bool HasPointer(const EventView& event) {
 }
 // A pointer's value.
 void SetPointer(Revision before, std::string& out);
+Revision ReadPointer(std::string_view value, std::string_view key);
 
 class Past {
  public:
@@ -36,8 +37,11 @@ class Past {
   // then.
   void Scan(const KeySpan& span, int64_t revision, Values values, VisitRecord visit) const;
 
-  // How many keys of the span were live at `revision`.
-  int64_t Count(const KeySpan& span, int64_t revision) const;
+  // Returns how many keys of the span were live at `revision`, or nothing if more than `keys_max`
+  // live and deleted keys have to be examined.
+  std::optional<int64_t> Count(const KeySpan& span, int64_t revision, size_t keys_max) const;
+  // Returns true if more than `keys` keys of the span have pointers, as all deleted keys do.
+  bool HasMorePointedKeys(const KeySpan& span, size_t keys) const;
 
   // Visits the events from `from` on, in order, until `visit` returns false.
   using VisitEvent = absl::FunctionRef<bool(const EventView& event)>;

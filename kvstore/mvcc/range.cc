@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/range_piece.h"
@@ -17,9 +18,10 @@ using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
 using mvccpb::KeyValue;
 
-// A count of the past is the count of now less the growth since, unless more events lie between
-// than there are keys to count. So few events are always looked at.
-constexpr size_t kGrowthEventsMin = 1000;
+// The events or keys that each way of counting an older revision may examine at first.
+constexpr size_t kFirstCountSteps = 1024;
+// A range at an older revision with more deleted keys than this is read in the background.
+constexpr size_t kShortRangePointedKeysMax = 1000;
 
 constexpr int64_t kUnlimited = std::numeric_limits<int64_t>::max();
 
@@ -51,6 +53,7 @@ class RangeRead {
       : source_(source),
         request_(request),
         span_(KeySpan::Of(request.key(), request.range_end())),
+        current_(current),
         latest_(request.revision() <= 0 || request.revision() == current) {}
 
   // False if there were too many bytes.
@@ -58,6 +61,10 @@ class RangeRead {
   int64_t Count() const;
 
  private:
+  // Counts at an older revision, given the count at the latest one.
+  int64_t CountPast(int64_t now) const;
+  // Derives the count from that of a range with the same end, within `keys_max` keys.
+  std::optional<int64_t> CountFrom(const CountCache::Count& known, size_t keys_max) const;
   // The last keys first, if it is only a few of them that are wanted.
   bool Backward() const;
   // By what the results are sorted; NONE if they come in the right order.
@@ -73,6 +80,7 @@ class RangeRead {
   const RangeSource& source_;
   const RangeRequest& request_;
   const KeySpan span_;
+  const int64_t current_;
   const bool latest_;
 };
 
@@ -111,12 +119,43 @@ int64_t RangeRead::Count() const {
   if (!span_.single && !source_.amid_drain) {
     const int64_t now = source_.count_latest(span_);
     if (!may_look_at(now)) return 0;
-    const size_t events_max = std::max(kGrowthEventsMin, static_cast<size_t>(now));
-    const std::optional<int64_t> growth =
-        source_.past->GrowthSince(span_, request_.revision(), events_max);
-    if (growth) return now - *growth;
+    return CountPast(now);
   }
-  return source_.past->Count(span_, request_.revision());
+  return *source_.past->Count(span_, request_.revision(), std::numeric_limits<size_t>::max());
+}
+
+std::optional<int64_t> RangeRead::CountFrom(const CountCache::Count& known, size_t keys_max) const {
+  const bool earlier = known.begin < span_.begin;
+  const KeySpan between =
+      earlier ? KeySpan{known.begin, span_.begin} : KeySpan{span_.begin, known.begin};
+  const std::optional<int64_t> keys = source_.past->Count(between, request_.revision(), keys_max);
+  if (!keys) return std::nullopt;
+  SIM_REACHED("kv.range.counted_from_other_page");
+  return earlier ? known.keys - *keys : known.keys + *keys;
+}
+
+// The count follows from another page's, from the events since the revision, or from the keys. The
+// cheapest way is not known in advance, so each is tried with a growing limit.
+int64_t RangeRead::CountPast(int64_t now) const {
+  if (span_.IsPast(span_.begin)) return 0;
+  const int64_t revision = request_.revision();
+  CountCache* const cache = source_.past_counts;
+  const auto known = cache != nullptr ? cache->Nearest(span_, revision) : std::nullopt;
+  if (known && known->begin == span_.begin) return known->keys;
+  const auto live = static_cast<size_t>(now);
+  std::optional<int64_t> count;
+  for (size_t steps = kFirstCountSteps; !count; steps *= 4) {
+    if (static_cast<size_t>(current_ - revision) <= steps) {
+      const std::optional<int64_t> growth = source_.past->GrowthSince(span_, revision, steps);
+      if (growth) count = now - *growth;
+    }
+    // Another page is usually near, so it gets the larger limit.
+    if (!count && known) count = CountFrom(*known, 16 * steps);
+    // A scan of the keys takes at least `live` steps, so it is tried once the next round would too.
+    if (!count && live < 4 * steps) count = source_.past->Count(span_, revision, live + steps);
+  }
+  if (cache != nullptr && !CachedOnly::HasMissed()) cache->Add(span_, revision, *count);
+  return *count;
 }
 
 void RangeRead::Scan(Values values, VisitRecord visit) const {
@@ -229,7 +268,8 @@ RangeSource SourceOf(const KeySpace& keys, ReadAllowance* allowance) {
               [&keys](const KeySpan& span) {
                 return ReadTotals(keys.totals.PartsOf(span), keys.latest).keys;
               },
-          .allowance = allowance};
+          .allowance = allowance,
+          .past_counts = keys.past_counts.get()};
 }
 
 absl::Status CheckReadable(const KeySpace& keys, int64_t revision) {
@@ -322,7 +362,9 @@ bool IsLong(const KeySpace& keys, const RangeRequest& request, int64_t keys_max)
     if (request.count_only() || (limited && EndsAtLimit(request))) return false;
   }
   const KeySpan span = KeySpan::Of(request.key(), request.range_end());
-  return keys.totals.About(span, keys_max + 1) > keys_max;
+  if (keys.totals.About(span, keys_max + 1) > keys_max) return true;
+  const bool past = request.revision() > 0 && request.revision() < keys.revision;
+  return past && !span.single && keys.past.HasMorePointedKeys(span, kShortRangePointedKeysMax);
 }
 
 std::optional<KeyTotals::Parts> PartsOf(const KeySpace& keys, const RangeRequest& request) {
@@ -335,6 +377,7 @@ LongRange::LongRange(const KeySpace& keys, const RangeRequest& request)
     : request_(request),
       revision_(keys.revision),
       parts_(PartsOf(keys, request)),
+      past_counts_(keys.past_counts),
       view_(keys.engine->NewView()) {
   CHECK(keys.drain.empty());
 }
@@ -343,12 +386,13 @@ void LongRange::Read(RangeResponse& response) const {
   const Drain nothing;
   const Latest latest(view_.get(), &nothing, nullptr);
   const Past past(view_.get());
-  const RangeSource source = {.latest = &latest,
-                              .past = &past,
-                              .amid_drain = false,
-                              .count_latest = [this, &latest](const KeySpan&) {
-                                return ReadTotals(parts_.value(), latest).keys;
-                              }};
+  const RangeSource source = {
+      .latest = &latest,
+      .past = &past,
+      .amid_drain = false,
+      .count_latest = [this,
+                       &latest](const KeySpan&) { return ReadTotals(parts_.value(), latest).keys; },
+      .past_counts = past_counts_.get()};
   CHECK(ReadRange(source, request_, revision_, response));
 }
 

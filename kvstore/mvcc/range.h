@@ -31,6 +31,7 @@ struct RangeSource {
   bool amid_drain = false;  // the drain under way has changed latest records
   std::function<int64_t(const KeySpan& span)> count_latest;  // of a span that is not single
   ReadAllowance* allowance = nullptr;                        // unless there is no bound
+  CountCache* past_counts = nullptr;                         // optional
 };
 RangeSource SourceOf(const KeySpace& keys, ReadAllowance* allowance = nullptr);
 // Fills in all but the header's other fields; false if that used up the allowance, and then the
@@ -78,6 +79,7 @@ class LongRange {
   const etcdserverpb::RangeRequest request_;
   const int64_t revision_;
   const std::optional<KeyTotals::Parts> parts_;  // as it is now; of a single key nobody asks
+  const std::shared_ptr<CountCache> past_counts_;
   const std::unique_ptr<EngineView> view_;
 };
 

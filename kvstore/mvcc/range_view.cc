@@ -56,6 +56,7 @@ RangeView::RangeView(const KeySpace& keys, const RangeRequest& request,
       start_(StartOf(progress, request, keys.revision)),
       parts_(PartsIfAsked(keys, request_, needs_total)),
       cut_(CutIfAsked(keys, request_, needs_total)),
+      past_counts_(keys.past_counts),
       view_(keys.engine->NewView()),
       latest_(view_.get(), &nothing_, nullptr),
       past_(view_.get()) {
@@ -73,7 +74,8 @@ int64_t RangeView::Count() const {
       .latest = &latest_,
       .past = &past_,
       .amid_drain = false,
-      .count_latest = [this](const KeySpan&) { return ReadTotals(parts_.value(), latest_).keys; }};
+      .count_latest = [this](const KeySpan&) { return ReadTotals(parts_.value(), latest_).keys; },
+      .past_counts = past_counts_.get()};
   return CountRange(source, request_, current_);
 }
 

@@ -54,6 +54,7 @@ class RangeView {
   // Of the keys that live in the view, if needed.
   const std::optional<KeyTotals::Parts> parts_;
   const std::optional<KeyTotals::Cut> cut_;
+  const std::shared_ptr<CountCache> past_counts_;
   const std::unique_ptr<EngineView> view_;
   const Drain nothing_{};
   const Latest latest_;

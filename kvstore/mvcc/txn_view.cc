@@ -20,6 +20,7 @@ bool MayBeCounted(const UsedKeys& used) {
 TxnView::TxnView(const KeySpace& keys, const etcdserverpb::TxnRequest& request)
     : request_(request),
       revisions_{keys.revision, keys.compact_revision},
+      past_counts_(keys.past_counts),
       view_(keys.engine->NewView()) {
   CHECK(keys.drain.empty());
   const RequestKeys keys_of_request = KeysOf(request_);
@@ -49,7 +50,8 @@ absl::Status TxnView::Read(ReadAllowance& allowance, etcdserverpb::TxnResponse* 
                               .past = &past,
                               .amid_drain = false,
                               .count_latest = count,
-                              .allowance = &allowance};
+                              .allowance = &allowance,
+                              .past_counts = past_counts_.get()};
   return ReadTxn(source, revisions_, request_, response);
 }
 

@@ -32,6 +32,7 @@ class TxnView {
   const TxnRevisions revisions_;
   // Of ranges that may have to be counted.
   std::map<Span, KeyTotals::Parts> parts_;
+  const std::shared_ptr<CountCache> past_counts_;
   const std::unique_ptr<EngineView> view_;
 };
 
