@@ -1,11 +1,9 @@
 #include "kvstore/watch/event_encoding.h"
 
-#include <algorithm>
 #include <cstdint>
 
 #include "kvstore/kv_encoding.h"
 #include "raft/base/check.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {
@@ -17,7 +15,7 @@ constexpr char kKvTag = WireTag(2, kLengthDelimitedWire);
 constexpr char kPrevKvTag = WireTag(3, kLengthDelimitedWire);
 constexpr int kDeleteType = 1;
 
-RecordView ViewOf(const Record& record) {
+RecordView RecordViewOf(const Record& record) {
   return {record.create_revision, record.mod, record.version, record.lease, record.value};
 }
 
@@ -38,9 +36,14 @@ size_t FirstEventSize(std::string_view encoded) {
 
 }  // namespace
 
-void AppendEncodedEvent(const Event& event, const Record* previous, std::string& out) {
-  const size_t kv_size = KeyValueSize(event.key, ViewOf(event.record));
-  const size_t previous_size = previous == nullptr ? 0 : KeyValueSize(event.key, ViewOf(*previous));
+EventView ViewOf(const Event& event) {
+  return {event.is_delete, event.key, RecordViewOf(event.record), event.previous};
+}
+
+void AppendEncodedEvent(const EventView& event, const Record* previous, std::string& out) {
+  const size_t kv_size = KeyValueSize(event.key, event.record);
+  const size_t previous_size =
+      previous == nullptr ? 0 : KeyValueSize(event.key, RecordViewOf(*previous));
   const int type = event.is_delete ? kDeleteType : 0;
   const size_t event_size =
       NumberFieldSize(type) + BytesFieldSize(kv_size) + BytesFieldSize(previous_size);
@@ -49,44 +52,10 @@ void AppendEncodedEvent(const Event& event, const Record* previous, std::string&
   out.push_back(kEventsTag);
   AppendVarint(event_size, out);
   AppendNumberField(kTypeTag, type, out);
-  AppendKeyValueField(kKvTag, event.key, ViewOf(event.record), out);
+  AppendKeyValueField(kKvTag, event.key, event.record, out);
   if (previous != nullptr) {
-    AppendKeyValueField(kPrevKvTag, event.key, ViewOf(*previous), out);
+    AppendKeyValueField(kPrevKvTag, event.key, RecordViewOf(*previous), out);
   }
-}
-
-std::optional<Record> PreviousRecord(const RevisionEvents& revision, size_t position,
-                                     const History& history) {
-  const std::string& key = revision.events[position].key;
-  Revision at = revision.events[position].previous;
-  if (at.main == revision.revision) {
-    SIM_REACHED("watch.key_changed_twice_in_a_revision");
-    const auto first = std::find_if(revision.events.begin(), revision.events.end(),
-                                    [&key](const Event& event) { return event.key == key; });
-    at = first->previous;
-  }
-  if (at.main == 0) return std::nullopt;
-  std::optional<Record> previous = history.RecordAt(key, at);
-  if (!previous) SIM_REACHED("watch.previous_record_compacted");
-  return previous;
-}
-
-RevisionEncoding::RevisionEncoding(const RevisionEvents& revision, const History& history)
-    : revision_(revision), history_(history), forms_(revision.events.size()) {}
-
-std::string_view RevisionEncoding::Encoded(size_t position, bool with_previous) {
-  CHECK(position < forms_.size());
-  const Event& event = revision_.events[position];
-  Forms& forms = forms_[position];
-  if (with_previous && event.previous.main != 0) {
-    if (forms.with_previous.empty()) {
-      const std::optional<Record> previous = PreviousRecord(revision_, position, history_);
-      AppendEncodedEvent(event, previous ? &*previous : nullptr, forms.with_previous);
-    }
-    return forms.with_previous;
-  }
-  if (forms.plain.empty()) AppendEncodedEvent(event, nullptr, forms.plain);
-  return forms.plain;
 }
 
 std::vector<EncodedPart> SplitEncodedEvents(std::string_view encoded, size_t part_bytes_max) {

@@ -4,45 +4,21 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kvstore/mvcc/event.h"
-#include "kvstore/mvcc/history.h"
+#include "kvstore/mvcc/record.h"
 
 namespace conclave::kv {
 
 // Appends the event with tag and length of field 11. `previous` becomes prev_kv; nullptr leaves it
 // out.
-void AppendEncodedEvent(const Event& event, const Record* previous, std::string& out);
+void AppendEncodedEvent(const EventView& event, const Record* previous, std::string& out);
 
-// What prev_kv of the revision's event at `position` is: the key's state before the whole revision,
-// also if a transaction has changed it twice (etcd-v3-behaviour.md section 6.4). nullopt if there
-// was none or history has lost it.
-std::optional<Record> PreviousRecord(const RevisionEvents& revision, size_t position,
-                                     const History& history);
-
-// The encoded events of one revision, each made when it is first asked for, then shared.
-class RevisionEncoding {
- public:
-  // Both must outlive this.
-  RevisionEncoding(const RevisionEvents& revision, const History& history);
-
-  // The bytes of the revision's event at `position`; they live as long as this.
-  std::string_view Encoded(size_t position, bool with_previous);
-
- private:
-  struct Forms {
-    std::string plain;
-    std::string with_previous;
-  };
-
-  const RevisionEvents& revision_;
-  const History& history_;
-  std::vector<Forms> forms_;  // by position; empty: not encoded yet
-};
+// Returns a view that points into `event`.
+EventView ViewOf(const Event& event);
 
 // Some whole events of an encoded sequence.
 struct EncodedPart {

@@ -1,13 +1,11 @@
 // The hand-made encoding against the generated Protobuf code, byte for byte.
 #include "kvstore/watch/event_encoding.h"
 
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "gtest/gtest.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "kvstore/watch/fake_history.h"
 #include "raft/base/random.h"
 
 namespace conclave::kv {
@@ -33,7 +31,7 @@ std::string ByProtobuf(const Event& event, const Record* previous) {
 
 std::string Encoded(const Event& event, const Record* previous) {
   std::string out;
-  AppendEncodedEvent(event, previous, out);
+  AppendEncodedEvent(ViewOf(event), previous, out);
   return out;
 }
 
@@ -67,46 +65,8 @@ TEST(EventEncoding, IsWhatProtobufWrites) {
 TEST(EventEncoding, AppendsBehindWhatIsThere) {
   const Event event{.key = "k", .record = {.mod = {2, 0}, .value = {}}, .previous = {}};
   std::string out = "before";
-  AppendEncodedEvent(event, nullptr, out);
+  AppendEncodedEvent(ViewOf(event), nullptr, out);
   EXPECT_EQ(out, "before" + ByProtobuf(event, nullptr));
-}
-
-TEST(RevisionEncoding, EncodesOncePerForm) {
-  FakeHistory history;
-  history.Put("a", "x");
-  const SharedRevisionEvents revision = history.Apply({{"a", "y"}, {"new", "z"}});
-  RevisionEncoding encoding(*revision, history);
-  const std::string_view plain = encoding.Encoded(0, false);
-  const std::string_view with_previous = encoding.Encoded(0, true);
-  const std::optional<Record> previous = history.RecordAt("a", {2, 0});
-  EXPECT_EQ(plain, ByProtobuf(revision->events[0], nullptr));
-  EXPECT_EQ(with_previous, ByProtobuf(revision->events[0], &*previous));
-  EXPECT_EQ(encoding.Encoded(0, false).data(), plain.data());
-  EXPECT_EQ(encoding.Encoded(0, true).data(), with_previous.data());
-  EXPECT_EQ(encoding.Encoded(1, true).data(), encoding.Encoded(1, false).data())
-      << "a creation has one form";
-}
-
-TEST(RevisionEncoding, APreviousRecordThatHistoryLostIsLeftOut) {
-  FakeHistory history;
-  history.Put("a", "x");
-  const SharedRevisionEvents revision = history.Put("a", "y");
-  history.Compact(3);
-  RevisionEncoding encoding(*revision, history);
-  EXPECT_EQ(encoding.Encoded(0, true), ByProtobuf(revision->events[0], nullptr));
-}
-
-// A put and a delete of all keys from one on pass validation together, in either order.
-TEST(RevisionEncoding, PreviousIsTheStateBeforeTheWholeRevision) {
-  FakeHistory history;
-  history.Put("a", "x");
-  const SharedRevisionEvents revision =
-      history.Apply({{"a", "y"}, {"a", std::nullopt}, {"new", "z"}, {"new", std::nullopt}});
-  const std::optional<Record> previous = history.RecordAt("a", {2, 0});
-  RevisionEncoding encoding(*revision, history);
-  EXPECT_EQ(encoding.Encoded(0, true), ByProtobuf(revision->events[0], &*previous));
-  EXPECT_EQ(encoding.Encoded(1, true), ByProtobuf(revision->events[1], &*previous));
-  EXPECT_EQ(encoding.Encoded(3, true), ByProtobuf(revision->events[3], nullptr));
 }
 
 TEST(SplitEncodedEvents, CutsBetweenEventsWithinTheLimit) {

@@ -3,6 +3,7 @@
 // is the store's contract.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -13,6 +14,9 @@
 #include <vector>
 
 #include "kvstore/mvcc/history.h"
+#include "kvstore/mvcc/history_view.h"
+#include "kvstore/watch/event_encoding.h"
+#include "kvstore/watch/watch_hub.h"
 #include "raft/base/check.h"
 
 namespace conclave::kv {
@@ -42,18 +46,25 @@ class FakeHistory final : public History {
     return Apply({{std::string(key), std::nullopt}});
   }
 
-  void Compact(int64_t at) {
+  // Notifies `hub`, if any, before the records are removed, as the store does.
+  void Compact(int64_t at, WatchHub* hub = nullptr) {
     CHECK(at > compact_revision_ && at <= revision());
     compact_revision_ = at;
-    std::erase_if(records_, [at](const auto& record) { return record.second.replaced_at <= at; });
+    if (hub != nullptr) hub->Compacted(at);
+    removed_ = at;
   }
 
   bool Lives(const std::string& key) const { return live_.contains(key); }
   const RevisionEvents& At(int64_t revision) const {
     return *revisions_.at(static_cast<size_t>(revision - kFirstRevision));
   }
-  // How often ReadEvents was called.
+  // How often a view was scanned.
   int reads() const { return reads_; }
+  // Returns the number of open views.
+  int views() const { return views_; }
+  std::unique_ptr<WatchHub> NewHub(const WatchOptions& options, uint64_t seed) const {
+    return WatchHub::New(options, this, seed, [this] { return std::make_unique<View>(this); });
+  }
 
   int64_t revision() const override {
     return kFirstRevision - 1 + static_cast<int64_t>(revisions_.size());
@@ -63,7 +74,6 @@ class FakeHistory final : public History {
   std::vector<SharedRevisionEvents> ReadEvents(int64_t from, size_t revisions_max,
                                                size_t bytes_max) const override {
     CHECK(from >= compact_revision_);
-    ++reads_;
     std::vector<SharedRevisionEvents> read;
     size_t bytes = 0;
     for (int64_t at = std::max(from, kFirstRevision);
@@ -77,9 +87,7 @@ class FakeHistory final : public History {
   }
 
   std::optional<Record> RecordAt(std::string_view key, Revision at) const override {
-    const auto found = records_.find({std::string(key), at});
-    if (found == records_.end()) return std::nullopt;
-    return found->second.record;
+    return RecordAfter(compact_revision_, key, at);
   }
 
  private:
@@ -89,6 +97,59 @@ class FakeHistory final : public History {
     Record record;
     int64_t replaced_at = INT64_MAX;
   };
+
+  class View final : public HistoryView {
+   public:
+    explicit View(const FakeHistory* history)
+        : history_(history), compacted_(history->removed_), last_(history->revision()) {
+      ++history_->views_;
+    }
+    ~View() override { --history_->views_; }
+
+    void Scan(Revision from, Visit visit) const override {
+      CHECK(from.main >= compacted_);
+      ++history_->reads_;
+      for (int64_t at = std::max(from.main, kFirstRevision); at <= last_; ++at) {
+        for (const Event& event : history_->At(at).events) {
+          EventView without_value = ViewOf(event);
+          without_value.record.ClearValue();
+          if (event.record.mod >= from && !visit(without_value, [&] { return ViewOf(event); }))
+            return;
+        }
+      }
+    }
+
+    std::optional<std::vector<Event>> Search(const KeySpan& span, int64_t from,
+                                             SearchLimits& limits) const override {
+      CHECK(from > compacted_);
+      std::vector<Event> events;
+      for (int64_t at = std::max(from, kFirstRevision); at <= last_; ++at) {
+        for (const Event& event : history_->At(at).events) {
+          if (!span.Contains(event.key)) continue;
+          if (--limits.events < 0) return std::nullopt;
+          events.push_back(event);
+        }
+      }
+      return events;
+    }
+
+    std::optional<Record> PreviousRecord(const EventView& event) const override {
+      const std::vector<Event>& events = history_->At(event.record.mod.main).events;
+      const auto first = std::ranges::find(events, event.key, &Event::key);
+      return history_->RecordAfter(compacted_, event.key, first->previous);
+    }
+
+   private:
+    const FakeHistory* const history_;
+    const int64_t compacted_;
+    const int64_t last_;
+  };
+
+  std::optional<Record> RecordAfter(int64_t compacted, std::string_view key, Revision at) const {
+    const auto found = records_.find({std::string(key), at});
+    if (found == records_.end() || found->second.replaced_at <= compacted) return std::nullopt;
+    return found->second.record;
+  }
 
   Event MakeEvent(const Change& change, Revision at) {
     Event event{.is_delete = !change.value, .key = change.key, .record = {}, .previous = {}};
@@ -115,7 +176,9 @@ class FakeHistory final : public History {
   std::map<std::string, Record> live_;
   std::map<std::pair<std::string, Revision>, Kept> records_;
   int64_t compact_revision_ = -1;
+  int64_t removed_ = -1;
   mutable int reads_ = 0;
+  mutable int views_ = 0;
 };
 
 }  // namespace conclave::kv

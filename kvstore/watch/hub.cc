@@ -1,6 +1,7 @@
 #include "kvstore/watch/hub.h"
 
 #include <algorithm>
+#include <limits>
 #include <optional>
 #include <utility>
 
@@ -14,24 +15,31 @@ namespace {
 
 // Streams told of progress in one Run.
 constexpr int kProgressStreamsPerRun = 64;
+// A step sends this many times catch_up_bytes_max to all watchers together.
+constexpr size_t kSentBatchesPerStep = 4;
+
+bool RangesOverlap(const KeyRange& a, const KeyRange& b) {
+  return a.Contains(b.begin) || b.Contains(a.begin);
+}
 
 }  // namespace
 
 std::unique_ptr<WatchHub> WatchHub::New(const WatchOptions& options, const History* history,
-                                        uint64_t seed) {
-  return std::make_unique<Hub>(options, history, Random(seed));
+                                        uint64_t seed, NewView new_view) {
+  return std::make_unique<Hub>(options, history, Random(seed), std::move(new_view));
 }
 
-Hub::Hub(const WatchOptions& options, const History* history, Random random)
+Hub::Hub(const WatchOptions& options, const History* history, Random random, NewView new_view)
     : options_(options),
-      history_(history),
-      recent_(options.recent_bytes_max),
+      source_(history, std::move(new_view), options.recent_bytes_max),
       synced_(random.Stream("ranges").Next()),
+      scans_(random.Stream("scans").Next()),
       progress_(options.progress_interval, random.Stream("progress").Next()) {}
 
 Hub::~Hub() { CHECK_MSG(streams_.empty(), "streams must be destroyed before their hub"); }
 
 std::unique_ptr<WatchStream> Hub::NewStream(WatchSink* sink) {
+  if (streams_.empty()) source_.Attach(&history());
   const uint64_t number = next_stream_++;
   auto stream = std::make_unique<HubStream>(this, sink, number);
   streams_[number] = stream.get();
@@ -40,7 +48,11 @@ std::unique_ptr<WatchStream> Hub::NewStream(WatchSink* sink) {
 
 void Hub::Forget(uint64_t stream) {
   progress_.Remove(stream);
+  sending_.erase(stream);
   streams_.erase(stream);
+  if (!streams_.empty()) return;
+  source_.ReleaseAllPins();
+  large_.Clear();
 }
 
 void Hub::SetPermissionsVersion(uint64_t version) {
@@ -53,20 +65,22 @@ void Hub::SetPermissionsVersion(uint64_t version) {
 
 void Hub::Start(Watcher* watcher) {
   CHECK(watcher->state == Watcher::State::kUnplaced);
-  const int64_t compact_revision = history_->compact_revision();
+  const int64_t compact_revision = history().compact_revision();
   if (SEEDED_BUG(kCompactedWatcherSkips)) {
     watcher->next_revision = std::max(watcher->next_revision, compact_revision);
   }
-  const int64_t last_behind = history_->revision() - (SEEDED_BUG(kEventLostOnSync) ? 1 : 0);
-  if (watcher->next_revision < compact_revision) {
+  const int64_t last_behind = history().revision() - (SEEDED_BUG(kEventLostOnSync) ? 1 : 0);
+  if (IsOvertaken(*watcher)) {
     SIM_REACHED("watch.started_before_compaction");
     watcher->stream->CancelCompacted(watcher, compact_revision);
   } else if (watcher->next_revision <= last_behind) {
     unsynced_.AddReady(watcher);
   } else {
-    if (watcher->next_revision > history_->revision() + 1) SIM_REACHED("watch.starts_in_future");
+    if (watcher->next_revision > history().revision() + 1) SIM_REACHED("watch.starts_in_future");
     synced_.Add(watcher);
     watcher->state = Watcher::State::kSynced;
+    watcher->deferred = false;
+    watcher->skips_search = false;
   }
 }
 
@@ -78,6 +92,9 @@ void Hub::Stop(Watcher* watcher) {
       synced_.Remove(watcher);
       watcher->state = Watcher::State::kUnplaced;
       return;
+    case Watcher::State::kScanning:
+      scans_.Remove(watcher);
+      [[fallthrough]];
     case Watcher::State::kReady:
     case Watcher::State::kSlow:
       unsynced_.Remove(watcher);
@@ -88,6 +105,7 @@ void Hub::Stop(Watcher* watcher) {
 void Hub::Resume(Watcher* watcher) {
   if (watcher->state != Watcher::State::kSlow) return;
   SIM_REACHED("watch.slow_resumed");
+  if (source_.recent().Holds(watcher->next_revision)) watcher->skips_search = true;
   Stop(watcher);
   Start(watcher);
 }
@@ -96,31 +114,80 @@ void Hub::FallBehind(Watcher* watcher, int64_t next_revision) {
   SIM_REACHED("watch.fell_behind");
   Stop(watcher);
   watcher->next_revision = next_revision;
+  if (watcher->stream->IsHeldByMember()) watcher->deferred = true;
   unsynced_.AddSlow(watcher);
 }
 
-void Hub::Compacted(int64_t compact_revision) {
-  for (Watcher* watcher : unsynced_.Before(compact_revision)) {
-    if (SEEDED_BUG(kCompactedWatcherSkips)) continue;
-    SIM_REACHED("watch.overtaken_by_compaction");
-    watcher->stream->CancelCompacted(watcher, compact_revision);
-  }
+void Hub::Defer(Watcher* watcher, int64_t next_revision) {
+  SIM_REACHED("watch.deferred");
+  Stop(watcher);
+  watcher->next_revision = next_revision;
+  watcher->deferred = true;
+  unsynced_.AddReady(watcher);
 }
 
-void Hub::Reload(const History* history) {
-  history_ = history;
-  recent_.Clear();
-  last_read_.clear();
-  if (SEEDED_BUG(kAdoptSkipsEvents)) return;
+std::vector<Watcher*> Hub::AllWatchers() const {
   std::vector<Watcher*> all;
   for (const auto& [number, stream] : streams_) {
     for (const auto& [id, watcher] : stream->watchers()) all.push_back(watcher.get());
   }
-  for (Watcher* watcher : all) {
+  return all;
+}
+
+// ---- Compactions and snapshots. ----
+
+void Hub::Compacted(int64_t compact_revision) {
+  source_.Compacted(compact_revision, OldestDeferredRevision());
+  CancelOvertaken();
+}
+
+bool Hub::IsOvertaken(const Watcher& watcher) const {
+  return NeededRevision(watcher) <
+         (watcher.deferred ? source_.oldest() : history().compact_revision());
+}
+
+int64_t Hub::OldestDeferredRevision() const {
+  int64_t oldest = std::numeric_limits<int64_t>::max();
+  for (const Watcher* watcher : unsynced_.Before(oldest)) {
+    if (watcher->deferred) oldest = std::min(oldest, NeededRevision(*watcher));
+  }
+  for (const auto& [number, stream] : streams_) {
+    if (const auto& large = stream->large_response())
+      oldest = std::min(oldest, large->rest.first.main);
+  }
+  return oldest;
+}
+
+void Hub::CancelOvertaken() {
+  for (const auto& [number, stream] : streams_) {
+    if (stream->large_response() && !large_.CanRead(stream->large_response()->rest))
+      stream->Abort();
+  }
+  if (SEEDED_BUG(kCompactedWatcherSkips)) return;
+  for (Watcher* watcher : unsynced_.Before(history().compact_revision() + 1)) {
+    if (IsOvertaken(*watcher)) {
+      SIM_REACHED("watch.overtaken_by_compaction");
+      watcher->stream->CancelCompacted(watcher, history().compact_revision());
+    } else if (watcher->measured && !large_.CanRead(*watcher->measured)) {
+      Stop(watcher);
+      watcher->measured.reset();  // measure again, without the previous values
+      Start(watcher);
+    }
+  }
+}
+
+void Hub::Reload(const History* history) {
+  source_.Attach(history);
+  source_.recent().Clear();
+  large_.Clear();
+  if (SEEDED_BUG(kAdoptSkipsEvents)) return;
+  CancelOvertaken();
+  for (Watcher* watcher : AllWatchers()) {
     if (watcher->state == Watcher::State::kSynced) {
       watcher->next_revision = std::max(watcher->next_revision, published_revision_ + 1);
     }
     Stop(watcher);
+    watcher->measured.reset();
     Start(watcher);
   }
 }
@@ -129,7 +196,7 @@ void Hub::Reload(const History* history) {
 
 void Hub::Publish(const std::vector<SharedRevisionEvents>& revisions) {
   for (const SharedRevisionEvents& revision : revisions) {
-    recent_.Add(revision);
+    source_.recent().Add(revision);
     published_revision_ = revision->revision;
     if (!synced_.empty()) Deliver(*revision);
   }
@@ -137,166 +204,96 @@ void Hub::Publish(const std::vector<SharedRevisionEvents>& revisions) {
 
 void Hub::PassOver(int64_t revision) {
   CHECK(streams_.empty());
-  if (!SEEDED_BUG(kPassedOverEventsMissed)) recent_.Clear();
+  if (!SEEDED_BUG(kPassedOverEventsMissed)) source_.recent().Clear();
   published_revision_ = revision;
 }
 
-void Hub::Deliver(const RevisionEvents& revision) {
-  RevisionEncoding encoding(revision, *history_);
-  CollectDeliveries(revision, encoding);
-  SendDeliveries(revision.revision);
-}
-
-void Hub::Delivery::Add(std::string_view event) {
-  if (++event_count == 1) {
-    shared = event;
-    return;
+void Hub::PublishFromHistory(int64_t revision, const std::vector<KeyRange>& changed) {
+  source_.recent().Clear();
+  const int64_t first = std::exchange(published_revision_, revision) + 1;
+  for (Watcher* watcher : AllWatchers()) {
+    const int64_t next = std::max(watcher->next_revision, first);
+    if (watcher->state != Watcher::State::kSynced || next > revision) continue;
+    const auto overlaps = [&](const KeyRange& keys) { return RangesOverlap(keys, watcher->range); };
+    if (changed.empty() || std::ranges::any_of(changed, overlaps)) Defer(watcher, next);
   }
-  if (own.empty()) own = shared;
-  own.append(event);
 }
 
-void Hub::CollectDeliveries(const RevisionEvents& revision, RevisionEncoding& encoding) {
+void Hub::Deliver(const RevisionEvents& revision) {
   // The record before an event is looked up now, while it is certainly there, not when a slow
   // client gets to it: clients take a change without prev_kv for an error even when a compaction
   // runs right behind (etcd-v3-behaviour.md section 6.4).
-  for (size_t i = 0; i < revision.events.size(); ++i) {
-    const Event& event = revision.events[i];
+  for (const Event& event : revision.events) {
+    found_.clear();
+    synced_.Find(event.key, found_);
+    if (found_.empty()) continue;
+    if (batch_.IsRevisionTooLarge()) {
+      batch_.Clear();
+      return DeferWatchersOf(revision);
+    }
+    const EventView view = ViewOf(event);
+    const auto load = [&] { return view; };
+    batch_.Add(view, load, found_, /*catching_up=*/false);
+  }
+  SendBatch(revision.revision);
+}
+
+void Hub::DeferWatchersOf(const RevisionEvents& revision) {
+  for (const Event& event : revision.events) {
     found_.clear();
     synced_.Find(event.key, found_);
     for (Watcher* watcher : found_) {
-      if (revision.revision < watcher->next_revision) SIM_REACHED("watch.event_before_start");
-      if (revision.revision < watcher->next_revision || !watcher->Wants(event)) continue;
-      DeliveryTo(watcher).Add(encoding.Encoded(i, watcher->prev_kv));
+      if (watcher->next_revision <= revision.revision) Defer(watcher, revision.revision);
     }
   }
 }
 
-Hub::Delivery& Hub::DeliveryTo(Watcher* watcher) {
-  if (watcher->delivery == Watcher::kNoDelivery) {
-    watcher->delivery = deliveries_.size();
-    deliveries_.push_back({.watcher = watcher});
-  }
-  return deliveries_[watcher->delivery];
-}
-
-void Hub::SendDeliveries(int64_t revision) {
-  for (Delivery& delivery : deliveries_) {
+void Hub::SendBatch(int64_t header_revision) {
+  size_t sent = 0;
+  for (const EventBatch::Delivery& delivery : batch_.deliveries()) {
     Watcher* const watcher = delivery.watcher;
-    watcher->delivery = Watcher::kNoDelivery;
-    if (!watcher->stream->Writable()) {
-      FallBehind(watcher, revision);
-      continue;
+    const auto [bytes, events] = delivery.size;
+    if (!delivery.blocked && events == 0) continue;
+    if (!delivery.blocked && sent > kSentBatchesPerStep * options_.catch_up_bytes_max) {
+      watcher->skips_search = true;
+      Defer(watcher, delivery.first_revision);
+    } else if (delivery.blocked || !watcher->stream->Admit(bytes)) {
+      FallBehind(watcher, delivery.first_revision);
+    } else {
+      sent += bytes;
+      events_sent_ += static_cast<int64_t>(events);
+      const std::string_view encoded = batch_.Encoded(delivery);
+      if (SEEDED_BUG(kEventDuplicatedOnSync) && NeededRevision(*watcher) > header_revision) {
+        watcher->stream->SendEvents(watcher, header_revision, encoded, events);
+      }
+      watcher->stream->SendEvents(watcher, header_revision, encoded, events);
     }
-    events_sent_ += static_cast<int64_t>(delivery.event_count);
-    watcher->stream->SendEvents(watcher, revision, delivery.encoded(), delivery.event_count);
   }
-  deliveries_.clear();
+  batch_.Clear();
 }
 
-// ---- Unsynced watchers: from the ring or from history, in turn. ----
+// ---- Steps. ----
 
 bool Hub::Run(Instant now) {
   progress_.StartClocks(now);
-  CatchUpInTurn();
+  ContinueLargeResponses();
+  ServeReady(now);
+  if (!scans_.empty()) AdvanceScans(now);
+  if (unsynced_.size() == 0 && sending_.empty()) large_.Clear();
+  if (source_.next_release() <= now) {
+    source_.ReleasePins(now, OldestDeferredRevision());
+    CancelOvertaken();
+  }
   NotifyProgress(now);
-  return unsynced_.any_ready() || progress_.Next() <= now;
+  return NextRun() <= now;
 }
 
-Instant Hub::NextRun() const { return unsynced_.any_ready() ? Instant::min() : progress_.Next(); }
-
-void Hub::CatchUpInTurn() {
-  Work work;
-  while (unsynced_.any_ready() && work.revisions < options_.catch_up_revisions_max &&
-         work.bytes < options_.catch_up_bytes_max) {
-    Watcher* const watcher = unsynced_.NextReady();
-    unsynced_.Remove(watcher);
-    ++work.revisions;  // a turn that finds nothing to read is not free either
-    if (watcher->stream->Writable()) {
-      CatchUp(watcher, work);
-    } else {
-      SIM_REACHED("watch.too_slow_to_catch_up");
-      unsynced_.AddSlow(watcher);
-    }
-  }
-  if (unsynced_.any_ready()) SIM_REACHED("watch.catch_up_goes_on");
-  if (!unsynced_.any_ready()) last_read_ = {};
-}
-
-// One response at most. The watcher ends up synced, at the end of the queue, or cancelled.
-void Hub::CatchUp(Watcher* watcher, Work& work) {
-  if (watcher->next_revision >= history_->compact_revision()) {
-    Delivery delivery = ReadOn(watcher, work);
-    if (delivery.event_count > 0) {
-      events_sent_ += static_cast<int64_t>(delivery.event_count);
-      if (SEEDED_BUG(kEventDuplicatedOnSync) && watcher->next_revision > history_->revision()) {
-        watcher->stream->SendEvents(watcher, history_->revision(), delivery.encoded(),
-                                    delivery.event_count);
-      }
-      watcher->stream->SendEvents(watcher, history_->revision(), delivery.encoded(),
-                                  delivery.event_count);
-    }
-  }
-  if (watcher->next_revision <= history_->revision()) SIM_REACHED("watch.caught_up_in_slices");
-  Start(watcher);
-}
-
-// Collects from the watcher's next revision on, whole revisions only and as many as one response
-// may hold, and moves the watcher behind them.
-Hub::Delivery Hub::ReadOn(Watcher* watcher, Work& work) {
-  return recent_.Holds(watcher->next_revision) ? ReadOnFromRecent(watcher, work)
-                                               : ReadOnFromHistory(watcher, work);
-}
-
-Hub::Delivery Hub::ReadOnFromRecent(Watcher* watcher, Work& work) const {
-  SIM_REACHED("watch.caught_up_from_recent");
-  Delivery delivery{.watcher = watcher};
-  int64_t& next = watcher->next_revision;
-  for (size_t i = 0; i < options_.catch_up_revisions_max && recent_.Holds(next) &&
-                     delivery.own.size() < options_.catch_up_bytes_max;
-       ++i, ++next) {
-    Collect(recent_.At(next), delivery);
-    ++work.revisions;
-  }
-  work.bytes += delivery.own.size();
-  return delivery;
-}
-
-Hub::Delivery Hub::ReadOnFromHistory(Watcher* watcher, Work& work) {
-  SIM_REACHED("watch.caught_up_from_history");
-  Delivery delivery{.watcher = watcher};
-  int64_t& next = watcher->next_revision;
-  if (last_read_.empty() || next < last_read_.front()->revision ||
-      next > last_read_.back()->revision) {
-    last_read_ =
-        history_->ReadEvents(next, options_.catch_up_revisions_max, options_.catch_up_bytes_max);
-    for (const SharedRevisionEvents& revision : last_read_) work.bytes += MemoryBytes(*revision);
-  } else {
-    SIM_REACHED("watch.history_read_shared");
-  }
-  if (last_read_.empty()) next = history_->revision() + 1;
-  for (const SharedRevisionEvents& revision : last_read_) {
-    if (revision->revision < next) continue;
-    Collect(*revision, delivery);
-    next = revision->revision + 1;
-    ++work.revisions;
-  }
-  return delivery;
-}
-
-void Hub::Collect(const RevisionEvents& revision, Delivery& delivery) const {
-  const Watcher& watcher = *delivery.watcher;
-  for (size_t i = 0; i < revision.events.size(); ++i) {
-    const Event& event = revision.events[i];
-    const bool wants = watcher.Wants(event) || SEEDED_BUG(kFilterIgnoredOnCatchUp);
-    if (!watcher.range.Contains(event.key) || !wants) continue;
-    std::optional<Record> previous;
-    if (watcher.prev_kv && !SEEDED_BUG(kPrevKvMissingOnCatchUp)) {
-      previous = PreviousRecord(revision, i, *history_);
-    }
-    AppendEncodedEvent(event, previous ? &*previous : nullptr, delivery.own);
-    ++delivery.event_count;
-  }
+Instant Hub::NextRun() const {
+  if (unsynced_.any_ready() || !sending_.empty()) return Instant::min();
+  const Instant next = std::min(progress_.Next(), source_.next_release());
+  if (scans_.empty()) return next;
+  if (scans_.FirstFrom(FirstNearRevision()) != nullptr) return Instant::min();
+  return std::min(next, scans_paused_until_);
 }
 
 // ---- Progress. ----
@@ -317,7 +314,7 @@ WatchStats Hub::Stats() const {
   }
   stats.unsynced = static_cast<int64_t>(unsynced_.size());
   stats.slow = static_cast<int64_t>(unsynced_.slow());
-  stats.revisions_behind = unsynced_.Behind(history_->revision());
+  stats.revisions_behind = unsynced_.Behind(history().revision());
   stats.events_sent = events_sent_;
   return stats;
 }

@@ -17,7 +17,7 @@ namespace conclave::kv {
 class HubFixture : public testing::Test {
  protected:
   explicit HubFixture(const WatchOptions& options = {}) : options_(options) {
-    hub_ = WatchHub::New(options_, &history_, /*seed=*/1);
+    hub_ = history_.NewHub(options_, /*seed=*/1);
     stream_ = hub_->NewStream(&sink_);
   }
 
@@ -28,10 +28,7 @@ class HubFixture : public testing::Test {
   void Apply(const std::vector<FakeHistory::Change>& changes) {
     hub_->Publish({history_.Apply(changes)});
   }
-  void Compact(int64_t revision) {
-    history_.Compact(revision);
-    hub_->Compacted(revision);
-  }
+  void Compact(int64_t revision) { history_.Compact(revision, hub_.get()); }
 
   // Creates the watcher and forgets the created response.
   void Watch(const WatchCreate& create) {
@@ -47,7 +44,7 @@ class HubFixture : public testing::Test {
   void Restart(const WatchOptions& options) {
     stream_.reset();
     options_ = options;
-    hub_ = WatchHub::New(options_, &history_, /*seed=*/1);
+    hub_ = history_.NewHub(options_, /*seed=*/1);
     stream_ = hub_->NewStream(&sink_);
   }
 

@@ -6,10 +6,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "kvstore/watch/large_revision.h"
 #include "kvstore/watch/watch_hub.h"
 #include "kvstore/watch/watcher.h"
 
@@ -36,7 +39,12 @@ class HubStream final : public WatchStream {
 
   // ---- For the hub. ----
 
-  bool Writable() const { return sink_->Writable(); }
+  uint64_t number() const { return number_; }
+  bool Writable() const { return !large_response_ && !aborted_ && sink_->Writable(); }
+  // Returns true if a response with `bytes` of events may be sent now.
+  bool Admit(size_t bytes);
+  // Returns true if the stream waits for memory or for a large response, not just for its client.
+  bool IsHeldByMember() const { return awaits_memory_ || large_response_; }
   void OnPermissionsChanged() {
     if (!watchers_.empty()) sink_->OnPermissionsChanged();
   }
@@ -45,12 +53,29 @@ class HubStream final : public WatchStream {
                   size_t event_count);
   // Tells the client from where it may start again, and ends the watcher, which is deleted.
   void CancelCompacted(Watcher* watcher, int64_t compact_revision);
+  // Cancels and deletes the watcher.
+  void CancelWithReason(Watcher* watcher, std::string_view reason);
+
+  // Reserves the stream for one response, because clients expect even fragments to be adjacent.
+  void BeginLargeResponse(Watcher* watcher, const MeasuredEvents& events);
+  const std::optional<LargeResponse>& large_response() const { return large_response_; }
+  bool AcceptsChunk() const { return large_response_ && sink_->Writable(); }
+  // Sends the next chunk of the large response. Returns false if it was not sent.
+  bool SendChunk(const EventChunk& chunk);
+  // Abandons the large response, and with it the stream.
+  void Abort();
+
   // A periodic tick. False if no watcher of the stream wants ticks any more.
   bool NotifyProgress();
   // By id.
   const std::map<int64_t, std::unique_ptr<Watcher>>& watchers() const { return watchers_; }
 
  private:
+  // Sends a response without events, after the large response if there is one.
+  void Reply(WatchMessage message);
+  // Sends the message's events in fragments. The last one keeps the message's own flag.
+  void SendFragments(WatchMessage message);
+  bool NeedsFragments(const Watcher& watcher, size_t bytes) const;
   void ExtendBounds(const KeyRange& range);
   bool Taken(int64_t watch_id) const;
   int64_t ChooseId();
@@ -67,6 +92,10 @@ class HubStream final : public WatchStream {
   // that request, for which clients wait, and does not give the id to another watcher before.
   std::set<int64_t> compacted_ids_;
   int64_t next_id_ = 0;  // counts up also past cancelled watchers
+  std::optional<LargeResponse> large_response_;
+  std::vector<WatchMessage> held_replies_;  // the stream is aborted if there are too many
+  bool awaits_memory_ = false;
+  bool aborted_ = false;
 };
 
 }  // namespace conclave::kv

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 
 #include "kvstore/mvcc/event.h"
 
@@ -23,6 +24,9 @@ class RecentEvents {
   bool Holds(int64_t revision) const {
     return !revisions_.empty() && revisions_.front()->revision <= revision &&
            revision <= revisions_.back()->revision;
+  }
+  std::optional<int64_t> oldest() const {
+    return revisions_.empty() ? std::nullopt : std::optional(revisions_.front()->revision);
   }
   // Requires Holds(revision).
   const RevisionEvents& At(int64_t revision) const;

@@ -38,7 +38,9 @@ class RecordingSink : public WatchSink {
     messages_.push_back(std::move(received));
   }
   bool Writable() const override { return writable_; }
+  void Abort() override { aborted_ = true; }
 
+  bool aborted() const { return aborted_; }
   void set_writable(bool writable) { writable_ = writable; }
   const std::vector<ReceivedMessage>& messages() const { return messages_; }
   const ReceivedMessage& last() const {
@@ -50,6 +52,7 @@ class RecordingSink : public WatchSink {
 
  private:
   bool writable_ = true;
+  bool aborted_ = false;
   std::vector<ReceivedMessage> messages_;
 };
 

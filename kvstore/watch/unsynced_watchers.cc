@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kvstore/watch/scan_groups.h"
 #include "raft/base/check.h"
 
 namespace conclave::kv {
@@ -14,16 +15,17 @@ void UnsyncedWatchers::Add(std::list<Watcher*>& queue, Watcher* watcher, Watcher
 
 void UnsyncedWatchers::Remove(Watcher* watcher) {
   const bool ready = watcher->state == Watcher::State::kReady;
-  CHECK(ready || watcher->state == Watcher::State::kSlow);
-  (ready ? ready_ : slow_).erase(watcher->queue_position);
+  const bool slow = watcher->state == Watcher::State::kSlow;
+  CHECK(ready || slow || watcher->state == Watcher::State::kScanning);
+  (ready ? ready_ : slow ? slow_ : scanning_).erase(watcher->queue_position);
   watcher->state = Watcher::State::kUnplaced;
 }
 
 std::vector<Watcher*> UnsyncedWatchers::Before(int64_t revision) const {
   std::vector<Watcher*> before;
-  for (const std::list<Watcher*>* queue : {&ready_, &slow_}) {
+  for (const std::list<Watcher*>* queue : {&ready_, &scanning_, &slow_}) {
     for (Watcher* watcher : *queue) {
-      if (watcher->next_revision < revision) before.push_back(watcher);
+      if (NeededRevision(*watcher) < revision) before.push_back(watcher);
     }
   }
   return before;
@@ -31,9 +33,9 @@ std::vector<Watcher*> UnsyncedWatchers::Before(int64_t revision) const {
 
 int64_t UnsyncedWatchers::Behind(int64_t revision) const {
   int64_t behind = 0;
-  for (const std::list<Watcher*>* queue : {&ready_, &slow_}) {
+  for (const std::list<Watcher*>* queue : {&ready_, &scanning_, &slow_}) {
     for (const Watcher* watcher : *queue) {
-      behind += std::max<int64_t>(revision + 1 - watcher->next_revision, 0);
+      behind += std::max<int64_t>(revision + 1 - NeededRevision(*watcher), 0);
     }
   }
   return behind;

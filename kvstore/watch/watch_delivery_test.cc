@@ -236,7 +236,7 @@ TEST_F(WatchDeliveryTest, CatchUpIsFairAmongWatchers) {
   for (int i = 2; i <= 9; ++i) Put("a", std::to_string(i));
   Restart({.catch_up_revisions_max = 2});
   for (int i = 0; i < 3; ++i) Watch({.key = "a", .start_revision = 2});
-  for (int i = 0; i < 6; ++i) hub_->Run(Instant());
+  for (int i = 0; i < 2; ++i) hub_->Run(Instant());
   std::vector<int64_t> order;
   for (const ReceivedMessage& received : sink_.Take()) order.push_back(received.message.watch_id);
   EXPECT_THAT(order, ElementsAre(0, 1, 2, 0, 1, 2));
@@ -258,13 +258,56 @@ TEST_F(WatchDeliveryTest, WatchersThatStartTogetherShareTheReading) {
   Watch({.key = "a", .start_revision = 2});
   CatchUp();
   EXPECT_THAT(EventTexts(sink_.Take()),
-              ElementsAre("2:a=2 3:a=3 4:a=4 5:a=5", "3:a=3 4:a=4 5:a=5", "2:a=2 3:a=3 4:a=4 5:a=5",
+              ElementsAre("2:a=2 3:a=3 4:a=4 5:a=5", "2:a=2 3:a=3 4:a=4 5:a=5", "3:a=3 4:a=4 5:a=5",
                           "6:a=6 7:a=7", "6:a=6 7:a=7", "6:a=6 7:a=7"));
   EXPECT_EQ(history_.reads(), 2);
+  EXPECT_EQ(history_.views(), 0);
+}
 
-  Watch({.key = "a", .start_revision = 6});
+TEST_F(WatchDeliveryTest, WatchersOfTheSameEventsShareOneEncoding) {
+  struct AddressSink : RecordingSink {
+    void Send(WatchMessage message) override { addresses.push_back(message.encoded_events.data()); }
+    std::vector<const void*> addresses;
+  } sink;
+  Apply({{"a", "1"}, {"b", "1"}});
+  const auto stream = hub_->NewStream(&sink);
+  for (int i = 0; i < 2; ++i) stream->Create({.key = "a", .range_end = "c", .prev_kv = true});
+  Apply({{"a", "2"}, {"b", "2"}});
+  ASSERT_EQ(sink.addresses.size(), 4u);
+  EXPECT_EQ(sink.addresses[2], sink.addresses[3]);
+}
+
+TEST_F(WatchDeliveryTest, WatchersThatWaitForMemorySurviveACompaction) {
+  struct BudgetedSink : RecordingSink {
+    bool Admit(size_t) override {
+      set_writable(has_memory);
+      return has_memory;
+    }
+    bool has_memory = false;
+  } sink;
+  Put("a", "x");
+  const auto stream = hub_->NewStream(&sink);
+  for (int i = 0; i < 2; ++i) stream->Create({.key = "a", .prev_kv = true});
+  Put("a", "y");
+  Put("b", "z");
+  Compact(4);
+  sink.has_memory = true;
+  sink.set_writable(true);
+  stream->Resume();
   CatchUp();
-  EXPECT_EQ(history_.reads(), 3) << "what was read is not kept once nobody catches up";
+  EXPECT_THAT(EventTexts(sink.Take()), ElementsAre("3:a=y<x", "3:a=y<x"));
+}
+
+TEST_F(WatchDeliveryTest, NewWatchersWithOldStartRevisionsStarveNoOther) {
+  for (int i = 2; i <= 100; ++i) Put(i < 80 ? "a" : "b", "v");
+  Restart({.catch_up_revisions_max = 2});
+  Watch({.key = "b", .start_revision = 80});
+  for (int i = 0; i < 200; ++i) {
+    stream_->Create({.key = "a", .start_revision = 2, .watch_id = 1});
+    hub_->Run(Instant());
+    stream_->Cancel(1);
+  }
+  EXPECT_EQ(hub_->Stats().unsynced, 0);
 }
 
 TEST_F(WatchDeliveryTest, CatchUpGoesFromHistoryOverIntoTheRing) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -36,6 +37,10 @@ struct WatchMessage {
   // ready to append; good until Send returns.
   std::string_view encoded_events{};
   size_t event_count = 0;
+  // A large response is sent in parts of whole events. These fields give the bytes of its events
+  // in earlier and in later parts. Nothing else is sent on the stream between the parts.
+  size_t bytes_before = 0;
+  size_t bytes_after = 0;
 };
 
 // Where a stream's responses go: implemented by server/api over one gRPC stream.
@@ -47,17 +52,25 @@ class WatchSink {
   // False once the stream has as much queued as it may; WatchStream::Resume must be called when
   // that changes.
   virtual bool Writable() const = 0;
+  // Returns true if the member has memory for `bytes` of encoded events, which are then sent at
+  // once. After false, the sink is not Writable until it calls WatchStream::Resume.
+  virtual bool Admit(size_t /*bytes*/) { return true; }
   // Reports a change of users or permissions, before any later event is sent. Only streams with
   // watchers get it. The sink may call WatchStream::CancelUnless, but must not destroy a stream.
   virtual void OnPermissionsChanged() {}
+  // Reports that the remaining parts or fragments of a response were compacted. Nothing more is
+  // sent. The sink must make its client reconnect, but must not destroy the stream in this call.
+  virtual void Abort() {}
 };
 
 struct WatchOptions {
   size_t response_bytes_max = (1536 + 512) << 10;  // fragment size: max-request-bytes + 512 KiB
   Duration progress_interval = Seconds(600);
   size_t catch_up_revisions_max = 1000;  // per response while catching up
-  size_t catch_up_bytes_max = 4 << 20;   // read from history per watcher and round
+  size_t catch_up_bytes_max = 4 << 20;   // encoded at once, with previous values
   size_t recent_bytes_max = 64 << 20;    // ring of recent events that spares catch-up the disk
+  size_t step_work_max = 8192;           // per step, in units of one scanned event (work.h)
+  size_t message_bytes_max = (size_t{2} << 30) - 1024;  // of events in one Protobuf message
 };
 
 struct WatchCreate {
@@ -72,6 +85,7 @@ struct WatchCreate {
   int64_t watch_id = 0;  // 0: the stream assigns
 };
 
+class HistoryView;
 class WatchHub;
 
 // All watchers of one gRPC stream; destroying it cancels them silently.
@@ -109,10 +123,13 @@ class WatchHub {
  public:
   virtual ~WatchHub() = default;
 
+  // Returns a frozen view of the current history. The hub releases its views in Reload.
+  using NewView = std::function<std::unique_ptr<HistoryView>()>;
+
   // `history` must outlive the hub (or the next Reload) and is not read before the first stream is
   // made. Streams must be destroyed before their hub.
   static std::unique_ptr<WatchHub> New(const WatchOptions& options, const History* history,
-                                       uint64_t seed);
+                                       uint64_t seed, NewView new_view);
 
   virtual std::unique_ptr<WatchStream> NewStream(WatchSink* sink) = 0;
 
@@ -125,6 +142,9 @@ class WatchHub {
   // Likewise, instead, while there is no stream: nobody wants the events up to `revision`, and who
   // comes later reads them in history.
   virtual void PassOver(int64_t revision) = 0;
+  // Publishes the revisions up to `revision` without their events, which watchers then read from
+  // history. If `changed` is not empty, it covers all changed keys, and other watchers stay synced.
+  virtual void PublishFromHistory(int64_t revision, const std::vector<KeyRange>& changed = {}) = 0;
   virtual bool any_streams() const = 0;
   // From Store after a compaction of revisions: cancels watchers that can no longer be served.
   virtual void Compacted(int64_t compact_revision) = 0;

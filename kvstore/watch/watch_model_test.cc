@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -43,15 +44,37 @@ class Client final : public WatchSink {
   explicit Client(const FakeHistory* history) : history_(history) {}
 
   bool Writable() const override { return room_ > 0; }
+  bool Admit(size_t bytes) override {
+    if (room_ == 1 && bytes > 60) room_ = 0;
+    return Writable();
+  }
+  void Abort() override { aborted_ = true; }
   void Send(WatchMessage message) override {
+    ASSERT_FALSE(aborted_);
+    if (unfinished_) {
+      ASSERT_TRUE(message.event_count > 0 && message.watch_id == *unfinished_) << "interleaved";
+    }
     if (message.created) return Created(message);
     if (message.canceled) return Canceled(message);
     if (message.event_count == 0) return Progress(message);
     Events(message);
   }
 
-  void Expect(const WatchCreate& create) { creating_ = create; }
-  void ExpectCancel(int64_t id) { canceling_ = id; }
+  void Expect(const WatchCreate& create) {
+    creating_ = create;
+    asked_at_ = history_->revision();
+    awaits_reply_ = true;
+  }
+  void ExpectCancel(int64_t id) {
+    canceling_ = id;
+    asked_at_ = history_->revision();
+    awaits_reply_ = Taken(id);
+  }
+  // A reply can wait behind a large response.
+  bool awaits_reply() const { return awaits_reply_; }
+  bool aborted() const { return aborted_; }
+  int parts() const { return parts_; }
+  void BeforeCompaction() { compactions_.insert(history_->compact_revision()); }
   void set_room(int room) { room_ = room; }
   void forbid_compaction_cancels(bool forbid) { compaction_cancels_forbidden_ = forbid; }
   const std::map<int64_t, Observed>& watchers() const { return watchers_; }
@@ -81,14 +104,14 @@ class Client final : public WatchSink {
   }
 
   void Created(const WatchMessage& message) {
-    EXPECT_EQ(message.header_revision, history_->revision());
+    EXPECT_EQ(message.header_revision, asked_at_);
+    awaits_reply_ = false;
     const bool duplicate = creating_.watch_id != 0 && Taken(creating_.watch_id);
     const KeyRange range = WatchedRange(creating_.key, creating_.range_end);
     ASSERT_EQ(message.canceled, duplicate || range.empty());
     if (message.canceled) return;
     ASSERT_FALSE(Taken(message.watch_id));
-    const int64_t first =
-        creating_.start_revision != 0 ? creating_.start_revision : history_->revision() + 1;
+    const int64_t first = creating_.start_revision != 0 ? creating_.start_revision : asked_at_ + 1;
     watchers_[message.watch_id] = {
         .create = creating_, .range = range, .next = first, .fragments = {}};
   }
@@ -97,6 +120,7 @@ class Client final : public WatchSink {
     if (compacted_.erase(message.watch_id) != 0) {
       EXPECT_EQ(message.watch_id, canceling_);
       EXPECT_EQ(message.compact_revision, 0);
+      awaits_reply_ = false;
       return;
     }
     ASSERT_TRUE(watchers_.contains(message.watch_id));
@@ -106,12 +130,15 @@ class Client final : public WatchSink {
       ++compaction_cancels_;
       compacted_.insert(message.watch_id);
       EXPECT_FALSE(compaction_cancels_forbidden_) << "every watcher was synced";
-      EXPECT_EQ(message.compact_revision, history_->compact_revision());
+      // A cancellation that waited behind a large response names the compaction of its time.
+      EXPECT_TRUE(message.compact_revision == history_->compact_revision() ||
+                  compactions_.contains(message.compact_revision));
       EXPECT_EQ(message.header_revision, 0);
       EXPECT_LT(watcher.next, message.compact_revision);
     } else {
       EXPECT_EQ(message.watch_id, canceling_);
-      EXPECT_EQ(message.header_revision, history_->revision());
+      EXPECT_EQ(message.header_revision, asked_at_);
+      awaits_reply_ = false;
     }
     watchers_.erase(message.watch_id);
   }
@@ -139,13 +166,23 @@ class Client final : public WatchSink {
     } else if (!watcher.create.fragment) {
       EXPECT_FALSE(message.fragment);
     }
-    --room_;
+    const bool was_writable = room_-- > 0;
     etcdserverpb::WatchResponse decoded;
     ASSERT_TRUE(decoded.ParseFromString(std::string(message.encoded_events)));
     ASSERT_EQ(static_cast<size_t>(decoded.events_size()), message.event_count);
     std::vector<mvccpb::Event>& joined = watcher.fragments;
     joined.insert(joined.end(), decoded.events().begin(), decoded.events().end());
-    if (!message.fragment) CheckWhole(watcher, message, std::exchange(joined, {}));
+    if (bytes_after_ > 0) {
+      ++parts_;
+      EXPECT_TRUE(was_writable);
+      EXPECT_EQ(message.encoded_events.size() + message.bytes_after, bytes_after_);
+    }
+    EXPECT_EQ(message.bytes_before > 0, bytes_after_ > 0);
+    bytes_after_ = message.bytes_after;
+    unfinished_ = message.watch_id;
+    if (message.fragment || bytes_after_ > 0) return;
+    unfinished_.reset();
+    CheckWhole(watcher, message, std::exchange(joined, {}));
   }
 
   // `events` is one response with its fragments joined: exactly the watcher's next events, whole
@@ -191,6 +228,13 @@ class Client final : public WatchSink {
   std::set<int64_t> compacted_;  // ids of watchers that compactions have cancelled
   WatchCreate creating_;
   int64_t canceling_ = 0;
+  int64_t asked_at_ = 0;
+  bool awaits_reply_ = false;
+  std::set<int64_t> compactions_;
+  std::optional<int64_t> unfinished_;  // the watcher whose response has begun
+  size_t bytes_after_ = 0;
+  bool aborted_ = false;
+  int parts_ = 0;
   int room_ = 5;
   bool compaction_cancels_forbidden_ = false;
   int events_ = 0;
@@ -199,6 +243,8 @@ class Client final : public WatchSink {
 };
 
 struct Totals {
+  int parts = 0;
+  int aborts = 0;
   int events = 0;
   int progresses = 0;
   int compaction_cancels = 0;
@@ -206,12 +252,15 @@ struct Totals {
 
 class Model {
  public:
-  explicit Model(uint64_t seed)
-      : random_(seed), hub_(WatchHub::New(SmallLimits(), &history_, random_.Next())) {
+  explicit Model(uint64_t seed) : random_(seed), large_(seed % 2 == 0) {
+    WatchOptions options = SmallLimits();
+    if (large_) options.step_work_max = random_.Between(1, seed % 4 == 0 ? 12 : 200);
+    hub_ = history_.NewHub(options, random_.Next());
     for (int i = 0; i < 3; ++i) NewStream();
   }
 
   void Step() {
+    ReplaceAborted();
     const uint64_t dice = random_.Below(100);
     if (dice < 40) return Publish();
     if (dice < 52) return Create();
@@ -230,7 +279,12 @@ class Model {
       stream.client->set_room(1000000);
       stream.handle->Resume();
     }
-    while (hub_->NextRun() == Instant::min()) hub_->Run(now_);
+    while (hub_->Run(now_ += Milliseconds(30)) || hub_->Stats().unsynced > hub_->Stats().slow) {
+    }
+    ReplaceAborted();
+    hub_->Run(now_ + Seconds(1));
+    EXPECT_EQ(history_.views(), 0);
+    totals.aborts += aborts_;
     EXPECT_EQ(hub_->Stats().unsynced, 0);
     for (Stream& stream : streams_) {
       EXPECT_EQ(stream.handle->watcher_count(), stream.client->watchers().size());
@@ -238,6 +292,8 @@ class Model {
         EXPECT_EQ(stream.client->NextMatching(watcher, watcher.next), 0) << "watcher " << id;
         EXPECT_TRUE(watcher.fragments.empty());
       }
+      EXPECT_FALSE(stream.client->awaits_reply());
+      totals.parts += stream.client->parts();
       totals.events += stream.client->events();
       totals.progresses += stream.client->progresses();
       totals.compaction_cancels += stream.client->compaction_cancels();
@@ -255,7 +311,7 @@ class Model {
 
   SharedRevisionEvents RandomRevision() {
     std::map<std::string, FakeHistory::Change> changes;
-    for (uint64_t n = random_.Between(1, 4); n > 0; --n) {
+    for (uint64_t n = random_.Between(1, large_ ? 12 : 4); n > 0; --n) {
       const std::string key = RandomKey();
       if (history_.Lives(key) && random_.OneIn(3)) {
         changes[key] = {key, std::nullopt};
@@ -271,12 +327,20 @@ class Model {
   void Publish() {
     std::vector<SharedRevisionEvents> revisions;
     for (uint64_t n = random_.Between(1, 3); n > 0; --n) revisions.push_back(RandomRevision());
+    if (large_ && random_.OneIn(4)) {
+      std::vector<KeyRange> changed;
+      for (const Event& event : revisions[0]->events)
+        changed.push_back(WatchedRange(event.key, ""));
+      if (random_.OneIn(2)) changed.clear();
+      hub_->PublishFromHistory(revisions[0]->revision, changed);
+      revisions.erase(revisions.begin());
+    }
     hub_->Publish(revisions);
   }
 
   void Create() {
     Stream& stream = RandomStream();
-    if (stream.client->watchers().size() >= 12) return;
+    if (stream.client->watchers().size() >= 12 || stream.client->awaits_reply()) return;
     WatchCreate create{.key = RandomKey()};
     if (random_.OneIn(2)) {
       create.range_end = random_.OneIn(4) ? std::string(1, '\0') : RandomKey();
@@ -298,14 +362,16 @@ class Model {
   void Cancel() {
     Stream& stream = RandomStream();
     const auto id = static_cast<int64_t>(random_.Below(12));
+    if (stream.client->awaits_reply()) return;
     stream.client->ExpectCancel(id);
     stream.handle->Cancel(id);
-    EXPECT_FALSE(stream.client->Taken(id));
+    EXPECT_EQ(stream.client->Taken(id), stream.client->awaits_reply());
   }
 
   void Run() {
     now_ += Milliseconds(static_cast<int64_t>(random_.Below(400)));
-    hub_->Run(now_);
+    if (large_ && random_.OneIn(40)) now_ += Seconds(30);
+    for (uint64_t n = random_.Between(1, large_ ? 20 : 1); n > 0; --n) hub_->Run(now_);
   }
 
   void ChangeRoom() {
@@ -320,8 +386,8 @@ class Model {
     if (newest <= oldest + 1) return;
     const bool all_synced = hub_->Stats().unsynced == 0;
     for (Stream& stream : streams_) stream.client->forbid_compaction_cancels(all_synced);
-    history_.Compact(static_cast<int64_t>(random_.Between(oldest + 1, newest)));
-    hub_->Compacted(history_.compact_revision());
+    for (Stream& stream : streams_) stream.client->BeforeCompaction();
+    history_.Compact(static_cast<int64_t>(random_.Between(oldest + 1, newest)), hub_.get());
     for (Stream& stream : streams_) stream.client->forbid_compaction_cancels(false);
   }
 
@@ -337,12 +403,25 @@ class Model {
     streams_.push_back(std::move(stream));
   }
 
+  void ReplaceAborted() {
+    for (Stream& stream : streams_) {
+      if (!stream.client->aborted()) continue;
+      EXPECT_GT(history_.compact_revision(), 0);
+      ++aborts_;
+      stream.handle.reset();
+      stream.client = std::make_unique<Client>(&history_);
+      stream.handle = hub_->NewStream(stream.client.get());
+    }
+  }
+
   void ReplaceStream() {
     streams_.erase(streams_.begin() + static_cast<ptrdiff_t>(random_.Below(streams_.size())));
     NewStream();
   }
 
   Random random_;
+  const bool large_;  // revisions often exceed a step
+  int aborts_ = 0;
   FakeHistory history_;
   std::unique_ptr<WatchHub> hub_;
   std::vector<Stream> streams_;
@@ -359,6 +438,8 @@ TEST(WatchModel, EveryWatcherGetsItsHistory) {
   }
   // The rare paths were really walked.
   EXPECT_GT(totals.events, 100000);
+  EXPECT_GT(totals.parts, 1000);
+  EXPECT_GT(totals.aborts, 10);
   EXPECT_GT(totals.progresses, 1000);
   EXPECT_GT(totals.compaction_cancels, 1000);
 }
