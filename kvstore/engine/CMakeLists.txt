@@ -15,7 +15,7 @@ conclave_test(kv_engine_test
     leveldb_manifest_test.cc leveldb_room_test.cc memory_engine_test.cc read_ahead_test.cc value_collector_test.cc write_buffer_test.cc
     leveldb_home_test.cc
   APART leveldb_damage_test.cc snapshot_test.cc
-  DEPS conclave_kv_engine)
+  DEPS conclave_kv_engine ASAN)
 # On a drained engine, whose threads take turns with the caller's.
 conclave_test(engine_crash_images_test SOURCES leveldb_crash_images_test.cc DEPS conclave_kv_engine ONE_THREAD)
 conclave_test(deleted_rows_test SOURCES dead_spans_test.cc sweeper_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)

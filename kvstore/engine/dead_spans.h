@@ -63,7 +63,7 @@ class SpanList {
   size_t key_bytes_ = 0;
 };
 
-// The spans of all sources at one moment. They hold for a reader that takes its runs at that moment.
+// The spans of all sources at one moment. They hold for a reader that takes its runs then.
 struct KnownSpans {
   struct OfRun {
     std::weak_ptr<const SortedRun> run;

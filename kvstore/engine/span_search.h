@@ -13,7 +13,7 @@
 namespace conclave::kv {
 
 // Adds the spans that the tables will have once `sealed` is flushed, and reports those below
-// `history_from` as waste. Must run before the flush, while LevelDB still stops at the deleted rows.
+// `history_from` as waste. Must run before the flush, while LevelDB still stops at those rows.
 void FindSpansBeforeFlush(Database database, const WriteBuffer& buffer, const SortedRun& sealed,
                           std::string_view history_from);
 

@@ -1,5 +1,5 @@
-// Removes deleted data from the engine's files, on a thread of its own. A sweep merges one key range
-// whose tombstones cost readers too much. A purge (Engine::Purge) cleans all tables and value files.
+// Removes deleted data from the engine's files, on a thread of its own. A sweep merges a key range
+// whose tombstones cost readers too much. A purge (Engine::Purge) cleans all files.
 #pragma once
 
 #include <atomic>
