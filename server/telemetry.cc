@@ -51,6 +51,16 @@ void ReadRoster(const conclavepb::RosterResponse& roster, raft::NodeId self,
   }
 }
 
+void ReadBudget(const ReplyBudget& budget, ServerReading& reading) {
+  const ReplyBudgetStats ranges = budget.stats();
+  reading.range_bytes = ranges.bytes;
+  reading.ranges_waiting = ranges.waiting;
+  reading.ranges_refused = ranges.refused;
+  reading.response_bytes = ranges.bytes + ranges.output_bytes;
+  reading.response_bytes_max = budget.bytes();
+  reading.response_evictions = ranges.evicted;
+}
+
 }  // namespace
 
 Telemetry::Telemetry(const ServerConfig& config, const DispatchTable& methods, const Executor* lane,
@@ -161,13 +171,7 @@ ServerReading Telemetry::Read() const {
   reading.watch_revisions_behind = watches.revisions_behind;
   reading.leases = store.lessor().size();
   reading.leases_expired = stats.leases_expired;
-  const ReplyBudgetStats ranges = reply_budget_->stats();
-  reading.range_bytes = ranges.bytes;
-  reading.ranges_waiting = ranges.waiting;
-  reading.ranges_refused = ranges.refused;
-  reading.response_bytes = ranges.bytes + ranges.output_bytes;
-  reading.response_bytes_max = reply_budget_->bytes();
-  reading.response_evictions = ranges.evicted;
+  ReadBudget(*reply_budget_, reading);
   const RequestMemoryStats requests = request_memory_->stats();
   reading.request_bytes = requests.bytes;
   reading.request_connections_waiting = requests.waiting;

@@ -1,5 +1,6 @@
 #include "server/lanes/call_relay.h"
 
+#include <atomic>
 #include <cstdint>
 #include <limits>
 #include <utility>
@@ -22,8 +23,8 @@ constexpr size_t kNoBytesMax = std::numeric_limits<size_t>::max();
 // home lane.
 class CallRelay::Answers : public RelayedCallOwner, private TurnEndListener {
  public:
-  Answers(EventLoop* home, Mailbox<RelayedAnswer>* answers)
-      : TurnEndListener(home), home_(home), answers_(answers) {}
+  Answers(EventLoop* io, EventLoop* home, Mailbox<RelayedAnswer>* answers)
+      : TurnEndListener(home), io_(io), home_(home), answers_(answers) {}
   // The relay goes.
   void Close() { answers_ = nullptr; }
 
@@ -37,6 +38,16 @@ class CallRelay::Answers : public RelayedCallOwner, private TurnEndListener {
     return held_bytes_ <= kHeldBytesMax;
   }
   Executor* home() const override { return home_; }
+  bool IsSenderLate() override {
+    if (answers_ == nullptr) return false;
+    if (probe_pending_->exchange(true)) return home_->Now() - probed_at_ >= kLoopLateAfter;
+    probed_at_ = home_->Now();
+    // A timer runs only after the turn's output, unlike a posted task.
+    io_->Post([io = io_, pending = probe_pending_] {
+      io->RunAt(io->Now(), [pending] { *pending = false; });
+    });
+    return false;
+  }
 
  private:
   void OnTurnEnd() override {
@@ -48,11 +59,14 @@ class CallRelay::Answers : public RelayedCallOwner, private TurnEndListener {
     if (answers_ != nullptr) answers_->Hand(batch_, 0);
   }
 
+  EventLoop* const io_;
   EventLoop* const home_;
   Mailbox<RelayedAnswer>* answers_;
   std::vector<std::shared_ptr<RelayedCall>> dirty_;
   std::vector<RelayedAnswer> batch_;  // kept for its capacity
   int64_t held_bytes_ = 0;
+  const std::shared_ptr<std::atomic<bool>> probe_pending_ = std::make_shared<std::atomic<bool>>();
+  Instant probed_at_{};
 };
 
 // Hears of a call over there. On the I/O lane.
@@ -127,7 +141,7 @@ CallRelay::CallRelay(EventLoop* io, EventLoop* home, const DispatchTable* served
       answers_(io, kNoBytesMax, [this](RelayedAnswer& answer) { Carry(answer); }),
       events_out_(io, &events_),
       observed_out_(io, &observed_),
-      answers_out_(std::make_shared<Answers>(home, &answers_)),
+      answers_out_(std::make_shared<Answers>(io, home, &answers_)),
       observer_([&] {
         for (const Method* method : served->All()) AddMethod(*method);
         return std::make_unique<Observer>(&observed_out_, methods_, *served);

@@ -16,6 +16,7 @@
 
 #include "raft/base/executor.h"
 #include "server/rpc/call.h"
+#include "server/rpc/remote_output.h"
 
 namespace conclave::server {
 
@@ -42,9 +43,13 @@ class RelayedCallOwner {
   // hold too many now.
   [[nodiscard]] virtual bool CountHeld(int64_t change) = 0;
   virtual Executor* home() const = 0;
+  // See RemoteOutput.
+  virtual bool IsSenderLate() { return false; }
 };
 
-class RelayedCall final : public Call, public std::enable_shared_from_this<RelayedCall> {
+class RelayedCall final : public Call,
+                          public RemoteOutput,
+                          public std::enable_shared_from_this<RelayedCall> {
  public:
   // `client` is the I/O lane's. `output_high_mark` in bytes: Http2Options::call_output_high_mark.
   RelayedCall(std::shared_ptr<RelayedCallOwner> owner, CallRef client, size_t output_high_mark)
@@ -68,6 +73,8 @@ class RelayedCall final : public Call, public std::enable_shared_from_this<Relay
   void PauseReading() override;
   void ResumeReading() override;
   void SetHandler(std::unique_ptr<StreamHandler> handler) override;
+
+  bool IsSenderLate() override { return owner_->IsSenderLate(); }
 
   // What follows is the relay's, on the home lane.
   RelayedAnswer TakeAnswer();

@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "server/rpc/remote_output.h"
+
 namespace conclave::server {
 namespace {
 
@@ -12,6 +14,13 @@ constexpr uint64_t kProgressBytes = 16 << 10;
 // A buffer is freed as a whole. Messages above this size are queued in several buffers.
 constexpr uint64_t kBufferBytesMax = 2 << 20;
 constexpr size_t kEntriesBetweenSweeps = 256;
+// Shorter delays are normal, and their cause is not worth finding.
+constexpr Duration kUsualDelay = Milliseconds(500);
+
+bool WaitsForSender(Call* call) {
+  auto* const remote = dynamic_cast<RemoteOutput*>(call);
+  return remote != nullptr && remote->IsSenderLate();
+}
 
 }  // namespace
 
@@ -21,7 +30,8 @@ void OutputLedger::Measure(Entry& entry, Instant now) {
   const uint64_t sent = std::exchange(entry.sent, 0);
   const uint64_t expected = entry.queued + sent;
   entry.taken += expected - std::min(expected, queued);
-  if (!entry.listed || entry.taken >= std::min(kProgressBytes, entry.queued)) {
+  if (!entry.listed || entry.taken >= std::min(kProgressBytes, entry.queued) ||
+      (now - entry.progress_at > kUsualDelay && WaitsForSender(call.get()))) {
     entry.progress_at = now;
     entry.taken = 0;
   }

@@ -6,6 +6,7 @@
 #include "kvstore/errors.h"
 #include "raft/base/check.h"
 #include "raft/base/probe.h"
+#include "server/rpc/remote_output.h"
 
 namespace conclave::server {
 namespace {
@@ -208,11 +209,12 @@ void ReplyBudget::OnTimer() {
   timer_ = 0;
   timer_at_ = kNever;
   if (lane_->Now() >= NextSweep()) {
+    const bool is_late = lane_->Now() - NextSweep() >= kLoopLateAfter;
     swept_at_ = lane_->Now();
     ledger_.Sweep(swept_at_);
     ReviewWaiters();
     Admit();
-    EvictForWaiters();
+    if (!is_late) EvictForWaiters();
   }
   NotifyAdmitted();
   Admit();

@@ -12,6 +12,8 @@
 #include "kvstore/errors.h"
 #include "raft/base/manual_executor.h"
 #include "raft/base/random.h"
+#include "server/rpc/fake_call.h"
+#include "server/rpc/remote_output.h"
 
 namespace conclave::server {
 namespace {
@@ -38,6 +40,23 @@ class ReplyBudgetTest : public ::testing::Test {
   std::vector<std::string> told_;
   std::deque<std::unique_ptr<ReplyBudget::Reservation>> reservations_;
 };
+
+TEST(OutputLedger, DoesNotEvictAClientForItsBusyIoThread) {
+  struct Relayed : FakeCall, RemoteOutput {
+    bool IsSenderLate() override { return late; }
+    bool late = true;
+  };
+  const auto call = std::make_shared<Relayed>();
+  call->BlockOutput(1 << 20);
+  OutputLedger ledger(1 << 20);
+  Instant now{};
+  ledger.Update(std::make_shared<OutputLedger::Entry>(OutputLedger::Entry{.call = call}), now);
+  for (const bool late : {true, false}) {
+    call->late = late;
+    ledger.Sweep(now += Seconds(4));
+    EXPECT_EQ(ledger.EvictStalled(1, now - Seconds(3)), late ? 0 : 1);
+  }
+}
 
 TEST_F(ReplyBudgetTest, GivesAtOnceWhatIsThere) {
   Ask(60);

@@ -73,6 +73,14 @@ class ResponseMemoryTest(ListenerTest):
                 for call in [self.client.call_later(method, **fields) for _ in range(CLIENTS)]:
                     self.assertIn(VALUE, call.result().SerializeToString())
 
+    def test_previous_values_on_disk_are_counted(self):
+        for i in range(CLIENTS):
+            self.client.call("KV.Put", key=b"%d" % i, value=VALUE)
+        self.restart()
+        with self.bounded():
+            for call in [self.client.call_later(("KV.Put", "KV.DeleteRange")[i % 2], key=b"%d" % i, prev_kv=True) for i in range(CLIENTS)]:
+                self.assertIn(VALUE, call.result().SerializeToString())
+
     def test_every_watcher_gets_every_event(self):
         create = rpc.pb.WatchRequest(create_request={"key": b"large", "prev_kv": True})
         streams = [self.client.stream("Watch.Watch", iter([create])) for _ in range(CLIENTS // 2)]
