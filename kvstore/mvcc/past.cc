@@ -17,8 +17,8 @@
 namespace conclave::kv {
 namespace {
 
-// Reads the keys of a span as they were at a revision. The keys that were live then are live now, or
-// have been deleted since and have a pointer for that.
+// Reads the keys of a span as they were at a revision. The keys that were live then are live now,
+// or have been deleted since and have a pointer for that.
 class PastScan {
  public:
   PastScan(const EngineReader* engine, const KeySpan& span, int64_t revision)

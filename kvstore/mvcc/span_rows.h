@@ -1,4 +1,5 @@
-// Iterators over the engine rows of a span of keys. Callers must still check each row's key.
+// Iterators over the engine rows of a span of keys. Reads of older revisions use them, on any
+// thread. Callers must still check each row's key.
 #pragma once
 
 #include <memory>
@@ -10,7 +11,8 @@
 
 namespace conclave::kv {
 
-// Returns an iterator at the first row of `span`. `set_row_key` is SetLatestKey or SetPointerPrefix.
+// Returns an iterator at the span's first row. `set_row_key` is SetLatestKey or
+// SetPointerPrefix.
 inline std::unique_ptr<Iterator> SeekSpanRows(const EngineReader& engine, const KeySpan& span,
                                               void (*set_row_key)(std::string_view, std::string&)) {
   std::string begin;

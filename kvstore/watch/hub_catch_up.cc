@@ -1,4 +1,4 @@
-// The part of the hub that serves unsynced watchers, in steps of bounded work. A watcher of few keys
+// The part of the hub that serves unsynced watchers, in bounded steps. A watcher of few keys
 // with few changes is served by a search of those keys. All others share scans of the history.
 #include <fmt/format.h>
 

@@ -1,6 +1,6 @@
-// The watchers that are behind: those ready to catch up, served in turn, those that scan, and the slow ones, whose
-// streams cannot take more until they are resumed. Used by the hub, apply lane; every operation but
-// Before and Behind costs O(1).
+// The watchers that are behind: those ready to catch up, served in turn, those that scan, and the
+// slow ones, whose streams cannot take more until they are resumed. Used by the hub, apply lane;
+// every operation but Before and Behind costs O(1).
 #pragma once
 
 #include <cstddef>
