@@ -1,6 +1,6 @@
 # The simulator: swarm options, nemesis, the life of a run, and the program.
 conclave_library(conclave_sim_runner SIMULATION
-  SOURCES jobs.cc mutants.cc nemesis.cc partition.cc result_json.cc run.cc swarm.cc swarm_options.cc divergence.cc replicas.cc
+  SOURCES jobs.cc mutants.cc nemesis.cc partition.cc result_json.cc run.cc swarm.cc swarm_options.cc divergence.cc replicas.cc bit_rot.cc
   APART space.cc
   DEPS conclave_sim_world conclave_workload fmt::fmt nlohmann_json::nlohmann_json)
 
@@ -19,7 +19,7 @@ conclave_add_test(sim_same_trace LABELS sim load ci COMMAND ${simulate} --seeds 
 # watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.
 conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --seeds 200 --kills 1
   --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
-  --mutant event-lost-on-sync --mutant compares-answered-locally
+  --mutant event-lost-on-sync --mutant compares-answered-locally --mutant repair-not-verified --mutant scrub-skips-values
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
   --mutant replica-skips-read-index --mutant replica-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)

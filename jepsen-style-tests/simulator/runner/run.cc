@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "jepsen-style-tests/simulator/runner/bit_rot.h"
 #include "jepsen-style-tests/simulator/runner/divergence.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
 #include "jepsen-style-tests/simulator/runner/replicas.h"
@@ -88,7 +89,7 @@ class Run {
   // All phases, one after the other; ends early when something is wrong.
   void Live() {
     if (!Faults() || !HealedCore() || !Calm()) return;
-    if (!FullDisk() || !FullReplica() || !FullStore() || !WrongState()) return;
+    if (!FullDisk() || !FullReplica() || !FullStore() || !WrongState() || !BitRot()) return;
     if (!FinalReads() || !PreferredLeads()) return;
     leaders_.End();
     facts_.healthy = leaders_.intervals();
@@ -358,10 +359,7 @@ class Run {
   // about that (docs/operations/integrity.md).
   bool WrongState() {
     const raft::CoreConfig& core = swarm_.world.member.node.core;
-    const bool watched =
-        std::any_of(workloads_.begin(), workloads_.end(),
-                    [](const auto& workload) { return workload->name() == "watch"; });
-    if (!swarm_.divergence || watched) return true;
+    if (!swarm_.divergence || IsWatched()) return true;
     if (!RunUntil([&] { return world_.MembersSettled(); }, kSettleMax)) return Sound();
     if (!AllVotersServe()) return true;  // or the sound ones may be no quorum
     const Duration fenced_within =
@@ -374,6 +372,20 @@ class Run {
       return false;
     }
     return Sound();
+  }
+
+  bool IsWatched() const {
+    return std::any_of(workloads_.begin(), workloads_.end(),
+                       [](const auto& workload) { return workload->name() == "watch"; });
+  }
+
+  // In a healthy cluster a value rots on every voter, and is repaired.
+  bool BitRot() {
+    if (!swarm_.world.member.leveldb) return true;
+    if (!RunUntil([&] { return world_.MembersSettled(); }, kSettleMax)) return Sound();
+    return !AllVotersServe() ||
+           RunDrill(RotValues(world_, session_, !IsWatched(), random_.Stream("rot")),
+                    "a corrupt store is never replaced");
   }
 
   bool FinalReads() {

@@ -101,6 +101,8 @@ void DrawStore(Random random, MemberOptions& member) {
   Random txns = random.Stream("txns");
   store.long_txn_keys = OneOf<int64_t>(txns, {1, 10, 2000});
   store.long_txn_bytes = OneOf<size_t>(txns, {1, 200, 1 << 20});
+  Random deletes = random.Stream("large deletes");
+  store.large_delete_keys = OneOf<size_t>(deletes, {1, 3, 4000});
   Random cache = random.Stream("cache");
   store.record_cache_bytes = OneOf<size_t>(cache, {0, 2'000, 16 << 20});
   Random sessions = random.Stream("sessions");

@@ -5,4 +5,4 @@ conclave_library(conclave_sim_invariants
 conclave_test(sim_invariants_test
   SOURCES observed_member_test.cc raft_invariants_loss_test.cc raft_invariants_state_test.cc raft_invariants_test.cc
   DEPS conclave_sim_invariants conclave_stages
-  ONE_THREAD SLOW_UNDER_ASAN)
+  ONE_THREAD)

@@ -13,6 +13,7 @@
 #include "raft/base/check.h"
 #include "raft/base/text.h"
 #include "server/api/member.h"
+#include "server/proto/peer.pb.h"
 #include "server/zookeeper/service.h"
 
 namespace conclave::sim {
@@ -72,6 +73,11 @@ struct Member::Process : server::NodeObserver {
   void OnRemoved() override { member->world_->OnRemoved(*member); }
   void OnIntegrityNews(server::IntegrityNews news, raft::NodeId about) override {
     member->world_->OnIntegrityNews(*member, news, about);
+  }
+  void OnCorruption(std::string_view line) override {
+    // A repair must not hide a bug that corrupts files.
+    if (member->expects_rot_) return member->world_->Note("{}: {}", member->name(), line);
+    member->world_->Report(fmt::format("durability: corrupt file: {}: {}", member->name(), line));
   }
   void OnSnapshotNews(std::string_view line) override {
     member->world_->Note("{}: {}", member->name(), line);
@@ -261,6 +267,7 @@ absl::Status Member::StartProcess() {
   node_options.cluster_id = options_.cluster_id;
   node_options.core.id = id();
   node_options.name = name();
+  node_options.scrub_pause = Seconds(5);
   node_options.client_urls = {"http://" + ClientAddress(position())};
   node_options.log_watchdog.directory = kWalDirectory;
   node_options.space.directories = {kWalDirectory};
@@ -348,6 +355,26 @@ void Member::AskedByPeer(server::PeerMethod method, const std::string& request,
   process_->lane.Deliver([this, method, request, answer = std::move(answer)]() mutable {
     process_->links.OnCall(method, request, std::move(answer));
   });
+}
+
+absl::StatusOr<std::string> Member::CallAndWait(Member& peer, server::PeerMethod method,
+                                                const std::string& request) {
+  const auto result =
+      std::make_shared<absl::StatusOr<std::string>>(absl::UnavailableError("no response"));
+  if (peer.silent() || peer.lane().paused() || world_->LinkIsCut(position_, peer.position_) ||
+      world_->LinkIsCut(peer.position_, position_)) {
+    return *result;
+  }
+  peer.process_->links.OnCall(method, request, [result](absl::StatusOr<std::string> response) {
+    *result = std::move(response);
+  });
+  peerpb::ValuesResponse response;
+  if (!result->ok() || !response.ParseFromString(**result) || response.values().empty() ||
+      !std::exchange(gets_wrong_copy_, false)) {
+    return *result;
+  }
+  response.set_values(0, WrongCopy(response.values(0)));
+  return response.SerializeAsString();
 }
 
 void Member::OnConnected(raft::NodeId peer) {

@@ -116,6 +116,14 @@ class Member {
   // That was done, and it has no state yet.
   bool state_is_lost() const;
 
+  // Allows the member to find corrupt files, and makes the next copy of a value that it fetches a
+  // WrongCopy.
+  void ExpectRot() { expects_rot_ = gets_wrong_copy_ = true; }
+  static std::string WrongCopy(std::string value) { return value.replace(0, 2, "??"); }
+  // Implements PeerCalls::CallPeerAndWait, which takes no simulated time.
+  absl::StatusOr<std::string> CallAndWait(Member& peer, server::PeerMethod method,
+                                          const std::string& request);
+
   // From the network.
   void ReceiveFromPeer(const Bytes& bytes, bool garbled = false);
   void AskedByPeer(server::PeerMethod method, const std::string& request,
@@ -147,6 +155,8 @@ class Member {
   std::unique_ptr<Process> process_;
   bool ever_damaged_ = false;    // its engine was
   bool engine_damaged_ = false;  // and no other one has come in its place yet
+  bool expects_rot_ = false;
+  bool gets_wrong_copy_ = false;
   bool broken_ = false;
   bool retired_ = false;
   uint64_t runs_ = 0;

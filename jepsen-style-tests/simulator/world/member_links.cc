@@ -102,6 +102,14 @@ void MemberLinks::CallPeer(raft::NodeId peer, server::PeerMethod method, std::st
        request = std::move(request)] { Ask(world, alive, from, to, id, method, request); });
 }
 
+absl::StatusOr<std::string> MemberLinks::CallPeerAndWait(raft::NodeId peer,
+                                                         server::PeerMethod method,
+                                                         const std::string& request, Duration) {
+  Member* const other = world_->FindMember(peer);
+  if (other == nullptr) return absl::UnavailableError("no such member");
+  return world_->member(self_).CallAndWait(*other, method, request);
+}
+
 // The question has arrived at `to`; the answer goes back over the network.
 void MemberLinks::Ask(World* world, std::weak_ptr<MemberLinks*> asker, raft::NodeId from,
                       raft::NodeId to, uint64_t question, server::PeerMethod method,

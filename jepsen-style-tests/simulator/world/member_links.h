@@ -33,6 +33,9 @@ class MemberLinks : public LinksBase {
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, server::PeerMethod method, std::string request, Duration timeout,
                 Answer answer) override;
+  absl::StatusOr<std::string> CallPeerAndWait(raft::NodeId peer, server::PeerMethod method,
+                                              const std::string& request,
+                                              Duration timeout) override;
 
   // From the world, on this member's lane.
   void Receive(const Bytes& bytes, bool garbled);

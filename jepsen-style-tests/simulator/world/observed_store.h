@@ -110,6 +110,9 @@ class ObservedStore final : public kv::Store {
   std::optional<std::string> KeyPast(std::string_view key, int64_t bytes) const override {
     return store_->KeyPast(key, bytes);
   }
+  uint64_t PairBytes(const kv::KeySpan& span, uint64_t bytes_max) const override {
+    return store_->PairBytes(span, bytes_max);
+  }
   absl::StatusOr<kv::RangeWork> PrepareRange(
       const etcdserverpb::RangeRequest& request) const override {
     return store_->PrepareRange(request);

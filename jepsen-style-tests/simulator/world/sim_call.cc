@@ -31,27 +31,21 @@ void ClientCall::Cancel() {
   ToServer([](ServedCall& served) { served.Close(); });
 }
 
-void ClientCall::Deliver(std::string message) {
-  if (over_) return;
-  if (!reading_) {
-    unread_.push_back(std::move(message));
-    return;
-  }
-  Take(message);
-}
+void ClientCall::Deliver(std::string message) { DeliverPart(message, /*last=*/true); }
 
-// Only answers of unary calls come in parts, and those are read as they come.
+// An entry of `unread_` is a part, followed by one byte that is 1 if the part ends its message.
 void ClientCall::DeliverPart(std::string_view part, bool last) {
   if (over_) return;
-  CHECK(reading_);
-  ToServer([bytes = part.size()](ServedCall& served) { served.OnTaken(bytes); });
-  parts_ += part;
-  if (last && events_.message) events_.message(std::exchange(parts_, {}));
+  std::string entry = std::string(part) + static_cast<char>(last);
+  if (reading_) return Take(entry);
+  unread_.push_back(std::move(entry));
 }
 
 void ClientCall::Take(const std::string& message) {
-  ToServer([bytes = message.size()](ServedCall& served) { served.OnTaken(bytes); });
-  if (events_.message) events_.message(message);
+  const size_t bytes = message.size() - 1;
+  ToServer([bytes](ServedCall& served) { served.OnTaken(bytes); });
+  parts_.append(message, 0, bytes);
+  if (message.back() != 0 && events_.message) events_.message(std::exchange(parts_, {}));
 }
 
 void ClientCall::ResumeReading() {

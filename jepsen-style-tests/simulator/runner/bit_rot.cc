@@ -1,0 +1,112 @@
+#include "jepsen-style-tests/simulator/runner/bit_rot.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "kvstore/mvcc/value_layout.h"
+
+namespace conclave::sim {
+
+struct RottenValue {
+  Member* member;
+  std::string key;
+  std::string value;
+};
+
+namespace {
+
+constexpr Duration kRotPause = Milliseconds(100);
+constexpr Duration kRepairedWithin = Seconds(50);
+
+// Returns the member's value files that contain these bytes.
+std::vector<std::string> FilesWith(Member& member, const std::string& bytes) {
+  using Names = std::vector<std::string>;
+  Names paths;
+  for (const std::string& engine : member.disk().List("db").value_or(Names())) {
+    for (const std::string& name : member.disk().List("db/" + engine).value_or(Names())) {
+      const std::string path = fmt::format("db/{}/{}", engine, name);
+      if (!name.ends_with(".values")) continue;
+      if (member.disk().Contents(path).find(bytes) != std::string::npos) paths.push_back(path);
+    }
+  }
+  return paths;
+}
+
+Co<void> ReadRotten(World& world, Session& session, const RottenValue& rotten) {
+  session.GoTo(rotten.member->position());
+  const auto read = co_await session.Get(rotten.key);
+  if (read.ok() && (read.response.kvs().empty() || read.response.kvs(0).value() != rotten.value)) {
+    world.Report(fmt::format("scrub: served: {} returns a corrupt value", rotten.member->name()));
+  }
+}
+
+// Looks at the disks, because a read would repair the values.
+Co<void> AwaitRepairs(World& world, Session& session, std::vector<RottenValue> left) {
+  const Instant deadline = world.scheduler().Now() + kRepairedWithin;
+  while (!left.empty()) {
+    co_await session.Sleep(kRotPause);
+    std::erase_if(left, [&](const RottenValue& rotten) {
+      const std::string name = rotten.member->name();
+      if (!FilesWith(*rotten.member, Member::WrongCopy(rotten.value)).empty()) {
+        world.Report(fmt::format("scrub: wrong repair: {} has stored a wrong copy", name));
+      } else if (world.scheduler().Now() > deadline) {
+        world.Report(fmt::format("scrub: not repaired: {} still has a corrupt value", name));
+      }
+      return !FilesWith(*rotten.member, rotten.value).empty();
+    });
+  }
+}
+
+Co<void> RotIndex(World& world, Session& session, const RottenValue& rotten) {
+  Member& member = *rotten.member;
+  const std::string path = FilesWith(member, rotten.value).back();
+  world.Note("the index of {} rots on {}", path, member.name());
+  // Only synced files can rot, and a repair is not synced.
+  (*member.disk().Open(path, OpenMode::kMustExist))->Sync().IgnoreError();
+  member.disk().FlipBits(path, member.disk().Contents(path).size() - 1, 1);
+  while (member.running() && (member.disk().Exists(path) || member.node().fenced())) {
+    member.node().engine().Flush();  // removes the file if the collector has replaced it
+    co_await session.Sleep(kRotPause);
+  }
+}
+
+}  // namespace
+
+Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random random) {
+  std::vector<RottenValue> all;
+  int64_t revision = 0;
+  for (const size_t position : world.Voters()) {
+    RottenValue rotten{&world.member(position), fmt::format("rot/{}", position),
+                       "rotten " + session.UniqueValue()};
+    rotten.value.resize(kv::kSeparatedBytesMin, '.');
+    const auto put = co_await session.Put(rotten.key, rotten.value);
+    if (!put.ok()) co_return;  // the store may be at its quota
+    revision = put.response.header().revision();
+    all.push_back(rotten);
+  }
+  const auto is_ready = [revision](const RottenValue& rotten) {
+    return rotten.member->running() && rotten.member->store().revision() >= revision;
+  };
+  while (!std::ranges::all_of(all, is_ready)) co_await session.Sleep(kRotPause);
+  world.Note("a value rots on every voter");
+  for (const RottenValue& rotten : all) {
+    SimDisk& disk = rotten.member->disk();
+    rotten.member->node().engine().Flush();
+    rotten.member->ExpectRot();
+    for (const std::string& path : FilesWith(*rotten.member, rotten.value)) {
+      const size_t at = disk.Contents(path).find(rotten.value) + random.Below(rotten.value.size());
+      disk.FlipBits(path, at, static_cast<uint8_t>(1 << random.Below(8)));
+    }
+  }
+  for (const RottenValue& rotten : all) {
+    if (random.OneIn(2)) co_await ReadRotten(world, session, rotten);
+  }
+  co_await AwaitRepairs(world, session, all);
+  if (may_quarantine) co_await RotIndex(world, session, all[random.Below(all.size())]);
+  for (const RottenValue& rotten : all) co_await ReadRotten(world, session, rotten);
+}
+
+}  // namespace conclave::sim

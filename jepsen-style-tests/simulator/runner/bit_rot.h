@@ -1,0 +1,17 @@
+// The drill for corrupt files (docs/operations/integrity.md), in a healthy cluster on LevelDB. One
+// bit flips on every voter, each in another value, and the first copy that each voter fetches is
+// wrong. Failures are reported to the world as "scrub: ...". One thread.
+#pragma once
+
+#include "jepsen-style-tests/simulator/world/world.h"
+#include "jepsen-style-tests/workload/session.h"
+#include "raft/base/co.h"
+#include "raft/base/random.h"
+
+namespace conclave::sim {
+
+// Ends when all values are repaired. With `may_quarantine` it then corrupts the index of a value
+// file, which only a new store repairs. Requires at least three voters.
+Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random random);
+
+}  // namespace conclave::sim
