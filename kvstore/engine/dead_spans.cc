@@ -132,6 +132,7 @@ std::shared_ptr<const KnownSpans> DeadSpans::Known() const {
 void DeadSpans::Add(const std::shared_ptr<const SortedRun>& run, uint64_t flushes,
                     std::vector<DeadSpan> spans) {
   if (spans.empty()) return;
+  if (parent_ != nullptr) parent_->Add(run, flushes, spans);
   const std::lock_guard lock(mutex_);
   if (run == nullptr && flushes != known_->flushes) return;
   const SpanList* const old = run == nullptr ? known_->tables.get() : known_->Of(run);

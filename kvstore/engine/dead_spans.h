@@ -87,6 +87,10 @@ class DeadSpans {
 
   // Starts without spans, after so many flushes.
   explicit DeadSpans(uint64_t flushes = 0);
+  // For a view, which cannot use the spans that later readers add to `parent`. Starts with `known`,
+  // and passes the spans and the waste that the view's iterators find on to `parent`.
+  DeadSpans(std::shared_ptr<const KnownSpans> known, std::shared_ptr<DeadSpans> parent)
+      : parent_(std::move(parent)), known_(std::move(known)) {}
 
   std::shared_ptr<const KnownSpans> Known() const;
   // Adds spans of `run`, or of the tables if it is null. `flushes` is that of the reader's
@@ -109,10 +113,12 @@ class DeadSpans {
   void SetWasteHandler(std::function<void(DeadSpan)> handler) { on_waste_ = std::move(handler); }
   // Reports that deleted rows in `range`, which may also have live rows, cost `range.steps`.
   void ReportWaste(DeadSpan range) const {
+    if (parent_ != nullptr) return parent_->ReportWaste(std::move(range));
     if (on_waste_) on_waste_(std::move(range));
   }
 
  private:
+  const std::shared_ptr<DeadSpans> parent_;
   std::function<void(DeadSpan)> on_waste_;
   std::atomic<uint64_t> failed_scans_ = 0;
   mutable std::mutex mutex_;

@@ -106,6 +106,22 @@ TEST_F(DeadSpansTest, OnlyTheFirstReaderWalksAfterARestart) {
   for (int row = kRows; row >= 0; row -= 5000) EXPECT_LT(StepsOfSeek(row), kFewSteps);
 }
 
+TEST_F(DeadSpansTest, OnlyTheFirstIteratorOfAViewWalks) {
+  Fill();
+  engine().Write(Batch(0, kRows, false));
+  store_.Restart();
+  const std::unique_ptr<EngineView> view = engine().NewView();
+  engine().Write(Batch(7, 8, true));
+  engine().Flush();
+  view->NewIterator()->Seek("k");
+  const uint64_t start = engine_steps;
+  view->NewIterator()->Seek(Numbered("k", 1));
+  EXPECT_LT(engine_steps - start, kFewSteps);
+  const std::unique_ptr<Iterator> it = engine().NewIterator();
+  it->Seek("k");
+  EXPECT_EQ(it->key(), Numbered("k", 7)) << "the view's span must not hide a later row";
+}
+
 TEST_F(DeadSpansTest, AReaderStopsAtItsBounds) {
   Fill();
   engine().Write(Batch(0, kRows, false));

@@ -82,7 +82,10 @@ std::optional<std::string> LevelDbView::Get(std::string_view key) const {
 }
 
 std::unique_ptr<Iterator> LevelDbView::NewIterator() const {
-  return MergeOver(runs_, NewTableIterator(database_, snapshot_, runs_));
+  WriteBuffer::Runs runs = runs_;
+  if (runs.dead_spans) runs.known = runs.dead_spans->Known();
+  std::unique_ptr<Iterator> tables = NewTableIterator(database_, snapshot_, runs);
+  return MergeOver(std::move(runs), std::move(tables));
 }
 
 }  // namespace conclave::kv

@@ -64,7 +64,10 @@ class LevelDbView : public EngineView {
       : runs_(std::move(runs)),
         database_(database),
         number_(database.readers->OpenView()),
-        snapshot_(database.db->GetSnapshot()) {}
+        snapshot_(database.db->GetSnapshot()) {
+    if (runs_.dead_spans)
+      runs_.dead_spans = std::make_shared<DeadSpans>(runs_.known, runs_.dead_spans);
+  }
   ~LevelDbView() override {
     database_.db->ReleaseSnapshot(snapshot_);
     database_.readers->CloseView(number_);
@@ -76,7 +79,7 @@ class LevelDbView : public EngineView {
   std::unique_ptr<Iterator> NewIterator() const override;
 
  private:
-  const WriteBuffer::Runs runs_;
+  WriteBuffer::Runs runs_;
   const Database database_;
   const uint64_t number_;
   const leveldb::Snapshot* const snapshot_;

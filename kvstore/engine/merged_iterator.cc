@@ -269,7 +269,7 @@ class MergedIterator : public Iterator {
   static constexpr uint64_t kSampleEvery = 128;
 
   const std::shared_ptr<const KnownSpans> known_;
-  DeadSpans* const dead_spans_;
+  const std::shared_ptr<DeadSpans> dead_spans_;
   std::vector<Source> sources_;  // newest first
   bool forward_ = true;
   size_t current_ = kNone;

@@ -113,6 +113,7 @@ SortedRun::SortedRun(WriteBatch batch) {
   }
   buffers_.push_back(buffer);
   IndexDeletes();
+  FindLastKind();
 }
 
 SortedRun::SortedRun(const SortedRun& newer, const SortedRun& older) {
@@ -147,6 +148,11 @@ SortedRun::SortedRun(const SortedRun& newer, const SortedRun& older) {
   buffers_ = newer.buffers_;
   buffers_.insert(buffers_.end(), older.buffers_.begin(), older.buffers_.end());
   if (newer.has_deletes_ || older.has_deletes_) IndexDeletes();
+  FindLastKind();
+}
+
+void SortedRun::FindLastKind() {
+  if (!rows_.empty()) last_kind_begin_ = LowerBound(key(size() - 1).substr(0, 1));
 }
 
 void SortedRun::IndexDeletes() {

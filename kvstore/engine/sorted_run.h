@@ -35,6 +35,13 @@ class SortedRun {
 
   // The first row whose key is not below `key`; size() if there is none.
   size_t LowerBound(std::string_view key) const { return LowerBound(key, 0); }
+  // Returns false, without a search, for most keys of older history. History is the last kind of
+  // row, and each run has only a short stretch of it.
+  bool MayHave(std::string_view key) const {
+    if (rows_.empty()) return false;
+    const std::string_view first = this->key(last_kind_begin_);
+    return key.empty() || !first.starts_with(key.front()) || key >= first;
+  }
   // Returns the first row whose key is above `key`, or size().
   size_t UpperBound(std::string_view key) const {
     const size_t row = LowerBound(key);
@@ -73,6 +80,7 @@ class SortedRun {
   void Append(const SortedRun& from, size_t row);
   void AppendRows(const SortedRun& from, size_t begin, size_t end);
   void IndexDeletes();
+  void FindLastKind();
   size_t SkipDeletes(size_t row, bool forward) const;
 
   // Keys lie side by side, for merges and searches go through them; values stay where the batches
@@ -80,6 +88,7 @@ class SortedRun {
   std::vector<Row> rows_;
   std::string keys_;
   std::vector<std::shared_ptr<const std::string>> buffers_;
+  size_t last_kind_begin_ = 0;  // the first row that begins with the same byte as the last one
   bool has_deletes_ = false;
   std::vector<Streak> delete_streaks_;
 };

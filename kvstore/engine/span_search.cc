@@ -54,8 +54,8 @@ DeadSpan SpanAround(Iterator& tables, const SortedRun& sealed, size_t deleted) {
 std::shared_ptr<const KnownSpans> WalkDeletes(Database database, const WriteBuffer& buffer,
                                               const std::shared_ptr<const SortedRun>& run) {
   WriteBuffer::Runs runs = buffer.View();
-  DeadSpans found(runs.known->flushes);
-  runs.dead_spans = &found;
+  const auto found = std::make_shared<DeadSpans>(runs.known->flushes);
+  runs.dead_spans = found;
   runs.insert(runs.begin(), run);
   const LevelDbView view(std::move(runs), database);
   std::unique_ptr<Iterator> it = view.NewIterator();
@@ -65,7 +65,7 @@ std::shared_ptr<const KnownSpans> WalkDeletes(Database database, const WriteBuff
     if (!it->Valid()) break;
   }
   it.reset();  // adds its spans to `found`
-  return found.Known();
+  return found->Known();
 }
 
 }  // namespace

@@ -241,7 +241,7 @@ class TableIterator : public Iterator {
 
   const Database database_;
   const std::unique_ptr<leveldb::Iterator> it_;
-  DeadSpans* const dead_spans_;  // null: nothing is recorded
+  const std::shared_ptr<DeadSpans> dead_spans_;  // null: nothing is recorded
   const uint64_t flushes_;
   std::shared_ptr<const SpanList> spans_;
   std::optional<const DeadSpan*> ahead_;  // the next span of a forward scan, once looked up

@@ -70,10 +70,10 @@ std::shared_ptr<const SortedRun> WriteBuffer::Sealed() {
 
 void WriteBuffer::DropSealed() {
   const std::shared_ptr<const SortedRun> dropped = Sealed();  // freed without the lock
-  SpanList spans = dead_spans_.Known()->tables->SplitBy(*dropped);
+  SpanList spans = dead_spans_->Known()->tables->SplitBy(*dropped);
   std::lock_guard lock(mutex_);
   // Under the same lock, because the old spans hold only for readers that have the sealed run.
-  dead_spans_.OnFlushed(std::move(spans));
+  dead_spans_->OnFlushed(std::move(spans));
   sealed_.clear();
   sealed_bytes_ = 0;
 }
@@ -99,7 +99,7 @@ WriteBuffer::Found WriteBuffer::Get(std::string_view key, std::string* value) co
 
 WriteBuffer::Runs WriteBuffer::View() const {
   std::lock_guard lock(mutex_);
-  Runs runs = {open_, dead_spans_.Known(), &dead_spans_};
+  Runs runs = {open_, dead_spans_->Known(), dead_spans_};
   runs.insert(runs.end(), sealed_.begin(), sealed_.end());
   return runs;
 }
@@ -107,6 +107,7 @@ WriteBuffer::Runs WriteBuffer::View() const {
 WriteBuffer::Found FindIn(const WriteBuffer::RunList& runs, std::string_view key,
                           std::string_view* value) {
   for (const std::shared_ptr<const SortedRun>& run : runs) {
+    if (!run->MayHave(key)) continue;
     const size_t row = run->LowerBound(key);
     if (row == run->size() || run->key(row) != key) continue;
     if (run->is_delete(row)) return WriteBuffer::Found::kDelete;

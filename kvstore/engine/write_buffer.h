@@ -28,7 +28,7 @@ class WriteBuffer {
   // The runs at one moment, with the dead spans that hold for their readers.
   struct Runs : RunList {
     std::shared_ptr<const KnownSpans> known = nullptr;  // null: readers use no spans
-    DeadSpans* dead_spans = nullptr;                    // receives the spans that readers find
+    std::shared_ptr<DeadSpans> dead_spans = nullptr;    // receives the spans that readers find
   };
 
   // `discount` of the batch's bytes do not count in open_bytes.
@@ -53,10 +53,10 @@ class WriteBuffer {
   Found Get(std::string_view key, std::string* value) const;
   // All of it as it is now.
   Runs View() const;
-  DeadSpans& dead_spans() { return dead_spans_; }
+  DeadSpans& dead_spans() { return *dead_spans_; }
 
  private:
-  mutable DeadSpans dead_spans_;
+  const std::shared_ptr<DeadSpans> dead_spans_ = std::make_shared<DeadSpans>();
   mutable std::mutex mutex_;
   RunList open_;  // guarded by mutex_, like all below
   size_t open_bytes_ = 0;
