@@ -63,7 +63,9 @@ std::optional<ApplyResult> Try(TestStore& store, const Bytes& command) {
 bool RunDeferred(TestStore& store, const Bytes& command) {
   store->Commit();
   std::vector<ColdRead> reads = store->ColdReads(command.view());
-  for (ColdRead& read : reads) std::thread(std::move(read)).join();
+  for (ColdRead& read : reads) {
+    std::thread(std::move(read)).join();  // tidy: allow(determinism) steps count per thread
+  }
   return !reads.empty();
 }
 
@@ -136,7 +138,9 @@ TEST(LargeCommand, EngineStepsOfTheCallingThreadDoNotGrowWithTheKeys) {
   for (const Bytes& command :
        {DeleteOf("a"), RevokeOf(kLease), CommandOf(CommandKind::kTxn, txn)}) {
     const auto steps_for = [&command](size_t keys) {
-      TestStore store(EngineKind::kLevelDb, WithLimit(kLimit));
+      LevelDbOptions engine = StoreEngineOptions();
+      engine.drained = true;  // for reproducible steps
+      TestStore store(EngineKind::kLevelDb, WithLimit(kLimit), engine);
       EXPECT_TRUE(store.Grant(kLease).ok());
       Fill(store, "a", keys, kLease);
       store.Restart();

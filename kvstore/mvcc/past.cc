@@ -2,11 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <memory>
 #include <string>
 
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corrupt_entry.h"
+#include "kvstore/mvcc/event_cursor.h"
 #include "kvstore/mvcc/pointed_keys.h"
 #include "kvstore/mvcc/span_rows.h"
 #include "raft/base/check.h"
@@ -95,10 +97,10 @@ class PastScan {
   }
 
   // Sets put_. Returns false after a cache miss (cached_only.h).
-  bool ReadPut(std::string_view key, Revision change, Values values) {
-    row_ = RowOf(*engine_, HistoryKey(change), values);
+  bool ReadPut(std::string_view key, Revision change, Values values, size_t hop = 0) {
+    const auto row = cursors_[hop % cursors_.size()].Read(*engine_, change, values);
     if (CachedOnly::HasMissed()) return false;
-    put_ = row_ ? ReadEvent(*row_, change) : EventView();
+    put_ = row ? ReadEvent(*row, change) : EventView();
     if (put_.key != key || put_.is_delete) {
       EndForCorruptEntry("history of key", key,
                          fmt::format("a put at revision {}.{}", change.main, change.sub));
@@ -108,8 +110,9 @@ class PastScan {
 
   // Follows the key's history back from one of its changes to its state at the revision.
   bool VisitFrom(std::string_view key, Revision change, Values values, VisitRecord visit) {
-    for (; change.main != 0; change = put_.previous) {
-      if (!ReadPut(key, change, change.main <= revision_ ? values : Values::kMayOmit)) return false;
+    for (size_t hop = 0; change.main != 0; change = put_.previous, ++hop) {
+      const Values needed = change.main <= revision_ ? values : Values::kMayOmit;
+      if (!ReadPut(key, change, needed, hop)) return false;
       if (change.main <= revision_) {
         SIM_REACHED("kv.range.version_from_history");
         return visit(key, put_.record);
@@ -124,9 +127,9 @@ class PastScan {
   const KeySpan span_;
   const int64_t revision_;
   PointedKeys pointed_;
-  std::unique_ptr<Iterator> live_;  // null for a single key
-  std::optional<std::string> row_;
-  EventView put_;  // points into row_
+  std::unique_ptr<Iterator> live_;      // null for a single key
+  std::array<EventCursor, 8> cursors_;  // one for each hop back through a key's history
+  EventView put_;                       // points into a cursor
 };
 
 }  // namespace

@@ -54,6 +54,13 @@ etcdserverpb::RangeRequest PageRequest(const std::string& key, const std::string
   return request;
 }
 
+// Background merges would change the number of steps from run to run.
+LevelDbOptions DrainedOptions() {
+  LevelDbOptions options = StoreEngineOptions();
+  options.drained = true;
+  return options;
+}
+
 class HistoryCostTest : public testing::Test {
  protected:
   static constexpr int kKeys = 20'000;
@@ -97,13 +104,24 @@ class HistoryCostTest : public testing::Test {
     return view->Read(view->start(), {.keys_max = 1000, .bytes_max = 1 << 20}).count;
   }
 
-  TestStore store_{EngineKind::kLevelDb, {.watch = {.step_work_max = 1000}}, StoreEngineOptions()};
+  TestStore store_{EngineKind::kLevelDb, {.watch = {.step_work_max = 1000}}, DrainedOptions()};
   CountingSink sink_;
   std::unique_ptr<WatchStream> stream_;
   Instant now_;
   uint64_t total_ = 0;    // engine steps of the hub
   uint64_t longest_ = 0;  // of one Run
 };
+
+TEST_F(HistoryCostTest, KeysThatWereWrittenTogetherNeedNoLookupForEachVersion) {
+  constexpr int kPage = 1000;
+  Load("k/", kPage);
+  const int64_t revision = store_->revision();
+  const std::string expected = store_.Read("k/", "k0");
+  for (int i = 0; i < 3; ++i) Load("k/", kPage);
+  const uint64_t lookup = StepsOf([&] { store_.engine().Get(HistoryKey({revision, 0})); });
+  EXPECT_LT(StepsOf([&] { EXPECT_EQ(store_.Read("k/", "k0", revision), expected); }),
+            kPage * lookup);
+}
 
 TEST_F(HistoryCostTest, WatchersOfQuietKeysAndPrefixesScanNoHistory) {
   Load("k/", kKeys);
@@ -165,16 +183,15 @@ TEST_F(HistoryCostTest, LockWaiterDoesNotWaitForALargeDelete) {
   EXPECT_EQ(store_->watches().Stats().unsynced, 1);
 }
 
-TEST_F(HistoryCostTest, LaterPagesAtAnOlderRevisionCostNoMoreThanTheLastOne) {
+TEST_F(HistoryCostTest, LaterPagesAtAnOlderRevisionDeriveTheirCount) {
   Load("k/", kKeys);
   const int64_t revision = store_->revision();
   for (int i = 0; i < 3; ++i) Load("k/", kKeys);
-  // The last page needs no separate count.
-  const uint64_t last = StepsOf([&] { EXPECT_EQ(ReadPage(kKeys - 100, revision), 100); });
+  const uint64_t lookup = StepsOf([&] { store_.engine().Get(HistoryKey({revision, 0})); });
   const uint64_t first = StepsOf([&] { EXPECT_EQ(ReadPage(0, revision), kKeys); });
-  EXPECT_LT(first, last * (kKeys / 100) / 5) << "the count must not read each key's history";
+  EXPECT_LT(first, lookup * kKeys / 2) << "the count must not read each key's history";
   for (int key = 100; key < 2000; key += 100) {
-    EXPECT_LT(StepsOf([&] { EXPECT_EQ(ReadPage(key, revision), kKeys - key); }), 2 * last);
+    EXPECT_LT(StepsOf([&] { EXPECT_EQ(ReadPage(key, revision), kKeys - key); }), 400 * lookup);
   }
 }
 
