@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "kvstore/engine/scrubber.h"
 #include "kvstore/large_values_fixture.h"
 #include "raft/base/check.h"
 #include "raft/base/crash_images.h"
@@ -179,6 +180,7 @@ TEST_F(LargeValueFaultsTest, TheCollectorDoesNotCopyACorruptValue) {
   EXPECT_THAT(EndOf([&] { store.Read(LargeKey(0)); }), HasSubstr("checksum mismatch"));
   store.Delete(LargeKey(0));
   CompactAll(store);
+  store.engine().scrubber()->Recheck();  // finds that the lost value is dead
   for (int flush = 0; flush < 2; ++flush) store.engine().Flush();
   EXPECT_EQ(BytesEndingIn(store.fs(), ".values"), 0u);
 }

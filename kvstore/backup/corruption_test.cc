@@ -243,6 +243,24 @@ TEST_F(SalvageTest, ATruncatedValueFileLosesOnlyItsEnd) {
   EXPECT_THAT(WrongKeys(), ElementsAre(LargeKey(kKeys - 1)));
 }
 
+TEST_F(SalvageTest, TruncatedTablesLoseOnlyTheRowsThatWereCutOff) {
+  const auto cut_tables = [this](uint64_t bytes) {
+    for (const std::string& path : FilesEndingIn(store_.fs(), ".ldb")) {
+      const auto file = store_.fs().Open(path, OpenMode::kMustExist);
+      const uint64_t size = *(*file)->Size();
+      ASSERT_TRUE(size < 20'000 || (*file)->Truncate(size - bytes).ok());
+    }
+  };
+  cut_tables(100);
+  EXPECT_THAT(WrongKeys(), IsEmpty());
+  EXPECT_THAT(reported_, IsEmpty());
+  cut_tables(8000);
+  const std::vector<std::string> wrong = WrongKeys();
+  EXPECT_THAT(wrong, Contains(SmallKey(kKeys - 1)));
+  EXPECT_LT(wrong.size(), 100u);
+  EXPECT_THAT(reported_, Contains(HasSubstr("range from")));
+}
+
 TEST_F(SalvageTest, TheHistoryReplacesLostRecordsAndNoOlderVersionReturns) {
   for (TestStore* store : {&store_, &other_}) {
     for (int key = 0; key < kKeys; ++key)

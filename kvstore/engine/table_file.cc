@@ -20,6 +20,8 @@ constexpr uint64_t kTableMagic = 0xdb4775248b80fb57;
 // The chance that other corruption looks like one flipped bit grows with the number of bits.
 constexpr size_t kCorrectedBytesMax = 16 << 10;
 
+uint32_t Masked(uint32_t crc) { return std::rotr(crc, 15) + kCrcMask; }
+
 // A CRC is linear, so the difference of two checksums depends only on the flipped bit's distance
 // from the end.
 std::optional<size_t> FindFlippedBit(std::string_view block) {
@@ -50,7 +52,7 @@ std::optional<TableBlock> ReadHandle(ByteReader& in, uint64_t file_bytes) {
 
 }  // namespace
 
-uint32_t MaskedCrc(std::string_view bytes) { return std::rotr(Crc32c(bytes), 15) + kCrcMask; }
+uint32_t MaskedCrc(std::string_view bytes) { return Masked(Crc32c(bytes)); }
 
 bool IsIntactBlock(std::string_view block) {
   if (block.size() < kTrailerBytes) return false;
@@ -128,6 +130,24 @@ absl::StatusOr<std::vector<TableBlock>> ReadTableIndex(File& file, const std::st
     if (!block) return malformed;
     blocks.push_back({block->offset, block->size, std::move(entry.key)});
   }
+  return blocks;
+}
+
+std::vector<TableBlock> FindDataBlocks(std::string_view table) {
+  std::vector<TableBlock> blocks;
+  size_t begin = 0;
+  uint32_t crc = 0;
+  for (size_t at = 0; at + kTrailerBytes <= table.size();) {
+    crc = ExtendCrc32c(crc, table.substr(at++, 1));
+    if (table[at - 1] != '\0' || Masked(crc) != LoadFixed32(table.data() + at)) continue;
+    at += 4;
+    const auto entries = ParseBlock(table.substr(begin, at - begin));
+    if (!entries || entries->empty()) return blocks;  // the filter, which follows the data
+    blocks.push_back({begin, at - begin, entries->back().key});
+    begin = at;
+    crc = 0;
+  }
+  blocks.push_back({begin, 0, "\xff"});
   return blocks;
 }
 

@@ -57,6 +57,10 @@ using BlockReader = absl::FunctionRef<absl::Status(uint64_t offset, std::span<ch
 absl::StatusOr<std::vector<TableBlock>> ReadTableIndex(File& file, const std::string& path,
                                                        BlockReader read);
 
+// Finds the data blocks of a table without its index, by their checksums. If the data ends early,
+// the last result is an empty block that stands for all remaining keys.
+std::vector<TableBlock> FindDataBlocks(std::string_view table);
+
 // Returns the path of a table.
 std::string TablePath(const std::string& directory, uint64_t number);
 

@@ -113,7 +113,13 @@ absl::Status TableSalvage::LoadTable(const std::string& path, const LostRows& wh
     return absl::DataLossError(
         fmt::format("{}: checksum mismatch in the block at offset {}", path, offset));
   };
-  const absl::StatusOr<std::vector<TableBlock>> blocks = ReadTableIndex(**file, path, read);
+  absl::StatusOr<std::vector<TableBlock>> blocks = ReadTableIndex(**file, path, read);
+  if (absl::IsDataLoss(blocks.status())) {
+    std::vector<FileRange> unreadable;
+    const absl::StatusOr<std::string> table = ReadDamagedFile(*fs_, path, unreadable);
+    if (!table.ok()) return table.status();
+    blocks = FindDataBlocks(*table);
+  }
   if (!blocks.ok()) return blocks.status();
   WriteBatch batch;
   std::optional<std::string> previous;

@@ -17,9 +17,10 @@ health::Check CorruptionCheck(const ClusterFacts& facts) {
   });
   const std::string remedy =
       has_source ? "The member repairs itself from a healthy member. Check its disk."
-                 : "No healthy voter is reachable. Start the members that are down. If none is "
-                   "healthy, restore a backup, or stop this member and run `conclavectl snapshot "
-                   "salvage DATA_DIR --output FILE`.";
+                 : "No healthy voter is reachable. Start any member that is down. Otherwise stop "
+                   "this member and run `conclavectl snapshot salvage DATA_DIR --output FILE`, "
+                   "which lists the lost keys. Then overwrite or delete those keys and compact, or "
+                   "restore that file or a backup.";
   for (const MemberFacts& member : facts.members) {
     if (!member.vitals) continue;
     const conclavepb::MemberVitals::Files& files = member.vitals->files();
