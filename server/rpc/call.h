@@ -119,7 +119,7 @@ class Call {
   // for a response that is sent as bytes or not at all.
   virtual void NoteResult(const google::protobuf::MessageLite& /*response*/) {}
 
-  // Makes Reply and ReplyBytes report to `meter`. `carrier` is this call, or the call that it wraps.
+  // Makes Reply and ReplyBytes report to `meter`. `carrier` is this call, or the call it wraps.
   void SetMeter(OutputMeter* meter, const std::shared_ptr<Call>& carrier) {
     meter_ = meter;
     carrier_ = carrier;

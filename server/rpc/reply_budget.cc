@@ -17,6 +17,9 @@ constexpr Duration kBusySweepInterval = Milliseconds(2);
 constexpr Duration kSweepIntervalPerEntry = Milliseconds(1) / 1000;
 // Other work gets a turn after responses of this size were built.
 constexpr uint64_t kNotifiedBytesPerTurn = 8 << 20;
+// Large output counts as arriving one place later for each of these. Clients that have stopped
+// reading fall behind and ask for the most, so the others can pass them, but not without end.
+constexpr uint64_t kBytesPerPlace = 1 << 10;
 
 }  // namespace
 
@@ -137,10 +140,13 @@ bool ReplyBudget::Enqueue(const std::shared_ptr<Waiter>& waiter) {
   waiting_request_bytes_ += waiter->request_bytes;
   wanted_bytes_ += waiter->bytes;
   waiter->waiting = true;
-  waiter->arrival = ++arrivals_;
-  // Output that can never fit its share must not block that share, so it queues with reservations.
   const Use use = UseOf(*waiter);
-  queues_[use == kLargeOutput && waiter->bytes > Share() ? kReserved : use].push_back(waiter);
+  waiter->arrival = ++arrivals_ + (use == kLargeOutput ? waiter->bytes / kBytesPerPlace : 0);
+  // Output that can never fit its share must not block that share, so it queues with reservations.
+  Queue& queue = queues_[use == kLargeOutput && waiter->bytes > Share() ? kReserved : use];
+  auto place = queue.end();
+  while (place != queue.begin() && (*(place - 1))->arrival > waiter->arrival) --place;
+  queue.insert(place, waiter);
   return true;
 }
 

@@ -14,6 +14,7 @@
 #include "raft/base/random.h"
 #include "server/rpc/fake_call.h"
 #include "server/rpc/remote_output.h"
+#include "server/rpc/reply_account.h"
 
 namespace conclave::server {
 namespace {
@@ -55,6 +56,22 @@ TEST(OutputLedger, DoesNotEvictAClientForItsBusyIoThread) {
     call->late = late;
     ledger.Sweep(now += Seconds(4));
     EXPECT_EQ(ledger.EvictStalled(1, now - Seconds(3)), late ? 0 : 1);
+  }
+}
+
+TEST(ReplyAccount, SmallerOutputPassesTheStreamsThatWaitForMore) {
+  for (const uint64_t backlog : {3 << 20, 6 << 20}) {
+    ManualExecutor lane;
+    ReplyBudget budget({.bytes = 32 << 20}, &lane);
+    const auto call = std::make_shared<FakeCall>();
+    std::deque<ReplyAccount> streams;
+    for (int i = 0; i < 200; ++i) streams.emplace_back(&budget, call).Wait(backlog, [] {});
+    lane.Advance(Milliseconds(10));
+    bool granted = false;
+    streams.emplace_back(&budget, call).Wait(100'000, [&granted] { granted = true; });
+    lane.Advance(Milliseconds(10));
+    EXPECT_TRUE(granted) << backlog;
+    EXPECT_LE(budget.stats().output_bytes, budget.bytes());
   }
 }
 
