@@ -225,13 +225,14 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     if (message.bytes_before > 0) return SendParts(message.encoded_events);
     // Field by field into one buffer, for there may be a thousand of these for each put. The events
     // are encoded once for all watchers, and are the last field.
-    bytes_.clear();
-    kv::AppendBytesField(kHeaderTag, Header(message.header_revision), bytes_);
+    KeepOnlyHeader(message.header_revision);
     kv::AppendNumberField(kWatchIdTag, message.watch_id, bytes_);
-    kv::AppendNumberField(kCreatedTag, message.created, bytes_);
-    kv::AppendNumberField(kCanceledTag, message.canceled, bytes_);
-    kv::AppendNumberField(kCompactRevisionTag, message.compact_revision, bytes_);
-    kv::AppendBytesField(kCancelReasonTag, message.cancel_reason, bytes_);
+    if (message.event_count == 0) {
+      kv::AppendNumberField(kCreatedTag, message.created, bytes_);
+      kv::AppendNumberField(kCanceledTag, message.canceled, bytes_);
+      kv::AppendNumberField(kCompactRevisionTag, message.compact_revision, bytes_);
+      kv::AppendBytesField(kCancelReasonTag, message.cancel_reason, bytes_);
+    }
     kv::AppendNumberField(kFragmentTag, message.fragment, bytes_);
     const std::string_view events = message.encoded_events;
     if (message.bytes_after > 0 || events.size() > kWholeEventBytesMax) {
@@ -287,17 +288,18 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
     if (grant_timer_ != 0) context_.node->lane()->CancelTimer(std::exchange(grant_timer_, 0));
   }
 
-  // Encoded. Most messages have the same as the one before.
-  const std::string& Header(int64_t revision) {
+  // Sets bytes_ to the header field. Most messages have the same as the one before.
+  void KeepOnlyHeader(int64_t revision) {
     const uint64_t term = context_.node->role().term.value();
-    if (revision == header_revision_ && term == header_term_) return header_;
+    if (revision == header_revision_ && term == header_term_) return bytes_.resize(header_bytes_);
     etcdserverpb::ResponseHeader header;
     context_.node->FillHeader(&header);
     header.set_revision(revision);
-    header_ = header.SerializeAsString();
+    bytes_.clear();
+    kv::AppendBytesField(kHeaderTag, header.SerializeAsString(), bytes_);
+    header_bytes_ = bytes_.size();
     header_revision_ = revision;
     header_term_ = term;
-    return header_;
   }
 
   bool Writable() const override {
@@ -315,9 +317,9 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   // Requests that arrived while judging_, before reading paused, with their sizes in bytes.
   std::deque<std::pair<WatchRequest, size_t>> waiting_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::string bytes_;  // scratch
-  std::string header_;
-  int64_t header_revision_ = -1;  // of header_
+  std::string bytes_;        // scratch
+  size_t header_bytes_ = 0;  // at the start of bytes_
+  int64_t header_revision_ = -1;
   uint64_t header_term_ = 0;
 };
 
