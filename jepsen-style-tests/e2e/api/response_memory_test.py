@@ -12,9 +12,9 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import HANG_LIMIT_S
-from e2e.compat.zookeeper.fixture import ListenerTest
 from e2e.support import http2, rpc
 from e2e.support.memory import MIB, PeakMemory
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import PING_XID, Op, buf, create_body, i32, read_body
 
 BUDGET = 16 * MIB

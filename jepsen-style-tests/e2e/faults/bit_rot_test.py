@@ -9,11 +9,11 @@ import shutil
 
 import grpc
 
-from e2e.compat.zookeeper.fixture import ListenerTest
 from e2e.support import rpc
 from e2e.support.ctl import LONG_TTL_S, restore_snapshot, run_ctl
 from e2e.support.repair_log import said
 from e2e.support.values import store_files
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import Op, create_body, read_body
 
 SHORT_LOG = ("--snapshot-count=20", "--snapshot-catchup-entries=10")

@@ -11,7 +11,7 @@ import tempfile
 import time
 
 from cluster import Authority, Pair, Tls
-from e2e.compat.zookeeper.fixture import ListenerTest
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
     OPEN_ACL, PING_XID, Error, Mode, Op, Wire, acls, buf, create_body, digest, four_letters, i32, multi_body, read_body, set_body,
     version_body)

@@ -5,11 +5,11 @@
 
 import signal
 
-from e2e.compat.zookeeper.fixture import ListenerTest
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member
 from e2e.support.ctl import LONG_TTL_S, Started, restore_snapshot, run_ctl, tool_environment
 from e2e.support.settings import CTL
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.listening import ListeningCluster
 from e2e.support.zookeeper.wire import Mode, Op, create_body, i64, read_body, set_body
 

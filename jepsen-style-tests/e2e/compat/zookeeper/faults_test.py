@@ -8,7 +8,7 @@ import contextlib
 import time
 
 from cluster import Member
-from e2e.compat.zookeeper.fixture import ListenerTest
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
     PING_XID, SET_WATCHES_XID, Event, Mode, Op, Wire, buf, create_body, i64, multi_body, read_body, set_body, strings, version_body)
 

@@ -9,8 +9,8 @@ import re
 import socket
 
 from cluster import Member
-from e2e.compat.zookeeper.fixture import ListenerTest
 from e2e.support.memory import MIB, PeakMemory
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
     PING_XID, Error, Event, Mode, Op, buf, connect, create_body, handshake, i32, i64, multi_body, read_body, read_to_end, set_body, strings)
 

@@ -8,8 +8,8 @@ import queue
 
 import grpc
 
-from e2e.compat.zookeeper.fixture import ListenerTest
 from e2e.support import rpc
+from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
     OPEN_ACL, Error, Event, Mode, Op, Wire, acls, buf, create_body, i32, multi_body, read_body, set_body, version_body)
 
