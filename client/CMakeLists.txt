@@ -30,10 +30,10 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()  # other programs' builds need no more
 endif()
 
-conclave_test(client_test SOURCES client_test.cc DEPS conclave_client)
+conclave_test(client_test SOURCES client_test.cc DEPS conclave_client SLOW_UNDER_TSAN)
 
 conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc APART backup/segment_reader_test.cc
-  DEPS conclave_client_threads conclave_backup_archive)
+  DEPS conclave_client_threads conclave_backup_archive SLOW_UNDER_TSAN)
 
 add_subdirectory(examples)
 add_subdirectory(ctl)

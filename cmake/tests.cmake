@@ -48,14 +48,14 @@ function(conclave_add_test name)
 endfunction()
 
 # conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
-# [ONE_THREAD | SLOW_UNDER_TSAN] [SLOW_UNDER_ASAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
+# [ONE_THREAD | SLOW_UNDER_TSAN] [ASAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
 #   APART             starts another unit of joined sources (cmake/joined_sources.cmake)
 #   ONE_THREAD        it starts no thread, so the TSan build leaves it out
 #   SLOW_UNDER_TSAN   it takes long to build or to run with TSan, so only tier 3 and `scripts/test --tsan` do that
-#   SLOW_UNDER_ASAN   likewise with ASan. Tier 2 runs it on the dev build instead
+#   ASAN              tier 2 runs it under ASan instead of on the dev build. Tier 3 runs all unit tests under ASan
 # Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
 function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;SLOW_UNDER_ASAN" "COST;SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;ASAN" "COST;SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
   if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
     return()
   endif()
@@ -70,11 +70,11 @@ function(conclave_test name)
   if(NOT "unit" IN_LIST ARG_LABELS)
     add_dependencies(system_tests ${name})
   else()
-    if(ARG_SLOW_UNDER_ASAN)
-      add_dependencies(unsanitized_tests ${name})
-      list(APPEND ARG_LABELS unsanitized)
-    else()
+    if(ARG_ASAN)
       add_dependencies(asan_tests ${name})
+      list(APPEND ARG_LABELS asan)
+    else()
+      add_dependencies(unsanitized_tests ${name})
     endif()
     if(NOT ARG_ONE_THREAD AND NOT ARG_SLOW_UNDER_TSAN)
       add_dependencies(thread_tests ${name})

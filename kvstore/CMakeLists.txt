@@ -26,7 +26,7 @@ conclave_test(kv_large_command_test SOURCES large_command_test.cc DEPS conclave_
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
   SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc
-  DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD SLOW_UNDER_ASAN)
+  DEPS conclave_kvstore_sim conclave_kv_store_oracle_sim ONE_THREAD)
 
 add_subdirectory(proto)
 add_subdirectory(engine)

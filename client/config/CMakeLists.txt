@@ -11,7 +11,7 @@ conclave_test(client_config_test SOURCES config_test.cc conversion_test.cc DEPS 
 
 # <conclave/flags.h>
 conclave_library(conclave_client_flags SOURCES flags.cc DEPS conclave_client_config conclave_flags)
-conclave_test(client_flags_test SOURCES flags_test.cc DEPS conclave_client_flags conclave_client_threads)
+conclave_test(client_flags_test SOURCES flags_test.cc DEPS conclave_client_flags conclave_client_threads SLOW_UNDER_TSAN)
 if(PROJECT_IS_TOP_LEVEL)
   target_compile_definitions(client_flags_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
   # The code of docs/guides/feature-flags.md.

@@ -18,7 +18,7 @@ conclave_test(checker_test
   APART exactly_once_test.cc valid_histories.cc bank_test.cc register_mutators_test.cc zookeeper/rules_test.cc
   APART transaction_mutators_test.cc transactions_test.cc
   DEPS conclave_checker
-  ONE_THREAD SLOW_UNDER_ASAN)
+  ONE_THREAD)
 conclave_test(checker_etcd_test
   SOURCES
     config_rules_test.cc
@@ -31,4 +31,4 @@ conclave_test(checker_etcd_test
     watch_rules_test.cc
   APART lease_damage_test.cc revision_oracle_test.cc
   DEPS conclave_checker conclave_kvstore conclave_kv_store_oracle
-  ONE_THREAD SLOW_UNDER_ASAN)
+  ONE_THREAD)

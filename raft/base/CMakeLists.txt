@@ -28,9 +28,9 @@ conclave_test(base_test
     memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc random_test.cc
     seeded_bug_test.cc text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
   APART co_test.cc version_test.cc
-  DEPS conclave_base conclave_version)
+  DEPS conclave_base conclave_version ASAN)
 # The same headers as the simulator has them.
-conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD SLOW_UNDER_ASAN)
+conclave_test(simulation_hooks_test SOURCES probe_test.cc seeded_bug_test.cc DEPS conclave_base_sim ONE_THREAD)
 foreach(test IN ITEMS base_test simulation_hooks_test)
   if(TARGET ${test})
     target_compile_definitions(${test} PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")

@@ -27,7 +27,7 @@ conclave_test(raft_core_test
   APART strange_messages_property_test.cc
   DEPS conclave_raft_core_testing
   ONE_THREAD)
-conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD SLOW_UNDER_ASAN)
+conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD)
 conclave_test(raft_core_storm_bugs_test SOURCES storm_bugs_test.cc DEPS conclave_raft_core_testing_sim LABELS sim)
 conclave_test(raft_core_golden_test SOURCES golden_trace_test.cc DEPS conclave_raft_core_testing ONE_THREAD)
 if(TARGET raft_core_golden_test)
@@ -39,4 +39,4 @@ conclave_test(raft_core_bugs_test
     classical_bugs_disks_test.cc classical_bugs_elections_test.cc classical_bugs_membership_test.cc classical_bugs_reads_test.cc
     classical_bugs_replication_test.cc
   DEPS conclave_raft_core_testing_sim
-  ONE_THREAD SLOW_UNDER_ASAN)
+  ONE_THREAD)

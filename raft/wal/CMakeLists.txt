@@ -17,7 +17,7 @@ conclave_test(wal_test
   APART wal_unreadable_test.cc
   DEPS conclave_raft_wal SLOW_UNDER_TSAN)
 target_compile_definitions(wal_test PRIVATE CONCLAVE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
-conclave_test(wal_damage_test SOURCES wal_damage_test.cc DEPS conclave_raft_wal ONE_THREAD SHARDS 3 SLOW_UNDER_ASAN)
+conclave_test(wal_damage_test SOURCES wal_damage_test.cc DEPS conclave_raft_wal ONE_THREAD SHARDS 3)
 # The same code with the bugs that can be switched on.
 conclave_test(wal_seeded_bugs_test SOURCES wal_seeded_bugs_test.cc DEPS conclave_raft_wal_sim LABELS sim ONE_THREAD)
 conclave_test(wal_dump_test SOURCES wal_dump_test.cc DEPS conclave_raft_wal_dump SLOW_UNDER_TSAN)

@@ -31,4 +31,4 @@ conclave_test(reply_admission_test SOURCES reply_admission_test.cc DEPS conclave
 conclave_test(api_seeded_bugs_test
   SOURCES fenced_seeded_bugs_test.cc membership_seeded_bugs_test.cc range_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc
   DEPS conclave_api_testing_sim
-  ONE_THREAD SLOW_UNDER_ASAN)
+  ONE_THREAD)

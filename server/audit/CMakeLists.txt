@@ -6,4 +6,4 @@ conclave_library(conclave_audit
 
 conclave_test(audit_test
   SOURCES audit_log_test.cc audit_requests_test.cc
-  DEPS conclave_audit nlohmann_json::nlohmann_json)
+  DEPS conclave_audit nlohmann_json::nlohmann_json SLOW_UNDER_TSAN)

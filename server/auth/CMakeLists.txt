@@ -8,4 +8,4 @@ conclave_library(conclave_auth
 
 conclave_test(auth_test
   SOURCES jwt_key_test.cc jwt_tokens_test.cc passwords_test.cc simple_tokens_test.cc token_options_test.cc work_queue_test.cc
-  DEPS conclave_auth)
+  DEPS conclave_auth SLOW_UNDER_TSAN)

@@ -4,6 +4,6 @@ conclave_library(conclave_bootstrap
   OWN nlohmann_json::nlohmann_json OpenSSL::Crypto resolv)
 
 conclave_test(bootstrap_test SOURCES data_dir_test.cc identity_test.cc joining_test.cc last_members_test.cc DEPS conclave_bootstrap ONE_THREAD)
-conclave_test(srv_discovery_test SOURCES srv_discovery_test.cc DEPS conclave_bootstrap)
+conclave_test(srv_discovery_test SOURCES srv_discovery_test.cc DEPS conclave_bootstrap SLOW_UNDER_TSAN)
 # The same code with the bugs that can be switched on.
-conclave_test(bootstrap_seeded_bugs_test SOURCES joining_seeded_bugs_test.cc DEPS conclave_bootstrap_sim ONE_THREAD SLOW_UNDER_ASAN)
+conclave_test(bootstrap_seeded_bugs_test SOURCES joining_seeded_bugs_test.cc DEPS conclave_bootstrap_sim ONE_THREAD)

@@ -13,10 +13,10 @@ conclave_test(http2_parts_test
     request_headers_test.cc request_memory_test.cc unfinished_streams_test.cc
   APART response_headers_test.cc
   DEPS conclave_http2
-  ONE_THREAD)
+  ONE_THREAD ASAN)
 
 conclave_test(http2_server_test
   SOURCES
     conformance_test.cc connection_limits_test.cc direct_test_lane.cc flow_control_test.cc grpc_call_test.cc
     http1_cuts_test.cc http1_test.cc http_stream_test.cc shutdown_test.cc test_client.cc unfinished_requests_test.cc
-  DEPS conclave_http2 ONE_THREAD)
+  DEPS conclave_http2 ONE_THREAD ASAN)

@@ -10,4 +10,4 @@ conclave_test(lanes_test SOURCES ${tests} io_lanes_test.cc mailbox_test.cc relay
 conclave_test(lanes_seeded_bugs_test
   SOURCES ../http2/test_client.cc lanes_seeded_bugs_test.cc relayed_test_lane.cc
   DEPS conclave_lanes_sim
-  ONE_THREAD SLOW_UNDER_ASAN)
+  ONE_THREAD)

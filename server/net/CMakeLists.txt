@@ -8,4 +8,4 @@ conclave_library(conclave_net
 conclave_test(net_test
   SOURCES address_test.cc connection_limit_test.cc connection_test.cc descriptors_test.cc event_loop_test.cc followed_file_test.cc listener_test.cc service_manager_test.cc timer_heap_test.cc
     memory_limit_test.cc
-  DEPS conclave_net)
+  DEPS conclave_net ASAN)

@@ -34,4 +34,4 @@ conclave_test(stages_space_test
 # The same code with the bugs that can be switched on.
 conclave_test(stages_seeded_bugs_test
   SOURCES integrity_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc flow_control_test.cc
-  DEPS conclave_stages_testing_sim ONE_THREAD SLOW_UNDER_ASAN)
+  DEPS conclave_stages_testing_sim ONE_THREAD)

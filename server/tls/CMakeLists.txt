@@ -5,4 +5,4 @@ conclave_library(conclave_tls
   DEPS conclave_base conclave_credentials conclave_net absl::any_invocable absl::status absl::statusor absl::strings fmt::fmt OpenSSL::SSL OpenSSL::Crypto)
 
 conclave_test(tls_test SOURCES certificates_test.cc context_test.cc security_test.cc stream_test.cc test_authority.cc
-  expiry_test.cc member_certificate_test.cc DEPS conclave_tls)
+  expiry_test.cc member_certificate_test.cc DEPS conclave_tls ASAN)

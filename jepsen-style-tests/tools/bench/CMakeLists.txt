@@ -16,4 +16,4 @@ conclave_test(bench_test
     bench_options_test.cc bench_page_test.cc bench_report_test.cc measurement_test.cc verify_workload_test.cc watch_load_test.cc
     zookeeper_load_test.cc
   APART bench_workload_test.cc
-  DEPS conclave_bench ONE_THREAD SLOW_UNDER_ASAN)
+  DEPS conclave_bench ONE_THREAD)

@@ -4,4 +4,4 @@ conclave_library(conclave_load
   OWN conclave_client_tls_context OpenSSL::SSL OpenSSL::Crypto)
 conclave_test(load_test
   SOURCES http2_client_test.cc latency_histogram_test.cc process_usage_test.cc random_values_test.cc request_template_test.cc unary_load_test.cc zookeeper_client_test.cc
-  DEPS conclave_load conclave_grpc_stubs gRPC::grpc++ SLOW_UNDER_ASAN)
+  DEPS conclave_load conclave_grpc_stubs gRPC::grpc++ SLOW_UNDER_TSAN)

@@ -9,4 +9,4 @@ conclave_library(conclave_chaos_clients
 conclave_program(conclave-chaos-clients SOURCES clients_main.cc DEPS conclave_chaos_clients CLI11::CLI11)
 conclave_test(chaos_clients_test
   SOURCES clients_test.cc judge_test.cc history_file_test.cc rules_test.cc
-  DEPS conclave_chaos_clients SLOW_UNDER_TSAN SLOW_UNDER_ASAN)
+  DEPS conclave_chaos_clients SLOW_UNDER_TSAN)
