@@ -130,6 +130,11 @@ void DrawStore(Random random, MemberOptions& member) {
   Random cold = random.Stream("cold");
   member.disk_read_one_in = OneOf<uint32_t>(cold, {0, 0, 2, 20});
   member.disk_read_time = Milliseconds(OneOf<int64_t>(cold, {1, 10, 100}));
+  // Simulated misses are independent, so reading ahead does not help. With frequent misses of
+  // 100 ms, members apply about ten entries a second, and one that is behind never catches up.
+  if (member.disk_read_one_in == 2) {
+    member.disk_read_time = std::min<Duration>(member.disk_read_time, Milliseconds(20));
+  }
 }
 
 // Small bounds make small batches. With an engine that stalls for long after each batch, they would
