@@ -106,8 +106,6 @@ for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd proto
 add("ctl_doctor", "e2e ci", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
 add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
 add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
-add("ctl_migrate", "e2e ci load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
-add("ctl_differential", "e2e ci", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
 add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
 add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
@@ -116,7 +114,6 @@ add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl", argu
 add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
 add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
-add("restore_documented", "e2e ci", "e2e.api.restore.documented", CTL, "curl openssl")
 add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
 for topic in ("first_start", "resize"):
     add(f"forming_{topic}", "e2e ci", f"e2e.forming.{topic}_test", CTL)
@@ -174,6 +171,9 @@ add("released_programs", "e2e ci packaging", "packaging/released",
 
 # ---- tier 3 ----
 
+add("ctl_migrate", "e2e full load", "e2e.client.ctl.migrate_test", CTL, "etcd protoc")
+add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "etcdctl protoc openssl", cost=90)
+add("restore_documented", "e2e full", "e2e.api.restore.documented", CTL, "curl openssl")
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
