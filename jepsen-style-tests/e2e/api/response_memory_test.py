@@ -76,7 +76,9 @@ class ResponseMemoryTest(ListenerTest):
     def test_previous_values_on_disk_are_counted(self):
         for i in range(CLIENTS):
             self.client.call("KV.Put", key=b"%d" % i, value=VALUE)
+        self.client.close()
         self.restart()
+        self.client = self.enterContext(rpc.Connection(self.member.client_address))
         with self.bounded():
             for call in [self.client.call_later(("KV.Put", "KV.DeleteRange")[i % 2], key=b"%d" % i, prev_kv=True) for i in range(CLIENTS)]:
                 self.assertIn(VALUE, call.result().SerializeToString())
