@@ -1,0 +1,144 @@
+// Leads the election "scheduler" through docs/reference/election-protocol.md: java Leader.java
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
+import java.io.IOException;
+import java.net.URLDecoder;
+import java.net.URLEncoder;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+
+/** One campaign and its leadership, for one working thread. Needs Java 17. */
+public final class Leader implements AutoCloseable {
+  private static final Path UPTIME = Path.of("/proc/uptime");
+
+  private final Process child;
+  // Writes in the background, because a paused child must not block the service.
+  private final ExecutorService writer = Executors.newSingleThreadExecutor();
+  private long token;
+  private long stopAt = Long.MAX_VALUE;
+  private boolean stopping;
+  private String error = "conclavectl failed to start";
+  private String[] answer;
+
+  public Leader(String name) throws IOException {
+    if (!Files.getFileStore(UPTIME).type().equals("proc")) {
+      throw new IOException("cannot read the boot clock: the container replaces " + UPTIME);
+    }
+    String program = System.getenv().getOrDefault("CONCLAVECTL", "conclavectl");
+    String pid = Long.toString(ProcessHandle.current().pid());
+    child = new ProcessBuilder(program, "candidate", "--fast-failover", "--pid", pid, "--", name)
+        .redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    new Thread(this::read, "conclave").start();
+  }
+
+  /** Blocks until this process leads, and returns the fencing token. Returns 0 if you must start over. */
+  public synchronized long campaign() throws IOException, InterruptedException {
+    while (token == 0 && !stopping) wait();
+    if (error != null) throw new IOException(error);
+    return shouldStop() ? 0 : token;
+  }
+
+  /** Must be checked before each action, because the child may be paused. */
+  public synchronized boolean shouldStop() throws IOException {
+    stopping |= bootMillis() >= stopAt;
+    return stopping;
+  }
+
+  /** Sleeps, but returns early when the work must stop. */
+  public synchronized void sleep(long millis) throws IOException, InterruptedException {
+    for (long end = bootMillis() + millis; !shouldStop() && bootMillis() < end; ) wait(50);
+  }
+
+  /** Writes the key only if this process leads. Returns "ok", or the protocol's code and the cause. */
+  public synchronized String put(String key, String value) throws IOException, InterruptedException {
+    if (shouldStop()) return "lost: the term is over";
+    answer = null;
+    send("put 1 " + encode(key) + " " + encode(value));
+    try {
+      while (answer == null && !shouldStop()) wait(50);
+    } finally {
+      stopping |= answer == null; // the next request would take this one's answer
+    }
+    if (answer == null) return "unknown: the write may have been applied";
+    return answer[0].equals("ok") ? "ok" : answer[2] + ": " + decode(answer[3]);
+  }
+
+  /** Resigns, so all work must have stopped. */
+  @Override
+  public void close() {
+    stop();
+    send("resign");
+    writer.shutdown();
+    child.onExit().completeOnTimeout(child, 2000, MILLISECONDS).join().destroyForcibly();
+  }
+
+  /** Reads CLOCK_BOOTTIME, rounded up. System.nanoTime stops while the machine is suspended. */
+  private static long bootMillis() throws IOException {
+    return Math.round(Double.parseDouble(Files.readString(UPTIME).split(" ")[0]) * 1000) + 10;
+  }
+
+  private static String encode(String text) {
+    return URLEncoder.encode(text, UTF_8).replace("+", "%20");
+  }
+
+  private static String decode(String field) {
+    return URLDecoder.decode(field.replace("+", "%2B"), UTF_8);
+  }
+
+  private void send(String line) {
+    writer.submit(() -> {
+      child.outputWriter(UTF_8).append(line).append('\n').flush();
+      return null;
+    });
+  }
+
+  private synchronized void stop() {
+    stopping = true;
+    notifyAll();
+  }
+
+  private void read() {
+    try (var lines = child.inputReader(UTF_8)) {
+      for (String line; (line = lines.readLine()) != null; ) handle(line.split(" ", -1));
+    } catch (IOException closed) {
+      // This means the same as the end of the output.
+    } finally {
+      stop();
+    }
+  }
+
+  private synchronized void handle(String[] fields) throws IOException {
+    if (shouldStop()) return;
+    switch (fields[0]) {
+      case "ready" -> error = fields[1].equals("1") ? null : "unknown protocol version";
+      case "error" -> error = decode(fields[1]);
+      case "ping" -> send("pong");
+      case "ok", "failed" -> answer = fields;
+      case "stop", "ended" -> stopping = true;
+      case "leading" -> {
+        stopAt = Long.parseLong(fields[2]);
+        token = Long.parseLong(fields[1]);
+      }
+      default -> { }
+    }
+    stopping |= error != null;
+    notifyAll();
+  }
+
+  public static void main(String[] arguments) throws IOException, InterruptedException {
+    while (true) {
+      try (Leader lead = new Leader("scheduler")) {
+        long token = lead.campaign();
+        if (token != 0) System.out.println("leading with token " + token);
+        while (!lead.shouldStop()) {
+          String outcome = lead.put("jobs/owner", "java");
+          if (!outcome.equals("ok")) System.err.println(outcome);
+          lead.sleep(1000);
+        }
+      }
+    }
+  }
+}

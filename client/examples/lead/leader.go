@@ -1,0 +1,161 @@
+// Leads the election "scheduler" through docs/reference/election-protocol.md: go run leader.go
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/url"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// bootMillis reads CLOCK_BOOTTIME. Go's own clock stops while the machine is suspended.
+func bootMillis() int64 {
+	const clockBoottime = 7
+	var now syscall.Timespec
+	if _, _, err := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&now)), 0); err != 0 {
+		panic(err)
+	}
+	return now.Nano() / 1e6
+}
+
+// Term is one leadership.
+type Term struct {
+	Token   int64 // the fencing token
+	ctx     context.Context
+	stop    context.CancelFunc
+	stopAt  atomic.Int64
+	input   io.Writer
+	answers chan []string
+}
+
+// ShouldStop must be checked before each action, because the child may be paused.
+func (t *Term) ShouldStop() bool {
+	if at := t.stopAt.Load(); at != 0 && bootMillis() >= at {
+		t.stop()
+	}
+	return t.ctx.Err() != nil
+}
+
+// Put writes the key only if this process leads. Call it from one goroutine at a time.
+func (t *Term) Put(key, value string) error {
+	if t.ShouldStop() {
+		return errors.New("lost: the term is over")
+	}
+	go fmt.Fprintln(t.input, "put 1", url.PathEscape(key), url.PathEscape(value))
+	select {
+	case answer := <-t.answers:
+		if answer[0] == "ok" {
+			return nil
+		}
+		return fmt.Errorf("%s: %s", answer[2], answer[3])
+	case <-t.ctx.Done():
+		return errors.New("unknown: the write may have been applied")
+	}
+}
+
+// read handles the child's lines until its output ends.
+func (t *Term) read(output io.Reader, elected chan<- struct{}) error {
+	defer t.stop()
+	failure := errors.New("conclavectl failed to start")
+	for lines := bufio.NewReader(output); ; {
+		line, err := lines.ReadString('\n')
+		if err != nil {
+			return failure
+		}
+		fields := strings.Split(strings.TrimRight(line, "\r\n"), " ")
+		for i := range fields {
+			fields[i], _ = url.PathUnescape(fields[i])
+		}
+		switch kind := fields[0]; {
+		case kind == "ready" && fields[1] == "1":
+			failure = nil
+		case kind == "ready" || kind == "error":
+			return errors.New(strings.Join(fields, " "))
+		case kind == "stop" || kind == "ended" || t.ShouldStop():
+			t.stop()
+		case kind == "ping":
+			go fmt.Fprintln(t.input, "pong")
+		case kind == "ok" || kind == "failed":
+			t.answers <- fields
+		case kind == "leading":
+			at, _ := strconv.ParseInt(fields[2], 10, 64)
+			if t.stopAt.Swap(at) == 0 {
+				t.Token, _ = strconv.ParseInt(fields[1], 10, 64)
+				close(elected)
+			}
+			time.AfterFunc(time.Duration(at-bootMillis())*time.Millisecond, func() { t.ShouldStop() })
+		}
+	}
+}
+
+// Lead campaigns, calls work if it is elected, and resigns once work has returned.
+func Lead(ctx context.Context, name string, work func(context.Context, *Term)) error {
+	program := os.Getenv("CONCLAVECTL")
+	if program == "" {
+		program = "conclavectl"
+	}
+	child := exec.Command(program, "candidate", "--fast-failover", "--pid", strconv.Itoa(os.Getpid()), "--", name)
+	child.Stderr = os.Stderr
+	input, err := child.StdinPipe()
+	if err != nil {
+		return err
+	}
+	output, err := child.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := child.Start(); err != nil {
+		return err
+	}
+	term := &Term{input: input, answers: make(chan []string, 1)}
+	term.ctx, term.stop = context.WithCancel(ctx)
+	elected, ended := make(chan struct{}), make(chan error)
+	go func() { ended <- term.read(output, elected) }()
+	select {
+	case <-elected:
+	case <-term.ctx.Done():
+	}
+	if !term.ShouldStop() {
+		work(term.ctx, term)
+	}
+	term.stop()
+	defer time.AfterFunc(2*time.Second, func() { child.Process.Kill() }).Stop()
+	defer child.Wait()
+	fmt.Fprintln(input, "resign")
+	return <-ended
+}
+
+func work(ctx context.Context, term *Term) {
+	fmt.Println("leading with token", term.Token)
+	for !term.ShouldStop() {
+		if err := term.Put("jobs/owner", "go"); err != nil {
+			log.Print(err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func main() {
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	for ctx.Err() == nil {
+		if err := Lead(ctx, "scheduler", work); err != nil {
+			log.Fatal(err)
+		}
+	}
+}

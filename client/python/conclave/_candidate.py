@@ -1,0 +1,142 @@
+"""Campaigns, with a new child process for each term."""
+
+from __future__ import annotations
+
+import logging
+import math
+import os
+import threading
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+from ._errors import Cancelled, Error, RequestError, Timeout
+from ._lead import AsyncLead, Lead
+from ._term import Term, milliseconds
+from ._waiting import Steps, Waiters, now, until
+
+RETRY_DELAY = 1.0
+
+
+def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float | None = None,
+         fast_failover: bool = False, failover_delay: float = 0,
+         endpoints: str | Sequence[str] | None = None, certs_dir: str | os.PathLike[str] | None = None,
+         user: str | None = None, password: str | None = None, env: Mapping[str, str] | None = None,
+         program: str | os.PathLike[str] | None = None) -> Candidate:
+    """Returns a candidate for the election `name`. Use it in `with` or `async with`, or call its `run`.
+
+    Args:
+        ttl: The time until another candidate leads if this host is lost.
+        value: The value that observers see. The default is the host name.
+        timeout: The time limit of each campaign, including the time to connect.
+        fast_failover: Hands the leadership over as soon as this process dies. Leave it off if its work can outlive it.
+        failover_delay: The time between that death and the handover, at most half the TTL.
+        endpoints, certs_dir, user, password: Override conclavectl's variables and context. The password is on no command line.
+        env: Further variables for conclavectl, such as ETCDCTL_COMMAND_TIMEOUT.
+        program: The path of conclavectl. The default is the variable CONCLAVECTL, or else a search of PATH.
+    """
+    if timeout is not None and not timeout > 0:
+        raise ValueError("timeout must be positive, because even an unopposed campaign takes time")
+    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password}
+    environment = {**os.environ, **(env or {}), **{key: text for key, text in variables.items() if text is not None}}
+    flags = {
+        "--ttl": f"{milliseconds(ttl, 'ttl')}ms",
+        "--value": value,
+        "--failover-delay": f"{milliseconds(failover_delay, 'failover_delay')}ms" if failover_delay else None,
+        "--endpoints": endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints),
+        "--certs-dir": None if certs_dir is None else os.fspath(certs_dir),
+    }
+    start = [os.fspath(program or os.environ.get("CONCLAVECTL") or "conclavectl"), "candidate"]
+    start += [f"{flag}={text}" for flag, text in flags.items() if text is not None]
+
+    def spawn(waiters: Waiters) -> Term:
+        failover = ["--fast-failover", f"--pid={os.getpid()}"] if fast_failover else []
+        return Term([*start, *failover, "--", name], environment, waiters)
+
+    return Candidate(name, spawn, campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5))
+
+
+class Candidate:
+    """The result of `lead`. Entering it blocks until this process leads, also through outages, or raises Timeout, Cancelled or Error.
+
+    Leaving the block resigns, so all of the leader's work must have stopped by then. Enter it again for another term.
+    """
+
+    def __init__(self, name: str, spawn: Callable[[Waiters], Term], campaign_timeout: float, resign_timeout: float) -> None:
+        self._name = name
+        self._spawn = spawn
+        self._campaign_timeout = campaign_timeout
+        self._resign_timeout = resign_timeout
+        self._waiters = Waiters()
+        self._entered = threading.Lock()
+        self._cancelled = False
+        self._term: Term | None = None
+
+    def cancel(self) -> None:
+        """Cancels this and all later campaigns, and asks the leader to stop. Safe in any thread and in a signal handler."""
+        self._cancelled = True
+        if term := self._term:
+            term.request_stop()
+        self._waiters.notify()
+
+    def run(self, work: Callable[[Lead], object]) -> None:
+        """Calls `work` in each term, until `cancel`. A RequestError from `work` is logged, and ends only that term."""
+        while not self._cancelled:
+            try:
+                with self as leadership:
+                    if isinstance(work(leadership), Awaitable):
+                        raise TypeError("cannot run a coroutine function; use `async with`")
+            except Cancelled:
+                if not self._cancelled:
+                    raise
+            except RequestError as error:
+                logging.getLogger("conclave").warning("resigned from %r: %s", self._name, error)
+                self._waiters.run(until(lambda: self._cancelled, now() + RETRY_DELAY))
+
+    def __enter__(self) -> Lead:
+        self._claim()
+        try:
+            return Lead(self._waiters.run(self._campaign()))
+        except BaseException:
+            self.__exit__()
+            raise
+
+    def __exit__(self, *_: object) -> None:
+        self._waiters.run(self._leave())
+
+    async def __aenter__(self) -> AsyncLead:
+        self._claim()
+        try:
+            return AsyncLead(await self._waiters.run_async(self._campaign()))
+        except BaseException:
+            await self.__aexit__()
+            raise
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._waiters.run_async(self._leave())
+
+    def _claim(self) -> None:
+        if not self._entered.acquire(blocking=False):
+            raise RuntimeError(f"the candidate for {self._name!r} is already in use; call conclave.lead for another")
+
+    def _leave(self) -> Steps[None]:
+        term, self._term = self._term, None
+        self._entered.release()
+        if term:
+            yield from term.resign(self._resign_timeout)
+
+    def _campaign(self) -> Steps[Term]:
+        limit = now() + self._campaign_timeout
+        while not self._cancelled and now() < limit:
+            term = self._term = self._spawn(self._waiters)
+            term.start()
+            while not (term.token or term.should_stop() or self._cancelled) and now() < limit:
+                yield limit
+            if term.token and not term.should_stop() and not self._cancelled:
+                return term
+            if term.error and not self._cancelled:
+                raise Error(f"cannot campaign for {self._name!r}: {term.error}")
+            # The loop repeats if the child was killed, or if this process was paused and missed its term.
+            yield from term.resign(self._resign_timeout)
+            yield from until(lambda: self._cancelled, min(limit, now() + RETRY_DELAY))
+        if self._cancelled:
+            raise Cancelled(f"the campaign for {self._name!r} was cancelled")
+        raise Timeout(f"not elected for {self._name!r} within {self._campaign_timeout:g} s")
