@@ -1,0 +1,84 @@
+"""Tests the parts of the Python package that the C header lacks: exceptions, `run` and asyncio."""
+
+import asyncio
+import os
+import signal
+import sys
+import threading
+from unittest import mock
+
+from cluster import HANG_LIMIT_S
+from e2e import REPOSITORY
+from e2e.client.lead.harness import ElectionTest, exists
+from e2e.support.ctl import LONG_TTL_S
+
+sys.path.insert(0, f"{REPOSITORY}/client/python")
+import conclave  # noqa: E402
+
+
+class PythonTest(ElectionTest):
+    def candidate(self, **options):
+        with mock.patch.dict(os.environ, self.environment, clear=True):
+            return conclave.lead(self.name, **{"ttl": LONG_TTL_S, "timeout": HANG_LIMIT_S} | options)
+
+    def test_an_exception_resigns_and_the_old_term_stays_lost(self):
+        candidate = self.candidate()
+        with self.assertRaises(KeyError), candidate as old:
+            raise KeyError
+        self.assertFalse(exists(old.child_pid))
+        with candidate as lead:
+            self.assertRaises(conclave.Lost, old.put, "k", "v")
+            self.assertRaisesRegex(RuntimeError, "already in use", candidate.__enter__)
+            self.assertRaises(TypeError, lead.put, "k", 5)
+            self.assertGreater(lead.put("é\0", "ü"), lead.token)
+            self.assertEqual(self.values("é\0"), ["ü".encode()])
+
+    def test_keyboard_interrupt_leaves_the_queue(self):
+        def interrupt():
+            self.await_queue(2)
+            os.kill(os.getpid(), signal.SIGINT)
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        with self.candidate():
+            threading.Thread(target=interrupt).start()
+            self.assertRaises(KeyboardInterrupt, self.candidate().__enter__)
+            self.await_queue(1)
+
+    def test_run_campaigns_again_until_it_is_cancelled(self):
+        candidate, tokens = self.candidate(), []
+
+        def work(lead):
+            tokens.append(lead.token)
+            if len(tokens) == 1:
+                lead.put("", "an empty key is rejected")
+            (lead.request_stop if len(tokens) == 2 else candidate.cancel)()
+            self.assertTrue(lead.wait(HANG_LIMIT_S))
+        with self.assertLogs("conclave"), mock.patch("conclave._candidate.RETRY_DELAY", 0):
+            candidate.run(work)
+        self.assertEqual((len(set(tokens)), self.queue()), (3, []))
+
+    def test_asyncio_tasks_share_a_term_and_cancellation_resigns(self):
+        async def serve(elected):
+            async with self.candidate() as lead:
+                elected.set_result(lead)
+                await lead.wait()
+
+        async def main():
+            elected = asyncio.Future()
+            leader = asyncio.create_task(serve(elected))
+            lead = await elected
+            standby = asyncio.create_task(serve(None))
+            self.assertEqual(len(set(await asyncio.gather(*(lead.put(f"k{n}", str(n)) for n in range(80))))), 80)
+            await lead.delete("k1")
+            self.assertEqual((await lead.get("k1"), await lead.get("k2"), await lead.wait(0.001)), (None, b"2", False))
+            self.await_queue(2)
+            for task, left in ((standby, 1), (leader, 0)):
+                task.cancel()
+                await asyncio.wait([task])
+                self.assertTrue(task.cancelled())
+                self.await_queue(left)
+        asyncio.run(asyncio.wait_for(main(), HANG_LIMIT_S))
+
+    def test_rejects_invalid_options(self):
+        for options in ({"ttl": -1}, {"ttl": float("nan")}, {"timeout": 0}, {"failover_delay": float("inf")}):
+            self.assertRaises(ValueError, self.candidate, **options)
+        self.assertRaisesRegex(conclave.Error, "fast-failover", self.candidate(failover_delay=1).__enter__)
