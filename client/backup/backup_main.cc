@@ -14,6 +14,7 @@
 #include <CLI/CLI.hpp>
 #include "client/backup/catalog.h"
 #include "client/backup/commands.h"
+#include "client/ctl/namespace_scope.h"
 #include "client/ctl/use_context.h"
 #include "client/transport/grpc_tls.h"
 #include "server/net/descriptors.h"
@@ -101,12 +102,13 @@ int RunCommand(const std::string& command, const std::vector<std::string>& argum
   if (format != "simple" && (command != "list" || format != "json")) {
     PrintLine(fmt::format("Warning: backup {} has no output format {}", command, format));
   }
+  if (command == "run") ctl::UseContext(app, invocation.options);
+  ctl::CheckNamespaceScope("backup " + command, app, invocation.options);
   HandleSignals();
   server::RaiseDescriptorLimit();
   if (command == "list") return ListArchive(invocation);
   if (command == "verify") return VerifyArchive(invocation);
   if (command == "restore") return RestoreArchive(invocation);
-  ctl::UseContext(app, invocation.options);
   return RunAgent(invocation);
 }
 

@@ -20,8 +20,10 @@ absl::Status Explained(std::string_view operation, const absl::Status& status) {
             .advice = "Upgrade it, or use `conclavectl snapshot save`."};
   }
   if (absl::IsPermissionDenied(status)) text.advice = "A backup needs the role root.";
-  const bool may_pass =
-      core::IsPassing(status) || core::IsMembersOwn(status) || absl::IsResourceExhausted(status);
+  // Unusable TLS files keep their code before the first connection, so a wrong path ends the agent.
+  const bool may_pass = absl::IsFailedPrecondition(status)
+                            ? core::IsPassing(status)
+                            : core::IsTemporary(status) || absl::IsResourceExhausted(status);
   return absl::Status(may_pass ? absl::StatusCode::kUnavailable : status.code(),
                       fmt::format("cannot {}: {}{}{}", operation, text.cause,
                                   text.advice.empty() ? "" : ". ", text.advice));
@@ -37,7 +39,9 @@ absl::StatusOr<Response> Parsed(const std::string& bytes) {
 class ClusterSource : public Source {
  public:
   ClusterSource(const ClientOptions& options, const std::atomic<bool>& stopping)
-      : client_(options), stopping_(stopping) {}
+      : client_(options), stopping_(stopping) {
+    client_.FollowMembers();
+  }
 
   absl::StatusOr<Checkpoint> Check(const conclavepb::BackupCheckpointRequest& request) override {
     const absl::StatusOr<std::string> answer =

@@ -10,6 +10,7 @@
 #include "client/config/core_backend.h"
 #include "client/config/tally.h"
 #include "client/core/key_calls.h"
+#include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/watch.h"
 #include "client/documents/keys.h"
@@ -38,9 +39,11 @@ constexpr Duration kReportTime = Seconds(2);
 // version that makes its readers exit would otherwise reach all of them, one after the other.
 constexpr std::size_t kExitsMax = 3;
 
-// Returns true for an error that a retry will not fix.
+// Returns true for an error that a retry will not fix. Other permanent errors, such as a lost
+// leadership or a compacted revision, make the controller send different requests.
 bool IsFinal(const absl::Status& status) {
-  return absl::IsPermissionDenied(status) || absl::IsInvalidArgument(status);
+  return !core::IsTemporary(status) &&
+         (absl::IsPermissionDenied(status) || absl::IsInvalidArgument(status));
 }
 
 // What the controller does next. Without `write` and `stop`, it waits.
@@ -149,7 +152,7 @@ Co<void> Conductor::FollowReports(Conductor& self, std::int64_t since) {
     if (!present.ok()) {
       // The beginning is compacted, so the current reports must be enough.
       if (absl::IsOutOfRange(present.status())) since = 0;
-      co_await core.Sleep(core::kReadAgain);
+      co_await core.Sleep(core::PauseAfter(present.status()));
       continue;
     }
     if (since != 0) present->revision = std::exchange(since, 0);
@@ -336,7 +339,8 @@ Co<absl::StatusOr<std::string>> Conductor::Run() {
     if (step.ok() && !*step) {
       Co<absl::StatusOr<std::string>> end = Outcome();
       absl::StatusOr<std::string> outcome = co_await end;
-      co_return outcome;
+      if (!core::IsTemporary(outcome.status())) co_return outcome;
+      step = outcome.status();
     }
     if (step.ok()) {
       Decision decision = Decide();

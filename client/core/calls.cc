@@ -7,6 +7,7 @@
 #include "client/core/unary_call.h"
 #include "client/proto/features.pb.h"
 #include "client/proto/rpc.pb.h"
+#include "client/transport/endpoint.h"
 #include "raft/base/text.h"
 
 namespace conclave::core {
@@ -14,6 +15,12 @@ namespace {
 
 // Not Cancelled, which the library would retry.
 absl::Status ClosedError() { return absl::FailedPreconditionError("the client is closed"); }
+
+std::vector<std::string> GivenEndpoints(const ClientOptions& options) {
+  std::vector<std::string> endpoints = options.endpoints;
+  for (std::string& each : endpoints) each = ApplyTlsDefault(each, HasTlsOptions(options.tls));
+  return endpoints;
+}
 
 }  // namespace
 
@@ -69,9 +76,10 @@ Calls::Calls(Environment* environment, const ClientOptions& options, Random rand
     : environment_(environment),
       user_(options.user),
       password_(options.password),
+      has_credentials_(!options.user.empty() || !options.token.empty()),
       observer_(options.observer),
       request_ids_(fmt::format("{:016x}-", random.Next())),
-      endpoints_(options.endpoints, &environment->transport(), &environment->lane(),
+      endpoints_(GivenEndpoints(options), &environment->transport(), &environment->lane(),
                  random.Stream("endpoints"),
                  [this](const std::shared_ptr<Link>& link) { Ask(link); }),
       sign_in_(
@@ -116,7 +124,11 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
     UnaryCall call(this, &spec, token, deadline, &progress);
     absl::StatusOr<std::string> result = co_await call.Run();
     answer = std::move(result);
-    if (answer.ok() || !IsTokenEnded(answer.status()) || !sign_in_.Renew(token)) break;
+    if (answer.ok() || !IsTokenEnded(answer.status())) break;
+    // A user with a certificate has no token, but its request can also race with a change of roles.
+    const bool raced = token.empty() && Says(answer.status(), "revision of auth store is old");
+    if (!sign_in_.Renew(token) && !raced) break;
+    answer = AsTemporary(answer.status());
   }
   abandoned.Dismiss();
   if (observer_) {
@@ -181,13 +193,14 @@ absl::Status Calls::TimeoutError(const std::string& message) const {
 
 Co<absl::StatusOr<std::string>> Calls::Connect(Duration longest) {
   if (closed_) co_return ClosedError();
-  const Instant until = After(lane().Now(), longest);
+  const Instant begun = lane().Now();
+  const Instant until = After(begun, longest);
   absl::StatusOr<std::string> token = co_await Token(until);
   if (!token.ok()) co_return token;
   Signal changed(&lane());
   const Endpoints::Waiter waiter(&endpoints_, [&changed] { changed.Set(); });
   while (endpoints_.current() == nullptr) {
-    if (absl::Status hopeless = endpoints_.hopeless(); !hopeless.ok()) co_return hopeless;
+    if (absl::Status setup = endpoints_.SetupError(begun); !setup.ok()) co_return setup;
     if (lane().Now() >= until) co_return NotSentError();
     co_await changed.WaitUntil(until);
   }

@@ -55,6 +55,8 @@ class Calls {
   SignIn& sign_in() { return sign_in_; }
   // Returns the name with which the client logs in, or an empty string.
   const std::string& user() const { return user_; }
+  // Returns true if the client has a password or a token.
+  bool has_credentials() const { return has_credentials_; }
   // Whether the cluster keeps the results of requests; not known before a member has said so.
   std::optional<bool> keeps_results() const { return keeps_results_; }
 
@@ -73,6 +75,7 @@ class Calls {
 
   Environment* const environment_;
   const std::string user_, password_;
+  const bool has_credentials_;
   const std::function<void(const CallRecord&)> observer_;
   const std::string request_ids_;  // what all begin with
   uint64_t requests_ = 0;

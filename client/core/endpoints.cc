@@ -3,56 +3,67 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/core/outcome.h"
+#include "client/transport/endpoint.h"
+
 namespace conclave::core {
 namespace {
 
 // How long one endpoint has before the next is tried beside it.
 constexpr Duration kHeadStart = Milliseconds(250);
 
-bool Lasts(const absl::Status& state) {
-  return absl::IsInvalidArgument(state) || absl::IsFailedPrecondition(state);
-}
-
 }  // namespace
 
 Endpoints::Endpoints(std::vector<std::string> endpoints, Transport* transport, Executor* lane,
                      Random random, std::function<void(const std::shared_ptr<Link>&)> connected)
-    : endpoints_(std::move(endpoints)),
-      given_(endpoints_.size()),
-      transport_(transport),
+    : transport_(transport),
       lane_(lane),
       connected_(std::move(connected)),
-      again_(lane) {
-  for (size_t left = endpoints_.size(); left > 1; --left) {
-    std::swap(endpoints_[left - 1], endpoints_[random.Below(left)]);
+      given_(lane),
+      discovered_(lane) {
+  for (size_t left = endpoints.size(); left > 1; --left) {
+    std::swap(endpoints[left - 1], endpoints[random.Below(left)]);
   }
+  given_.endpoints = std::move(endpoints);
+  discovered_.next = random.Below(1024);  // spreads the clients over the members
 }
 
-absl::Status Endpoints::hopeless() const {
-  if (endpoints_.empty()) return absl::InvalidArgumentError("the client has no endpoints");
-  for (const std::string& endpoint : endpoints_) {
-    if (!faults_.contains(endpoint)) return absl::OkStatus();
+absl::Status Endpoints::SetupError(Instant since) const {
+  if (given().empty()) return absl::InvalidArgumentError("the client has no endpoints");
+  absl::Status error;
+  if (current_dial_ != 0) return error;
+  for (const std::string& endpoint : given()) {
+    const auto found = setup_failures_.find(endpoint);
+    if (found == setup_failures_.end() || found->second.valid_until < since)
+      return absl::OkStatus();
+    if (error.ok() || IsTemporary(found->second.status)) error = found->second.status;
   }
-  return faults_.at(endpoints_.front());
+  return error;
 }
 
 size_t Endpoints::count() const {
-  size_t addresses = 0;
-  for (const std::string& endpoint : endpoints_) addresses += transport_->CountAddresses(endpoint);
+  size_t addresses = discovered_.endpoints.size();
+  for (const std::string& endpoint : given()) addresses += transport_->CountAddresses(endpoint);
   return addresses;
 }
 
-void Endpoints::SetOthers(const std::vector<std::string>& others) {
-  endpoints_.resize(given_);
-  for (const std::string& other : others) {
-    const bool known = std::find(endpoints_.begin(), endpoints_.end(), other) != endpoints_.end();
-    if (!known) endpoints_.push_back(other);
+void Endpoints::SetDiscovered(const std::vector<std::string>& endpoints, MemberCheck check) {
+  check_ = check;
+  discovered_.endpoints.clear();
+  for (const std::string& endpoint : endpoints) {
+    const auto same = [parsed = ParseEndpoint(endpoint)](const std::string& other) {
+      return ParseEndpoint(other) == parsed;
+    };
+    if (std::ranges::none_of(given(), same) && std::ranges::none_of(discovered_.endpoints, same)) {
+      discovered_.endpoints.push_back(endpoint);
+    }
   }
+  StartDialling();
 }
 
 uint64_t Endpoints::Wait(std::function<void()> changed) {
   waiters_.emplace(++last_waiter_, std::move(changed));
-  if (current_ == nullptr && !again_.running()) DialNext();
+  StartDialling();
   return last_waiter_;
 }
 
@@ -65,19 +76,32 @@ void Endpoints::TellWaiters() {
   }
 }
 
-void Endpoints::DialNext() {
-  if (endpoints_.empty() || current_ != nullptr || waiters_.empty()) return;
-  const std::string& endpoint = endpoints_[next_++ % endpoints_.size()];
+void Endpoints::StartDialling() {
+  if (current_ != nullptr || waiters_.empty()) return;
+  if (!first_->again.running()) DialNext(*first_);
+  Rotation& second = OtherThan(*first_);
+  if (second.endpoints.empty() || second.again.running()) return;
+  second.held = true;
+  second.again.Start(kHeadStart, [this, &second] { DialNext(second); });
+}
+
+void Endpoints::DialNext(Rotation& rotation) {
+  rotation.held = false;
+  if (rotation.endpoints.empty() || current_ != nullptr || waiters_.empty()) return;
+  const std::string& endpoint = rotation.endpoints[rotation.next++ % rotation.endpoints.size()];
   const bool dialled = std::any_of(dials_.begin(), dials_.end(), [&](const auto& dial) {
     return dial.second.endpoint == endpoint;
   });
   if (!dialled) {
     const uint64_t id = ++last_dial_;
     dials_[id].endpoint = endpoint;
-    dials_[id].connection = transport_->Connect(
-        endpoint, [this, id](const absl::Status& state) { OnState(id, state); });
+    dials_[id].rotation = &rotation;
+    const auto told = [this, id](const absl::Status& state) { OnState(id, state); };
+    dials_[id].connection = &rotation == &given_
+                                ? transport_->Connect(endpoint, told)
+                                : ConnectChecked(*transport_, lane_, endpoint, check_, told);
   }
-  again_.Start(kHeadStart, [this] { DialNext(); });
+  rotation.again.Start(kHeadStart, [this, &rotation] { DialNext(rotation); });
 }
 
 void Endpoints::OnState(uint64_t dial, const absl::Status& state) {
@@ -91,10 +115,12 @@ void Endpoints::OnState(uint64_t dial, const absl::Status& state) {
 void Endpoints::OnUp(uint64_t dial) {
   const auto found = dials_.find(dial);
   if (found == dials_.end()) return;
-  faults_.clear();
   last_failure_ = absl::OkStatus();
-  pause_.Reset();
-  again_.Cancel();
+  for (Rotation* const rotation : {&given_, &discovered_}) {
+    rotation->pause.Reset();
+    rotation->again.Cancel();
+  }
+  used_ = found->second.rotation;
   current_ = std::make_shared<Link>(found->second.endpoint, std::move(found->second.connection),
                                     lane_->Now());
   current_dial_ = dial;
@@ -106,28 +132,43 @@ void Endpoints::OnUp(uint64_t dial) {
 void Endpoints::OnFailure(uint64_t dial, const absl::Status& state) {
   if (dial == current_dial_ && current_ != nullptr) {
     last_failure_ = state;
-    Leave(current_);
+    Drop(current_, /*lost=*/true);
     return;
   }
   const auto found = dials_.find(dial);
   if (found == dials_.end()) return;
-  last_failure_ = state;
-  if (Lasts(state)) faults_[found->second.endpoint] = state;
-  dials_.erase(found);
-  if (dials_.empty()) {
-    again_.Start(pause_.Next(), [this] { DialNext(); });
+  Rotation& rotation = *found->second.rotation;
+  // Another endpoint may work, or the files may be in the middle of a renewal, so the code is always
+  // Unavailable. Failures of the other rotation may be normal, and would hide the cause.
+  if (&rotation == used_ || last_failure_.ok()) {
+    last_failure_ = absl::UnavailableError(state.message());
   }
+  if (absl::IsInvalidArgument(state)) {
+    setup_failures_[found->second.endpoint] = {state, kNever};
+  } else if (absl::IsFailedPrecondition(state)) {
+    setup_failures_[found->second.endpoint] = {AsTemporary(state), lane_->Now()};
+  }
+  dials_.erase(found);
+  const auto of_rotation = [&](const auto& other) { return other.second.rotation == &rotation; };
+  if (std::ranges::none_of(dials_, of_rotation)) {
+    rotation.again.Start(rotation.pause.Next(), [this, &rotation] { DialNext(rotation); });
+  }
+  if (Rotation& other = OtherThan(rotation); other.held) DialNext(other);
   TellWaiters();
 }
 
-void Endpoints::Leave(const std::shared_ptr<Link>& link) {
+void Endpoints::Leave(const std::shared_ptr<Link>& link) { Drop(link, /*lost=*/false); }
+
+void Endpoints::Drop(const std::shared_ptr<Link>& link, bool lost) {
   const std::shared_ptr<Link> left = link;
   if (left == current_) {
     current_ = nullptr;
     // The member that was left comes last.
-    const auto at = std::find(endpoints_.begin(), endpoints_.end(), left->endpoint());
-    next_ = static_cast<size_t>(at - endpoints_.begin()) + 1;
-    if (!waiters_.empty() && !again_.running()) DialNext();
+    const auto at = std::ranges::find(used_->endpoints, left->endpoint());
+    used_->next = static_cast<size_t>(at - used_->endpoints.begin()) + 1;
+    // A member without a leader accepts connections at once, and would always win with a head start.
+    first_ = lost || discovered_.endpoints.empty() ? &given_ : &OtherThan(*used_);
+    StartDialling();
   }
   left->Leave();
 }

@@ -1,6 +1,10 @@
 // Chooses the member that calls go to: one that is drawn at random, for as long as it is good. If
 // connecting takes long, the next endpoints are tried beside it, and the first that is up is
 // chosen. Nothing is tried while nobody waits. Lane only.
+//
+// The given endpoints and those from the member list are dialled independently. Members that this
+// client cannot reach therefore do not delay its return to a proxy, and replaced members do not
+// delay the current ones.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +18,7 @@
 #include "absl/status/status.h"
 #include "client/core/lane_tools.h"
 #include "client/core/link.h"
+#include "client/core/member_check.h"
 #include "client/core/patience.h"
 #include "client/transport/transport.h"
 #include "raft/base/random.h"
@@ -43,44 +48,67 @@ class Endpoints {
     if (count() > 1) Leave(link);
   }
 
-  const std::vector<std::string>& all() const { return endpoints_; }
-  // Further members, instead of those of the last time; the endpoints that it was made with stay.
-  void SetOthers(const std::vector<std::string>& others);
+  const std::vector<std::string>& given() const { return given_.endpoints; }
+  // Replaces the endpoints from the member list. The given ones stay.
+  void SetDiscovered(const std::vector<std::string>& endpoints, MemberCheck check);
 
-  // OK unless no endpoint can ever be reached, such as for want of a certificate.
-  absl::Status hopeless() const;
+  // Returns an error if the client has never connected, and each endpoint is malformed or has had
+  // unusable TLS files at `since` or later. An error of the files is temporary.
+  absl::Status SetupError(Instant since) const;
   // Why connecting failed last; OK if it has not.
   const absl::Status& last_failure() const { return last_failure_; }
   // Returns the number of members to choose from. One DNS name may stand for several.
   size_t count() const;
 
  private:
+  // Endpoints that are dialled in turn.
+  struct Rotation {
+    explicit Rotation(Executor* lane) : again(lane) {}
+
+    std::vector<std::string> endpoints;
+    size_t next = 0;
+    bool held = false;  // the other rotation has a head start
+    Timer again;
+    Backoff pause;
+  };
+
+  struct SetupFailure {
+    absl::Status status;
+    Instant valid_until;
+  };
+
   // A connection that is not up yet, or the current one's.
   struct Dial {
     std::string endpoint;
+    Rotation* rotation = nullptr;
     std::unique_ptr<Connection> connection;
   };
 
-  void DialNext();
+  Rotation& OtherThan(const Rotation& rotation) {
+    return &rotation == &given_ ? discovered_ : given_;
+  }
+  void Drop(const std::shared_ptr<Link>& link, bool lost);
+  void StartDialling();
+  void DialNext(Rotation& rotation);
   void OnState(uint64_t dial, const absl::Status& state);
   void OnUp(uint64_t dial);
   void OnFailure(uint64_t dial, const absl::Status& state);
 
-  std::vector<std::string> endpoints_;  // in the order in which they are tried
-  const size_t given_;                  // how many it was made with, the first ones
   Transport* const transport_;
   Executor* const lane_;
   const std::function<void(const std::shared_ptr<Link>&)> connected_;
-  size_t next_ = 0;
+  Rotation given_;
+  Rotation discovered_;
+  Rotation* first_ = &given_;  // gets the head start
+  Rotation* used_ = &given_;   // has made the last connection
+  MemberCheck check_;
 
   std::shared_ptr<Link> current_;
-  uint64_t current_dial_ = 0;
+  uint64_t current_dial_ = 0;  // 0 until the first connection
   std::map<uint64_t, Dial> dials_;
   uint64_t last_dial_ = 0;
-  Timer again_;
-  Backoff pause_;
   absl::Status last_failure_;
-  std::map<std::string, absl::Status> faults_;  // that last
+  std::map<std::string, SetupFailure> setup_failures_;
 
   std::map<uint64_t, std::function<void()>> waiters_;
   uint64_t last_waiter_ = 0;

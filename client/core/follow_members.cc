@@ -1,73 +1,115 @@
 #include "client/core/follow_members.h"
 
-#include <algorithm>
+#include <memory>
 #include <string_view>
 #include <utility>
 
 #include "client/core/core.h"
+#include "client/core/member_check.h"
+#include "client/core/outcome.h"
 #include "client/core/patience.h"
+#include "client/transport/endpoint.h"
 
 namespace conclave::core {
 namespace {
 
-constexpr std::string_view kPlain = "http://";
-constexpr std::string_view kTls = "https://";
-constexpr Duration kAskAgain = Seconds(30);
-constexpr Duration kLook = Seconds(1);
+constexpr Duration kListInterval = Seconds(2);
+// One membership change often starts a series, so the list is then read more often for a while.
+constexpr Duration kListIntervalAfterChange = Milliseconds(250);
+constexpr Duration kChangeSeries = Seconds(10);
+// Each check of a wrong password costs the server much CPU time.
+constexpr Duration kListIntervalAfterRejection = Seconds(30);
 
-bool IsLocal(std::string_view endpoint) {
-  for (const std::string_view scheme : {kPlain, kTls}) {
-    if (endpoint.starts_with(scheme)) endpoint.remove_prefix(scheme.size());
+bool IsLocal(const Endpoint& endpoint) {
+  const std::string& host = endpoint.host;
+  return host.empty() || host.starts_with("localhost") || host.starts_with("127.") ||
+         host == "::1" || host == "0.0.0.0" || host == "::";
+}
+
+// Reads the list from the current member. A normal call would hide that the member is cut off,
+// because such a member still answers this one. It would also leave a slow link and end its streams.
+Co<absl::StatusOr<std::string>> ReadMemberList(Calls& calls) {
+  const absl::StatusOr<std::string> token = co_await calls.Connect(Duration::max());
+  if (!token.ok()) co_return token.status();
+  const std::shared_ptr<Link> link = calls.endpoints().current();
+  absl::StatusOr<std::string> answer = absl::UnavailableError("no member list");
+  Signal ended(&calls.lane());
+  const Link::Listener listener(link, [&ended] { ended.Set(); });
+  CallStart start{.method = kMemberListMethod};
+  start.metadata = calls.Metadata(/*needs_leader=*/false, *token, {});
+  const SingleAttempt attempt(link->connection(), std::move(start),
+                              [&](const absl::StatusOr<std::string>& result) {
+                                answer = result;
+                                ended.Set();
+                              });
+  // While the call is open, the transport's pings detect a dead member.
+  co_await ended.Wait(kListIntervalAfterRejection);
+  if (IsTokenEnded(answer.status()) && calls.sign_in().Renew(*token)) {
+    co_return AsTemporary(answer.status());
   }
-  constexpr std::string_view kLocal[] = {"unix:", "localhost", "127.", "[::1]", "0.0.0.0", "[::]"};
-  return std::any_of(std::begin(kLocal), std::end(kLocal),
-                     [&](std::string_view local) { return endpoint.starts_with(local); });
+  co_return answer;
+}
+
+Co<void> SleepWhileConnected(Calls& calls, Duration longest) {
+  if (calls.endpoints().current() == nullptr) co_return;
+  Signal left(&calls.lane());
+  const Link::Listener listener(calls.endpoints().current(), [&left] { left.Set(); });
+  co_await left.Wait(longest);
 }
 
 }  // namespace
 
 std::vector<std::string> EndpointsOf(const wire::MemberListResponse& members,
-                                     const std::vector<std::string>& given) {
-  const bool only_tls = std::all_of(given.begin(), given.end(), [](std::string_view endpoint) {
-    return endpoint.starts_with(kTls);
-  });
-  const bool local = std::any_of(given.begin(), given.end(), IsLocal);
+                                     const std::vector<std::string>& given, bool has_credentials) {
+  bool local = false, tls = false, plain = false, remote_plain = false;
+  for (const std::string& text : given) {
+    const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(text);
+    if (!endpoint.ok()) continue;
+    local = local || IsLocal(*endpoint);
+    tls = tls || endpoint->tls;
+    plain = plain || (!endpoint->tls && endpoint->path.empty());
+    remote_plain = remote_plain || (!endpoint->tls && !IsLocal(*endpoint));
+  }
   std::vector<std::string> endpoints;
   for (const wire::Member& member : members.members()) {
     if (member.islearner()) continue;
-    for (std::string_view url : member.clienturls()) {
-      const bool tls = url.starts_with(kTls);
-      if (!tls && (only_tls || !url.starts_with(kPlain))) continue;
-      if (!local && IsLocal(url)) continue;
-      if (!tls) url.remove_prefix(kPlain.size());
-      endpoints.emplace_back(url);
+    for (const std::string& url : member.clienturls()) {
+      const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(url);
+      if (!endpoint.ok() || !endpoint->path.empty() || (IsLocal(*endpoint) && !local)) continue;
+      const bool exposes_credentials = has_credentials && !IsLocal(*endpoint) && !remote_plain;
+      if (!endpoint->tls && ((tls && !plain) || exposes_credentials)) continue;
+      // The TLS default applies only to given endpoints, so this host:port stays plain.
+      endpoints.push_back(endpoint->tls ? url : endpoint->HostAndPort());
     }
   }
   return endpoints;
 }
 
 Co<void> FollowMembers(Core& core) {
-  Endpoints& endpoints = core.calls().endpoints();
-  const std::vector<std::string> given = endpoints.all();
-  const Link* asked = nullptr;  // only to compare: it may be gone
-  Instant again;
+  Calls& calls = core.calls();
+  std::string known;
+  Instant changing_until = Instant::min();
+  Backoff pause;
   while (true) {
-    co_await core.Sleep(kLook);
-    const Link* const link = endpoints.current().get();
-    // Nobody connects for this alone.
-    if (link == nullptr || (link == asked && core.lane().Now() < again)) continue;
-    CallSpec spec{.method = "/etcdserverpb.Cluster/MemberList",
-                  .message = {},
-                  .repeat = Repeat::kFreely,
-                  .needs_leader = false,
-                  .timeout = kRepeatedCall};
-    Co<absl::StatusOr<wire::MemberListResponse>> call =
-        core.Call<wire::MemberListResponse>(std::move(spec));
-    const absl::StatusOr<wire::MemberListResponse> members = co_await call;
-    if (!members.ok()) continue;
-    endpoints.SetOthers(EndpointsOf(*members, given));
-    asked = link;
-    again = core.lane().Now() + kAskAgain;
+    const absl::StatusOr<std::string> answer = co_await ReadMemberList(calls);
+    wire::MemberListResponse members;
+    if (!answer.ok() || !members.ParseFromString(*answer)) {
+      const Duration wait =
+          IsTemporary(answer.status()) ? pause.Next() : kListIntervalAfterRejection;
+      co_await core.Sleep(wait);
+      continue;
+    }
+    pause.Reset();
+    calls.endpoints().SetDiscovered(
+        EndpointsOf(members, calls.endpoints().given(), calls.has_credentials()),
+        {.cluster_id = members.header().cluster_id(), .has_credentials = calls.has_credentials()});
+    members.clear_header();
+    const std::string previous = std::exchange(known, members.SerializeAsString());
+    const Instant now = core.lane().Now();
+    if (!previous.empty() && previous != known) changing_until = After(now, kChangeSeries);
+    const Duration interval = now < changing_until ? kListIntervalAfterChange : kListInterval;
+    co_await SleepWhileConnected(calls, interval);
+    co_await core.Sleep(kReadAgain);  // a proxy may close every connection at once
   }
 }
 

@@ -1,5 +1,5 @@
-// Where the cluster's members are, as they tell clients themselves. A client that asks now and then
-// still knows some when all that it was given have been replaced. Lane only.
+// Keeps a client's endpoints up to date with the cluster's member list, so that the client still
+// works after all the given members have been replaced. Lane only.
 #pragma once
 
 #include <string>
@@ -12,14 +12,16 @@ namespace conclave::core {
 
 class Core;
 
-// The endpoints of those who serve clients. Left out is what a client with the endpoints `given`
-// must not use: one without TLS if all of those have it, and an address of the member's own machine
-// unless there is one among those, for here it may be another cluster's.
+// Returns the voters' endpoints, except those that are less safe than the `given` ones:
+// - A local address, unless one was given.
+// - An endpoint without TLS, if all given network endpoints have TLS.
+// - A remote endpoint without TLS, if the client has credentials and was given no such endpoint. A
+//   local endpoint may be an encrypted tunnel.
 std::vector<std::string> EndpointsOf(const wire::MemberListResponse& members,
-                                     const std::vector<std::string>& given);
+                                     const std::vector<std::string>& given,
+                                     bool has_credentials = false);
 
-// Asks each member that the client connects to, and again while it stays connected; adds what it
-// hears to the client's endpoints.
+// Keeps the client connected, and reads the member list on each new connection and periodically.
 Co<void> FollowMembers(Core& core);
 
 }  // namespace conclave::core

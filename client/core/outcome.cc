@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "absl/strings/cord.h"
+#include "client/core/patience.h"
 #include "conclave/client.h"
 #include "raft/base/text.h"
 
@@ -10,6 +11,7 @@ namespace conclave {
 namespace {
 
 constexpr char kOpen[] = "conclave/may-be-applied";
+constexpr char kTemporary[] = "conclave/temporary";
 
 }  // namespace
 
@@ -33,6 +35,13 @@ bool IsStreamReset(const absl::Status& status) {
   return absl::IsInternal(status) && Says(status, "RST_STREAM");
 }
 
+// These share the code ResourceExhausted with overload, but the same request always fails.
+bool IsOverSizeLimit(const absl::Status& status) {
+  return Says(status, "larger than max") || Says(status, "expected at most") ||
+         Says(status, "too large") || Says(status, "examines more than") ||
+         Says(status, "response exceeds");
+}
+
 }  // namespace
 
 bool WasNeverBegun(const absl::Status& status) {
@@ -41,18 +50,52 @@ bool WasNeverBegun(const absl::Status& status) {
          (absl::IsUnknown(status) && text == "etcdserver: too many requests") || IsNoServer(status);
 }
 
-bool IsPassing(const absl::Status& status) {
-  if (IsNoServer(status) || IsStreamReset(status)) return true;
+ErrorClass Classify(const absl::Status& status) {
+  if (status.ok()) return ErrorClass::kNone;
+  if (status.GetPayload(kTemporary).has_value()) return ErrorClass::kRetryLater;
+  if (IsNoServer(status) || IsStreamReset(status)) return ErrorClass::kUnavailable;
+  if (IsOutOfSpace(status)) return ErrorClass::kOutOfSpace;
   switch (status.code()) {
     case absl::StatusCode::kUnavailable:
     case absl::StatusCode::kDeadlineExceeded:  // of the member's own patience
     case absl::StatusCode::kCancelled:         // by a member that ends
     case absl::StatusCode::kUnknown:           // a connection that broke, or too much to do
-      return true;
+      return ErrorClass::kUnavailable;
+    case absl::StatusCode::kResourceExhausted:
+      return IsRateLimited(status) || !IsOverSizeLimit(status) ? ErrorClass::kRetryLater
+                                                               : ErrorClass::kPermanent;
+    case absl::StatusCode::kAborted:
+    case absl::StatusCode::kInternal:
+      return ErrorClass::kRetryLater;
     default:
-      return false;
+      break;
   }
+  // A cancelled watch has only a text. A proxy answers 404 while it has no route to the cluster.
+  const bool later = IsRateLimited(status) || Says(status, "etcdserver: too many requests") ||
+                     Says(status, "etcdserver: not leader") ||
+                     Says(status, "etcdserver: not capable") ||
+                     Says(status, "http2 header with status: 404");
+  return later ? ErrorClass::kRetryLater : ErrorClass::kPermanent;
 }
+
+bool IsTemporary(const absl::Status& status) {
+  return !status.ok() && Classify(status) != ErrorClass::kPermanent;
+}
+
+absl::Status AsTemporary(absl::Status status) {
+  status.SetPayload(kTemporary, absl::Cord("yes"));
+  return status;
+}
+
+Duration PauseAfter(const absl::Status& status) {
+  constexpr Duration kAfterRejection = Milliseconds(500);
+  // These errors say that the keys have changed, so the next request differs.
+  const bool outdated =
+      absl::IsOutOfRange(status) || absl::IsNotFound(status) || absl::IsAlreadyExists(status);
+  return outdated || IsPassing(status) ? kReadAgain : kAfterRejection;
+}
+
+bool IsPassing(const absl::Status& status) { return Classify(status) == ErrorClass::kUnavailable; }
 
 bool IsRateLimited(const absl::Status& status) { return Says(status, "conclave: rate limit"); }
 
@@ -60,7 +103,7 @@ bool IsOutOfSpace(const absl::Status& status) { return Says(status, "database sp
 
 bool IsResult(const absl::Status& status) {
   // Who is refused for his token is told nothing of an earlier attempt.
-  if (IsNoServer(status) || IsTokenEnded(status)) return false;
+  if (IsTemporary(status) || IsTokenEnded(status)) return false;
   switch (status.code()) {
     case absl::StatusCode::kOk:
     case absl::StatusCode::kInvalidArgument:

@@ -5,12 +5,38 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "raft/base/time.h"
 
 namespace conclave::core {
 
+// The one classification of errors. Objects that have no time limit, such as watchers and campaigns,
+// end only for kPermanent.
+enum class ErrorClass {
+  kNone,
+  // A member or a connection has failed. A call retries within its time limit.
+  kUnavailable,
+  // A rate limit, an overloaded member, a faulty proxy, or TLS files that are not there yet. A call
+  // returns the error at once, so pause before a retry.
+  kRetryLater,
+  // The store rejects writes until an operator frees space.
+  kOutOfSpace,
+  // The request, the options, the password or the permissions are wrong.
+  kPermanent,
+};
+
+// Returns the class of a request's error. Cancelled counts as a member's error, so callers of the
+// public API must first handle their own cancellation.
+ErrorClass Classify(const absl::Status& status);
+// Returns true for an error of any class but kPermanent.
+bool IsTemporary(const absl::Status& status);
+// Returns the same code and message, in the class kRetryLater.
+absl::Status AsTemporary(absl::Status status);
+// Returns the pause before a request is repeated by a loop that has no backoff of its own.
+Duration PauseAfter(const absl::Status& status);
+
 // Whether the words are in its message.
 bool Says(const absl::Status& status, std::string_view words);
-// The call may succeed if it is tried again, here or elsewhere.
+// Returns true for the class kUnavailable.
 bool IsPassing(const absl::Status& status);
 // The server has rejected the request for a rate limit. A later attempt may succeed.
 bool IsRateLimited(const absl::Status& status);

@@ -175,7 +175,7 @@ absl::Status SharedWatchStream::Dispatch(const std::string& message) {
   if (response.canceled()) {
     End(id, StatusOfReason(response));
   } else if (subscription.queued_bytes_ >= kQueuedBytesMax) {
-    End(id, absl::AbortedError("the watcher has fallen behind"));
+    End(id, FellBehindError());
   } else {
     keys_->RemoveFrom(response);
     subscription.Push(std::move(response), message.size());

@@ -23,6 +23,11 @@
 
 namespace conclave::core {
 
+// Returns the status of a subscription whose queue has overflowed. It can resume at once.
+inline absl::Status FellBehindError() {
+  return absl::AbortedError("the watcher has fallen behind");
+}
+
 class SharedWatchStream : public std::enable_shared_from_this<SharedWatchStream> {
  public:
   class Subscription;

@@ -33,10 +33,11 @@ UnaryCall::UnaryCall(Calls* calls, const CallSpec* spec, std::string token, Inst
     : calls_(calls),
       spec_(*spec),
       token_(std::move(token)),
+      begun_(calls->lane().Now()),
       deadline_(deadline),
       progress_(*progress),
       changed_(&calls->lane()),
-      retry_at_(calls->lane().Now()) {}
+      retry_at_(begun_) {}
 
 UnaryCall::~UnaryCall() { calls_->endpoints().Forget(waiter_); }
 
@@ -104,8 +105,8 @@ Instant UnaryCall::NextHedge() const {
 }
 
 void UnaryCall::JudgeRest() {
-  const absl::Status hopeless = calls_->endpoints().hopeless();
-  if (!hopeless.ok()) return Finish(hopeless);
+  const absl::Status setup = calls_->endpoints().SetupError(begun_);
+  if (!setup.ok()) return Finish(setup);
   if (!progress_.open || MayRunTwice()) return;
   // A connection tells whether the cluster keeps results.
   if (spec_.repeat == Repeat::kNever || calls_->keeps_results().has_value()) Finish(failure_);
@@ -159,7 +160,8 @@ void UnaryCall::OnEnd(Attempt* attempt, const CallEnd& end) {
     return changed_.WakeNow();  // may destroy this object
   }
   const bool begun = !end.never_left && !WasNeverBegun(end.status);
-  if (begun && IsPassing(end.status)) progress_.open = true;
+  // Internal comes from a broken response or a proxy, so the request may have been applied.
+  if (begun && (IsPassing(end.status) || absl::IsInternal(end.status))) progress_.open = true;
   if (!IsPassing(end.status)) return Finish(end.status);
   failure_ = end.status;
   if (IsMembersOwn(end.status)) calls_->endpoints().PreferAnother(link);

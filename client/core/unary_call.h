@@ -63,6 +63,7 @@ class UnaryCall {
   Calls* const calls_;
   const CallSpec& spec_;
   const std::string token_;
+  const Instant begun_;
   const Instant deadline_;
   Progress& progress_;
 

@@ -86,7 +86,9 @@ Condition ValueIs(std::string_view key, std::string_view value) {
   return CompareValue(key, Relation::kEqual, value);
 }
 Condition StillHeld(const Fence& fence) {
-  return Compare(fence.key, Field::kCreateRevision, Relation::kEqual, fence.token);
+  // A missing key has the create revision 0, which must not match.
+  const std::int64_t token = fence.token == 0 ? -1 : fence.token;
+  return Compare(fence.key, Field::kCreateRevision, Relation::kEqual, token);
 }
 Condition Compare(Keys keys, Field field, Relation relation, std::int64_t number) {
   return {.keys = std::move(keys), .field = field, .relation = relation, .number = number};

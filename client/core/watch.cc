@@ -58,7 +58,7 @@ Co<absl::StatusOr<Changes>> Watch::ReadState() {
   while (!pages.done()) {
     absl::StatusOr<std::optional<Listing>> page = co_await ReadPageInTurn(*core_, pages);
     if (!page.ok()) {
-      if (!IsPassing(page.status()) && !IsRateLimited(page.status())) co_return page.status();
+      if (!IsTemporary(page.status())) co_return page.status();
       // The link may be too slow for even one value.
       if (absl::IsDeadlineExceeded(page.status())) {
         timeout = std::min(2 * timeout, kPageTimeoutMax);
@@ -132,9 +132,11 @@ Co<absl::StatusOr<Changes>> Watch::Next() {
     subscription_ = nullptr;
     if (absl::IsOutOfRange(changes.status()) && starts_from_state_) {
       next_revision_ = 0;
-    } else if (IsPassing(changes.status()) || IsRateLimited(changes.status())) {
+    } else if (changes.status() == FellBehindError()) {
+      continue;
+    } else if (IsTemporary(changes.status())) {
       co_await core_->Sleep(pause_.Next());
-    } else if (!absl::IsAborted(changes.status())) {
+    } else {
       co_return changes;
     }
   }

@@ -22,6 +22,7 @@ nlohmann::ordered_json SettingsOf(const Context& context) {
   for (const auto& [name, value] : optional) {
     if (!value.empty()) settings[name] = value;
   }
+  if (!context.key_namespace.empty()) settings["namespace"] = context.key_namespace;
   if (!context.password_command.empty()) settings["password"] = "from a command";
   return settings;
 }

@@ -95,7 +95,9 @@ class ContextReader {
     Context context;
     context.name = name;
     const std::map<std::string, std::string Context::*> texts{
-        {"user", &Context::user}, {"password_command", &Context::password_command}};
+        {"namespace", &Context::key_namespace},
+        {"user", &Context::user},
+        {"password_command", &Context::password_command}};
     const std::map<std::string, std::string Context::*> files{
         {"cacert", &Context::ca_file}, {"cert", &Context::cert_file}, {"key", &Context::key_file}};
     const int begin = line_;
@@ -114,7 +116,7 @@ class ContextReader {
                 Fail(line_, "no passwords in this file: let password_command print it");
               } else {
                 Fail(line_, fmt::format("{} is not known: expected endpoints, certs_dir, cacert, "
-                                        "cert, key, user or password_command",
+                                        "cert, key, namespace, user or password_command",
                                         Quoted(key)));
               }
             });

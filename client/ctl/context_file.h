@@ -22,6 +22,7 @@ struct Context {
   std::string endpoints;  // separated by commas
   std::string ca_file, cert_file, key_file;
   std::string user, password_command;
+  std::string key_namespace;
 };
 
 struct ContextFile {

@@ -14,14 +14,13 @@
 #include <stdexcept>
 #include <string_view>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/str_split.h"
-#include "client/credentials/files.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/help/typos.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
+#include "client/transport/endpoint.h"
+#include "conclave/options.h"
 
 extern char** environ;
 #include <CLI/CLI.hpp>
@@ -94,12 +93,13 @@ int PrecedenceOf(const CLI::App& app, const std::string& flag) {
 // Takes the TLS files from a client's folder, except for those that are named individually.
 void UseClientFolder(const CLI::App& app, const std::string& folder, GlobalOptions& options) {
   if (folder.empty()) return;
-  const auto take = [&](const std::string& flag, const char* name, std::string& file) {
-    if (PrecedenceOf(app, flag) < PrecedenceOf(app, "--certs-dir")) file = folder + name;
+  const auto take = [&](const std::string& flag, const std::string& path, std::string& file) {
+    if (PrecedenceOf(app, flag) < PrecedenceOf(app, "--certs-dir")) file = path;
   };
-  take("--cacert", credentials::kServerCa, options.ca_file);
-  take("--cert", credentials::kClientCertificate, options.cert_file);
-  take("--key", credentials::kClientKey, options.key_file);
+  const TlsOptions files = TlsOptionsFromFolder(folder);
+  take("--cacert", files.ca_file, options.ca_file);
+  take("--cert", files.cert_file, options.cert_file);
+  take("--key", files.key_file, options.key_file);
 }
 
 std::string AskPassword() {
@@ -234,6 +234,7 @@ void AddGlobalFlags(CLI::App& app, GlobalOptions& options) {
   flags.Text("--endpoints", options.endpoints, "client addresses of members, separated by commas")
       ->join(',');
   flags.Text("--context", options.context, "use the connection settings of this context");
+  flags.Text("--namespace", options.key_namespace, "prefix of all keys and names, such as team-a/");
   flags.Text("-w,--write-out", options.format, "fields, json, protobuf, simple or table");
   flags.Switch("--hex", options.hex, "print byte strings and IDs in hexadecimal");
   flags.Duration("--command-timeout", options.command_timeout, "time limit of short commands");
@@ -291,18 +292,16 @@ void WarnOfIgnoredVariables(const CLI::App& app) {
 }
 
 std::vector<std::string> EndpointsOf(const GlobalOptions& options) {
-  std::vector<std::string> endpoints;
-  for (const auto endpoint : absl::StrSplit(options.endpoints, ',')) {
-    endpoints.emplace_back(absl::StripAsciiWhitespace(endpoint));
-  }
+  std::vector<std::string> endpoints = core::SplitEndpoints(options.endpoints);
+  if (endpoints.empty())
+    endpoints.emplace_back();  // callers expect one, and report it as malformed
   return endpoints;
 }
 
 std::string AddressOf(const GlobalOptions& options, const std::string& endpoint) {
-  const bool tls = !options.insecure_transport || !options.ca_file.empty() ||
-                   !options.cert_file.empty() || !options.key_file.empty();
-  const bool says = endpoint.find("://") != std::string::npos || endpoint.starts_with("unix:");
-  return tls && !says ? "https://" + endpoint : endpoint;
+  const bool has_files =
+      core::HasTlsOptions({options.ca_file, options.cert_file, options.key_file});
+  return core::ApplyTlsDefault(endpoint, has_files || !options.insecure_transport);
 }
 
 ClientOptions ClientOptionsOf(const GlobalOptions& options) {

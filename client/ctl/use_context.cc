@@ -67,6 +67,7 @@ void UseContext(const CLI::App& flags, GlobalOptions& options) {
     CheckVariable(*context, options);
   }
   options.context = name;
+  if (!given("--namespace")) options.key_namespace = context->key_namespace;
   if (!given("--cacert") && !given("--certs-dir")) options.ca_file = context->ca_file;
   if (!given("--cert") && !given("--key") && !given("--certs-dir")) {
     options.cert_file = context->cert_file;

@@ -9,6 +9,7 @@
 
 #include "client/core/outcome.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/reservation.h"
 #include "client/ctl/wait.h"
 
 namespace conclave::ctl {
@@ -18,11 +19,24 @@ namespace {
 constexpr std::chrono::seconds kFirstLookAfter{1};
 constexpr std::chrono::seconds kLookEvery{5};
 constexpr std::chrono::milliseconds kLookEveryAfterLimit{20};
+// Machines that have just tried in vain behind a reservation need this time to leave the queue.
+constexpr std::chrono::seconds kWaitAfterReservation{1};
 // Cron mails any output, so an ordinary wait for the holder is reported only on a terminal.
 constexpr std::chrono::minutes kOrdinaryWait{1};
 constexpr std::chrono::nanoseconds kLimitMax = std::chrono::years(100);  // avoids an overflow
 
 }  // namespace
+
+ConnectionObserver ReportOutages(const Client& client, const std::string& name) {
+  ConnectionObserver observer = client.ObserveConnection();
+  observer.Each([name](const absl::StatusOr<ConnectionStatus>& now) {
+    // A permanent error ends the command, which then prints it.
+    if (now.ok() && now->state == ConnectionState::kUnreachable && core::IsTemporary(now->reason)) {
+      PrintNotice(fmt::format("waiting for {}: {}", Quoted(name), Tool::TextOf(now->reason)));
+    }
+  });
+  return observer;
+}
 
 HoldWaiter::HoldWaiter(Tool& tool, const Signals& signals, std::string name,
                        std::optional<std::chrono::nanoseconds> limit)
@@ -35,7 +49,7 @@ HoldWaiter::HoldWaiter(Tool& tool, const Signals& signals, std::string name,
 
 std::optional<Hold> HoldWaiter::Wait(Future<Hold> attempt) {
   Pollable<Hold> pending(std::move(attempt));
-  const Clock::time_point deadline = deadline_.value_or(Clock::time_point::max());
+  Clock::time_point deadline = deadline_.value_or(Clock::time_point::max());
   absl::StatusOr<Listing> queue = Listing();
   Clock::time_point next_look = std::min(Clock::now() + kFirstLookAfter, deadline);
   bool hopeless = false;
@@ -43,7 +57,10 @@ std::optional<Hold> HoldWaiter::Wait(Future<Hold> attempt) {
     Pollable<Listing> look(Look());
     if (Poll(pending.fd(), look.fd(), Clock::time_point::max()) != Event::kLook) break;
     queue = look.Take();
-    if (Clock::now() < deadline) {
+    if (ClearReservation(queue)) {
+      deadline = deadline_.value_or(deadline);
+      next_look = Clock::now() + kWaitAfterReservation;
+    } else if (Clock::now() < deadline) {
       Report(queue);
       next_look = std::min(Clock::now() + kLookEvery, deadline);
     } else {
@@ -71,7 +88,8 @@ std::optional<Hold> HoldWaiter::Try(Future<std::optional<Hold>> attempt) {
   } else if (hold->has_value()) {
     return *std::move(hold);
   } else if (const auto queue = Look().Wait(); queue.ok() && !queue->pairs.empty()) {
-    GiveUp(queue);
+    retry_ = ClearReservation(queue);
+    if (!retry_) GiveUp(queue);
   }
   return std::nullopt;
 }
@@ -106,6 +124,13 @@ Future<Listing> HoldWaiter::Look() const {
   return tool_.client().List(Keys::Prefix(name_ + "/"), {.limit = 1, .order = Order::kByCreation});
 }
 
+bool HoldWaiter::ClearReservation(const absl::StatusOr<Listing>& queue) {
+  if (!queue.ok() || queue->pairs.empty()) return false;
+  if (!DeleteEndedReservation(tool_, name_, queue->pairs[0])) return false;
+  if (deadline_) deadline_ = std::max(*deadline_, Clock::now() + kWaitAfterReservation);
+  return true;
+}
+
 HoldWaiter::Obstacle HoldWaiter::ObstacleOf(const absl::StatusOr<Listing>& queue) const {
   if (!queue.ok()) return Obstacle::kUnreachable;
   if (queue->pairs.empty()) return Obstacle::kNone;
@@ -137,18 +162,24 @@ std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
     case Obstacle::kNone:
       break;
   }
-  return "the cluster has not accepted the request; check `conclavectl alarm list`";
+  return "the cluster has not accepted the request; check `conclavectl alarm list` and the rate "
+         "limits";
 }
 
 void HoldWaiter::Report(const absl::StatusOr<Listing>& queue) {
   const Obstacle obstacle = ObstacleOf(queue);
+  if (queue.ok()) reported_errors_.clear();
   const Clock::duration waited = Clock::now() - begun_;
   const std::string text = fmt::format("waiting for {}: {}", Quoted(name_), Describe(queue));
   if (obstacle == Obstacle::kHolder && !on_terminal_ && (deadline_ || waited < kOrdinaryWait)) {
     return;
   }
   if (obstacle == Obstacle::kNone && waited < tool_.options().command_timeout) return;
-  if (std::exchange(reported_, obstacle) != obstacle) PrintNotice(text);
+  // The cause can change during an outage. The text of a rate limit changes every time.
+  const bool new_cause =
+      !queue.ok() &&
+      reported_errors_.insert(core::IsRateLimited(queue.status()) ? "" : text).second;
+  if (std::exchange(reported_, obstacle) != obstacle || new_cause) PrintNotice(text);
 }
 
 bool HoldWaiter::IsHopeless(const absl::StatusOr<Listing>& queue) {
@@ -168,6 +199,7 @@ void HoldWaiter::GiveUp(const absl::StatusOr<Listing>& queue) const {
     throw Failure(core::IsPassing(queue.status()) ? kBadConnection : kError, text);
   }
   if (on_terminal_) PrintNotice(text);
+  WarnOfOverdueReservation(name_, queue->pairs[0]);
 }
 
 }  // namespace conclave::ctl

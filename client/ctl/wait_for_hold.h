@@ -5,13 +5,19 @@
 
 #include <chrono>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/tool.h"
 #include "conclave/hold.h"
 
 namespace conclave::ctl {
+
+// Prints the cause on the standard error whenever the cluster becomes unreachable, until the result
+// is destroyed. It is for commands that wait for `name` without a HoldWaiter.
+[[nodiscard]] ConnectionObserver ReportOutages(const Client& client, const std::string& name);
 
 class HoldWaiter {
  public:
@@ -25,9 +31,16 @@ class HoldWaiter {
   std::optional<Hold> Wait(Future<Hold> attempt);
   // Does the same for an attempt that does not wait for the holder.
   std::optional<Hold> Try(Future<std::optional<Hold>> attempt);
+  // Returns true once after Try has deleted an ended reservation (reservation.h). Call Wait then.
+  bool TakeRetry() { return std::exchange(retry_, false); }
   // Blocks until the hold has more time left than `needed`, which it lacks after an outage. Returns
   // false after a signal, or if the hold is lost or runs out.
   bool WaitForTime(const Hold& hold, std::chrono::milliseconds needed);
+
+  // Reads the oldest key in the queue, and the number of keys.
+  Future<Listing> Look() const;
+  // Reports the obstacle unless it was the last one reported, or is ordinary.
+  void Report(const absl::StatusOr<Listing>& queue);
 
   const std::string& name() const { return name_; }
   // Returns the signal that has interrupted the wait, if there was one.
@@ -40,12 +53,10 @@ class HoldWaiter {
 
   // Blocks until a descriptor is readable, a fatal signal arrives, or the time has come.
   Event Poll(int attempt, int look, Clock::time_point until);
-  // Reads the oldest key in the queue, and the number of keys.
-  Future<Listing> Look() const;
+  // Returns true if the oldest key was an ended reservation. Deletes it and extends the time limit.
+  bool ClearReservation(const absl::StatusOr<Listing>& queue);
   Obstacle ObstacleOf(const absl::StatusOr<Listing>& queue) const;
   std::string Describe(const absl::StatusOr<Listing>& queue) const;
-  // Reports the obstacle unless it was the last one reported, or is ordinary.
-  void Report(const absl::StatusOr<Listing>& queue);
   // Returns true if the wait is past its time limit and the attempt is not about to succeed.
   bool IsHopeless(const absl::StatusOr<Listing>& queue);
   // Throws Failure unless another process holds.
@@ -58,8 +69,10 @@ class HoldWaiter {
   const Clock::time_point begun_ = Clock::now();
   std::optional<Clock::time_point> deadline_;
   std::optional<int> signal_;
+  bool retry_ = false;
   std::optional<Obstacle> reported_;
-  std::string last_holder_;  // seen after the time limit
+  std::set<std::string> reported_errors_;  // since the last successful read
+  std::string last_holder_;                // seen after the time limit
 };
 
 }  // namespace conclave::ctl

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/core/patience.h"
+#include "client/core/outcome.h"
 #include "client/proto/rpc.pb.h"
 
 namespace conclave::core {
@@ -63,7 +63,7 @@ Co<void> KeyWatch::Run() {
     for (const auto& subscription : subscriptions_) status.Update(Drain(*subscription));
   }
   subscriptions_.clear();
-  if (!over_) co_await core_->Sleep(kReadAgain);
+  if (!over_) co_await core_->Sleep(PauseAfter(status));
   over_ = true;
   changed_->Set();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/core/check_fence.h"
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
@@ -38,11 +39,14 @@ Future<std::optional<Hold>> Mutex::TryLock() const {
 // ---- RwMutex. ----
 
 Future<Hold> RwMutex::Lock() const {
-  return core::MakeHold(client_, {.name = name_, .own_folder = "write/"}, options_);
+  return core::MakeHold(
+      client_, {.name = name_, .own_folder = "write/", .value = core::kRwMutexValue}, options_);
 }
 Future<Hold> RwMutex::LockShared() const {
-  return core::MakeHold(client_, {.name = name_, .own_folder = "read/", .ahead = "write/"},
-                        options_);
+  return core::MakeHold(
+      client_,
+      {.name = name_, .own_folder = "read/", .ahead = "write/", .value = core::kRwMutexValue},
+      options_);
 }
 
 // ---- Semaphore. ----
@@ -76,13 +80,14 @@ Co<absl::Status> Lower(Core& core, std::string key, Duration timeout) {
 }
 
 Co<absl::Status> Pass(Core& core, std::string key, Duration timeout) {
+  core::Backoff pause;
   while (true) {
     Co<absl::StatusOr<Listing>> list = core::List(core, key, {}, timeout);
     const absl::StatusOr<Listing> now = co_await list;
     if (now.ok() && now->pairs.empty()) co_return absl::OkStatus();
     if (!now.ok()) {
-      if (!core::IsPassing(now.status())) co_return now.status();
-      co_await core.Sleep(core::kReadAgain);
+      if (!core::IsTemporary(now.status())) co_return now.status();
+      co_await core.Sleep(pause.Next());
       continue;
     }
     // Any deletion lets this caller pass, even if the barrier is closed again at once.

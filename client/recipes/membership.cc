@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "client/core/key_calls.h"
+#include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/recipes/key_watch.h"
 
@@ -48,6 +49,7 @@ Co<void> Membership::WaitUntilGone(State& state) {
   const Lease::Listener listener(*state.lease, [&changed] { changed.Set(); });
   Co<absl::StatusOr<Listing>> list = List(*state.core, state.key, {}, kRepeatedCall);
   const absl::StatusOr<Listing> now = co_await list;
+  if (!now.ok() && !IsPassing(now.status())) co_await state.core->Sleep(PauseAfter(now.status()));
   if (!now.ok() || now->pairs.empty()) co_return;
   const KeyWatch watch(state.core, {state.key}, now->revision, &changed);
   while (!watch.over() && state.lease->state() != SessionState::kLost) co_await changed.Wait();
@@ -67,7 +69,7 @@ Co<void> Membership::Keep(std::shared_ptr<State> state) {
     // waited for.
     Co<absl::Status> put = Register(*state, kRepeatedCall);
     const absl::Status registered = co_await put;
-    if (!registered.ok()) co_await state->core->Sleep(kReadAgain);
+    if (!registered.ok()) co_await state->core->Sleep(PauseAfter(registered));
   }
 }
 

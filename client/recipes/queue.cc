@@ -149,7 +149,7 @@ struct Entered {
 
 class Turn {
  public:
-  // `patient`: a store without space is waited for, as a turn is.
+  // `patient`: waits through every temporary error, and not only through an outage.
   Turn(Core* core, QueueRules rules, SessionChoice session, bool patient)
       : core_(*core), rules_(std::move(rules)), session_(std::move(session)), patient_(patient) {}
 
@@ -169,12 +169,15 @@ class Turn {
   const SessionChoice session_;
   const bool patient_;
   std::shared_ptr<Lease> lease_;
+  Backoff pause_;
 };
 
 Co<bool> Turn::TriesAgain(absl::Status failed) {
   if (IsPassing(failed)) co_return true;
-  if (!patient_ || !IsOutOfSpace(failed) || SEEDED_BUG(kSpaceNotWaitedFor)) co_return false;
-  co_await core_.Sleep(kUntilSpace);
+  if (!patient_ || !IsTemporary(failed)) co_return false;
+  if (IsOutOfSpace(failed) && SEEDED_BUG(kSpaceNotWaitedFor)) co_return false;
+  const Duration pause = IsOutOfSpace(failed) ? kUntilSpace : pause_.Next();
+  co_await core_.Sleep(pause);
   co_return true;
 }
 
@@ -270,10 +273,14 @@ Co<absl::StatusOr<std::shared_ptr<Holding>>> Turn::Wait(Entered entered) {
     Looked looked = co_await look;
     if (looked.ok()) {
       standing = *std::move(looked);
-    } else if (!IsPassing(looked.status())) {
-      co_return looked.status();
-    } else {
+      pause_.Reset();
+    } else if (IsPassing(looked.status())) {
       co_await core_.Sleep(kReadAgain);
+    } else {
+      Co<bool> again = TriesAgain(looked.status());
+      if (!co_await again) co_return looked.status();
+      // Reads again without a new watch, which could use up a rate limit each time.
+      standing = Standing();
     }
   }
   // Deleted by hand: it may stand again, at the end. A marker on a shared session is still there,

@@ -3,8 +3,11 @@
 #include <charconv>
 #include <optional>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
 #include "conclave/client.h"
 #include "fmt/format.h"
+#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {
@@ -84,6 +87,29 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
   if (!IsHost(host, in_brackets)) return Malformed(text, "invalid host");
   endpoint.host = host;
   return endpoint;
+}
+
+std::string Endpoint::HostAndPort() const {
+  return fmt::format("{}:{}", host.find(':') == std::string::npos ? host : "[" + host + "]", port);
+}
+
+std::vector<std::string> SplitEndpoints(std::string_view list) {
+  std::vector<std::string> endpoints;
+  for (const auto entry : absl::StrSplit(ToAbsl(list), ',', absl::SkipWhitespace())) {
+    endpoints.emplace_back(absl::StripAsciiWhitespace(entry));
+  }
+  return endpoints;
+}
+
+bool HasTlsOptions(const TlsOptions& tls) {
+  return !tls.ca_file.empty() || !tls.cert_file.empty() || !tls.key_file.empty() ||
+         !tls.server_name.empty();
+}
+
+std::string ApplyTlsDefault(const std::string& endpoint, bool tls) {
+  const bool has_scheme =
+      endpoint.find("://") != std::string::npos || endpoint.starts_with("unix:");
+  return tls && !has_scheme ? "https://" + endpoint : endpoint;
 }
 
 }  // namespace conclave::core
