@@ -5,7 +5,7 @@ add_subdirectory(load)
 conclave_library(conclave_bench
   SOURCES
     bench_options.cc bench_page.cc bench_report.cc bench_workload.cc first_calls.cc keepalive_load.cc measurement.cc verify_workload.cc
-    zookeeper_load.cc
+    cleanup.cc zookeeper_load.cc
   APART watch_load.cc
   DEPS conclave_load CLI11::CLI11 nlohmann_json::nlohmann_json fmt::fmt)
 conclave_program(conclave-bench

@@ -11,6 +11,7 @@
 #include "jepsen-style-tests/tools/bench/bench_page.h"
 #include "jepsen-style-tests/tools/bench/bench_report.h"
 #include "jepsen-style-tests/tools/bench/bench_workload.h"
+#include "jepsen-style-tests/tools/bench/cleanup.h"
 #include "jepsen-style-tests/tools/bench/first_calls.h"
 #include "jepsen-style-tests/tools/bench/keepalive_load.h"
 #include "jepsen-style-tests/tools/bench/verify_workload.h"
@@ -80,13 +81,19 @@ absl::Status Run(BenchOptions options) {
   if (!ran.ok()) return ran;
   const BenchResult& result = measurement.result();
   fmt::print("{}", options.json ? ToJson(options, result) : ToTable(options, result));
+  absl::Status cleaned;
+  if (options.cleanup) {
+    cleaned = DeleteLoadKeys(options, token);
+  } else if (progress && UsesKeys(options.operation)) {
+    fmt::print(stderr, "The keys under b/ remain. Run with --cleanup to delete them.\n");
+  }
   if (!options.page.empty() && !(std::ofstream(options.page) << ToPage(options, result))) {
     return absl::InvalidArgumentError("--html: cannot write " + options.page);
   }
   if (result.operations == 0) {
     return absl::UnavailableError("no operation succeeded: " + result.first_error);
   }
-  return absl::OkStatus();
+  return cleaned;
 }
 
 }  // namespace

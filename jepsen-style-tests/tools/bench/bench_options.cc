@@ -5,7 +5,10 @@
 #include <memory>
 #include <string>
 
+#include "absl/strings/str_join.h"
 #include "client/ctl/help/option_help.h"
+#include "client/transport/endpoint.h"
+#include "conclave/options.h"
 
 namespace conclave::client {
 namespace {
@@ -47,13 +50,17 @@ void AddOperation(CLI::App& app, BenchOptions& options) {
 void AddOptions(CLI::App& app, BenchOptions& options) {
   app.formatter(std::make_shared<OptionHelp>());
   app.option_defaults()->always_capture_default();
-  app.add_option("--endpoints", options.endpoints,
-                 "host:port, comma-separated (the zk- operations default to port 2181)")
+  app.add_option(
+         "--endpoints", options.endpoints,
+         "host:port, URL or unix:/path, comma-separated (the zk- operations default to port 2181)")
       ->delimiter(',');
   app.add_option("--cacert", options.tls.ca_file,
                  "use TLS, and verify the servers with this CA certificate");
-  auto* const cert = app.add_option("--cert", options.tls.cert_file, "client certificate");
-  cert->needs(app.add_option("--key", options.tls.key_file, "private key of --cert"));
+  app.add_option("--cert", options.tls.cert_file, "client certificate");
+  app.add_option("--key", options.tls.key_file, "private key of --cert");
+  app.add_option("--certs-dir")
+      ->description("a client folder of `conclavectl cert`, in place of the three files")
+      ->type_name("TEXT");
   app.add_option("--user", options.user, "NAME:PASSWORD, if authentication is enabled");
   AddOperation(app, options);
   app.add_option("--outstanding,--clients", options.outstanding, "calls in flight")
@@ -92,6 +99,8 @@ void AddOptions(CLI::App& app, BenchOptions& options) {
   app.add_flag("--request-ids", options.request_ids, "give every put a unique request ID");
   app.add_flag("--filled", options.filled,
                "assume that all keys exist, and do not put them before reads");
+  app.add_flag("--cleanup", options.cleanup,
+               "delete the load's keys afterwards; by default they stay under b/");
   app.add_flag("--target-leader", options.target_leader, "send all calls to the leader's endpoint");
   app.add_flag("--json", options.json, "print one JSON object instead of a table");
   app.add_option("--html", options.page, "also write a page with plots to this file");
@@ -109,7 +118,7 @@ absl::Status AdaptToZooKeeper(const CLI::App& app, BenchOptions& options) {
   if (app.count("--endpoints") == 0) options.endpoints = {"127.0.0.1:2181"};
   std::vector<std::string> ignored{"--user",          "--serializable", "--request-ids",
                                    "--target-leader", "--range-keys",   "--read-percent",
-                                   "--watchers",      "--leases"};
+                                   "--watchers",      "--leases",       "--cleanup"};
   if (operation == BenchOperation::kZooKeeperCreate) {
     ignored.insert(ignored.end(), {"--key-space", "--filled"});
   }
@@ -121,7 +130,41 @@ absl::Status AdaptToZooKeeper(const CLI::App& app, BenchOptions& options) {
   return absl::OkStatus();
 }
 
+// Applies --certs-dir, and checks the endpoints as the client library does.
+absl::Status ResolveConnection(const CLI::App& app, BenchOptions& options) {
+  LoadTls& tls = options.tls;
+  if (const auto folder = app.get_option("--certs-dir")->as<std::string>(); !folder.empty()) {
+    const TlsOptions files = TlsOptionsFromFolder(folder);
+    if (tls.ca_file.empty()) tls.ca_file = files.ca_file;
+    if (tls.cert_file.empty()) tls.cert_file = files.cert_file;
+    if (tls.key_file.empty()) tls.key_file = files.key_file;
+  }
+  if (tls.cert_file.empty() != tls.key_file.empty()) {
+    return absl::InvalidArgumentError("--cert and --key must be given together");
+  }
+  options.endpoints = core::SplitEndpoints(absl::StrJoin(options.endpoints, ","));
+  if (options.endpoints.empty())
+    return absl::InvalidArgumentError("--endpoints: the list is empty");
+  for (const std::string& text : options.endpoints) {
+    const absl::StatusOr<core::Endpoint> endpoint = core::ParseEndpoint(text);
+    if (!endpoint.ok()) return endpoint.status();
+    tls.required = tls.required || endpoint->tls;
+  }
+  if (tls.required && !core::HasTlsOptions({tls.ca_file, tls.cert_file, tls.key_file})) {
+    // The TLS context is only for the https endpoints.
+    for (std::string& text : options.endpoints) {
+      if (core::ApplyTlsDefault(text, true) != text) text.insert(0, "http://");
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+bool UsesKeys(BenchOperation operation) {
+  return !SpeaksZooKeeper(operation) && operation != BenchOperation::kKeepAlive &&
+         operation != BenchOperation::kSignIn;
+}
 
 bool SpeaksZooKeeper(BenchOperation operation) {
   return operation == BenchOperation::kZooKeeperCreate ||
@@ -177,11 +220,9 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
         "--target-leader cannot be used with --op=sign-in: finding the leader needs "
         "authentication");
   }
-  for (const std::string& endpoint : options.endpoints) {
-    if (endpoint.find("://") != std::string::npos) {
-      return absl::InvalidArgumentError(
-          "--endpoints: expected host:port, not a URL; --cacert enables TLS");
-    }
+  if (absl::Status status = ResolveConnection(app, options); !status.ok()) return status;
+  if (options.cleanup && !UsesKeys(options.operation)) {
+    return absl::InvalidArgumentError("--cleanup: this operation writes no keys");
   }
   if (options.range_keys > options.key_space) {
     return absl::InvalidArgumentError("--range-keys: expected at most --key-space");

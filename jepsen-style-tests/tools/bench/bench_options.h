@@ -53,7 +53,8 @@ struct BenchOptions {
   std::uint32_t leases = 10'000;             // of a keepalive load
   std::string user;                          // "NAME:PASSWORD"; empty: nobody
   std::vector<int> server_pids;              // whose processor time and writes are reported
-  LoadTls tls;                               // files; without an authority in plain text
+  LoadTls tls;
+  bool cleanup = false;  // delete the keys after the run
   bool json = false;
   std::string page;  // where an HTML page is written; empty: none
 };
@@ -64,6 +65,9 @@ absl::StatusOr<BenchOptions> ParseBenchOptions(int argc, const char* const* argv
 
 // As on the command line, such as "put" or "sign-in".
 const char* NameOf(BenchOperation operation);
+
+// Returns true if the operation reads or writes the keys under b/.
+bool UsesKeys(BenchOperation operation);
 
 // Returns true if the operation uses ZooKeeper's protocol instead of etcd's API.
 bool SpeaksZooKeeper(BenchOperation operation);

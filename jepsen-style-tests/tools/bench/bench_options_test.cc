@@ -39,9 +39,15 @@ TEST(BenchOptionsTest, OneConnectionToTheLeaderUnlessMoreAreAskedFor) {
   EXPECT_EQ(Parse({"--endpoints=a:1,b:2", "--target-leader", "--connections=4"})->connections, 4u);
 }
 
-TEST(BenchOptionsTest, RejectsUrlsAsEndpoints) {
-  EXPECT_THAT(std::string(Parse({"--endpoints=a:1,https://b:2"}).status().message()),
+TEST(BenchOptionsTest, TakesTheEndpointFormsAndTheFolderOfTheLibrary) {
+  const auto mixed = Parse({"--endpoints=a:1, https://b:2,unix:/c"});
+  EXPECT_THAT(mixed->endpoints, testing::ElementsAre("http://a:1", "https://b:2", "unix:/c"));
+  EXPECT_TRUE(mixed->tls.required);
+  EXPECT_THAT(Parse({"--certs-dir=d", "--cacert=ca"})->tls,
+              testing::FieldsAre("ca", "d/tls.crt", "d/tls.key", false));
+  EXPECT_THAT(std::string(Parse({"--endpoints=a:1,b"}).status().message()),
               testing::HasSubstr("expected host:port"));
+  EXPECT_FALSE(Parse({"--op=keepalive", "--cleanup"}).ok());
 }
 
 TEST(BenchOptionsTest, EveryOperationHasItsName) {

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -24,31 +25,35 @@ constexpr std::size_t kWriteBytes = 256 << 10;
 constexpr std::chrono::milliseconds kReconnectAfter{50};
 
 // A connecting, non-blocking socket; -1 with errno.
-int ConnectTo(const std::string& endpoint) {
-  const std::size_t colon = endpoint.rfind(':');
-  if (colon == std::string::npos) return errno = EINVAL, -1;
-  std::string host = endpoint.substr(0, colon);
-  if (host.size() > 1 && host.front() == '[') host = host.substr(1, host.size() - 2);
+int ConnectTo(const sockaddr* address, socklen_t size) {
+  const int socket = ::socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (socket < 0) return -1;
+  const int on = 1;
+  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  if (connect(socket, address, size) == 0 || errno == EINPROGRESS) return socket;
+  const int error = errno;
+  close(socket);
+  return errno = error, -1;
+}
+
+int ConnectTo(const core::Endpoint& endpoint) {
+  if (!endpoint.path.empty()) {
+    sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+    if (endpoint.path.size() >= sizeof address.sun_path) return errno = ENAMETOOLONG, -1;
+    endpoint.path.copy(address.sun_path, endpoint.path.size());
+    return ConnectTo(reinterpret_cast<const sockaddr*>(&address), sizeof address);
+  }
+  if (endpoint.host.empty()) return errno = EINVAL, -1;
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  if (getaddrinfo(host.c_str(), endpoint.c_str() + colon + 1, &hints, &found) != 0) {
+  if (getaddrinfo(endpoint.host.c_str(), std::to_string(endpoint.port).c_str(), &hints, &found) !=
+      0) {
     return errno = EADDRNOTAVAIL, -1;
   }
-  const int socket = ::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  int outcome = socket;
-  if (socket >= 0) {
-    const int on = 1;
-    setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    if (connect(socket, found->ai_addr, found->ai_addrlen) != 0 && errno != EINPROGRESS) {
-      const int error = errno;
-      close(socket);
-      errno = error;
-      outcome = -1;
-    }
-  }
+  const int socket = ConnectTo(found->ai_addr, found->ai_addrlen);
   freeaddrinfo(found);
-  return outcome;
+  return socket;
 }
 
 // As epoll_wait, to the nanosecond. epoll_pwait2, which could do it in one call, is of Linux 5.11.
@@ -65,7 +70,12 @@ int WaitForEvents(int epoll, epoll_event* events, int count, std::chrono::nanose
 }  // namespace
 
 LoadConnection::LoadConnection(std::string endpoint, std::shared_ptr<ssl_ctx_st> tls)
-    : endpoint_(std::move(endpoint)), tls_(std::move(tls)) {}
+    : endpoint_(std::move(endpoint)),
+      address_(core::ParseEndpoint(core::ApplyTlsDefault(endpoint_, tls != nullptr))
+                   .value_or(core::Endpoint())),
+      tls_(address_.tls ? std::move(tls) : nullptr) {
+  CHECK_MSG(tls_ != nullptr || !address_.tls, "an https endpoint needs a TLS context");
+}
 
 LoadConnection::~LoadConnection() {
   if (socket_ >= 0) close(socket_);
@@ -75,9 +85,9 @@ void LoadConnection::Connect(int epoll, std::uint32_t number) {
   connect_at_ = SteadyClock::now() + kReconnectAfter;
   epoll_ = epoll;
   number_ = number;
-  socket_ = ConnectTo(endpoint_);
+  socket_ = ConnectTo(address_);
   if (socket_ < 0) return;
-  bytes_.emplace(socket_, tls_, endpoint_.substr(0, endpoint_.rfind(':')));
+  bytes_.emplace(socket_, tls_, address_.host);
   state_ = State::kConnecting;
   watches_writable_ = true;
   epoll_event event{.events = EPOLLIN | EPOLLOUT, .data = {.u32 = number_}};

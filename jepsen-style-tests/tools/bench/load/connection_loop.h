@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "client/transport/endpoint.h"
 #include "jepsen-style-tests/tools/bench/load/tls_socket.h"
 
 namespace conclave::client {
@@ -21,7 +22,8 @@ class LoadConnection {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  // `endpoint` is host:port, resolved at each connect. `tls` may be nullptr.
+  // `endpoint` has a form of client/transport/endpoint.h, and is resolved at each connect. `tls` may
+  // be nullptr, and does not apply to http:// and unix: endpoints.
   LoadConnection(std::string endpoint, std::shared_ptr<ssl_ctx_st> tls);
   virtual ~LoadConnection();
   LoadConnection(const LoadConnection&) = delete;
@@ -31,6 +33,10 @@ class LoadConnection {
   enum class State : std::uint8_t { kDown, kConnecting, kUp };
 
   const std::string& endpoint() const { return endpoint_; }
+  // Returns the value for HTTP's :authority.
+  std::string authority() const {
+    return address_.path.empty() ? address_.HostAndPort() : "localhost";
+  }
   State state() const { return state_; }
   // Closes the socket and calls OnLost. The connection must not be down.
   void Drop(const absl::Status& why);
@@ -60,6 +66,7 @@ class LoadConnection {
   void WatchWritable(bool on);
 
   const std::string endpoint_;
+  const core::Endpoint address_;  // empty if the endpoint is malformed
   const std::shared_ptr<ssl_ctx_st> tls_;
   State state_ = State::kDown;
   int socket_ = -1;

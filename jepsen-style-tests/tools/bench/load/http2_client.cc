@@ -112,7 +112,7 @@ void Http2Connection::EndRefused() {
 
 void Http2Connection::OnConnecting() {
   session_ = std::make_unique<Http2Session>(
-      endpoint(), token_,
+      authority(), token_,
       [this](Http2Call* call, const absl::Status& status) { End(call, status); });
 }
 

@@ -17,7 +17,7 @@
 namespace conclave::client {
 
 std::shared_ptr<ssl_ctx_st> MakeLoadTls(const LoadTls& files, bool offers_http2) {
-  if (files.ca_file.empty()) return nullptr;
+  if (files.ca_file.empty() && files.cert_file.empty() && !files.required) return nullptr;
   std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
   const absl::StatusOr<std::shared_ptr<SSL_CTX>> context = core::MakeTlsContext(
       {.ca_file = files.ca_file, .cert_file = files.cert_file, .key_file = files.key_file});

@@ -12,11 +12,12 @@ struct ssl_st;
 
 namespace conclave::client {
 
-// PEM files; without an authority connections are plain.
+// PEM files. Without any, connections are plain unless `required` is set.
 struct LoadTls {
   std::string ca_file;
   std::string cert_file;
   std::string key_file;
+  bool required = false;
 };
 
 // Of all connections of a process. Ends the process if a file cannot be used.
