@@ -7,11 +7,11 @@ conclave_library(conclave_client_core
   SOURCES
     calls.cc client.cc connection_monitor.cc core.cc endpoints.cc feed_handles.cc follow_members.cc key_calls.cc key_namespace.cc lease.cc
     operation.cc page_reader.cc runtime.cc shared_keepalive_stream.cc shared_watch_stream.cc sign_in.cc stream.cc unary_call.cc update.cc
-    watch.cc read_at_least.cc outcome.cc
-  DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_values conclave_client_wire
+    watch.cc check_fence.cc put_with_ttl.cc read_at_least.cc member_check.cc outcome.cc
+  DEPS conclave_base conclave_client_headers conclave_client_options conclave_client_protos conclave_client_values conclave_client_wire
   OWN fmt::fmt)
 # The same for a real process.
 conclave_library(conclave_client_threads
-  SOURCES open.cc threads.cc
+  SOURCES fast_failover.cc open.cc threads.cc
   APART callbacks.cc  # the test kit takes it alone (cmake/testing_library.cmake)
   DEPS conclave_client_core conclave_client_transport)

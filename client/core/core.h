@@ -18,6 +18,7 @@
 #include "client/core/key_queues.h"
 #include "client/core/operation.h"
 #include "client/core/restore_detector.h"
+#include "client/core/session_registry.h"
 #include "client/core/shared_keepalive_stream.h"
 #include "client/core/shared_watch_stream.h"
 #include "conclave/client.h"
@@ -44,6 +45,10 @@ class Core : public std::enable_shared_from_this<Core> {
   SharedKeepAliveStream& keepalives() { return keepalives_; }
   KeyQueues& update_queues() { return update_queues_; }
   KeyQueues& state_read_queues() { return state_read_queues_; }
+
+  // Any thread. The registry is set before the first operation, or stays null.
+  void SetSessions(std::unique_ptr<SessionRegistry> sessions) { sessions_ = std::move(sessions); }
+  SessionRegistry* sessions() const { return sessions_.get(); }
 
   // Any thread: runs the task on the lane, unless the core has gone or the process has forked.
   void Post(Task task);
@@ -114,6 +119,7 @@ class Core : public std::enable_shared_from_this<Core> {
   SharedKeepAliveStream keepalives_;
   KeyQueues update_queues_;
   KeyQueues state_read_queues_;
+  std::unique_ptr<SessionRegistry> sessions_;
   bool closing_ = false;
   bool closed_ = false;
   bool follows_members_ = false;
@@ -135,7 +141,8 @@ Co<absl::StatusOr<Response>> Core::Call(CallSpec spec) {
   if (!reply.ok()) co_return reply.status();
   Response response;
   if (!response.ParseFromString(reply->message)) {
-    co_return absl::InternalError("cannot parse the server's " + response.GetTypeName());
+    co_return absl::InternalError("cannot parse the server's " +
+                                  std::string(response.GetTypeName()));
   }
   co_return response;
 }

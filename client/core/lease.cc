@@ -140,6 +140,7 @@ Co<absl::StatusOr<std::shared_ptr<Lease>>> Lease::Grant(Core& core, Duration ttl
   }
   state->Renew(*term);
   if (core.closing()) co_return absl::FailedPreconditionError("the client is closed");
+  if (core.sessions() != nullptr) core.sessions()->Add(state->id, term->ttl_s);
   state->closing = core.WhenClosing([state] { End(state); });
   state->keeper = core.Start(KeepAlive(state, core.clock().Now() - term->sent));
   co_return lease;
@@ -151,6 +152,8 @@ Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Duration round_trip) {
   int timeouts = 0;
   co_await core.Sleep(Duration(state->ttl_ns / 3));
   while (true) {
+    while (core.clock().Now() > state->renew_until)
+      co_await core.Sleep(Duration(state->ttl_ns / 100));
     const Duration patience = KeepAliveTimeout(Duration(state->ttl_ns), round_trip, timeouts);
     const absl::StatusOr<LeaseTerm> term = co_await core.keepalives().Renew(state->id, patience);
     if (!term.ok()) {
@@ -166,6 +169,7 @@ Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Duration round_trip) {
     const Duration wait = After(term->sent, Duration(state->ttl_ns / 3)) - core.clock().Now();
     if (wait > Duration::zero()) co_await core.Sleep(wait);
   }
+  if (core.sessions() != nullptr) core.sessions()->Remove(state->id);
   state->gone = true;
   state->Lose();
 }
@@ -187,11 +191,12 @@ Co<void> Lease::RevokeUntilAnswered(std::shared_ptr<State> state) {
     state->gone = reply.ok() || absl::IsNotFound(reply.status());
     state->revoke_failure = reply.status();
     // A lease whose grant was never answered has no keys, so it may as well expire.
-    const bool limited = IsRateLimited(reply.status());
-    state->revoking = (IsPassing(reply.status()) || limited) && state->ttl_ns > 0;
+    const bool limited = !IsPassing(reply.status());
+    state->revoking = IsTemporary(reply.status()) && state->ttl_ns > 0;
     state->Tell();
     if (limited && state->revoking) co_await state->core->Sleep(pause.Next());
   }
+  if (state->core->sessions() != nullptr) state->core->sessions()->Remove(state->id);
 }
 
 Co<absl::Status> Lease::Revoke(Duration longest) {

@@ -49,6 +49,8 @@ class Lease {
   // function must not create or destroy listeners.
   class Listener;
 
+  // Sends no keepalive after `last` on the core's clock, unless it is called with a later time.
+  void RenewUntil(Instant last) { state_->renew_until = last; }
   // OK once it is lost.
   Co<absl::Status> Lost();
   // Marks the lease as lost and revokes it. Waits until the store confirms that or the lease is
@@ -85,6 +87,7 @@ class Lease {
     // Lane.
     uint64_t keeper = 0;   // the coroutine that keeps it alive
     uint64_t closing = 0;  // Core::WhenClosing
+    Instant renew_until = kNever;
     bool revoking = false;
     bool gone = false;                 // the store certainly does not have it
     absl::Status revoke_failure = {};  // of the last attempt

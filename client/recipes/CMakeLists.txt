@@ -1,6 +1,8 @@
 conclave_library(conclave_client_recipes
   SOURCES cache.cc election.cc group.cc hold.cc key_watch.cc late_key.cc locks.cc membership.cc observer.cc place.cc queue.cc
+    step_down.cc stop_request.cc
   APART released_constructors.cc
   DEPS conclave_client_core
   OWN fmt::fmt)
 conclave_test(client_rounds_test SOURCES rounds_test.cc DEPS conclave_client_recipes conclave_client_threads)
+conclave_test(client_errors_test SOURCES error_classes_test.cc APART reconnect_test.cc DEPS conclave_client_config ONE_THREAD)

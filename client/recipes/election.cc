@@ -12,6 +12,7 @@
 #include "client/recipes/make_hold.h"
 #include "client/recipes/observer.h"
 #include "client/recipes/place.h"
+#include "client/recipes/step_down.h"
 
 namespace conclave {
 
@@ -87,6 +88,13 @@ Future<std::optional<Candidate>> Election::Leader() const {
   return client_.runtime()->Run<std::optional<Candidate>>(
       [name = name_, timeout = client_.timeout()](Core& core) {
         return core::ReadLeader(core, name, timeout);
+      });
+}
+
+Future<std::optional<Candidate>> Election::StepDown() const {
+  return client_.runtime()->Run<std::optional<Candidate>>(
+      [name = name_, timeout = client_.timeout()](Core& core) {
+        return core::StepDown(core, name, timeout);
       });
 }
 

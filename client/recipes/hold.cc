@@ -85,6 +85,18 @@ Future<void> Hold::Lost() const {
   return client_->runtime()->Run<void>([holding = holding_](Core&) { return holding->Lost(); });
 }
 
+Future<void> Hold::StopRequested() const {
+  return client_->runtime()->Run<void>(
+      [holding = holding_](Core&) { return holding->NearsItsEnd(); });
+}
+
+void Hold::RequestStop() const { holding_->RequestStop(); }
+
+void Hold::ResetWatchdog(std::chrono::milliseconds timeout) const {
+  holding_->ResetWatchdog(timeout.count() == 0 ? Duration::max()
+                                               : Duration(core::Bounded(timeout)));
+}
+
 Future<void> Hold::SetValue(std::string_view value) const {
   return client_->runtime()->Run<void>(
       [holding = holding_, value = std::string(value), timeout = client_->timeout()](Core&) {

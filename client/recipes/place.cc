@@ -6,6 +6,7 @@
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/recipes/late_key.h"
+#include "client/recipes/step_down.h"
 #include "raft/base/seeded_bug.h"
 
 namespace conclave::core {
@@ -52,8 +53,8 @@ Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
     const absl::Status removed = co_await remove;
     if (removed.ok()) break;
     if (SEEDED_BUG(kReleaseNotRepeated)) break;
-    const bool limited = IsRateLimited(removed);
-    if (!(IsPassing(removed) || limited) || core.lane().Now() >= deadline) co_return removed;
+    const bool limited = !IsPassing(removed);
+    if (!IsTemporary(removed) || core.lane().Now() >= deadline) co_return removed;
     if (limited) co_await core.Sleep(std::min(pause.Next(), deadline - core.lane().Now()));
   }
   co_return absl::OkStatus();
@@ -84,9 +85,21 @@ void Place::Leave() {
 
 // ---- Holding. ----
 
+Duration Holding::State::TimeLeft() const {
+  if (ended) return Duration::zero();
+  // In this order, a renewal that follows a stop request cannot be seen without the request.
+  const Duration left = lease->TimeLeft();
+  if (!stopping()) return left;
+  return std::clamp(stop_by.load() - core->clock().Now(), Duration::zero(), left);
+}
+
+void Holding::State::Notify() {
+  for (Signal* signal : waiting) signal->Set();
+}
+
 void Holding::State::Lose() {
   ended = true;
-  for (Signal* signal : waiting) signal->Set();
+  Notify();
 }
 
 Holding::Holding(std::unique_ptr<Place> place, int64_t revision)
@@ -107,7 +120,7 @@ Holding::~Holding() {
   });
 }
 
-// Notices when somebody deletes or replaces the key, and when the cluster is restored.
+// Notices when somebody deletes or replaces the key or asks for a step-down, and when the cluster is restored.
 Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
   Core& core = *state->core;
   Signal changed(&core.lane());
@@ -115,9 +128,15 @@ Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
     if (state->place->PrecedesRestore()) state->Lose();
     changed.Set();
   });
+  const std::string request = StepDownKey(state->fence.key);
+  const Keys watched = Keys::Range(state->fence.key, request + '\0');
+  const KeyWatch::Ends on_deletion = [&state, &request](const wire::Event& deletion) {
+    if (deletion.kv().key() == request) BeginStop(state);
+    return deletion.kv().key() == state->fence.key;
+  };
   while (!state->ended && !state->place->PrecedesRestore()) {
     {
-      const KeyWatch watch(&core, {state->fence.key}, revision, &changed);
+      const KeyWatch watch(&core, watched, revision, &changed, on_deletion);
       while (!watch.over() && state->lease->state() != SessionState::kLost &&
              !state->place->PrecedesRestore()) {
         co_await changed.Wait();
@@ -127,7 +146,7 @@ Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
     Co<absl::StatusOr<Listing>> list = List(core, state->fence.key, {}, kRepeatedCall);
     const absl::StatusOr<Listing> now = co_await list;
     if (!now.ok()) {
-      co_await core.Sleep(kReadAgain);
+      co_await core.Sleep(PauseAfter(now.status()));
       continue;
     }
     revision = now->revision;
@@ -149,7 +168,7 @@ Co<absl::Status> Holding::WaitUntil(std::shared_ptr<State> state, bool near_its_
   const Waiting waiting(state.get(), &changed);
   while (!state->ended && state->lease->state() != SessionState::kLost) {
     const Duration spare = state->lease->TimeLeft() - state->lease->ttl() / 3;
-    if (near_its_end && spare <= Duration::zero()) break;
+    if (near_its_end && (spare <= Duration::zero() || state->stopping())) break;
     co_await changed.Wait(near_its_end ? spare : Duration::max());
   }
   co_return absl::OkStatus();

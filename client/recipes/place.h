@@ -53,6 +53,7 @@ class Place {
   bool DropMarker() { return !std::exchange(where_.marker, {}).empty(); }
   Lease& lease() const { return *where_.lease; }
   const std::shared_ptr<Lease>& shared_lease() const { return where_.lease; }
+  bool has_own_lease() const { return where_.own_lease; }
   Core& core() const { return *where_.core; }
   // create_revision of the key; 0 while nobody knows whether it is there.
   int64_t token() const { return token_; }
@@ -92,20 +93,27 @@ class Holding {
 
   // ---- Any thread. ----
 
-  bool Holds() const { return !state_->ended && state_->lease->live(); }
-  Duration TimeLeft() const { return state_->ended ? Duration::zero() : state_->lease->TimeLeft(); }
+  bool Holds() const { return TimeLeft() > Duration::zero(); }
+  Duration TimeLeft() const { return state_->TimeLeft(); }
   const Fence& fence() const { return state_->fence; }
   int64_t lease() const { return state_->lease->id(); }
   // When it was seen to own.
   int64_t revision() const { return revision_; }
   // Nobody is told any more that it holds.
   void End() const { state_->ended = true; }
+  // These work as Hold's functions do. Duration::max() turns the watchdog off.
+  void RequestStop() const;
+  void ResetWatchdog(Duration timeout) const;
+  // Returns true once a stop request has taken effect.
+  bool stopping() const { return state_->stopping(); }
+  // Lets the lease be renewed only within `window` from now, until the next call.
+  void RenewFor(Duration window) const;
 
   // ---- Lane. ----
 
   // OK once it is lost for good.
   Co<absl::Status> Lost();
-  // OK once a third of the time to live is left, or it is lost.
+  // OK once a third of the time to live is left, a stop is requested, or it is lost.
   Co<absl::Status> NearsItsEnd();
   Co<absl::Status> Release(Duration longest);
   Co<absl::Status> SetValue(std::string value, Duration timeout);
@@ -118,15 +126,22 @@ class Holding {
     std::shared_ptr<Lease> lease;
     Fence fence;
     std::atomic<bool> ended{false};
+    // On the core's clock: when the watchdog fires, and when a stop request ends the hold.
+    std::atomic<Instant> progress_by{kNever};
+    std::atomic<Instant> stop_by{kNever};
     // Lane.
+    bool has_watchdog = false;
     std::unique_ptr<Place> place;
     uint64_t guard = 0;  // the coroutine that watches the key
     std::vector<Signal*> waiting = {};
 
+    bool stopping() const { return stop_by.load() != kNever; }
+    Duration TimeLeft() const;
+    void Notify();
     void Lose();
   };
 
-  // Whose signal is set when the place is lost.
+  // Registers a signal that is set whenever the state changes.
   class Waiting {
    public:
     Waiting(State* state, Signal* signal) : state_(state), signal_(signal) {
@@ -142,6 +157,11 @@ class Holding {
   };
 
   static Co<void> Guard(std::shared_ptr<State> state, int64_t revision);
+  // In stop_request.cc.
+  static void BeginStop(const std::shared_ptr<State>& state);
+  static Co<void> EndAtDeadline(std::shared_ptr<State> state);
+  static Co<void> Watchdog(std::shared_ptr<State> state);
+
   static Co<absl::Status> WaitUntil(std::shared_ptr<State> state, bool near_its_end);
 
   const std::shared_ptr<State> state_;

@@ -20,6 +20,7 @@
 //   InvalidArgument    a bad key, range, endpoint or password, or a value that is too large
 //   PermissionDenied   the user lacks a permission
 //   ResourceExhausted  no space in the store, a rate limit, or a message far over the size limit
+//   FailedPrecondition the TLS files are unusable, and the client has never connected
 // After a failed write, MayBeApplied reports whether it may have taken effect.
 #pragma once
 
@@ -50,7 +51,8 @@ namespace core {
 class Runtime;
 }  // namespace core
 
-// PEM files for https endpoints. They are read again for each connection.
+// PEM files, which are read again for each connection. If any field is set, "host:port" endpoints
+// use TLS. "http://" and "unix:" endpoints never do. options.h fills this from a folder.
 struct TlsOptions {
   // The trusted CA certificates. If empty, the system's are used.
   std::string ca_file = {};
@@ -87,6 +89,15 @@ struct ClientOptions {
   std::function<void(absl::AnyInvocable<void()>)> executor = {};
   // Called after each unary call, on the client's I/O thread. It must not block.
   std::function<void(const CallRecord&)> observer = {};
+};
+
+// The options of Client::EnableFastFailover.
+struct FailoverOptions {
+  // The time between the death and the revocation, in which requests to systems that check no
+  // fencing token can finish. It does not extend a lease, so keep it below half the TTL.
+  std::chrono::milliseconds delay{0};
+  // The path of conclavectl. If empty, the variable CONCLAVECTL is used, or else PATH.
+  std::string program = {};
 };
 
 // A key prefix for a whole client. The client adds it to every key that it sends and removes it
@@ -176,9 +187,10 @@ class Client {
   Pager ListPages(Keys keys, ListOptions options = {}) const;
   // Writes the key and returns the new revision. NotFound: `options.lease` does not exist.
   Future<Written> Put(std::string_view key, std::string_view value, PutOptions options = {}) const;
-  // Writes the key on a new lease that is not kept alive, so the store deletes the key after `ttl`
+  // Writes the key on a lease that is not kept alive, so the store deletes the key after `ttl`
   // (see SessionOptions::ttl). Returns the new revision. InvalidArgument: `ttl` is not positive.
-  // NotFound: the lease expired before the key could be written.
+  // NotFound: the lease expired before the key could be written. A later call for the key renews
+  // or replaces the lease, and leaves it alone if it has other keys.
   Future<Written> PutWithTtl(std::string_view key, std::string_view value,
                              std::chrono::milliseconds ttl) const;
   // Deletes the keys and returns their number, which may be 0.
@@ -199,7 +211,8 @@ class Client {
   Watcher Watch(Keys keys, WatchOptions options = {}) const;
   // Grants a lease and returns a session that keeps it alive.
   Future<Session> OpenSession(SessionOptions options = {}) const;
-  // Returns true if the fencing token was still valid when the server checked it.
+  // Returns true if the fencing token was still valid when the server checked it, and false for a
+  // waiter's key. The fence's key is relative to this client's Namespace.
   Future<bool> Check(const Fence& fence) const;
   // Returns an observer of this client's connection to the cluster. Does not block or fail.
   ConnectionObserver ObserveConnection() const;
@@ -213,6 +226,13 @@ class Client {
   // Makes all copies also use every voting member at its --advertise-client-urls, including members
   // that join later. Read replicas are used only if they are endpoints. Does not block or fail.
   void FollowMembers() const;
+
+  // Starts a watcher process that revokes this client's sessions as soon as this process has died.
+  // Its leaderships, locks and group memberships then end without waiting for the TTL. Do not use it
+  // if child processes continue the work. Blocks until the watcher runs, and needs no cluster.
+  // NotFound: conclavectl is missing. FailedPrecondition: it is too old or did not start.
+  // AlreadyExists: an earlier call has succeeded. After an error the client works as before.
+  absl::Status EnableFastFailover(const FailoverOptions& options = {}) const;
 
   // Cancels all operations of all copies and revokes their sessions. Blocks for a second at most,
   // and until queued callbacks have run. Later operations fail with Cancelled.

@@ -61,8 +61,8 @@ class Observer {
 };
 
 // Called whenever this process leads. It should return soon after `stop` is requested, which
-// happens when failed keepalives leave only a third of the TTL, when the leadership is lost, and
-// when Run is stopped. A separate thread requests it, so blocked callbacks do not delay it.
+// happens when Hold::StopRequested completes or Run is stopped. A separate thread requests it, so
+// blocked callbacks do not delay it.
 using LeadFunction = std::function<void(Hold& lead, std::stop_token stop)>;
 
 // A leader election under one name.
@@ -86,6 +86,10 @@ class Election {
   absl::Status Run(const LeadFunction& lead, std::stop_token stop = {}) const;
   // Returns the current leader, or nullopt if there is none.
   Future<std::optional<Candidate>> Leader() const;
+  // Asks the current leader, in any process, to stop (Hold::RequestStop). Returns that candidate once
+  // its leadership has ended, or nullopt if there is no leader. etcd's clients and releases before
+  // 0.4.0 ignore the request, so add Future::WithTimeout. Needs permission to write under the name.
+  Future<std::optional<Candidate>> StepDown() const;
   // Returns an observer of the leadership. It starts with its first Next or Each.
   Observer Observe() const;
 

@@ -80,6 +80,16 @@ class Hold {
   // Completes when the hold is released or certainly lost. Has no time limit. A client that is
   // cut off cannot be certain, so check Holds before you act.
   Future<void> Lost() const;
+  // Completes when the holder should stop its work and release the hold: after RequestStop, when
+  // only a third of the TTL is left, or when the hold is lost. Has no time limit.
+  Future<void> StopRequested() const;
+  // Asks the holder to stop, as Election::StepDown and the watchdog do. The hold is not renewed any
+  // more, and is lost after TimeLeft unless it is released first. A HoldOptions::session stays
+  // alive. Does not block.
+  void RequestStop() const;
+  // Calls RequestStop unless this function is called again within `timeout`. Call it whenever the
+  // work makes progress. A timeout of 0 turns the watchdog off. Does no I/O.
+  void ResetWatchdog(std::chrono::milliseconds timeout) const;
   // Sets the value that observers of an election read. FailedPrecondition: the hold is lost.
   Future<void> SetValue(std::string_view value) const;
   // Releases the hold, and completes once its key is deleted. Holds is false before the request

@@ -8,6 +8,7 @@ It prints how long things took, but checks no latency. --thorough has a thousand
 
 import argparse
 import json
+import os
 import pathlib
 import re
 import signal
@@ -87,7 +88,8 @@ def pages(tool: Tool, examples: str) -> None:
     """The code that the pages show runs, and the reader in Python sees what the library sees."""
     for program in ("snippets", "config_snippets", "flag_snippets"):
         arguments = [str(tool.folder / "cache")] if program == "config_snippets" else []
-        subprocess.run([f"{examples}/{program}", tool.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S)
+        subprocess.run([f"{examples}/{program}", tool.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S,
+                       env=os.environ | {"CONCLAVECTL": CTL})
     page = (REPOSITORY / "docs/reference/configuration-keys.md").read_text()
     code = re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.M)
     assert len(code) == 1 and code[0].count("\n") <= 50

@@ -1,0 +1,59 @@
+// The client's side of fast failover: starts the watcher process, and tells it which leases to
+// revoke when this process dies (watcher_link.h). Any thread.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/core/descriptor.h"
+#include "client/core/session_registry.h"
+#include "client/core/watcher_link.h"
+#include "conclave/client.h"
+
+namespace conclave::core {
+
+class FastFailover final : public SessionRegistry {
+ public:
+  explicit FastFailover(const ClientOptions& options);
+
+  // Returns the client's instance, or null for a simulated or fake client.
+  static FastFailover* Of(const Client& client);
+
+  // Starts the watcher and blocks until it runs. Fails as Client::EnableFastFailover does.
+  absl::Status Start(const FailoverOptions& options);
+  // Returns the socket to the watcher. Call it only after Start has succeeded.
+  int socket() const { return socket_.get(); }
+
+  void Add(int64_t lease, int64_t ttl_s) override;
+  void Remove(int64_t lease) override;
+
+ private:
+  void SetSlot(size_t index, watcher_link::Slot slot);
+
+  const std::string settings_;
+  std::mutex starting_;  // guards socket_; the lane never takes it
+  Descriptor socket_;
+
+  std::mutex mutex_;
+  Descriptor file_;  // a copy of slots_, once the watcher runs
+  std::vector<watcher_link::Slot> slots_;
+  std::vector<size_t> free_slots_;
+  std::map<int64_t, size_t> slot_of_;
+};
+
+// Returns a descriptor that becomes readable when all threads of the process have exited.
+absl::StatusOr<Descriptor> OpenProcess(pid_t pid);
+
+// Keeps the client connected and its auth token valid from now on. A TLS handshake and a password
+// check would take many times as long as the failover itself.
+void KeepReady(const Client& client);
+
+}  // namespace conclave::core

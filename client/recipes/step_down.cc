@@ -1,0 +1,50 @@
+#include "client/recipes/step_down.h"
+
+#include <memory>
+#include <utility>
+
+#include "client/core/key_calls.h"
+#include "client/core/lease.h"
+#include "client/recipes/key_watch.h"
+#include "client/recipes/observer.h"
+
+namespace conclave::core {
+namespace {
+
+// A leader misses a request while it reconnects.
+constexpr Duration kRepeatStepDown = Seconds(2);
+// The request key is on a lease, so that it cannot block the queue if this process dies.
+constexpr Duration kStepDownTtl = Seconds(5);
+
+// Creates and deletes the request key. The transaction fails if the leader's key is gone.
+Co<absl::StatusOr<TxnResult>> SendStepDown(Core& core, const Candidate& leader, Duration timeout) {
+  Co<absl::StatusOr<std::shared_ptr<Lease>>> grant = Lease::Grant(core, kStepDownTtl, timeout);
+  const absl::StatusOr<std::shared_ptr<Lease>> lease = co_await grant;
+  if (!lease.ok()) co_return lease.status();
+  Txn txn;
+  txn.If(StillHeld(leader.fence))
+      .Then(PutOp(StepDownKey(leader.fence.key), leader.value, {.lease = (*lease)->id()}));
+  Co<absl::StatusOr<TxnResult>> commit = Commit(core, std::move(txn), Repeat::kFreely, timeout);
+  absl::StatusOr<TxnResult> result = co_await commit;
+  co_return result;  // the lease's destructor revokes it
+}
+
+}  // namespace
+
+Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string name,
+                                                      Duration timeout) {
+  Co<absl::StatusOr<std::optional<Candidate>>> read = ReadLeader(core, std::move(name), timeout);
+  absl::StatusOr<std::optional<Candidate>> leader = co_await read;
+  if (!leader.ok() || !leader->has_value()) co_return leader;
+  while (true) {
+    Co<absl::StatusOr<TxnResult>> send = SendStepDown(core, **leader, timeout);
+    const absl::StatusOr<TxnResult> sent = co_await send;
+    if (!sent.ok()) co_return sent.status();
+    if (!sent->succeeded) co_return leader;
+    Signal deleted(&core.lane());
+    const KeyWatch watch(&core, {(*leader)->fence.key}, sent->revision, &deleted);
+    co_await deleted.Wait(kRepeatStepDown);
+  }
+}
+
+}  // namespace conclave::core

@@ -1,0 +1,22 @@
+// Asks a leader to step down. The request is the deletion of a key directly behind the leader's
+// own, so it needs no permission outside the election's prefix and no additional watch. For the
+// moment that the key exists, other clients see a candidate at the end of the queue. Lane only.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/core/core.h"
+#include "conclave/election.h"
+
+namespace conclave::core {
+
+// Returns the key whose deletion asks the holder of `key` to stop.
+inline std::string StepDownKey(const std::string& key) { return key + "/step-down"; }
+
+// Implements Election::StepDown. `timeout` limits each call.
+Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string name,
+                                                      Duration timeout);
+
+}  // namespace conclave::core
