@@ -14,7 +14,7 @@ conclave_library(conclave_ctl_common
   SOURCES
     choose_command.cc context_file.cc direct_socket.cc go_text.cc key_requests.cc options.cc snapshot_file.cc terminal_text.cc
     typed_lines.cc use_context.cc errors/error_text.cc errors/server_probe.cc help/typos.cc print/fields_printer.cc print/json_printer.cc
-    print/other_printers.cc print/printer.cc print/simple_printer.cc
+    print/other_printers.cc print/printer.cc print/simple_printer.cc namespace_scope.cc
   DEPS conclave_client_headers conclave_client_protos conclave_client_tls_context CLI11::CLI11 absl::status absl::strings fmt::fmt
   OWN conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
@@ -23,9 +23,9 @@ conclave_client_proto_library(conclave_ctl_protos diagnosis member_status roster
 conclave_library(conclave_ctl
   SOURCES
     auth_commands.cc backup_commands.cc cert_commands.cc check_commands.cc cluster_commands.cc completion_command.cc context_commands.cc
-    hold_commands.cc key_commands.cc lease_commands.cc local_call.cc maintenance_commands.cc manual.cc member_commands.cc member_names.cc
+    key_commands.cc lease_commands.cc local_call.cc maintenance_commands.cc manual.cc member_commands.cc member_names.cc
     migrate_command.cc mirror_command.cc reset_root.cc run_tool.cc sibling_program.cc snapshot_commands.cc tool.cc top_command.cc
-    txn_command.cc wait_for_hold.cc watch_command.cc watch_stream.cc cert/certs_folder.cc cert/member_check.cc cert/rotate_command.cc
+    txn_command.cc reservation.cc wait_for_hold.cc watch_command.cc watch_stream.cc cert/certs_folder.cc cert/member_check.cc cert/rotate_command.cc
   APART
     config_commands.cc flag_command.cc completion/complete.cc completion/look_up.cc completion/shell_line.cc completion/suggest.cc
     config/apply.cc config/changing_command.cc config/delete.cc config/edit.cc config/folder.cc config/grant.cc config/list.cc
@@ -39,6 +39,9 @@ conclave_library(conclave_ctl
     migrate/lease_copies.cc migrate/migration.cc migrate/migration_report.cc mirror/batched_writer.cc mirror/destination.cc
     mirror/patience.cc mirror/same_cluster.cc mirror/tree_keys.cc roster/removal_plan.cc roster/resize_command.cc roster/roster_commands.cc
     status/status_command.cc status/summary.cc status/summary_output.cc top/cluster_view.cc top/members.cc top/metrics_page.cc
+  APART
+    hold_commands.cc elect/candidate.cc elect/fenced_requests.cc elect/health_check.cc elect/lease_flags.cc elect/line_channel.cc
+    elect/operator_commands.cc elect/run_commands.cc elect/watcher.cc elect/while_held.cc
   DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos conclave_health nlohmann_json::nlohmann_json
   OWN conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::libxcrypt)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)

@@ -70,6 +70,7 @@ add("normalise_test", "unit", "e2e.compat.differential.normalise_test")
 for topic in ("duplicate_keys", "random_replies"):
     add(f"{topic}_test", "unit", f"e2e.compat.differential.{topic}_test", tools="protoc")
 add("crash_gaps_test", "unit", "e2e.support.gaps_test")
+add("election_checker_test", "unit", "e2e.faults.election.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
 for topic in ("schedule", "nemesis", "judging", "properties", "aim", "run", "trial", "report", "overload", "history"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
@@ -104,6 +105,9 @@ add("ctl_guard", "e2e ci", "e2e.client.ctl.guard_test", "conclave-guard-player")
 for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
     add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
 add("ctl_doctor", "e2e ci", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
+add("ctl_failover", "e2e ci", "e2e.client.ctl.failover_test", CTL, "flock")
+add("ctl_namespace", "e2e ci", "e2e.client.ctl.namespace_test", f"{CTL} conclave-backup")
+add("ctl_reconnect", "e2e ci", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
 add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
 add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
 add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
@@ -119,6 +123,12 @@ for topic in ("first_start", "resize"):
     add(f"forming_{topic}", "e2e ci", f"e2e.forming.{topic}_test", CTL)
 add("tutorial", "e2e ci", "e2e.client.tutorial_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so")
 add("election_guide", "e2e ci", "e2e.client.election_guide_test", "conclave examples/election_snippets")
+add("lead_python", "e2e ci", "e2e.client.lead.python_test", CTL)
+for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
+    add(f"lead_{topic}", "e2e ci", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")
+add_variant("lead_protocol_full", "e2e full load", "lead_protocol", arguments="")
+add_variant("lead_bindings_full", "e2e full load", "lead_bindings", tools="gcc g++ openssl", arguments="")
+add_variant("lead_guide_full", "e2e full", "lead_guide", tools="gcc g++ clang-16 git go javac", arguments="", skips=True)
 add("backup_files", "e2e ci", "e2e.api.backup.files", CTL, "protoc")
 add("backup_continuous", "e2e ci", "e2e.api.backup.continuous_test", f"{CTL} conclave-backup conclave-snapshot", ETCD)
 add("backup_revisions", "e2e ci", "e2e.api.backup.random_revisions", f"{CTL} conclave-backup", "protoc")
@@ -165,6 +175,8 @@ add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-
 add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
 add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
+for check in ("parsers", "abseil"):
+    add(f"packaging_{check}", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments=check)
 add("released_managed", "e2e ci", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
 add("released_programs", "e2e ci packaging", "packaging/released",
     "conclave released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit", "cmake ninja", arguments="in-tree")
@@ -176,6 +188,8 @@ add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "et
 add("restore_documented", "e2e full", "e2e.api.restore.documented", CTL, "curl openssl")
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
+add_scenario("chaos_election", "full slow", "election", "conclavectl conclave-candidate", "cc")
+add("chaos_election_wrong_watcher", "e2e full load", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
 add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
@@ -198,6 +212,7 @@ add_variant("differential_random_fresh", "e2e full", "differential_random", argu
 # Most of the time goes into the subprojects, which build the client without optimisation.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
     add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
+add("packaging_conda", "e2e slow full load packaging", "packaging/dependencies", SERVER, "cmake ninja micromamba etcd openssl", arguments="conda", skips=True)
 for way in ("subproject", "installed"):
     add(f"released_programs_{way}", "e2e slow full packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
 # The first run of these builds the server of an earlier release.
@@ -235,6 +250,7 @@ add_variant("differential_check_perf", "e2e slow timing", "differential", argume
 add_variant("forming_load_timing", "e2e timing", "forming_load")
 add_variant("large_delete_timing", "e2e timing", "large_delete", arguments="--keys 1000000")
 add_variant("ranges_timing", "e2e timing", "ranges", arguments="")
+add("failover_timing", "e2e timing", "benchmarks.failover", f"{CTL} conclave-candidate", "cc", arguments="--server {bin}/conclave --ttl-trials 0")
 add("disk_remedy", "e2e timing", "e2e.faults.disk.remedy_test", CTL, "protoc")
 add("disk", "e2e timing", "e2e.faults.disk.scenario", "conclave conclave-crash-load", "protoc",
     arguments="--seed 1 --load {bin}/conclave-crash-load")
@@ -258,12 +274,15 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
+    ctl_failover ctl_namespace ctl_reconnect
+
+    lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full
 
     hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
-    zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot
+    zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

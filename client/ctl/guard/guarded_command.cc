@@ -14,6 +14,7 @@
 #include <optional>
 #include <string_view>
 
+#include "client/core/watcher_link.h"
 #include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
 #include "client/ctl/guard/terminal.h"
@@ -71,7 +72,15 @@ class Supervisor {
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     unrelated_ = Descendants([](const Process&) { return false; });
     Send(GuardianSetup{.signals = signals_.inherited(),
-                       .linger_ns = nanoseconds(command.linger).count()});
+                       .linger_ns = nanoseconds(command.linger).count(),
+                       .watcher = command.watcher});
+    if (command.watcher >= 0 &&
+        send(command.watcher, &watcher_link::kWorkStarted, 1, MSG_NOSIGNAL) != 1 &&
+        errno != EPIPE && errno != ECONNRESET) {  // a dead watcher revokes nothing
+      absl::Status failed = absl::ErrnoToStatus(errno, "cannot notify the failover watcher");
+      close(ends[1]);
+      return failed;
+    }
     LookAtHold();  // the guardian begins once it knows how long the hold lasts
     const int error = Spawn(command, ends[1]);
     close(ends[1]);
@@ -79,13 +88,20 @@ class Supervisor {
                       : absl::ErrnoToStatus(error, "cannot start the command's guardian");
   }
 
-  CommandEnd Wait() {
+  CommandEnd Wait(const CommandToGuard& command) {
+    bool interrupted = false;
+    bool stop_sent = false;
     while (true) {
       pollfd events[] = {{link_, POLLIN, 0}, {signals_.fd(), POLLIN, 0}};
       poll(events, std::size(events), static_cast<int>(kLookEvery.count()));
       LookAtHold();
+      if (!stop_sent && command.should_stop(guardian_, interrupted)) {
+        Send(ToGuardian{.kind = ToGuardian::kStop});
+        stop_sent = true;
+      }
       while (const std::optional<int> signal = signals_.Take()) {
         Send(ToGuardian{.kind = ToGuardian::kSignal, .signal = *signal});
+        interrupted = interrupted || AsksToExit(*signal);
       }
       FromGuardian message;
       const ssize_t size = recv(link_, &message, sizeof message, MSG_DONTWAIT);
@@ -119,6 +135,8 @@ class Supervisor {
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, link, link);  // clears FD_CLOEXEC
+    if (command.watcher >= 0)
+      posix_spawn_file_actions_adddup2(&files, command.watcher, command.watcher);
     if (!command.has_input) {
       posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     }
@@ -199,7 +217,7 @@ absl::StatusOr<CommandEnd> RunGuarded(const CommandToGuard& command, const Signa
                                       const std::function<milliseconds()>& time_left) {
   Supervisor supervisor(signals, ttl, time_left);
   if (absl::Status started = supervisor.Start(command); !started.ok()) return started;
-  return supervisor.Wait();
+  return supervisor.Wait(command);
 }
 
 }  // namespace conclave::ctl

@@ -19,6 +19,13 @@ struct CommandToGuard {
   bool has_input = true;  // false: its standard input is empty
   // How long the processes that the command leaves behind, such as log filters, may take to finish.
   std::chrono::milliseconds linger = std::chrono::seconds(5);
+  // The socket to the watcher of fast failover (client/core/watcher_link.h), or -1.
+  int watcher = -1;
+  // Called often. Once it returns true, the command is terminated as at the end of the hold.
+  // `interrupted` is true once SIGINT, SIGTERM or SIGQUIT has been forwarded to the command.
+  std::function<bool(pid_t guardian, bool interrupted)> should_stop = [](pid_t, bool) {
+    return false;
+  };
 };
 
 struct CommandEnd {

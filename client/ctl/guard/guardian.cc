@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "client/core/watcher_link.h"
 #include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
 #include "client/ctl/guard/terminal.h"
@@ -51,6 +52,13 @@ bool LeaveGroup() {
   return other > 0 && setpgid(other, other) == 0 && setpgid(0, other) == 0;
 }
 
+// Reaps the children that have exited, and returns true if one is left.
+bool HasLiveChild() {
+  pid_t reaped = 0;
+  while ((reaped = waitpid(-1, nullptr, WNOHANG)) > 0) continue;
+  return reaped == 0;
+}
+
 class Guardian {
  public:
   Guardian(int link, char* const* command) : link_(link), command_(command) {}
@@ -66,8 +74,10 @@ class Guardian {
     prctl(PR_SET_CHILD_SUBREAPER, 1);
 
     if (recv(link_, &setup_, sizeof setup_, 0) != sizeof setup_) return 0;
+    if (setup_.watcher >= 0) fcntl(setup_.watcher, F_SETFD, FD_CLOEXEC);
     Receive();
-    if (tool_gone_ || lost_) return 0;
+    end_.lost = tool_gone_ || lost_;
+    if (end_.lost) return Finish(kCannotRun);
     if (!Start()) return Finish(kCannotRun);
     while (true) {
       const nanoseconds next = asked_to_end_ ? KillAt() : std::min(AskAt(), linger_until_);
@@ -88,17 +98,20 @@ class Guardian {
         break;
       }
     }
+    // /proc can hide the processes of other users.
+    if (!SparesDaemons() && HasLiveChild()) end_.survivors = true;
     return Finish(command_status_.value_or(kSignalBase + SIGKILL));
   }
 
  private:
   nanoseconds AskAt() const { return until_ - MarginsOf(ttl_).ask; }
   nanoseconds KillAt() const { return std::min(until_ - MarginsOf(ttl_).kill, end_by_); }
-  bool HoldIsEnding() const { return tool_gone_ || lost_ || BootTime() >= AskAt(); }
+  bool HoldIsEnding() const { return tool_gone_ || lost_ || stop_ || BootTime() >= AskAt(); }
 
+  bool SparesDaemons() const { return exited_ && !interrupted_ && !end_.lost && !HoldIsEnding(); }
   // Selects the daemons of a command that has exited by itself, such as a service that it started.
   Spared Daemons() const {
-    const bool spare = exited_ && !interrupted_ && !end_.lost && !HoldIsEnding();
+    const bool spare = SparesDaemons();
     return [this, spare](const Process& child) { return spare && child.session != self_.session; };
   }
   std::vector<Process> Remaining() const { return Descendants(Daemons()); }
@@ -122,6 +135,9 @@ class Guardian {
         if (!lost_) end_by_ = std::min(end_by_, BootTime() + MarginsOf(ttl_).kill);
         lost_ = true;
         break;
+      case ToGuardian::kStop:
+        stop_ = !command_status_;
+        break;
       case ToGuardian::kSignal:
         if (IsForGroup(message.signal)) kill(0, message.signal);
         Deliver(message.signal, /*group_has_it=*/IsForGroup(message.signal));
@@ -135,7 +151,7 @@ class Guardian {
 
   // Sends the signal to the command, unless it has received it as a member of this group.
   void Deliver(int signal, bool group_has_it) {
-    if (signal == SIGINT || signal == SIGTERM || signal == SIGQUIT) interrupted_ = true;
+    if (AsksToExit(signal)) interrupted_ = true;
     if (signal == SIGTERM) setup_.linger_ns = 0;  // log filters have received it too
     if (command_status_) return;                  // its pid may have been reused
     if (!group_has_it || getpgid(pid_) != own_group_) kill(pid_, signal);
@@ -195,6 +211,11 @@ class Guardian {
       } else {
         exited_ = WIFEXITED(state);
         command_status_ = exited_ ? WEXITSTATUS(state) : kSignalBase + WTERMSIG(state);
+        // A shell reports the crash of its child as an exit status.
+        if (*command_status_ != 0 && setup_.watcher >= 0) {
+          exited_ = false;
+          setup_.linger_ns = 0;
+        }
         linger_until_ = BootTime() + nanoseconds(setup_.linger_ns);
         if (asked_to_end_) end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
       }
@@ -239,6 +260,9 @@ class Guardian {
 
   int Finish(int status) {
     ReturnTerminal();
+    if (setup_.watcher >= 0 && !end_.survivors) {
+      send(setup_.watcher, &watcher_link::kWorkEnded, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
     end_.status = status;
     Send({.kind = FromGuardian::kEnded, .end = end_});
     return 0;
@@ -268,6 +292,7 @@ class Guardian {
   nanoseconds linger_until_ = nanoseconds::max();
   bool tool_gone_ = false;
   bool lost_ = false;
+  bool stop_ = false;
   bool asked_to_end_ = false;
   bool exited_ = false;       // the command was not terminated by a signal
   bool interrupted_ = false;  // the user has asked the command to exit

@@ -4,6 +4,7 @@
 // expire:
 //
 //   a third of the TTL left, or the tool gone     SIGTERM
+//   a stop request                                SIGTERM
 //   half a second left                            SIGKILL (link.h has the margins of short TTLs)
 //
 // After the command has exited, the remaining processes get some time to finish before they are

@@ -16,6 +16,7 @@ namespace conclave::ctl {
 struct GuardianSetup {
   InheritedSignals signals;
   std::int64_t linger_ns = 0;  // see CommandToGuard::linger
+  std::int32_t watcher = -1;   // see CommandToGuard::watcher
 };
 
 struct ToGuardian {
@@ -24,6 +25,7 @@ struct ToGuardian {
     kLost,      // it is gone, and somebody else may have it
     kSignal,    // the tool got `signal`: it is for the command
     kContinue,  // the shell lets a stopped job go on
+    kStop,      // the command must end, but the hold still lasts until `until`
   };
   Kind kind = kHeld;
   std::int32_t signal = 0;
@@ -39,6 +41,11 @@ struct FromGuardian {
   Kind kind = kEnded;
   CommandEnd end = {};
 };
+
+// Returns true for the signals with which a user asks a command to exit.
+inline bool AsksToExit(int signal) {
+  return signal == SIGINT || signal == SIGTERM || signal == SIGQUIT;
+}
 
 // How long before the end of a hold its command is asked to end, and is killed.
 struct Margins {

@@ -1,0 +1,285 @@
+// `conclavectl candidate`: one term of an election for the parent process.
+// docs/reference/election-protocol.md describes the messages and the guarantees.
+#include <poll.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "client/core/fast_failover.h"
+#include "client/ctl/elect/commands.h"
+#include "client/ctl/elect/fenced_requests.h"
+#include "client/ctl/elect/lease_flags.h"
+#include "client/ctl/elect/line_channel.h"
+#include "client/ctl/elect/while_held.h"
+#include "client/ctl/go_text.h"
+#include "client/ctl/guard/link.h"
+#include "client/ctl/wait.h"
+#include "client/ctl/wait_for_hold.h"
+#include "client/recipes/place.h"
+#include "conclave/election.h"
+
+namespace conclave::ctl {
+namespace {
+
+using std::chrono::milliseconds;
+
+// A renewal or a loss reaches the service this much later at most.
+constexpr int kTickMs = 50;
+constexpr milliseconds kFirstNoticeAfter{1000};
+constexpr milliseconds kNoticeEvery{5000};
+
+milliseconds BootMs() { return std::chrono::floor<milliseconds>(BootTime()); }
+
+template <typename T>
+pollfd EventOf(const std::optional<Pollable<T>>& operation) {
+  return {operation ? operation->fd() : -1, POLLIN, 0};
+}
+
+class ServiceTerm {
+ public:
+  // `service` is a pidfd, or -1 without fast failover.
+  ServiceTerm(Tool& tool, const Signals& signals, LineChannel& channel, const std::string& name,
+              const std::string& value, const LeaseFlags& lease, int service)
+      : tool_(tool),
+        signals_(signals),
+        channel_(channel),
+        election_(tool.client(), name, {.value = value, .ttl = lease.ttl()}),
+        waiter_(tool, signals, name, std::nullopt),
+        requests_(channel),
+        ttl_(lease.ttl()),
+        delay_(lease.delay()),
+        service_(service) {}
+
+  // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign fails.
+  int Run() {
+    while (!over_) {
+      Ping();
+      if (!granted()) Campaign();
+      if (hold_) ReportDeadline();
+      requests_.Advance(granted() ? &*hold_ : nullptr);
+      HandleEvents();
+      if (channel_.closed()) Stop();
+      over_ = over_ || (granted() && !hold_->Holds());
+    }
+    // After a restore, a hold is lost while its key still keeps other candidates waiting.
+    const bool may_revoke = service_stopped_ || BootMs() >= deadline_;
+    if (hold_ && may_revoke) static_cast<void>(hold_->Release().Wait());  // or else it expires
+    requests_.CancelAll();
+    if (status_ == kDone) channel_.Send({"ended"});
+    channel_.Flush();
+    if (!may_revoke) ExitWithoutRelease(status_);
+    return status_;
+  }
+
+ private:
+  bool granted() const { return deadline_.count() != 0; }
+  milliseconds Silence() const { return BootMs() - last_pong_; }
+  // Returns for how much longer the last answer of the service permits renewals.
+  milliseconds RenewalWindow() const { return ttl_ / 5 - Silence(); }
+
+  void Ping() {
+    if (!pinged_ && BootMs() >= next_ping_) {
+      channel_.Send({"ping"});
+      pinged_ = true;
+    }
+  }
+
+  // Keeps a place in the queue while the service answers, and reports why the wait takes long.
+  void Campaign() {
+    if (Silence() > ttl_ / 2 || (hold_ && !hold_->Holds())) {
+      campaign_.reset();
+      hold_.reset();
+    } else if (!campaign_ && !hold_) {
+      campaign_.emplace(election_.Campaign());
+    } else if (campaign_ && !look_ && BootMs() >= next_look_) {
+      look_.emplace(waiter_.Look());
+      next_look_ = BootMs() + kNoticeEvery;
+    }
+  }
+
+  void ReportDeadline() {
+    // The clock comes first, so that a pause in between makes the deadline earlier.
+    const milliseconds now = BootMs();
+    const milliseconds left = hold_->TimeLeft();
+    const bool renewed = now + left > deadline_ + milliseconds(kTickMs);
+    if (stopping_ || !renewed || left <= ttl_ / 3) return;
+    if (!granted()) {
+      if (left <= ttl_ / 2 || RenewalWindow().count() <= 0) return;
+      stop_request_.emplace(hold_->StopRequested());
+      hold_->shared()->RenewFor(RenewalWindow());
+      hold_->ResetWatchdog(watchdog_);
+      look_.reset();
+    }
+    deadline_ = now + left;
+    channel_.Send({"leading", std::to_string(hold_->fence().token),
+                   std::to_string((deadline_ - ttl_ / 3).count()),
+                   std::to_string(deadline_.count()), hold_->fence().ToString()});
+  }
+
+  void HandleEvents() {
+    pollfd events[] = {{service_, POLLIN, 0},  {signals_.fd(), POLLIN, 0},  channel_.InputEvent(),
+                       channel_.OutputEvent(), {requests_.fd(), POLLIN, 0}, EventOf(campaign_),
+                       EventOf(look_),         EventOf(stop_request_)};
+    poll(events, std::size(events), kTickMs);
+    const auto& [death, signal, input, output, response, elected, looked, stop] = events;
+    if (output.revents != 0) channel_.Transmit();
+    if (input.revents != 0) {
+      for (const std::string& line : channel_.Receive()) HandleLine(line);
+    }
+    if ((death.revents & POLLIN) != 0) return HandleDeath();
+    if (stop.revents != 0 || (signal.revents != 0 && signals_.Take())) Stop();
+    if (response.revents != 0) requests_.Finish();
+    if (elected.revents != 0) {
+      absl::StatusOr<Hold> hold = campaign_->Take();
+      campaign_.reset();
+      if (!hold.ok()) tool_.Fail(hold.status());
+      hold_ = *std::move(hold);
+    } else if (looked.revents != 0) {
+      // A full pipe must not block this loop while the client keeps the campaign alive.
+      pollfd errors{STDERR_FILENO, POLLOUT, 0};
+      if (poll(&errors, 1, 0) > 0) waiter_.Report(look_->Take());
+      look_.reset();
+    }
+  }
+
+  void HandleDeath() {
+    if (granted() && !service_stopped_) {
+      hold_->RequestStop();
+      std::this_thread::sleep_for(delay_);
+    }
+    over_ = service_stopped_ = true;
+  }
+
+  void HandleLine(const std::string& line) {
+    if (line.size() > LineChannel::kLineMax) return Reject("a line is longer than 8 MiB");
+    const std::optional<std::vector<std::string>> fields = DecodeLine(line);
+    std::int64_t number = 0;
+    if (line == "pong") {
+      pinged_ = false;
+      last_pong_ = BootMs();
+      next_ping_ = last_pong_ + ttl_ / 10;
+      if (granted()) hold_->shared()->RenewFor(RenewalWindow());
+    } else if (line == "resign") {
+      over_ = service_stopped_ = true;
+    } else if (fields && fields->size() == 2 && fields->at(0) == "watchdog" &&
+               absl::SimpleAtoi(fields->at(1), &number) && number >= 0) {
+      watchdog_ = milliseconds(number);
+      if (granted()) hold_->ResetWatchdog(watchdog_);
+    } else if (status_ == kDone && (!fields || !requests_.Add(*fields))) {
+      Reject("malformed line " + Quoted(line.substr(0, 80)));
+    }
+  }
+
+  void Reject(const std::string& cause) {
+    if (std::exchange(status_, kInvalidInput) == kDone) channel_.Send({"error", cause});
+    Stop();
+  }
+
+  // Ends a campaign at once. A leadership ends when the service resigns, or at its deadline.
+  void Stop() {
+    if (!granted()) over_ = true;
+    if (over_ || std::exchange(stopping_, true)) return;
+    stop_request_.reset();
+    hold_->RequestStop();
+    if (status_ == kDone && hold_->Holds()) channel_.Send({"stop"});
+  }
+
+  Tool& tool_;
+  const Signals& signals_;
+  LineChannel& channel_;
+  const Election election_;
+  HoldWaiter waiter_;
+  FencedRequests requests_;
+  const milliseconds ttl_;
+  const milliseconds delay_;
+  const int service_;
+
+  std::optional<Pollable<Hold>> campaign_;
+  std::optional<Pollable<Listing>> look_;
+  std::optional<Hold> hold_;
+  std::optional<Pollable<void>> stop_request_;
+  milliseconds last_pong_ = BootMs();
+  milliseconds next_ping_{0};
+  milliseconds next_look_ = BootMs() + kFirstNoticeAfter;
+  milliseconds deadline_{0};  // the last one that was sent
+  milliseconds watchdog_{0};
+  bool pinged_ = false;
+  bool stopping_ = false;
+  bool service_stopped_ = false;  // it has resigned or died
+  bool over_ = false;
+  int status_ = kDone;
+};
+
+class CandidateCommand : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    lease_.AddTo(flags);
+    flags.Number("--pid", pid_, "the service's process ID, for --fast-failover");
+    flags.Text("--value", value_, "the value that observers of the election see");
+  }
+
+  int Run(Tool& tool, const Words& words) override {
+    if (words.All().size() != 1) throw Failure(kBadArguments, "candidate takes one election name");
+    // The service's listening sockets and file locks must end with the service.
+    closefrom(STDERR_FILENO + 1);
+    setsid();
+    std::signal(SIGPIPE, SIG_IGN);
+    const Signals signals;
+    LineChannel channel;
+    channel.Send({"ready", "1"});
+    try {
+      lease_.Validate();
+      RequirePassword(tool.options());
+      const Descriptor service = lease_.fast_failover() ? OpenService() : Descriptor();
+      tool.client().FollowMembers();
+      core::KeepReady(tool.client());
+      return ServiceTerm(tool, signals, channel, words.All()[0], value_, lease_, service.get())
+          .Run();
+    } catch (const Failure& failure) {
+      channel.Send({"error", failure.what()});
+      channel.Flush();
+      return failure.status();
+    }
+  }
+
+ private:
+  // A prompt would read the protocol's lines as the password.
+  static void RequirePassword(const GlobalOptions& options) {
+    if (!options.user.empty() && options.user.find(':') == std::string::npos &&
+        options.password.empty() && options.password_command.empty() && options.token.empty()) {
+      throw Failure(kBadArguments, "the user has no password; set ETCDCTL_PASSWORD");
+    }
+  }
+
+  Descriptor OpenService() const {
+    absl::StatusOr<Descriptor> parent = core::OpenProcess(getppid());
+    // The death of a shell in between would prove nothing. Checking last rules out a reused pid.
+    if (pid_ <= 0 || pid_ != getppid()) {
+      throw Failure(kBadArguments,
+                    "--fast-failover needs --pid with the ID of the parent process; start "
+                    "conclavectl directly from the service, or through exec");
+    }
+    if (!parent.ok()) throw Failure(kError, std::string(parent.status().message()));
+    return *std::move(parent);
+  }
+
+  LeaseFlags lease_;
+  std::int64_t pid_ = 0;
+  std::string value_ = HostName();
+};
+
+}  // namespace
+
+std::unique_ptr<Command> MakeCandidate() { return Make<CandidateCommand>(); }
+
+}  // namespace conclave::ctl

@@ -1,0 +1,20 @@
+// The commands for elections and locks that etcdctl does not have. hold_commands.cc lists them.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "client/ctl/command.h"
+
+namespace conclave::ctl {
+
+// Return the commands `elect run`, `lock run` and `candidate`.
+std::unique_ptr<Command> MakeElectRun();
+std::unique_ptr<Command> MakeLockRun();
+std::unique_ptr<Command> MakeCandidate();
+
+// Run `elect --status` and `elect --step-down`, and return the exit status. They throw Failure.
+int PrintElection(Tool& tool, const std::string& name);
+int AskToStepDown(Tool& tool, const std::string& name);
+
+}  // namespace conclave::ctl

@@ -1,0 +1,191 @@
+// `elect run` and `lock run`.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "client/core/fast_failover.h"
+#include "client/ctl/elect/commands.h"
+#include "client/ctl/elect/lease_flags.h"
+#include "client/ctl/elect/while_held.h"
+#include "client/ctl/reservation.h"
+#include "client/ctl/wait_for_hold.h"
+#include "conclave/election.h"
+#include "conclave/locks.h"
+
+namespace conclave::ctl {
+namespace {
+
+// Keeps connections from taking the number of a closed standard stream, where warnings would be
+// written to them. The streams are still closed in the command.
+void ReserveStandardDescriptors() {
+  int fd = 0;
+  do {
+    fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+  } while (fd >= 0 && fd <= STDERR_FILENO);
+  if (fd >= 0) close(fd);
+}
+
+// Starts the watcher of this process, and returns the socket to it.
+int StartWatcher(Tool& tool, std::chrono::milliseconds delay) {
+  const absl::Status started =
+      tool.client().EnableFastFailover({.delay = delay, .program = "/proc/self/exe"});
+  if (!started.ok()) throw Failure(kError, std::string(started.message()));
+  return core::FastFailover::Of(tool.client())->socket();
+}
+
+// A transparent wrapper, which prints nothing unless something is wrong.
+class RunCommand : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    lease_.AddTo(flags);
+    flags.Seconds("--wait", wait_, "stop waiting after this time, such as 30 or 1m30s");
+    flags.Number("-E,--conflict-exit-code", conflict_status_, "exit status if the wait times out");
+  }
+
+  int Run(Tool& tool, const Words& words) override {
+    if (words.before.size() != 1 || words.after.empty()) {
+      throw Failure(kBadArguments, "`run` takes a name, -- and a command",
+                    "For example: conclavectl lock run backups -- rsync -a /data /backup");
+    }
+    lease_.Validate();
+    health_.Validate();
+    const std::chrono::milliseconds ttl = lease_.ttl();
+    CheckNotNegative("--wait", wait_);
+    if (conflict_status_ < 0 || conflict_status_ > 255) {
+      throw Failure(kBadArguments, "--conflict-exit-code must be between 0 and 255");
+    }
+    ReserveStandardDescriptors();
+    const Signals signals(Signals::Set::kForwarded);
+    tool.client().FollowMembers();  // may prompt for a password, which does not count as waiting
+    CommandToGuard command{.arguments = words.after, .environment = {}};
+    if (lease_.fast_failover()) command.watcher = StartWatcher(tool, lease_.delay());
+    HoldWaiter waiter(tool, signals, words.before[0], wait_);
+    const std::optional<Hold> hold = Acquire(tool, signals, waiter, ttl, command.environment);
+    // With a third of the TTL or less, the guardian would terminate the command at once.
+    const bool starts = hold && waiter.WaitForTime(*hold, ttl / 2);
+    if (!starts) CancelReservation(tool);
+    if (waiter.signal()) return kSignalStatusBase + *waiter.signal();
+    if (!hold) return static_cast<int>(conflict_status_);
+    if (!starts) {
+      throw Failure(kInterrupted, "lost " + hold->fence().key + " before the command started");
+    }
+    return RunWhileHeld(tool, signals, *hold,
+                        {.ttl = ttl, .crash_delay = lease_.delay(), .health = health_}, command);
+  }
+
+ protected:
+  // Returns the hold and sets the command's variables, or returns nothing if the waiter gave up.
+  virtual std::optional<Hold> Acquire(Tool& tool, const Signals& signals, HoldWaiter& waiter,
+                                      std::chrono::milliseconds ttl, Variables& variables) = 0;
+  // Undoes what Acquire did for a command that will not start.
+  virtual void CancelReservation(Tool&) {}
+
+  std::optional<std::chrono::nanoseconds> wait_;
+  HealthFlags health_;
+
+ private:
+  LeaseFlags lease_;
+  std::int64_t conflict_status_ = kNotAcquired;
+};
+
+// --hold-at-least puts a second key into the lock's queue, on a lease that is never renewed. That
+// key keeps the lock taken whatever happens to this process.
+class LockRun : public RunCommand {
+ public:
+  void AddFlags(Flags& flags) override {
+    RunCommand::AddFlags(flags);
+    flags.Switch("--try", try_, "exit at once if the lock is held, as --wait 0 does");
+    flags.Seconds("--hold-at-least", at_least_,
+                  "keep the lock taken for this time after the command starts, even if it exits");
+  }
+
+  int Run(Tool& tool, const Words& words) override {
+    if (try_ && wait_) throw Failure(kBadArguments, "--try and --wait cannot be combined");
+    if (try_) wait_.emplace(0);
+    CheckNotNegative("--hold-at-least", at_least_);
+    if (at_least_) at_least_ = LeaseSeconds("--hold-at-least", *at_least_);
+    return RunCommand::Run(tool, words);
+  }
+
+ protected:
+  std::optional<Hold> Acquire(Tool& tool, const Signals& signals, HoldWaiter& waiter,
+                              std::chrono::milliseconds ttl, Variables& variables) override {
+    const Mutex mutex(tool.client(), waiter.name(), {.ttl = ttl});
+    const std::string reservation = ReservationKey(waiter.name());
+    const bool once = wait_ && wait_->count() == 0;
+    while (true) {
+      std::optional<Hold> hold = once ? waiter.Try(mutex.TryLock()) : waiter.Wait(mutex.Lock());
+      if (waiter.TakeRetry()) hold = waiter.Wait(mutex.Lock());
+      if (!hold) return std::nullopt;
+      const auto reserved = ReadKey(tool, signals, &*hold, reservation);
+      if (!reserved.ok()) tool.Fail(reserved.status());
+      if (reserved->kvs().empty() || reserved->kvs(0).lease() == 0) {
+        if (at_least_ && at_least_->count() > 0) Reserve(tool, signals, *hold, reservation);
+        variables = LockEnvironment(*hold, reserved->header().revision());
+        return hold;
+      }
+      // This process was in the queue before the previous holder made its reservation.
+      Release(tool, *hold);
+    }
+  }
+
+  void CancelReservation(Tool& tool) override {
+    if (reservation_lease_ == 0) return;
+    wire::LeaseRevokeRequest revoke;
+    revoke.set_id(reservation_lease_);
+    static_cast<void>(
+        Tool::CallOn<wire::LeaseRevokeResponse>(tool.client(), "Lease/LeaseRevoke", revoke));
+  }
+
+ private:
+  void Reserve(Tool& tool, const Signals& signals, const Hold& hold, const std::string& key) {
+    wire::LeaseGrantRequest grant;
+    grant.set_id(ReservationLeaseId());
+    grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(*at_least_).count());
+    reservation_lease_ = tool.Call<wire::LeaseGrantResponse>("Lease/LeaseGrant", grant).id();
+    const std::string value = ReservationValue(HostName(), *at_least_);
+    absl::StatusOr<Written> put;
+    do {
+      put = hold.Put(key, value, {.lease = reservation_lease_}).Wait();
+    } while (!MayBeApplied(put.status()) && PauseToRetry(put.status(), signals, &hold));
+    if (put.ok()) return;
+    // The put may have been applied, and would keep other machines from running the command.
+    CancelReservation(tool);
+    tool.Fail(put.status(), kError, "cannot reserve the lock for --hold-at-least: {}");
+  }
+
+  bool try_ = false;
+  std::int64_t reservation_lease_ = 0;
+  std::optional<std::chrono::nanoseconds> at_least_;
+};
+
+class ElectRun : public RunCommand {
+ public:
+  void AddFlags(Flags& flags) override {
+    RunCommand::AddFlags(flags);
+    flags.Text("--value", value_, "the value that observers of the election see");
+    health_.AddTo(flags);
+  }
+
+ protected:
+  std::optional<Hold> Acquire(Tool& tool, const Signals&, HoldWaiter& waiter,
+                              std::chrono::milliseconds ttl, Variables& variables) override {
+    const Election election(tool.client(), waiter.name(), {.value = value_, .ttl = ttl});
+    std::optional<Hold> hold = waiter.Wait(election.Campaign());
+    if (hold) variables = {{"CONCLAVE_FENCE", hold->fence().ToString()}};
+    return hold;
+  }
+
+ private:
+  std::string value_ = HostName();
+};
+
+}  // namespace
+
+std::unique_ptr<Command> MakeElectRun() { return Make<ElectRun>(); }
+std::unique_ptr<Command> MakeLockRun() { return Make<LockRun>(); }
+
+}  // namespace conclave::ctl
