@@ -1,21 +1,22 @@
 """TLS and users of a run: the options, and how a cluster is set up for them."""
 
 import argparse
+import contextlib
 import dataclasses
 import os
 import secrets
 import time
 from typing import Any, Callable, Sequence
 
-from cluster import HANG_LIMIT_S, Authority, Tls
+from cluster import HANG_LIMIT_S, Authority, Cluster, ProductionCluster, Tls
 
-from chaos.store import Credentials, NoAnswer, ask, prefix_range
+from chaos.store import Credentials, NoAnswer, ask, prefix_range, using
 
 ROOT = "root"
 PASSWORD_VARIABLE = "ETCDCTL_PASSWORD"
 PASSWORD_BYTES_MAX = 72
 PERMISSIONS = ("read", "write", "readwrite")
-FILES = ("cacert", "cert", "key")
+FILES = {"cacert": "ca.crt", "cert": "tls.crt", "key": "tls.key"}  # the options, and their files in --certs-dir
 # The answers to a step of the setup that an earlier attempt has completed.
 DONE_ALREADY = ("already exists", "user name is empty")
 
@@ -32,6 +33,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--cacert", metavar="FILE", help="with --endpoints: the CA of the members' certificates")
     group.add_argument("--cert", metavar="FILE", help="with --endpoints: the client certificate")
     group.add_argument("--key", metavar="FILE", help="with --endpoints: the client's private key")
+    group.add_argument("--certs-dir", metavar="DIR", help=f"with --endpoints: a folder with these three files, as {', '.join(FILES.values())}")
+    group.add_argument("--ce", "--cer", dest="cert", help=argparse.SUPPRESS)  # abbreviations that --certs-dir would make ambiguous
 
 
 def command_words(arguments: argparse.Namespace) -> list[str]:
@@ -40,6 +43,7 @@ def command_words(arguments: argparse.Namespace) -> list[str]:
     words = [f"--{name}" for name in ("production", "tls", "auth") if given.get(name)]
     words += [f"--user={given['user'].partition(':')[0]}"] if given.get("user") else []
     words += [f"--grant={grant}" for grant in given.get("grants") or ()]
+    words += [f"--certs-dir={given['certs_dir']}"] if given.get("certs_dir") else []
     return words + [f"--{name}={given[name]}" for name in FILES if given.get(name)]
 
 
@@ -60,11 +64,13 @@ class Security:
             raise ValueError("--production starts a cluster and --endpoints names one that runs: give one of them")
         if production and not (tls and auth):
             raise ValueError("--production always uses TLS and authentication: remove `tls: false` and `auth: false` from the scenario")
-        files = {name: _file(name, setting(name, None)) for name in FILES}
+        folder = setting("certs-dir", None)
+        files = {name: _file(name, setting(name, None)) or _file("certs-dir", None if folder is None else os.path.join(folder, file))
+                 for name, file in FILES.items()}
         grants = _grants(setting("grants", []))
         user, password = _user(setting("user", ROOT if auth and starts_cluster else None), starts_cluster)
         if starts_cluster and any(files.values()):
-            raise ValueError("--cacert, --cert and --key are for --endpoints: use --tls for a cluster that conclave-chaos starts")
+            raise ValueError("--certs-dir, --cacert, --cert and --key are for --endpoints: use --tls for a cluster that conclave-chaos starts")
         if bool(files["cert"]) != bool(files["key"]):
             raise ValueError("--cert and --key must be given together")
         if not starts_cluster and (grants or (auth and not user)):
@@ -99,6 +105,14 @@ class Security:
             insist(address, "auth/role/grant", name=role, perm={"permType": permission.upper(), **prefix_range(prefix)})
         insist(address, "auth/enable")
         return root if self.grants else own
+
+
+def as_root(cluster: Cluster) -> contextlib.AbstractContextManager[None]:
+    """Makes the tool's own calls to a running production cluster authenticate as root. Has no effect on other clusters."""
+    if not isinstance(cluster, ProductionCluster) or (tls := cluster.members[0].client_tls) is None:
+        return contextlib.nullcontext()
+    root = Credentials(True, tls.authority, tls.client.cert, tls.client.key, user=ROOT, password=cluster.root_password)
+    return using(root, [*cluster.endpoints, *cluster.client_endpoints])
 
 
 def generate_tls(directory: str) -> Tls:

@@ -31,6 +31,7 @@ from chaos.recovery import Recoveries
 from chaos.run import ENDS, last_words, worst
 from chaos.scenario import parse
 from chaos.schedule import Fault, Schedule
+from chaos.security import as_root
 from chaos.service import Service
 from chaos.store import NoAnswer, ask
 from chaos.target import Refused, lift_alarms
@@ -92,7 +93,7 @@ class Trial:
     @contextlib.contextmanager
     def watched(self, cluster: AnyCluster) -> Iterator[AnyCluster]:
         """The same for a cluster of another kind."""
-        with cluster, self._overload.recording(self.clock):
+        with cluster, as_root(cluster), self._overload.recording(self.clock):
             addresses = {member.name: member.client_address for member in cluster.members}
             self._meet(addresses)
             leaders = LeaderWatch(addresses, self.clock)

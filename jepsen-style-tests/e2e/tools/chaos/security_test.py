@@ -97,6 +97,14 @@ class RunningClusterTest(unittest.TestCase):
         done = run(*self.words, *self.files, "--user", "admin", ETCDCTL_PASSWORD=PASSWORD)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
+    def test_a_certificate_folder_supplies_the_files_that_no_flag_names(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        os.symlink(self.target.environment["ETCDCTL_CACERT"], f"{folder}/ca.crt")
+        os.symlink(self.target.environment["ETCDCTL_KEY"], f"{folder}/tls.key")
+        self.assertIn("tls.crt': no such file", run(*self.words, "--certs-dir", folder).stderr)
+        # Only a client that has passed the TLS handshake is asked for a user.
+        self.assertIn("give --user", run(*self.words, "--certs-dir", folder, "--cer", self.target.environment["ETCDCTL_CERT"]).stderr)
+
     def test_missing_and_wrong_credentials_are_named(self) -> None:
         for words, error in ((self.files, "give --user"), ([*self.files, "--user", "admin:wrong"], "password is wrong"),
                              ([*self.files, "--user", "admin"], "no password"), (["--tls"], "check --cacert")):
