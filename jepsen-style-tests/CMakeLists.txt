@@ -18,4 +18,5 @@ add_subdirectory(e2e/client/config)
 add_subdirectory(e2e/client/schema)
 add_subdirectory(e2e/client/services)
 add_subdirectory(e2e/faults/crash)
+add_subdirectory(e2e/support/candidates)
 include(script_tests.cmake)  # last, because its tests need the targets above

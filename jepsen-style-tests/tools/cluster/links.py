@@ -52,12 +52,19 @@ class Links:
         if not said["ok"]:
             raise OSError(f"conclave-links: {said['error']}")
 
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    def forward(self, member: str, clients: tuple[int, int], peers: tuple[int, int]) -> None:
+        """Listens on the first port of each pair, and forwards its connections to the second. Raises OSError."""
+        self._tell({"do": "add", "member": member, "clients": clients, "peers": peers})
+
     def stand_before(self, member: Member, for_clients: int, for_member: int) -> None:
         """Takes two ports: from now on clients reach the member through `for_clients`, and the other members through the port
         that they know, for the member listens for them at `for_member`. To be called before it starts."""
         member.advertised_client_port, member.listen_peer_port = for_clients, for_member
-        self._tell({"do": "add", "member": member.name, "clients": (for_clients, member.client_port),
-                    "peers": (member.peer_port, for_member)})
+        self.forward(member.name, (for_clients, member.client_port), (member.peer_port, for_member))
         # By its process the relay knows who dials.
         member.on_start = functools.partial(self._set_process, member.name)
 

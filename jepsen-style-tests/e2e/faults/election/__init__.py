@@ -1,0 +1,1 @@
+"""The scenario `election`: candidates in C++, C and Python under faults."""
