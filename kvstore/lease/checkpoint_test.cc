@@ -13,6 +13,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/lease/lessor.h"
+#include "kvstore/proto/timer_lease.h"
 #include "raft/base/random.h"
 
 namespace conclave::kv {
@@ -82,6 +83,17 @@ TEST_F(CheckpointTest, NoneOfShortLeasesNorSmallSteps) {
   EXPECT_EQ(lessor_->NextCheckpoint(), At(22));
   EXPECT_THAT(Pass(At(22)), ElementsAre(LeaseCheckpoint{2, 2}));
   EXPECT_EQ(lessor_->NextCheckpoint(), kNever) << "it may as well run out";
+}
+
+TEST_F(CheckpointTest, ATimerLeaseHasThemFromTheStart) {
+  constexpr int64_t kTimer = TimerLeaseId(0);
+  for (const auto& [ttl, step] : {std::pair{24, 1}, {2560, 10}, {86400, 30}}) {
+    Grant(kTimer, ttl, At(0));
+    EXPECT_EQ(lessor_->NextCheckpoint(), At(step));
+    EXPECT_THAT(Pass(At(step)), ElementsAre(LeaseCheckpoint{kTimer, ttl - step}));
+    EXPECT_EQ(lessor_->NextCheckpoint(), At(step) + Seconds(step));
+    Revoke(kTimer);
+  }
 }
 
 TEST_F(CheckpointTest, NoneOfLeasesThatAreKeptAlive) {

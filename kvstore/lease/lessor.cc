@@ -6,6 +6,7 @@
 
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
+#include "kvstore/proto/timer_lease.h"
 #include "raft/base/check.h"
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
@@ -32,6 +33,9 @@ constexpr int64_t kStepOfTtl = 16;
 // However often leaders change: a checkpoint tells whole seconds, so one that is taken sooner says
 // what was known.
 constexpr Duration kStepMin = Seconds(1);
+// The interval between the checkpoints of a timer lease: this fraction of its TTL, up to a limit.
+constexpr int64_t kTimerStepOfTtl = 256;
+constexpr Duration kTimerStepMax = Seconds(30);
 
 // Of a take, for each checkpoint that it may return: leases that were renewed since they were
 // looked at last are put off, which is to take no longer than this.
@@ -65,6 +69,16 @@ std::string AttachmentKey(int64_t id, std::string_view key) {
 // Stops at kLatestExpiry: the largest TTL is as long as the time line itself.
 Instant Later(Instant from, Duration by) {
   return by < kLatestExpiry - from ? from + by : kLatestExpiry;
+}
+
+// Returns when the lease's next checkpoint is due: at `usual`, or sooner for a timer lease.
+Instant SoonerIfTimer(int64_t id, const auto& lease, Instant usual) {
+  if (!IsTimerLease(id) || lease.end == kNever || lease.checkpoint_seconds == kExpired)
+    return usual;
+  const Duration ttl = Seconds(lease.ttl_seconds);
+  const Duration known = lease.checkpoint_seconds == 0 ? ttl : Seconds(lease.checkpoint_seconds);
+  const Duration step = std::clamp(ttl / kTimerStepOfTtl, kStepMin, kTimerStepMax);
+  return step < known ? std::min(usual, lease.end - known + step) : usual;
 }
 
 }  // namespace
@@ -184,7 +198,8 @@ void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) 
     lease.checkpoint_seconds =
         shortens ? std::max<int64_t>(checkpoint.remaining_seconds, 0) : int64_t{0};
     Write(checkpoint.id, lease, batch);
-    if (promoted_) SetLook(checkpoint.id, lease, CheckpointDue(lease));
+    if (!promoted_) continue;
+    SetLook(checkpoint.id, lease, SoonerIfTimer(checkpoint.id, lease, CheckpointDue(lease)));
   }
   // Entries that are applied while this member is promoted are of its own term, so its own.
   if (shorter) under_way_.clear();
@@ -298,7 +313,7 @@ void Lessor::Promote(Instant now, Duration extend, const CheckpointPace& pace) {
     Lease& lease = leases_.at(id);
     lease.expiry = expiry;
     SetDue(id, lease, expiry);
-    SetLook(id, lease, CheckpointDue(lease));
+    SetLook(id, lease, SoonerIfTimer(id, lease, CheckpointDue(lease)));
   }
 }
 
@@ -369,7 +384,7 @@ void Lessor::StartClocks(Instant now) {
     if (found == leases_.end() || found->second.checkpoint_seconds == kExpired) continue;
     Lease& lease = found->second;
     SetEnd(id, lease, Later(now, Seconds(lease.ttl_seconds)));
-    SetLook(id, lease, CheckpointDue(lease));
+    SetLook(id, lease, SoonerIfTimer(id, lease, CheckpointDue(lease)));
   }
   not_started_.clear();
 }
@@ -400,7 +415,7 @@ LeaseCheckpoints Lessor::TakeCheckpoints(Instant now, size_t limit) {
     if (by_checkpoint_.empty() || by_checkpoint_.begin()->first > now) break;
     const int64_t id = by_checkpoint_.begin()->second;
     Lease& lease = leases_.at(id);
-    const Instant due = CheckpointDue(lease);
+    const Instant due = SoonerIfTimer(id, lease, CheckpointDue(lease));
     SetLook(id, lease, due > now ? due : kNever);
     if (due > now || lease.expiry <= now) continue;
     // 0 would mean all of it.
@@ -414,7 +429,7 @@ LeaseCheckpoints Lessor::TakeCheckpoints(Instant now, size_t limit) {
 void Lessor::DropCheckpoints() {
   for (const int64_t id : std::exchange(under_way_, {})) {
     Lease& lease = leases_.at(id);
-    SetLook(id, lease, CheckpointDue(lease));
+    SetLook(id, lease, SoonerIfTimer(id, lease, CheckpointDue(lease)));
   }
 }
 

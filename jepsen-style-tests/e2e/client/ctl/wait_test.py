@@ -15,6 +15,7 @@ from e2e.support.settings import CTL, SERVER
 
 LONG_TTL = f"--ttl={LONG_TTL_S}"
 NOT_ACQUIRED = 75
+LONG_AGO = "1970-01-02T00:00:00Z"
 ECHO = ("--", "echo", "ran")
 ON_TERMINAL = (sys.executable, "-c", "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))")
 
@@ -94,6 +95,27 @@ class WaitTest(ToolTest):
         self.ctl("lease", "revoke", self.keys("killed")[0].removeprefix("killed/"))  # as if it had expired
         self.assertEqual(self.keys("killed"), ["killed/hold-at-least"])
         self.assertEqual(self.outcome("lock", "--try", "killed", *ECHO), (NOT_ACQUIRED, ""))
+
+    def reserve(self, name: str, changes: dict[int, str]) -> str:
+        """Reserves the lock for an hour, replaces words of "HOST until TIME boot ID UPTIME", and returns the lease."""
+        self.assertEqual(self.outcome("lock", "--hold-at-least=1h", name, "--", "true"), (0, ""))
+        key, *words = self.ctl("get", f"{name}/hold-at-least").stdout.split()
+        self.ctl("put", "--ignore-lease", key, " ".join(changes.get(i, word) for i, word in enumerate(words)))
+        return format(int(re.search(r'"Lease" : (\d+)', self.ctl("get", key, "-w", "fields").stdout)[1]), "x")
+
+    def test_ended_reservation_does_not_wait_for_its_extended_lease(self) -> None:
+        for limit in ("--try", "--wait=1ms", "--wait=1h"):
+            lease = self.reserve("ended", {2: LONG_AGO, 5: "0"})
+            self.assertRegex(lease, "713e70$", "a timer lease")
+            self.assertEqual(self.outcome("lock", limit, "ended", *ECHO), (0, "ran\n"))
+            self.assertIn("TTL(3600s)", self.ctl("lease", "timetolive", lease).stdout)
+
+    def test_reservation_stays_without_proof_of_its_end(self) -> None:
+        cases = {"clock-was-set": {2: LONG_AGO}, "other-machine": {2: LONG_AGO, 4: "other", 5: "0"}, "container": {5: "0"}}
+        for name, changes in cases.items():
+            self.reserve(name, changes)
+            status, text = self.outcome("lock", "--try", name, *ECHO)
+            self.assertEqual((status, f"should have expired at {LONG_AGO}" in text), (NOT_ACQUIRED, 2 in changes), name)
 
     def test_simultaneous_tries_run_the_command_once(self) -> None:
         for number, limit in enumerate(("--try", "--wait=1ms") * 3):
