@@ -5,7 +5,6 @@
 #include <string_view>
 #include <utility>
 
-#include "client/core/lease.h"
 #include "client/core/wire.h"
 
 namespace conclave::core {
@@ -136,20 +135,6 @@ Co<absl::StatusOr<Written>> Put(Core& core, std::string key, std::string value, 
   co_return WrittenOf(*std::move(response));
 }
 
-Co<absl::StatusOr<Written>> PutWithTtl(Core& core, std::string key, std::string value, Duration ttl,
-                                       Duration timeout) {
-  if (ttl <= Duration::zero()) co_return absl::InvalidArgumentError("the TTL must be positive");
-  const Instant deadline = After(core.lane().Now(), timeout);
-  const int64_t lease = DrawLeaseId(core);
-  const absl::StatusOr<LeaseTerm> granted = co_await GrantLease(core, lease, ttl, timeout);
-  // Without the mark of MayBeApplied, because the key was not written.
-  if (!granted.ok()) co_return absl::Status(granted.status().code(), granted.status().message());
-  Co<absl::StatusOr<Written>> put =
-      Put(core, std::move(key), std::move(value), {.lease = lease}, deadline - core.lane().Now());
-  absl::StatusOr<Written> written = co_await put;
-  co_return written;
-}
-
 Co<absl::StatusOr<Deleted>> Delete(Core& core, Keys keys, Duration timeout) {
   if (absl::Status status = CheckKeys(keys); !status.ok()) co_return status;
   Co<absl::StatusOr<wire::DeleteRangeResponse>> write = Write<wire::DeleteRangeResponse>(
@@ -170,16 +155,6 @@ Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duratio
   absl::StatusOr<wire::TxnResponse> response = co_await commit;
   if (!response.ok()) co_return response.status();
   co_return TxnResultOf(*std::move(response));
-}
-
-Co<absl::StatusOr<bool>> Check(Core& core, Fence fence, Duration timeout) {
-  Txn txn;
-  // Without an operation, a member would check the condition against its own state.
-  txn.If(StillHeld(fence)).Then(GetOp(fence.key, {.count_only = true}));
-  Co<absl::StatusOr<TxnResult>> commit = Commit(core, std::move(txn), Repeat::kFreely, timeout);
-  const absl::StatusOr<TxnResult> result = co_await commit;
-  if (!result.ok()) co_return result.status();
-  co_return result->succeeded;
 }
 
 Co<absl::StatusOr<std::string>> CallAny(Core& core, std::string method, std::string message,

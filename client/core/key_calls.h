@@ -20,8 +20,6 @@ Co<absl::StatusOr<std::optional<KeyValue>>> Get(Core& core, std::string key, Rea
 Co<absl::StatusOr<Listing>> List(Core& core, Keys keys, ListOptions options, Duration timeout);
 Co<absl::StatusOr<Written>> Put(Core& core, std::string key, std::string value, PutOptions options,
                                 Duration timeout);
-Co<absl::StatusOr<Written>> PutWithTtl(Core& core, std::string key, std::string value, Duration ttl,
-                                       Duration timeout);
 Co<absl::StatusOr<Deleted>> Delete(Core& core, Keys keys, Duration timeout);
 // `repeat`: kFreely if the transaction does the same when it is done twice.
 Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duration timeout);
@@ -29,8 +27,6 @@ Co<absl::StatusOr<TxnResult>> Commit(Core& core, Txn txn, Repeat repeat, Duratio
 Co<absl::StatusOr<wire::TxnResponse>> Commit(Core& core, wire::TxnRequest txn, Repeat repeat,
                                              Duration timeout);
 
-// Whether the holder that showed the fence held.
-Co<absl::StatusOr<bool>> Check(Core& core, Fence fence, Duration timeout);
 // Any unary method. It is repeated as its name allows.
 Co<absl::StatusOr<std::string>> CallAny(Core& core, std::string method, std::string message,
                                         Duration timeout);

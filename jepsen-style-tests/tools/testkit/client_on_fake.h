@@ -32,6 +32,37 @@ class ClientOnFake : public ::testing::Test {
     Call("Auth/AuthEnable", etcdserverpb::AuthEnableRequest());
   }
 
+  // Adds the user "ada", who has a permission on the keys in [from, end).
+  void AddLimitedUser(const std::string& from, const std::string& end,
+                      authpb::Permission::Type type = authpb::Permission::READWRITE) {
+    etcdserverpb::AuthRoleAddRequest role;
+    role.set_name("worker");
+    Call("Auth/RoleAdd", role);
+    Permit(from, end, type);
+    etcdserverpb::AuthUserAddRequest user;
+    user.set_name("ada");
+    user.set_password("secret");
+    Call("Auth/UserAdd", user);
+    etcdserverpb::AuthUserGrantRoleRequest grant;
+    grant.set_user("ada");
+    grant.set_role("worker");
+    Call("Auth/UserGrantRole", grant);
+  }
+
+  void Permit(const std::string& from, const std::string& end,
+              authpb::Permission::Type type = authpb::Permission::READWRITE) {
+    etcdserverpb::AuthRoleGrantPermissionRequest permission;
+    permission.set_name("worker");
+    permission.mutable_perm()->set_permtype(type);
+    permission.mutable_perm()->set_key(from);
+    permission.mutable_perm()->set_range_end(end);
+    Call("Auth/RoleGrantPermission", permission);
+  }
+
+  Client ConnectAs(const std::string& user) const {
+    return fake_.Connect({.user = user, .password = "secret"});
+  }
+
   void Compact() {
     etcdserverpb::CompactionRequest request;
     request.set_revision(client_.List("any").Wait()->revision);

@@ -14,35 +14,6 @@ namespace {
 
 class SemaphoreMarkerTest : public ClientOnFake {
  protected:
-  // Adds the user "ada", who may read and write the keys in [from, end).
-  void AddLimitedUser(const std::string& from, const std::string& end) {
-    etcdserverpb::AuthRoleAddRequest role;
-    role.set_name("worker");
-    Call("Auth/RoleAdd", role);
-    Permit(from, end);
-    etcdserverpb::AuthUserAddRequest user;
-    user.set_name("ada");
-    user.set_password("secret");
-    Call("Auth/UserAdd", user);
-    etcdserverpb::AuthUserGrantRoleRequest grant;
-    grant.set_user("ada");
-    grant.set_role("worker");
-    Call("Auth/UserGrantRole", grant);
-  }
-
-  void Permit(const std::string& from, const std::string& end) {
-    etcdserverpb::AuthRoleGrantPermissionRequest permission;
-    permission.set_name("worker");
-    permission.mutable_perm()->set_permtype(authpb::Permission::READWRITE);
-    permission.mutable_perm()->set_key(from);
-    permission.mutable_perm()->set_range_end(end);
-    Call("Auth/RoleGrantPermission", permission);
-  }
-
-  Client ConnectAs(const std::string& user) const {
-    return fake_.Connect({.user = user, .password = "secret"});
-  }
-
   // Lets the client finish its work in the background.
   void Settle() const { fake_.Advance(std::chrono::seconds(1)); }
 };

@@ -1,0 +1,17 @@
+// Client::PutWithTtl, which keeps one lease for each key however often the key is written
+// (docs/reference/leases.md). Lane only.
+#pragma once
+
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "client/core/core.h"
+#include "conclave/kv.h"
+
+namespace conclave::core {
+
+// Writes the key on a lease that lasts for `ttl` from now. Fails as Client::PutWithTtl does.
+Co<absl::StatusOr<Written>> PutWithTtl(Core& core, std::string key, std::string value, Duration ttl,
+                                       Duration timeout);
+
+}  // namespace conclave::core
