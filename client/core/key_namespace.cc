@@ -82,4 +82,12 @@ void KeyNamespace::RemoveFrom(wire::WatchResponse& response) const {
   }
 }
 
+void KeyNamespace::RemoveFrom(wire::LeaseTimeToLiveResponse& response) const {
+  google::protobuf::RepeatedPtrField<std::string> all;
+  all.Swap(response.mutable_keys());
+  for (const std::string& key : all) {
+    if (key.starts_with(prefix_)) response.add_keys(key.substr(prefix_.size()));
+  }
+}
+
 }  // namespace conclave::core

@@ -26,6 +26,8 @@ class KeyNamespace {
   void RemoveFrom(wire::DeleteRangeResponse& response) const;
   void RemoveFrom(wire::TxnResponse& response) const;
   void RemoveFrom(wire::WatchResponse& response) const;
+  // Also drops the keys that are outside the namespace.
+  void RemoveFrom(wire::LeaseTimeToLiveResponse& response) const;
 
  private:
   template <typename Message>

@@ -53,14 +53,16 @@ class Get : public Command {
   }
 
   // All parts as one answer; if they are printed one by one, the last.
-  static wire::RangeResponse ReadStream(Tool& tool, const wire::RangeRequest& request,
-                                        bool print_each) {
+  static wire::RangeResponse ReadStream(Tool& tool, wire::RangeRequest request, bool print_each) {
+    const core::KeyNamespace& keys = NamespaceOf(tool.client());
+    keys.AddTo(request);
     MessageStream stream =
         tool.client().Stream("/etcdserverpb.KV/RangeStream", request.SerializeAsString());
     wire::RangeStreamResponse all;
     while (true) {
       const auto part = stream.Next().Wait();
       if (!part.ok()) tool.Fail(part.status());
+      if (print_each || !part->has_value()) keys.RemoveFrom(*all.mutable_range_response());
       if (!part->has_value()) return all.range_response();
       if (print_each) {
         tool.printer().Range(all.range_response());

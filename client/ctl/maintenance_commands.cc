@@ -42,6 +42,20 @@ class Compaction : public Command {
   bool physical_ = false;
 };
 
+// Waits for an hour unless the user has set a limit, but not for a member that is unreachable.
+absl::StatusOr<wire::DefragmentResponse> DefragmentMember(Tool& tool, const std::string& endpoint) {
+  Client client = tool.ClientOf(endpoint);
+  if (!tool.options().command_timeout_given) {
+    const absl::Status reached =
+        Tool::CallOn<wire::StatusResponse>(client, "Maintenance/Status", wire::StatusRequest())
+            .status();
+    if (absl::IsUnavailable(reached) || absl::IsDeadlineExceeded(reached)) return reached;
+    client = client.WithTimeout(std::chrono::hours(1));
+  }
+  return Tool::CallOn<wire::DefragmentResponse>(client, "Maintenance/Defragment",
+                                                wire::DefragmentRequest());
+}
+
 class Defrag : public Command {
  public:
   void AddFlags(Flags& flags) override { choice_.AddFlags(flags); }
@@ -51,8 +65,7 @@ class Defrag : public Command {
     int status = kDone;
     for (const std::string& endpoint : choice_.Endpoints(tool)) {
       const auto begin = std::chrono::steady_clock::now();
-      const auto answer = Tool::CallOn<wire::DefragmentResponse>(
-          tool.ClientOf(endpoint), "Maintenance/Defragment", wire::DefragmentRequest());
+      const auto answer = DefragmentMember(tool, endpoint);
       const std::string took = DurationText(std::chrono::steady_clock::now() - begin);
       if (answer.ok()) {
         Print(fmt::format("Finished defragmenting etcd member[{}]. took {}\n", endpoint, took));

@@ -15,6 +15,7 @@
 #include "client/ctl/completion/complete.h"
 #include "client/ctl/help/help.h"
 #include "client/ctl/manual.h"
+#include "client/ctl/namespace_scope.h"
 #include "client/ctl/roster/roster_commands.h"
 #include "client/ctl/sibling_program.h"
 #include "client/ctl/terminal_text.h"
@@ -124,6 +125,8 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
     WarnOfIgnoredVariables(app);
     if (GroupOf(chosen.command->name) == "backup") StartBackupProgram(chosen);
     if (!IsOffline(chosen.command->name)) UseContext(app, options);
+    CheckNamespaceScope(chosen.command->name, app, options);
+    options.command_timeout_given = app.count("--command-timeout") > 0;
     Tool tool(std::move(options));
     return command->Run(tool, words);
   } catch (const CLI::CallForHelp&) {

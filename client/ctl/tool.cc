@@ -3,12 +3,17 @@
 #include <cstdio>
 
 #include "absl/strings/str_replace.h"
+#include "client/core/runtime.h"
 #include "client/ctl/errors/error_text.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 
 void PrintNotice(std::string_view text) { std::fputs((Visible(text) + "\n").c_str(), stderr); }
+
+const core::KeyNamespace& NamespaceOf(const Client& client) {
+  return client.runtime()->core()->key_namespace();
+}
 
 std::string Tool::TextOf(const absl::Status& status) { return ExplainError(status).cause; }
 

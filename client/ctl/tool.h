@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/core/key_namespace.h"
 #include "client/ctl/errors/server_probe.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/options.h"
@@ -20,6 +21,9 @@ namespace conclave::ctl {
 void PrintNotice(std::string_view text);
 inline void Warn(const std::string& text) { PrintNotice("Warning: " + text); }
 
+// Returns the client's namespace, which Client::Call and Client::Stream do not apply.
+const core::KeyNamespace& NamespaceOf(const Client& client);
+
 class Tool {
  public:
   explicit Tool(GlobalOptions options) : options_(std::move(options)) {}
@@ -28,11 +32,13 @@ class Tool {
 
   // Connects on the first call of anything.
   const Client& client() {
-    if (!client_) client_.emplace(ClientOptionsFor({}));
+    if (!client_) client_.emplace(ClientOf({}));
     return *client_;
   }
   // One that asks no other member.
-  Client ClientOf(const std::string& endpoint) { return Client(ClientOptionsFor(endpoint)); }
+  Client ClientOf(const std::string& endpoint) {
+    return {ClientOptionsFor(endpoint), Namespace(options_.key_namespace)};
+  }
 
   Printer& printer() {
     if (!printer_) printer_ = MakePrinter({options_.format, options_.hex, values_only_});
@@ -48,12 +54,21 @@ class Tool {
     return *std::move(response);
   }
 
+  // As Call, but returns the error. Both apply the client's namespace to the keys.
   template <typename Response, typename Request>
   static absl::StatusOr<Response> CallOn(const Client& client, std::string_view method,
                                          const Request& request) {
-    return Parse<Response>(
+    const core::KeyNamespace& keys = NamespaceOf(client);
+    Request sent;
+    sent.CopyFrom(request);
+    if constexpr (requires { keys.AddTo(sent); }) keys.AddTo(sent);
+    absl::StatusOr<Response> response = Parse<Response>(
         method,
-        client.Call("/etcdserverpb." + std::string(method), request.SerializeAsString()).Wait());
+        client.Call("/etcdserverpb." + std::string(method), sent.SerializeAsString()).Wait());
+    if constexpr (requires { keys.RemoveFrom(*response); }) {
+      if (response.ok()) keys.RemoveFrom(*response);
+    }
+    return response;
   }
 
   // Returns the parsed response, the error of the call, or Internal if the response is malformed.

@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "absl/strings/str_join.h"
+#include "client/core/outcome.h"
 #include "client/core/restore_detector.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
@@ -91,6 +92,7 @@ class Following {
         command_(std::move(command)) {}
 
   void Run() {
+    client_.FollowMembers();
     int rejected_tokens = 0;
     while (true) {
       const std::shared_ptr<WatchStream> stream = Open();
@@ -123,14 +125,17 @@ class Following {
     return stream_;
   }
 
-  static bool IsLoss(const absl::Status& status) {
-    return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
+  // Returns true if the watch should be opened again. A rejection at the start is reported instead.
+  bool IsLoss(const absl::Status& status) const {
+    if (absl::IsCancelled(status)) return false;
+    return restores_.mark().revision > 0 ? core::IsTemporary(status) : core::IsPassing(status);
   }
 
   // False: that was the last one.
   bool Tell(const std::string& message) {
     wire::WatchResponse answer;
     if (!answer.ParseFromString(message)) throw Failure(kError, "cannot parse a watch response");
+    NamespaceOf(client_).RemoveFrom(answer);
     if (answer.created() && WasRestored(answer.header())) {
       PrintError("watch was canceled ({})\n", MessageOf(core::RestoredError()));
       return false;
@@ -168,6 +173,7 @@ class Following {
       const absl::StatusOr<Listing> now = client_.List(key, {.count_only = true}).Wait();
       if (now.ok()) return now->revision < before.revision;
       if (!IsLoss(now.status())) break;
+      std::this_thread::sleep_for(kPauseAfterLoss);
     }
     return restores_.count() > 0;
   }

@@ -61,6 +61,8 @@ WatchStream::WatchStream(const Client& client, const wire::WatchCreateRequest& r
     : client_(client) {
   wire::WatchRequest first;
   *first.mutable_create_request() = request;
+  const core::KeyNamespace& keys = client.runtime()->core()->key_namespace();
+  if (!keys.prefix().empty()) keys.AddTo(*first.mutable_create_request());
   opened_ = std::make_shared<Opened>(Opened{.spec = {.method = "/etcdserverpb.Watch/Watch",
                                                      .message = first.SerializeAsString(),
                                                      .more = true}});

@@ -82,7 +82,9 @@ std::vector<wire::LeaseTimeToLiveResponse> Leases(Tool& tool) {
   for (Future<std::string>& each : asked) {
     const absl::StatusOr<std::string> answer = each.Wait();
     wire::LeaseTimeToLiveResponse lease;
-    if (answer.ok() && lease.ParseFromString(*answer) && lease.ttl() > 0) found.push_back(lease);
+    if (!answer.ok() || !lease.ParseFromString(*answer) || lease.ttl() <= 0) continue;
+    NamespaceOf(tool.client()).RemoveFrom(lease);
+    found.push_back(lease);
   }
   return found;
 }

@@ -18,21 +18,23 @@ struct ConfigPermission {
 };
 
 // Returns the permissions of a role. The first is that for the document.
-std::vector<ConfigPermission> PermissionsFor(const std::string& name, bool prefix, bool reader,
+std::vector<ConfigPermission> PermissionsFor(const std::string& key_namespace,
+                                             const std::string& name, bool prefix, bool reader,
                                              bool writer) {
   std::vector<ConfigPermission> permissions;
   for (const auto key_of : {config::DocumentKey, config::SchemaKey, config::FormatKey,
                             config::StageKey, config::LogKey}) {
-    permissions.push_back({prefix ? Keys::Prefix(key_of(name)) : Keys(key_of(name)), writer});
+    const std::string key = key_namespace + key_of(name);
+    permissions.push_back({prefix ? Keys::Prefix(key) : Keys(key), writer});
   }
-  std::string reports = config::ReportsPrefix(name);
-  std::string conductors = config::ConductorsName(name);
+  std::string reports = key_namespace + config::ReportsPrefix(name);
+  std::string conductors = key_namespace + config::ConductorsName(name);
   if (prefix) {
     reports.pop_back();  // the '@' that ends a whole name
   } else {
     conductors += '/';
-    permissions.push_back({Keys::Prefix(config::LayersPrefix(name)), writer});
-    permissions.push_back({Keys::Prefix(config::LogPrefix(name)), writer});
+    permissions.push_back({Keys::Prefix(key_namespace + config::LayersPrefix(name)), writer});
+    permissions.push_back({Keys::Prefix(key_namespace + config::LogPrefix(name)), writer});
   }
   permissions.push_back({Keys::Prefix(reports), reader});
   permissions.push_back({Keys::Prefix(conductors), writer});
@@ -107,8 +109,8 @@ class ConfigGrant : public Command {
     std::vector<std::vector<std::string>> rows{{"ROLE", "PERMISSION", "MATCH", "KEY"}};
     for (const std::string& role : {reader_, writer_ == reader_ ? "" : writer_}) {
       if (role.empty()) continue;
-      const std::vector<ConfigPermission> permissions =
-          PermissionsFor(words[0], prefix_, role == reader_, role == writer_);
+      const std::vector<ConfigPermission> permissions = PermissionsFor(
+          tool.options().key_namespace, words[0], prefix_, role == reader_, role == writer_);
       if (!dry_run_) GrantToRole(tool, role, permissions);
       for (const auto& [keys, write] : permissions) {
         const std::string type = write ? "readwrite" : "read";

@@ -89,17 +89,21 @@ class UsageCommand : public Command {
   int Run(Tool& tool, const Words& words) override {
     Validate(tool.options().format, words);
     wire::UsageRequest request;
-    request.set_prefix(prefix_);
+    const std::string& key_namespace = tool.options().key_namespace;
+    request.set_prefix(key_namespace + prefix_);
     request.set_depth(depth_);
     request.set_limit(limit_);
     request.set_separator(separator_);
     request.set_serializable(consistency_ == "s");
     constexpr const char* kMethod = "/conclavepb.Usage/Get";
     const std::string message = request.SerializeAsString();
-    const absl::StatusOr<wire::UsageResponse> usage = Tool::Parse<wire::UsageResponse>(
+    absl::StatusOr<wire::UsageResponse> usage = Tool::Parse<wire::UsageResponse>(
         kMethod, request.serializable() ? SendLocalCall(tool.client(), kMethod, message)
                                         : tool.client().Call(kMethod, message).Wait());
     if (!usage.ok()) tool.Fail(usage.status());
+    for (wire::UsageEntry& entry : *usage->mutable_entries()) {
+      entry.mutable_name()->erase(0, key_namespace.size());
+    }
     if (tool.options().format == "json") {
       PrintJsonText(UsageJson(*usage));
     } else {
