@@ -12,6 +12,7 @@
 #include <csignal>
 #include <memory>
 
+#include "client/transport/endpoint.h"
 #include "client/transport/tls_context.h"
 
 namespace conclave::ctl {
@@ -38,21 +39,12 @@ TlsSession Shake(const DirectSocket& socket, const SocketAddress& address,
 }  // namespace
 
 std::optional<SocketAddress> ParseSocketAddress(std::string_view endpoint) {
+  const absl::StatusOr<core::Endpoint> parsed = core::ParseEndpoint(endpoint);
+  if (!parsed.ok() || !parsed->path.empty()) return std::nullopt;
   SocketAddress address;
-  const std::size_t scheme = endpoint.find("://");
-  if (scheme != std::string_view::npos) {
-    const std::string_view name = endpoint.substr(0, scheme);
-    if (name != "http" && name != "https") return std::nullopt;
-    address.tls = name == "https";
-    endpoint.remove_prefix(scheme + 3);
-  }
-  endpoint = endpoint.substr(0, endpoint.find('/'));
-  const std::size_t colon = endpoint.rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  address.port = endpoint.substr(colon + 1);
-  std::string_view host = endpoint.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  address.host = host;
+  address.tls = parsed->tls;
+  address.host = parsed->host;
+  address.port = std::to_string(parsed->port);
   return address;
 }
 

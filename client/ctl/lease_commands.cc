@@ -129,6 +129,7 @@ class KeepAlive : public Command {
     const std::int64_t id =
         LeaseOf(OnlyWord(words, "lease keep-alive command needs lease ID as argument"));
     Printer& printer = tool.printer();
+    if (!once_) tool.client().FollowMembers();
     auto alive_until = Clock::now() + std::chrono::hours(24);
     std::chrono::nanoseconds timeout = tool.options().command_timeout;
     std::chrono::nanoseconds longest_timeout = timeout;
@@ -159,12 +160,12 @@ class KeepAlive : public Command {
       timeout = std::min(timeout + timeout / 4, longest_timeout);  // the link may be slow
       const bool overdue = Clock::now() > alive_until;
       if (answer.ok() && (failure.ok() || !overdue)) break;
-      if (!answer.ok() && failure.ok() && !renewed && core::IsPassing(answer.status())) {
+      if (!answer.ok() && failure.ok() && !renewed && core::IsTemporary(answer.status())) {
         Warn(fmt::format("cannot renew lease {:016x} ({}); retrying", id,
                          Tool::TextOf(answer.status())));
       }
       if (!answer.ok()) failure = answer.status();
-      if (overdue || !core::IsPassing(failure)) {
+      if (overdue || !core::IsTemporary(failure)) {
         tool.Fail(failure, kBadConnection, fmt::format("cannot renew lease {:016x}: {{}}", id));
       }
       std::this_thread::sleep_until(asked + std::chrono::milliseconds(500));

@@ -266,8 +266,11 @@ class MakeMirror : public Command {
     const Client& source = tool.client();
     const ClientOptions destination = ClientOptionsOf(destination_);
     AllowProbes(destination.endpoints, destination.tls);
-    Mirror(source, Destination(Client(destination), static_cast<std::size_t>(operations_max_)),
-           prefix_, destination_prefix_)
+    const Client target(destination);
+    source.FollowMembers();
+    target.FollowMembers();
+    Mirror(source, Destination(target, static_cast<std::size_t>(operations_max_)), prefix_,
+           destination_prefix_)
         .Run(revision_);
   }
 

@@ -13,8 +13,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "client/config/consumer.h"
+#include "client/core/descriptor.h"
 #include "client/ctl/config/texts.h"
-#include "client/ctl/render/descriptor.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/wait.h"
@@ -150,6 +150,7 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
   };
   const auto presence =
       mode == Mode::kInstance ? config::Presence::kInstance : config::Presence::kObserver;
+  if (!once) tool.client().FollowMembers();
   Pollable opening(config::OpenWithConsumer(tool.client(), std::move(request), adapter, presence));
   std::array<pollfd, 3> events{
       {{signals.fd(), POLLIN, 0}, {adapter->failed_fd(), POLLIN, 0}, {opening.fd(), POLLIN, 0}}};

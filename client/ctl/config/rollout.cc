@@ -16,6 +16,7 @@
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/wait.h"
+#include "client/ctl/wait_for_hold.h"
 #include "client/documents/json_text.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
@@ -94,6 +95,8 @@ class ConductAll : public Command {
     const bool wants_json = WantsJson(tool);
     const std::string key = config::StageKey(words.empty() ? "" : words[0]);
     const Signals signals;
+    tool.client().FollowMembers();
+    const ConnectionObserver outages = ReportOutages(tool.client(), key);
     const ConfigStore store(tool.client());
     Watcher watcher = tool.client().Watch(Keys::Prefix(key));
     bool single = words.empty();
@@ -188,6 +191,7 @@ int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions opti
     };
     options.waiting = [table](const std::string& reason) { table->ShowWaiting(reason); };
   }
+  tool.client().FollowMembers();
   std::optional<int> signal;
   const absl::StatusOr<std::string> outcome = WaitOrSignal(
       ConfigStore(tool.client()).RunRollout(name, std::move(options)), signals, signal);

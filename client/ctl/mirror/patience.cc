@@ -45,11 +45,9 @@ void Patience::Wait(const absl::Status& status) {
 }
 
 bool Patience::Passes(const absl::Status& status) {
-  return core::IsRateLimited(status) || absl::IsUnavailable(status) ||
-         absl::IsDeadlineExceeded(status) || absl::IsAborted(status) ||
-         absl::IsCancelled(status) ||  // by a member that shuts down
-         absl::IsUnknown(status) ||    // etcd's own timeouts
-         status.message().find("too many requests") != std::string_view::npos;
+  // A copy reports a full destination and wrong TLS files instead of waiting.
+  return core::IsTemporary(status) && !core::IsOutOfSpace(status) &&
+         !absl::IsFailedPrecondition(status);
 }
 
 }  // namespace conclave::ctl
