@@ -16,7 +16,8 @@ namespace {
 // do, for here it is not known yet which command it is.
 bool TakesNext(const std::string& flag, CLI::App& globals) {
   if (flag.find('=') != std::string::npos) return false;
-  if (flag == "--try") return false;                    // `lock run --try NAME` must keep its name
+  // `lock run --try NAME` must keep its name.
+  if (flag == "--try" || flag == "--fast-failover") return false;
   if (flag[1] != '-' && flag.size() > 2) return false;  // -wjson
   const CLI::Option* const option = globals.get_option_no_throw(flag);
   return option == nullptr || option->get_expected_max() != 0;

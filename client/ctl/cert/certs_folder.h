@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "client/core/descriptor.h"
 #include "client/credentials/files.h"
 #include "client/credentials/inventory.h"
-#include "client/ctl/render/descriptor.h"
 #include "raft/base/posix_file_system.h"
 
 namespace conclave::ctl {

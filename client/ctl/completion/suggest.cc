@@ -28,7 +28,7 @@ std::vector<std::string> PlacesIn(std::string_view usage) {
 }
 
 Wanted NamesOf(std::string_view group) {
-  if (group == "lock" || group == "elect") return Wanted::kHolds;
+  if (group == "lock" || group == "elect" || group == "candidate") return Wanted::kHolds;
   if (group == "config") return Wanted::kConfigurations;
   if (group == "context") return Wanted::kContexts;
   if (group == "user") return Wanted::kUsers;

@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
-#include "client/ctl/render/descriptor.h"
+#include "client/core/descriptor.h"
 
 namespace conclave::ctl {
 namespace {
@@ -24,32 +24,6 @@ using SteadyClock = std::chrono::steady_clock;
 constexpr std::size_t kOutputMax = 2000;
 constexpr std::chrono::seconds kTimeToTerminate{2};
 constexpr int kPollMs = 10;
-
-// Starts a process group. A negative `output` leaves the tool's own.
-absl::StatusOr<pid_t> SpawnGroup(std::vector<std::string> arguments, int input, int output,
-                                 const Signals& signals) {
-  std::vector<char*> pointers;
-  pointers.reserve(arguments.size() + 1);
-  for (std::string& argument : arguments) pointers.push_back(argument.data());
-  pointers.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-  if (output >= 0) {
-    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
-  }
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-  posix_spawnattr_setsigmask(&attributes, &signals.inherited().blocked);
-  pid_t pid = -1;
-  const int error = posix_spawnp(&pid, pointers[0], &files, &attributes, pointers.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return absl::ErrnoToStatus(error, "cannot start " + arguments[0]);
-  return pid;
-}
 
 // Does not reap the process, so no other process group can get its number.
 bool HasExited(pid_t pid) {
@@ -83,6 +57,31 @@ void FinishOutput(Descriptor& pipe, std::string& output, const Signals& signals)
 }
 
 }  // namespace
+
+absl::StatusOr<pid_t> SpawnGroup(std::vector<std::string> arguments, int input, int output,
+                                 const Signals& signals) {
+  std::vector<char*> pointers;
+  pointers.reserve(arguments.size() + 1);
+  for (std::string& argument : arguments) pointers.push_back(argument.data());
+  pointers.push_back(nullptr);
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+  if (output >= 0) {
+    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+  }
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
+  posix_spawnattr_setsigmask(&attributes, &signals.inherited().blocked);
+  pid_t pid = -1;
+  const int error = posix_spawnp(&pid, pointers[0], &files, &attributes, pointers.data(), environ);
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&files);
+  if (error != 0) return absl::ErrnoToStatus(error, "cannot start " + arguments[0]);
+  return pid;
+}
 
 bool IsInterrupted(const Signals& signals) {
   pollfd event{signals.fd(), POLLIN, 0};

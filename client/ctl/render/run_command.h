@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "client/ctl/guard/signals.h"
 
 namespace conclave::ctl {
@@ -18,6 +19,10 @@ struct ShortCommand {
   bool capture = false;                // its output goes into the error, not to the tool's output
   std::chrono::nanoseconds limit{0};   // 0: none
 };
+
+// Starts a process group and returns its ID. A negative `output` leaves the tool's own.
+absl::StatusOr<pid_t> SpawnGroup(std::vector<std::string> arguments, int input, int output,
+                                 const Signals& signals);
 
 // Returns true if a signal is pending. It stays pending.
 bool IsInterrupted(const Signals& signals);

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/ctl/render/descriptor.h"
+#include "client/core/descriptor.h"
 
 namespace conclave::ctl {
 
