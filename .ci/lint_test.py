@@ -81,6 +81,18 @@ class LintTest(unittest.TestCase):
                 self.assertIn("To mend: ", said)
                 self.assertEqual(1, status)
 
+    def test_the_c_header_is_checked_as_c99(self) -> None:
+        status, said = self.said({"client/c/a.h": "static inline char f(int a) { return a; }\n", "a/a.c": "#include <a.h>\n"})
+        self.assertIn("a.h:1:38: warning: implicit conversion", said)
+        self.assertEqual(1, status)
+
+    def test_go_and_java_are_checked_where_they_are_installed(self) -> None:
+        files = {"client/a.go": "func main() {}\n", "client/A.java": "class A { int a = 1 / 0; }\n"}
+        with mock.patch.object(lint.changed, "among", return_value=[]):
+            _, said = self.said(files, arguments=("--changed",))
+        for kind, finding in (("go", "expected 'package'"), ("java", "[divzero]")):
+            self.assertIn(f"{kind} is not installed" if kind in lint.lint_languages.missing_kinds() else finding, said)
+
     def test_the_console_and_its_tests_are_linted_and_type_checked(self) -> None:
         for path, text, finding in (
             ("src/a.ts", 'export const a: number = "1";\n', "src/a.ts(1,14): error TS2322"),
@@ -116,7 +128,7 @@ class LintTest(unittest.TestCase):
             "a/a_test.py": "def f(x):\n    return x\n",
             "a/a.txt": "rm $1/*\n",
         })
-        self.assertEqual((0, "lint: nothing found in the new files (1 c++, 1 shell, 2 python, 0 web)\n"), (status, said))
+        self.assertEqual((0, "lint: nothing found in the new files (1 c++, 1 shell, 2 python, 0 web, 0 c, 0 go, 0 java)\n"), (status, said))
 
     def test_what_has_not_changed_is_not_looked_at_again(self):
         files = {"a/a.h": "#pragma once\n" + MOVED, "a/a.cc": '#include "a/a.h"\nint Size(Text a) { return a.size(); }\n'}
