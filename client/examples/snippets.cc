@@ -177,6 +177,24 @@ absl::Status Elect(const conclave::Client& client) {
   return ended;
 }
 
+absl::Status Failover(const conclave::Client& client) {
+  using namespace std::chrono_literals;
+  // [fast-failover]
+  if (absl::Status fast = client.EnableFastFailover(); !fast.ok()) return fast;
+  // [end]
+  std::stop_source stop_all;
+  const auto work_on = [&] { return stop_all.request_stop() ? "first" : "later"; };
+  const auto work = [&](conclave::Hold& lead, const std::stop_token& stop) {
+    // [watchdog]
+    while (!stop.stop_requested()) {
+      lead.ResetWatchdog(30s);  // step down if this round takes longer
+      if (!lead.Put("jobs/cursor", work_on()).Wait().ok()) break;
+    }
+    // [end]
+  };
+  return conclave::Election(client, "jobs/leader").Run(work, stop_all.get_token());
+}
+
 absl::Status Observe(const conclave::Client& client) {
   const auto hold = conclave::Election(client, "jobs/leader", {.value = "host7"}).Campaign().Wait();
   if (!hold.ok()) return hold.status();
@@ -218,6 +236,7 @@ int main(int argc, char** argv) {
   Expect(Session(client), "session");
   Expect(Lock(client), "lock");
   Expect(Elect(client), "elect");
+  Expect(Failover(client), "fast-failover");
   Expect(Observe(client), "observe");
   Expect(Fence(client), "fence");
   return 0;
