@@ -146,7 +146,7 @@ class ScriptedCases(Cases):
 
     def test_a_forked_process_neither_leads_nor_resigns(self):
         service, child = self.scripted_leader()
-        self.assertEqual([service.ask(command).split()[0] for command in ("fork", "state", "wait", "get x6b", "watchdog 1", "resign", "exit")],
+        self.assertEqual([service.ask(command).split()[0] for command in ("fork", "state", "wait 1", "get x6b", "watchdog 1", "resign", "exit")],
                          ["ok", "over", "stop", "lost", "ok", "ok", "ok"])
         self.assertEqual((child.ask("ping"), service.ask("state")), ("pong", "holds work"))
 
@@ -227,6 +227,10 @@ class SlowCases(Cases):
         os.kill(service.child, signal.SIGSTOP)
         self.leader()
         self.assertEqual((service.ask("state"), service.ask("resign"), exists(service.child)), ("over stop", "ok", False))
+
+    def test_a_tight_loop_starves_neither_the_watchdog_nor_the_renewals(self):
+        service = self.leader(ttl=5000)
+        self.assertEqual([service.ask(command) for command in ("spin", "spin", "state", "wait")], ["ok", "ok", "holds work", "stop"])
 
     def test_large_values(self):
         service, value = self.leader(), word(bytes(range(256)) * 5000)

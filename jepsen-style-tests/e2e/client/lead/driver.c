@@ -68,6 +68,9 @@ static void act(const char* command, const char* word) {
     conclave_lead_resign(lead);
   } else if (strcmp(command, "watchdog") == 0) {
     conclave_lead_reset_watchdog(lead, number(word, 0));
+  } else if (strcmp(command, "spin") == 0) {
+    const int64_t deadline = conclave_lead_deadline_ms(lead);
+    while (conclave_lead_deadline_ms(lead) == deadline) conclave_lead_reset_watchdog(lead, 1000);
   } else if (strcmp(command, "threads") == 0) {
     pthread_t threads[kThreads];
     for (int i = 0; i < kThreads; ++i) pthread_create(&threads[i], NULL, round_trip, &threads[i]);

@@ -47,6 +47,12 @@ class Driver:
     def watchdog(self, limit):
         self.lead.reset_watchdog(int(limit) / 1000)
 
+    def spin(self):
+        """Resets the watchdog without a pause until the next renewal."""
+        deadline = self.lead.deadline
+        while self.lead.deadline == deadline:
+            self.lead.reset_watchdog(1)
+
     def put(self, key, value):
         self.lead.put(data(key), data(value))
 

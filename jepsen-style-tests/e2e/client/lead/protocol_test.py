@@ -163,6 +163,17 @@ class Quick(ProtocolTest):
                             ("--failover-delay=1s", "--fast-failover")):
             self.assertIn(text, self.child(*flags.split()).expect("error")[0])
 
+    def test_an_unknown_flag_exits_without_ready(self):
+        child = self.closing(Program([CTL, "candidate", "--novel", self.name], self.environment, stderr=subprocess.DEVNULL))
+        self.assertEqual((child.read(), child.process.wait(HANG_LIMIT_S)), ("", 1))
+
+    def test_resign_cancels_waiting_requests(self):
+        child = self.leader()
+        child.send("put 1 cancelled v", "resign")
+        self.assertEqual(child.expect("failed")[:2], ["1", "lost"])
+        child.expect_end()
+        self.assertEqual(self.values("cancelled"), [])
+
     def test_keeps_no_file_of_the_service_open(self):
         with open(self.folder / "lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
