@@ -13,6 +13,7 @@ import argparse
 import contextlib
 import dataclasses
 import functools
+import json
 import os
 import pathlib
 import random
@@ -29,7 +30,6 @@ from benchmarks import add_programs
 from benchmarks.zookeeper import print_table
 from benchmarks.zookeeper_ensemble import Ensemble
 from chaos.programs import Program
-from chaos.security import as_root
 from chaos.store import ask, prefix_range
 from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster, wait_until
 from cluster.programs import find_beside
@@ -41,8 +41,8 @@ TTL_S = 10
 RENEWAL_S = TTL_S / 3  # in all three clients
 MEDIAN_MAX_MS, MAX_MS = 20, 100
 WITH_TARGET = ("C++", "Python")
-POLL_S = 0.02
-SETTLE_S = 0.05  # for a new standby to start its watch
+POLL_S = 0.01
+SETTLE_S = 0.03  # for a new standby to start its watch
 STARTS_AT_ONCE = 4
 
 
@@ -131,14 +131,26 @@ def measure_concurrently(recipes: Sequence[Recipe], trials: int, directory: str)
         return {recipe.title: [election.failover_ms() for election in elections if election.recipe is recipe] for recipe in recipes}
 
 
-def count_keys(cluster: Cluster, name: str) -> int:
-    return int(ask(cluster.endpoints[0], "kv/range", HANG_LIMIT_S, count_only=True, **prefix_range(f"{name}/")).get("count", 0))
+@contextlib.contextmanager
+def key_counter(cluster: Cluster) -> Iterator[Callable[[str], int]]:
+    """Yields a function that counts the keys under a name. It keeps its connection, because a TLS handshake takes longer than a failover."""
+    headers: dict[str, str] = {}
+    with contextlib.closing(cluster.members[0].http_connection()) as connection:
+        def post(method: str, **fields: object) -> dict[str, str]:
+            connection.request("POST", f"/v3/{method}", json.dumps(fields), headers)
+            answer = dict(json.load(connection.getresponse()))
+            assert "header" in answer, f"{method} failed: {answer}"
+            return answer
+
+        if isinstance(cluster, ProductionCluster):
+            headers["Authorization"] = post("auth/authenticate", name="root", password=cluster.root_password)["token"]
+        yield lambda name: int(post("kv/range", count_only=True, **prefix_range(f"{name}/")).get("count", 0))
 
 
-def conclave_recipes(cluster: ProductionCluster) -> tuple[list[Recipe], Recipe]:
+def conclave_recipes(cluster: ProductionCluster, count: Callable[[str], int]) -> tuple[list[Recipe], Recipe]:
     """Returns the recipes with fast failover, and one without."""
     candidates = Candidates(functools.partial(find_beside, cluster.binary.path), cluster.directory)
-    recipe = functools.partial(Recipe, count=functools.partial(count_keys, cluster), environment=cluster.environment | candidates.environment)
+    recipe = functools.partial(Recipe, count=count, environment=cluster.environment | candidates.environment)
 
     def elect_run(name: str) -> list[str]:
         return [candidates.ctl, "elect", "run", "--fast-failover", f"--ttl={TTL_S}", name, "--", "sh", "-c", "echo $$; exec sleep 600"]
@@ -150,11 +162,11 @@ def conclave_recipes(cluster: ProductionCluster) -> tuple[list[Recipe], Recipe]:
 
 @contextlib.contextmanager
 def etcd_recipe(options: argparse.Namespace) -> Iterator[Recipe]:
-    with Cluster(Binary.of(options.etcd), size=3) as cluster:
+    with Cluster(Binary.of(options.etcd), size=3) as cluster, key_counter(cluster) as count:
         version = ask(cluster.endpoints[0], "maintenance/status", HANG_LIMIT_S)["version"]
         # `etcdctl elect` has no --ttl. Both commands wait in the same way, through Go's package concurrency.
         yield Recipe(f"etcd {version}, `etcdctl lock`", lambda name: [options.etcdctl, "lock", f"--ttl={TTL_S}", f"--dial-timeout={HANG_LIMIT_S}s", name],
-                     functools.partial(count_keys, cluster), cluster.environment)
+                     count, cluster.environment)
 
 
 @contextlib.contextmanager
@@ -175,7 +187,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     for name in ("etcd", "etcdctl"):
         parser.add_argument(f"--{name}", default=name, metavar="PROGRAM", help="default: the one on PATH")
     parser.add_argument("--trials", type=int, default=100, help="for each recipe with fast failover; 0 skips them (default: 100)")
-    parser.add_argument("--ttl-trials", type=int, default=50, help="for each recipe that waits for the TTL; 0 skips them (default: 50)")
+    parser.add_argument("--ttl-trials", type=int, default=30, help="for each recipe that waits for the TTL; 0 skips them (default: 30)")
 
 
 def main(options: argparse.Namespace) -> int:
@@ -184,10 +196,10 @@ def main(options: argparse.Namespace) -> int:
         Binary.of(options.etcd)
         Binary.of(options.etcdctl)
         debian_class_path()
-    with ProductionCluster(Binary.of(options.server)) as cluster, as_root(cluster):
-        fast, slow = conclave_recipes(cluster)
+    with ProductionCluster(Binary.of(options.server)) as cluster, key_counter(cluster) as count:
+        fast, slow = conclave_recipes(cluster, count)
         results = {recipe.title: measure_in_turn(recipe, options.trials, cluster.directory) for recipe in fast if options.trials > 0}
-        wait_until(lambda: count_keys(cluster, "/failover") == 0, HANG_LIMIT_S, "the last watcher to revoke its lease")
+        wait_until(lambda: count("/failover") == 0, HANG_LIMIT_S, "the last watcher to revoke its lease")
         if options.ttl_trials > 0:
             with etcd_recipe(options) as etcd, zookeeper_recipe() as zookeeper:
                 results |= measure_concurrently([slow, etcd, zookeeper], options.ttl_trials, cluster.directory)
