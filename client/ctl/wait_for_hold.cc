@@ -168,7 +168,10 @@ std::string HoldWaiter::Describe(const absl::StatusOr<Listing>& queue) const {
 
 void HoldWaiter::Report(const absl::StatusOr<Listing>& queue) {
   const Obstacle obstacle = ObstacleOf(queue);
-  if (queue.ok()) reported_errors_.clear();
+  // After an outage the queue is empty until this process has entered it again.
+  if (queue.ok() && !std::exchange(reported_errors_, {}).empty() && obstacle == Obstacle::kNone) {
+    return;
+  }
   const Clock::duration waited = Clock::now() - begun_;
   const std::string text = fmt::format("waiting for {}: {}", Quoted(name_), Describe(queue));
   if (obstacle == Obstacle::kHolder && !on_terminal_ && (deadline_ || waited < kOrdinaryWait)) {
