@@ -1,4 +1,5 @@
-// Deletes the keys of a load for `conclave-bench --cleanup`. Runs after the measurement.
+// Deletes the keys of a load for `conclave-bench --cleanup`. Runs on the main thread after the
+// measurement, and blocks until it is done.
 #pragma once
 
 #include <string>

@@ -22,8 +22,8 @@ class LoadConnection {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  // `endpoint` has a form of client/transport/endpoint.h, and is resolved at each connect. `tls` may
-  // be nullptr, and does not apply to http:// and unix: endpoints.
+  // `endpoint` has a form of client/transport/endpoint.h, and is resolved at each connect. `tls`
+  // may be nullptr, and does not apply to http:// and unix: endpoints.
   LoadConnection(std::string endpoint, std::shared_ptr<ssl_ctx_st> tls);
   virtual ~LoadConnection();
   LoadConnection(const LoadConnection&) = delete;
