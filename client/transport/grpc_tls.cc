@@ -1,6 +1,5 @@
 #include "client/transport/grpc_tls.h"
 
-#include <grpc/support/log.h>
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
@@ -8,7 +7,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cstdlib>
 #include <functional>
 #include <utility>
 #include <vector>
@@ -26,7 +24,8 @@ constexpr const char* kCertificateAlerts[] = {
 
 // gRPC's reasons for a connection that closes between the handshake and the server's first frame.
 constexpr std::string_view kClosedReasons[] = {"Endpoint read failed", "Socket closed",
-                                               "Connection reset by peer", "Broken pipe"};
+                                               "Connection reset by peer", "Broken pipe",
+                                               "Unwrap failed"};
 
 // The last alert in gRPC's log that no failure has reported yet.
 std::atomic<const char*> logged_alert = nullptr;
@@ -93,13 +92,10 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> MakeTlsCredentials(
                                .pem_cert_chain = std::move(files->certificate)});
 }
 
-void CaptureGrpcLog() {
-  if (std::getenv("GRPC_VERBOSITY") != nullptr) return;
-  gpr_set_log_function([](gpr_log_func_args* entry) {
-    // An alert during the handshake is part of the status.
-    if (std::string_view(entry->message).starts_with("Handshake failed")) return;
-    if (const char* const alert = FindCertificateAlert(entry->message)) logged_alert = alert;
-  });
+void RecordTlsAlert(std::string_view log_message) {
+  // An alert during the handshake is part of the status.
+  if (log_message.starts_with("Handshake failed")) return;
+  if (const char* const alert = FindCertificateAlert(log_message)) logged_alert = alert;
 }
 
 std::string ExplainTlsFailure(std::string_view reason, bool has_certificate) {

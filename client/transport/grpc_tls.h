@@ -24,6 +24,9 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> MakeTlsCredentials(
 // ExplainTlsFailure. It affects the whole process: only `main` calls it, never the library.
 void CaptureGrpcLog();
 
+// Records the TLS alert in a message of gRPC's log, if it has one, for ExplainTlsFailure.
+void RecordTlsAlert(std::string_view log_message);
+
 // Returns gRPC's `reason` for a failed TLS connection, reworded to name the cause if the server
 // rejected the client. `has_certificate` says whether a client certificate is configured.
 std::string ExplainTlsFailure(std::string_view reason, bool has_certificate);
