@@ -7,16 +7,25 @@ target_link_libraries(conclave_client_headers INTERFACE absl::any_invocable absl
 
 add_subdirectory(proto)
 add_subdirectory(transport)
+# A parent project has no simulator, so it compiles these libraries in fewer units, which is faster. The test packaging_parsers checks
+# that their local names do not collide then.
+if(NOT PROJECT_IS_TOP_LEVEL)
+  set(CONCLAVE_ONE_FORM ON)
+endif()
 add_subdirectory(core)
 add_subdirectory(recipes)
+unset(CONCLAVE_ONE_FORM)
 add_subdirectory(credentials)
 add_subdirectory(health)
-add_subdirectory(documents)
-add_subdirectory(config)
 
 # All of the library.
 add_library(conclave_client_library INTERFACE)
-target_link_libraries(conclave_client_library INTERFACE conclave_client_flags conclave_client_recipes conclave_client_threads)
+if(NOT CONCLAVE_MISSING_PARSERS)  # cmake/subproject_dependencies.cmake
+  add_subdirectory(documents)
+  add_subdirectory(config)
+  target_link_libraries(conclave_client_library INTERFACE conclave_client_flags)
+endif()
+target_link_libraries(conclave_client_library INTERFACE conclave_client_recipes conclave_client_threads)
 
 # The older, blocking client (client/client.h). A parent project may have a gRPC without the code generator, which only this needs.
 if(TARGET gRPC::grpc_cpp_plugin)

@@ -4,7 +4,18 @@ add_library(conclave_user_client INTERFACE)
 add_library(conclave::client ALIAS conclave_user_client)
 target_link_libraries(conclave_user_client INTERFACE conclave_client_headers $<LINK_ONLY:conclave_client_library>)
 target_compile_features(conclave_user_client INTERFACE cxx_std_20)
+
+# conclave::core is the same without configuration and feature flags, and so without their parsers.
+add_library(conclave_user_core INTERFACE)
+add_library(conclave::core ALIAS conclave_user_core)
+target_link_libraries(conclave_user_core INTERFACE
+  conclave_client_headers $<LINK_ONLY:conclave_client_recipes> $<LINK_ONLY:conclave_client_threads>)
+target_compile_features(conclave_user_core INTERFACE cxx_std_20)
+
 if(NOT PROJECT_IS_TOP_LEVEL)
+  if(NOT CONCLAVE_MISSING_PARSERS)
+    target_link_libraries(conclave_user_client INTERFACE nlohmann_json::nlohmann_json)  # <conclave/config.h> includes it
+  endif()
   set_target_properties(conclave_client_headers PROPERTIES SYSTEM ON)  # the program's warnings are not for them
   return()
 endif()

@@ -7,6 +7,7 @@ if(CMAKE_LIBRARY_ARCHITECTURE AND EXISTS /etc/debian_version)
 endif()
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
+include(abseil_check)
 
 # ---- programs ----
 
@@ -39,7 +40,11 @@ install(FILES "${packaging}/THIRD-PARTY-NOTICES" TYPE DOC COMPONENT notices)
 
 add_dependencies(installable conclave_static conclave_shared conclave_testing_library)
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/conclave")
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/client/include/conclave" TYPE INCLUDE COMPONENT development FILES_MATCHING PATTERN "*.h")
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/client/include/conclave" TYPE INCLUDE COMPONENT development
+  FILES_MATCHING PATTERN "*.h" PATTERN abseil_check.h EXCLUDE)
+conclave_write_abseil_check("${PROJECT_BINARY_DIR}/packaging/abseil_check.h")
+install(FILES "${PROJECT_BINARY_DIR}/packaging/abseil_check.h" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/conclave" COMPONENT development)
+install(FILES "${PROJECT_SOURCE_DIR}/client/c/conclave_lead.h" TYPE INCLUDE COMPONENT development)
 install(FILES "${testing_library}" TYPE LIB COMPONENT development)
 foreach(form IN ITEMS static shared)
   install(TARGETS conclave_${form} EXPORT conclave-${form}

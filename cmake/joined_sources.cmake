@@ -32,9 +32,10 @@ endfunction()
 
 # conclave_join_messages(<target>): compiles protoc's output as one unit. Each of its sources defines the same two static arrays, which
 # get names of their own here. Other versions of protoc use other names, so their output is not joined. Nor is that of a subproject,
-# because a program then could not link some of the messages without registering all of them.
+# because a program then could not link some of the messages without registering all of them. The client's messages register nothing.
 function(conclave_join_messages target)
-  if(NOT CONCLAVE_JOINED_SOURCES OR NOT PROJECT_IS_TOP_LEVEL OR NOT Protobuf_VERSION MATCHES "^3\\.21\\.")
+  if(NOT CONCLAVE_JOINED_SOURCES OR NOT Protobuf_VERSION MATCHES "^3\\.21\\."
+     OR NOT (PROJECT_IS_TOP_LEVEL OR target STREQUAL "conclave_client_protos"))
     return()
   endif()
   get_target_property(files ${target} SOURCES)

@@ -1,6 +1,6 @@
-# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::client and the older conclave_client,
-# each built only when something links it. All that is set here stays here: the program keeps its warnings, its language level
-# and its output folders, and the libraries that it has brought itself are used.
+# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::core, conclave::client and the older
+# conclave_client, each built only when something links it. All that is set here stays here: the program keeps its warnings, its
+# language level and its output folders, and the libraries that it has brought itself are used.
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -11,17 +11,7 @@ endif()
 add_compile_options(-w)  # the program's -Werror is for the program's code
 set(CONCLAVE_PRECOMPILED_HEADERS OFF)
 
-set(THREADS_PREFER_PTHREAD_FLAG ON)
-find_package(Threads REQUIRED)
-# gRPC brings re2::re2, which has no package of its own for CMake on Debian.
-foreach(wanted IN ITEMS absl:absl::status fmt:fmt::fmt nlohmann_json:nlohmann_json::nlohmann_json yaml-cpp:yaml-cpp
-    OpenSSL:OpenSSL::Crypto Protobuf:protobuf::libprotobuf gRPC:gRPC::grpc++)
-  string(REGEX MATCH "^([^:]+):(.+)$" wanted "${wanted}")
-  if(NOT TARGET ${CMAKE_MATCH_2})
-    find_package(${CMAKE_MATCH_1} REQUIRED)
-  endif()
-endforeach()
-
+include(subproject_dependencies)
 include(targets)
 include(tests)
 include(precompiled)
@@ -29,3 +19,25 @@ add_subdirectory(raft/base EXCLUDE_FROM_ALL)
 add_subdirectory(kvstore/proto EXCLUDE_FROM_ALL)
 add_subdirectory(client EXCLUDE_FROM_ALL)
 include(client_library)
+
+foreach(target IN ITEMS conclave_client_transport conclave_client_transport_same conclave_client_same conclave_grpc_stubs)
+  if(TARGET ${target})
+    target_compile_definitions(${target} PRIVATE ${CONCLAVE_GRPC_DEFINITIONS})
+  endif()
+endforeach()
+
+if(CONCLAVE_MISSING_PARSERS)
+  # The parent has not yet declared what it links. So the error is a build step, which precedes any target that links conclave::client.
+  list(JOIN CONCLAVE_MISSING_PARSERS ", " missing)
+  message(STATUS "conclave::core is available. conclave::client also needs: ${missing}")
+  add_custom_target(conclave_missing_parsers
+    COMMAND "${CMAKE_COMMAND}" -E echo "error: conclave::client needs libraries that CMake did not find: ${missing}."
+      "Install them and run CMake again, or link conclave::core, which has keys, elections and locks."
+    COMMAND "${CMAKE_COMMAND}" -E false
+    VERBATIM)
+  add_dependencies(conclave_user_client conclave_missing_parsers)
+else()
+  # The reader compiles toml++ from its headers with settings of its own, so it does not link the target.
+  target_include_directories(conclave_config_text_same SYSTEM PRIVATE
+    $<TARGET_PROPERTY:tomlplusplus::tomlplusplus,INTERFACE_INCLUDE_DIRECTORIES>)
+endif()

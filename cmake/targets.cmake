@@ -42,13 +42,14 @@ endfunction()
 
 # conclave_split_sources(<two_forms> <one_form> a.cc ...): into those that have a form of their own for the simulator and those
 # that are the same in both, most of them, which are compiled once. A header must never make the difference (tidy sees to it).
+# With CONCLAVE_ONE_FORM set, no source has a form for the simulator.
 function(conclave_split_sources two_forms one_form)
   list(REMOVE_ITEM ARGN APART)
   set(two "")
   set(one "")
   foreach(source IN LISTS ARGN)
     file(STRINGS "${source}" marks REGEX "raft/base/(seeded_bug|probe)\\.h|CONCLAVE_SIMULATION" LIMIT_COUNT 1)
-    if(marks)
+    if(marks AND NOT CONCLAVE_ONE_FORM)
       list(APPEND two ${source})
     else()
       list(APPEND one ${source})

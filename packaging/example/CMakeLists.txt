@@ -3,7 +3,7 @@ project(leader LANGUAGES CXX)
 
 find_package(conclave 0.1 REQUIRED COMPONENTS ${FORM})
 add_executable(leader leader.cc)
-target_link_libraries(leader PRIVATE conclave::client)
+target_link_libraries(leader PRIVATE conclave::core)
 
 # Its tests need no server.
 add_executable(leader_test ../../client/examples/testing_snippets.cc)

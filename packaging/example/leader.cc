@@ -4,8 +4,13 @@
 #include <cstdio>
 
 int main(int argc, char** argv) {
-  if (argc != 2) return 2;
-  const conclave::Client client(argv[1]);
+  if (argc != 2 && argc != 5) {
+    std::fprintf(stderr, "usage: leader ENDPOINT [CA_FILE CERT_FILE KEY_FILE]\n");
+    return 2;
+  }
+  conclave::ClientOptions options{.endpoints = {argv[1]}};
+  if (argc == 5) options.tls = {.ca_file = argv[2], .cert_file = argv[3], .key_file = argv[4]};
+  const conclave::Client client(options);
   const conclave::Election election(client, "greeters", {.value = "this one"});
   auto lead = election.Campaign().Wait();
   if (!lead.ok()) {

@@ -14,6 +14,8 @@ add_custom_target(unit_tests)
 add_custom_target(generated_headers)
 add_executable(leader ../example/leader.cc)
 target_link_libraries(leader PRIVATE conclave::client)
+add_executable(leader_core ../example/leader.cc)
+target_link_libraries(leader_core PRIVATE conclave::core)
 
 # It has got nothing that it did not ask for.
 get_directory_property(tests TESTS)

@@ -1,7 +1,13 @@
+set(sources
+  bytes.cc check.cc crc32c.cc file_system.cc hash64.cc memory_file_content.cc memory_file_system.cc posix_clock.cc
+  posix_executor.cc posix_file_system.cc posix_removal.cc posix_scheduling.cc pem.cc probe.cc seeded_bug.cc
+  APART hash64_avx2.cc)
+if(NOT PROJECT_IS_TOP_LEVEL)
+  # The client uses none of these, and the hash would make the parent project install xxHash.
+  list(FILTER sources EXCLUDE REGEX "^(crc32c|hash64|memory_file|probe|seeded_bug)")
+endif()
 conclave_library(conclave_base
-  SOURCES bytes.cc check.cc crc32c.cc file_system.cc hash64.cc memory_file_content.cc memory_file_system.cc posix_clock.cc
-    posix_executor.cc posix_file_system.cc posix_removal.cc posix_scheduling.cc pem.cc probe.cc seeded_bug.cc
-  APART hash64_avx2.cc
+  SOURCES ${sources}
   DEPS absl::any_invocable absl::status absl::statusor absl::strings fmt::fmt Threads::Threads)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64|AMD64)$")
   set_source_files_properties(hash64_avx2.cc PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_PRECOMPILE_HEADERS ON)

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "conclave/abseil_check.h"
 
 #pragma GCC visibility push(default)
 namespace conclave {

@@ -27,6 +27,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "conclave/abseil_check.h"
 
 #pragma GCC visibility push(default)
 namespace conclave {
