@@ -50,7 +50,7 @@ Co<absl::StatusOr<Listing>> QueueAtEntry(Core& core, const KeyValue& own, const 
 }
 
 // Returns the number of holders that the queue admits. A semaphore may have no marker, but its key
-// enters the queue only if the oldest key has the same value.
+// stays in the queue only if the oldest key has the same value.
 Co<absl::StatusOr<int>> PlacesOfQueue(Core& core, const KeyValue& own, Instant deadline) {
   const int limit = SemaphoreLimitIn(own.value);
   if (limit == 1) co_return 1;
@@ -59,7 +59,13 @@ Co<absl::StatusOr<int>> PlacesOfQueue(Core& core, const KeyValue& own, Instant d
   const absl::StatusOr<Listing> oldest = co_await list;
   if (absl::IsOutOfRange(oldest.status())) co_return limit;
   if (!oldest.ok()) co_return oldest.status();
-  co_return oldest->pairs.empty() || oldest->pairs[0].value == own.value ? limit : 1;
+  if (oldest->pairs.empty() || oldest->pairs[0].value == own.value) co_return limit;
+  // After a lost response the semaphore compares the values again, and that key may have changed.
+  Co<absl::StatusOr<std::optional<KeyValue>>> get =
+      Get(core, oldest->pairs[0].key, {}, deadline - core.lane().Now());
+  const absl::StatusOr<std::optional<KeyValue>> now = co_await get;
+  if (!now.ok()) co_return now.status();
+  co_return (*now == oldest->pairs[0]) ? 1 : limit;
 }
 
 Co<absl::StatusOr<bool>> HoldsInQueue(Core& core, KeyValue own, Instant deadline) {

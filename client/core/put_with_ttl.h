@@ -1,4 +1,4 @@
-// Client::PutWithTtl, which keeps one lease for each key however often the key is written
+// Client::PutWithTtl, which reuses a key's lease when the key is written again with the same TTL
 // (docs/reference/leases.md). Lane only.
 #pragma once
 

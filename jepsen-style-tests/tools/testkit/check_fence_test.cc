@@ -1,4 +1,5 @@
 // Client::Check for the holders and waiters of each kind of queue.
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -60,6 +61,17 @@ TEST_F(CheckFenceTest, SemaphoreHoldersNeedNeitherMarkerNorValueNorHistory) {
   EXPECT_EQ(Verdicts("s/"), "yyyn");
   Compact();
   EXPECT_EQ(Verdicts("s/"), "yyyn");
+}
+
+TEST_F(CheckFenceTest, SemaphoreHoldersMayHaveEnteredBehindAnotherLimit) {
+  Put("s/old", "3");
+  const auto first = client_.OpenSession().Wait();
+  const auto second = client_.OpenSession().Wait();
+  for (const auto lease : {first->lease(), second->lease()}) {
+    ASSERT_TRUE(client_.Put(fmt::format("s/{:x}", lease), "2", {.lease = lease}).Wait().ok());
+  }
+  ASSERT_TRUE(client_.Delete("s/old").Wait().ok());
+  EXPECT_EQ(Verdicts("s/"), "yy");
 }
 
 TEST_F(CheckFenceTest, ReadersHoldUnlessAWriterIsOlder) {
