@@ -81,7 +81,7 @@ TEST(ContextFileTest, NamesTheLineAndTheCause) {
             "f, line 4: \"endpoints\" is there twice, first in line 3");
   EXPECT_EQ(Complaint("contexts:\n  a:\n    endpoint: b\n"),
             "f, line 3: \"endpoint\" is not known: expected endpoints, certs_dir, cacert, cert, "
-            "key, user or "
+            "key, namespace, user or "
             "password_command");
   EXPECT_EQ(Complaint("contexts:\n  a:\n    user: b\n"),
             "f, line 2: context \"a\" has no endpoints");

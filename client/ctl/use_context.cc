@@ -13,6 +13,7 @@
 #include "client/ctl/context_file.h"
 #include "client/ctl/failure.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -63,6 +64,12 @@ void UseContext(const CLI::App& flags, GlobalOptions& options) {
   if (!given("--endpoints")) {
     options.endpoints = context->endpoints;
   } else if (!HasAll(*context, options)) {
+    if (!named && !context->key_namespace.empty() && !given("--namespace")) {
+      PrintError(
+          "Warning: the namespace {} is not used, because context {} has other endpoints; pass "
+          "--namespace\n",
+          Quoted(context->key_namespace), Quoted(name));
+    }
     if (!named) return;
     CheckVariable(*context, options);
   }

@@ -102,7 +102,13 @@ class Following {
         if (stream->TokenWasRejected() && ++rejected_tokens <= kRejectedTokensMax) break;
         if (message.ok() && message->has_value()) {
           rejected_tokens = 0;
-          if (!Tell(**message)) return;
+          wire::WatchResponse answer;
+          if (!answer.ParseFromString(**message)) {
+            throw Failure(kError, "cannot parse a watch response");
+          }
+          if (IsLimitedReconnect(answer)) break;
+          NamespaceOf(client_).RemoveFrom(answer);
+          if (!Tell(answer)) return;
           continue;
         }
         if (!message.ok() && !IsLoss(message.status())) tool_.Fail(message.status());
@@ -131,11 +137,14 @@ class Following {
     return restores_.mark().revision > 0 ? core::IsTemporary(status) : core::IsPassing(status);
   }
 
+  // Returns true if a rate limit has canceled a watch that was established before.
+  bool IsLimitedReconnect(const wire::WatchResponse& answer) const {
+    return answer.canceled() && restores_.mark().revision > 0 &&
+           core::IsRateLimited(absl::ResourceExhaustedError(answer.cancel_reason()));
+  }
+
   // False: that was the last one.
-  bool Tell(const std::string& message) {
-    wire::WatchResponse answer;
-    if (!answer.ParseFromString(message)) throw Failure(kError, "cannot parse a watch response");
-    NamespaceOf(client_).RemoveFrom(answer);
+  bool Tell(const wire::WatchResponse& answer) {
     if (answer.created() && WasRestored(answer.header())) {
       PrintError("watch was canceled ({})\n", MessageOf(core::RestoredError()));
       return false;

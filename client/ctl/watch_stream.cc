@@ -4,6 +4,7 @@
 
 #include "client/core/outcome.h"
 #include "client/core/runtime.h"
+#include "client/ctl/tool.h"
 
 namespace conclave::ctl {
 namespace {
@@ -61,7 +62,7 @@ WatchStream::WatchStream(const Client& client, const wire::WatchCreateRequest& r
     : client_(client) {
   wire::WatchRequest first;
   *first.mutable_create_request() = request;
-  const core::KeyNamespace& keys = client.runtime()->core()->key_namespace();
+  const core::KeyNamespace& keys = NamespaceOf(client);
   if (!keys.prefix().empty()) keys.AddTo(*first.mutable_create_request());
   opened_ = std::make_shared<Opened>(Opened{.spec = {.method = "/etcdserverpb.Watch/Watch",
                                                      .message = first.SerializeAsString(),

@@ -87,6 +87,9 @@ class NamespaceTest(ToolTest):
         del self.environment["ETCDCTL_NAMESPACE"]
         self.assertEqual(self.inside("get", "0"), ["0", "of-team0"])
         self.assertEqual(self.outside("get", "a"), ["a", "of-a"])
+        other_name = "--endpoints=" + self.endpoint.replace("127.0.0.1", "localhost")
+        self.assertIn('the namespace "team" is not used', self.ctl(other_name, "get", "a").stderr)
+        self.assertEqual(self.ctl(other_name, "--namespace=", "get", "a").stderr, "")
         self.assertEqual(self.inside("context", "show")[-2:], ["namespace", "team"])
         self.assertEqual(self.ctl("backup", "run", f"--to={self.folder}/archive").returncode, UNSUPPORTED)
 

@@ -3,13 +3,14 @@
 import json
 import pathlib
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from e2e.support.certs_dir import give_member_folder, tls_of
-from e2e.support.ctl import run_ctl, tool_environment
+from e2e.support.ctl import pause, run_ctl, tool_environment
 from e2e.support.settings import BENCH, CTL, SERVER
 
 
@@ -77,6 +78,23 @@ class Reconnect(unittest.TestCase):
             self.expect(log, text)
         restore = ["backup", "restore", archive, f"--revision={revision}", "--output", self.folder / "restored.db"]
         wait_until(lambda: run_ctl(*restore, check=False).returncode == 0, HANG_LIMIT_S, "the last revision in the archive")
+
+    def test_watch_survives_a_rate_limit_when_it_reconnects(self):
+        limits = self.folder / "limits.json"
+        limits.write_text(json.dumps({"limits": [{"per": "all", "methods": ["Watch"], "bytes": "3kB/3s"}]}))
+        [member] = self.enterContext(Cluster(Binary.of(SERVER), flags=(f"--rate-limits-file={limits}",))).members
+        key = "k" * 2000
+        run_ctl("--endpoints", member.client_address, "put", key, "first")
+        watch = self.start("watch", member, "watch", "--rev=1", key)
+        self.expect("watch", "first")
+        pause(watch)
+        member.kill()
+        member.start()
+        run_ctl("--endpoints", member.client_address, "put", key, "second")
+        self.start("rival", member, "watch", "--rev=1", key)
+        self.expect("rival", "second")
+        watch.send_signal(signal.SIGCONT)
+        self.expect("watch", "second")
 
     def test_bench_takes_urls_and_a_folder_and_deletes_only_its_keys(self):
         [member] = self.members(1)
