@@ -381,9 +381,10 @@ static inline bool cvl_configure(conclave_lead* lead, const char* name,
   size_t given = 0, inherited = 0;
   while (options->env && options->env[given]) ++given;
   while (environ && environ[inherited]) ++inherited;
-  list = lead->environment = CVL_CAST(char**, calloc(given + inherited + 3, sizeof(char*)));
+  list = lead->environment = CVL_CAST(char**, calloc(given + inherited + 4, sizeof(char*)));
   ok = ok && list && cvl_add(list, "ETCDCTL_USER=", options->user);
   ok = ok && cvl_add(list, "ETCDCTL_PASSWORD=", options->password);
+  ok = ok && cvl_add(list, "ETCDCTL_AUTH_JWT_TOKEN=", options->user ? "" : CVL_NULL);
   for (size_t i = 0; ok && i < given + inherited; ++i) {
     const char* variable = i < given ? options->env[i] : environ[i - given];
     char** same = list;
@@ -499,7 +500,7 @@ static inline conclave_status conclave_lead_campaign(conclave_lead* lead, int64_
   while (status == CONCLAVE_TIMEOUT && !cvl_cancelled(lead) && cvl_now() < limit) {
     const int error = cvl_start(lead);
     while (!error && !term->token && !cvl_stopping(lead) && cvl_sleep(lead, limit)) continue;
-    if (error) {
+    if (error && error != EAGAIN && error != ENOMEM && error != EMFILE && error != ENFILE) {
       status = CVL_FAIL(CONCLAVE_ERROR, "cannot run %.300s: %s; check PATH or set CONCLAVECTL",
                         lead->arguments[0], strerror(error));
     } else if (term->token && !cvl_stopping(lead)) {
@@ -507,7 +508,7 @@ static inline conclave_status conclave_lead_campaign(conclave_lead* lead, int64_
     } else if (term->error[0] && !cvl_cancelled(lead)) {
       status = CVL_FAIL(CONCLAVE_ERROR, "cannot campaign: %s", term->error);
       cvl_finish(lead);
-    } else {  // retries if the child was killed, or if this process was paused and missed its term
+    } else {  // resources were short, the child was killed, or a pause made it miss its term
       cvl_finish(lead);
       const int64_t retry_at = cvl_min(limit, cvl_after(1000));
       while (!cvl_cancelled(lead) && cvl_sleep(lead, retry_at)) continue;

@@ -23,13 +23,14 @@ public final class Leader implements AutoCloseable {
   private String error = "conclavectl failed to start";
   private String[] answer;
 
-  public Leader(String name) throws IOException {
+  /** Set fastFailover only if no work can outlive this process, for example in a subprocess. */
+  public Leader(String name, boolean fastFailover) throws IOException {
     if (!Files.getFileStore(UPTIME).type().equals("proc")) {
       throw new IOException("cannot read the boot clock: the container replaces " + UPTIME);
     }
     String program = System.getenv().getOrDefault("CONCLAVECTL", "conclavectl");
     String pid = Long.toString(ProcessHandle.current().pid());
-    child = new ProcessBuilder(program, "candidate", "--fast-failover", "--pid", pid, "--", name)
+    child = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name)
         .redirectError(ProcessBuilder.Redirect.INHERIT).start();
     new Thread(this::read, "conclave").start();
   }
@@ -130,7 +131,7 @@ public final class Leader implements AutoCloseable {
 
   public static void main(String[] arguments) throws IOException, InterruptedException {
     while (true) {
-      try (Leader lead = new Leader("scheduler")) {
+      try (Leader lead = new Leader("scheduler", true)) {
         long token = lead.campaign();
         if (token != 0) System.out.println("leading with token " + token);
         while (!lead.shouldStop()) {

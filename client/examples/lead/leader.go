@@ -101,12 +101,13 @@ func (t *Term) read(output io.Reader, elected chan<- struct{}) error {
 }
 
 // Lead campaigns, calls work if it is elected, and resigns once work has returned.
-func Lead(ctx context.Context, name string, work func(context.Context, *Term)) error {
+// Set fastFailover only if no work can outlive this process, for example in a subprocess.
+func Lead(ctx context.Context, name string, fastFailover bool, work func(context.Context, *Term)) error {
 	program := os.Getenv("CONCLAVECTL")
 	if program == "" {
 		program = "conclavectl"
 	}
-	child := exec.Command(program, "candidate", "--fast-failover", "--pid", strconv.Itoa(os.Getpid()), "--", name)
+	child := exec.Command(program, "candidate", "--fast-failover="+strconv.FormatBool(fastFailover), "--pid", strconv.Itoa(os.Getpid()), "--", name)
 	child.Stderr = os.Stderr
 	input, err := child.StdinPipe()
 	if err != nil {
@@ -154,7 +155,7 @@ func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 	for ctx.Err() == nil {
-		if err := Lead(ctx, "scheduler", work); err != nil {
+		if err := Lead(ctx, "scheduler", true, work); err != nil {
 			log.Fatal(err)
 		}
 	}

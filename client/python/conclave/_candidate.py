@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import logging
 import math
 import os
@@ -14,6 +15,7 @@ from ._term import Term, milliseconds
 from ._waiting import Steps, Waiters, now, until
 
 RETRY_DELAY = 1.0
+SHORTAGES = (errno.EAGAIN, errno.ENOMEM, errno.EMFILE, errno.ENFILE)
 
 
 def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float | None = None,
@@ -35,7 +37,7 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
     """
     if timeout is not None and not timeout > 0:
         raise ValueError("timeout must be positive, because even an unopposed campaign takes time")
-    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password}
+    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password, "ETCDCTL_AUTH_JWT_TOKEN": "" if user else None}
     environment = {**os.environ, **(env or {}), **{key: text for key, text in variables.items() if text is not None}}
     flags = {
         "--ttl": f"{milliseconds(ttl, 'ttl')}ms",
@@ -89,7 +91,7 @@ class Candidate:
                     raise
             except RequestError as error:
                 logging.getLogger("conclave").warning("resigned from %r: %s", self._name, error)
-                self._waiters.run(until(lambda: self._cancelled, now() + RETRY_DELAY))
+                self._waiters.run(self._pause(math.inf))
 
     def __enter__(self) -> Lead:
         self._claim()
@@ -123,10 +125,20 @@ class Candidate:
         if term:
             yield from term.resign(self._resign_timeout)
 
+    def _pause(self, limit: float) -> Steps[bool]:
+        return until(lambda: self._cancelled, min(limit, now() + RETRY_DELAY))
+
     def _campaign(self) -> Steps[Term]:
         limit = now() + self._campaign_timeout
         while not self._cancelled and now() < limit:
-            term = self._term = self._spawn(self._waiters)
+            try:
+                term = self._term = self._spawn(self._waiters)
+            except OSError as error:
+                if error.errno not in SHORTAGES:
+                    raise Error(f"cannot run {error.filename or 'conclavectl'}: {error.strerror}; check PATH or set CONCLAVECTL") from error
+                logging.getLogger("conclave").warning("cannot campaign for %r yet: %s", self._name, error)
+                yield from self._pause(limit)
+                continue
             term.start()
             while not (term.token or term.should_stop() or self._cancelled) and now() < limit:
                 yield limit
@@ -136,7 +148,7 @@ class Candidate:
                 raise Error(f"cannot campaign for {self._name!r}: {term.error}")
             # The loop repeats if the child was killed, or if this process was paused and missed its term.
             yield from term.resign(self._resign_timeout)
-            yield from until(lambda: self._cancelled, min(limit, now() + RETRY_DELAY))
+            yield from self._pause(limit)
         if self._cancelled:
             raise Cancelled(f"the campaign for {self._name!r} was cancelled")
         raise Timeout(f"not elected for {self._name!r} within {self._campaign_timeout:g} s")

@@ -16,7 +16,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from urllib.parse import unquote_to_bytes
 
-from ._errors import Error, Lost, OutcomeUnknown, Rejected
+from ._errors import Lost, OutcomeUnknown, Rejected
 from ._waiting import Steps, Waiters, now, until
 
 LINE_BYTES_MAX = 8 << 20
@@ -74,9 +74,9 @@ class Term:
             try:
                 self._child = subprocess.Popen(command, env=environment, stdin=theirs.fileno(), stdout=theirs.fileno(),
                                                stderr=_standard_error(), start_new_session=True)
-            except OSError as error:
+            except OSError:
                 self._socket.close()
-                raise Error(f"cannot run {command[0]}: {error.strerror}; check PATH or set CONCLAVECTL") from error
+                raise
         self.child_pid = self._child.pid
 
     def start(self) -> None:

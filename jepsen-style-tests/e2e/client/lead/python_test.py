@@ -1,8 +1,10 @@
 """Tests the parts of the Python package that the C header lacks: exceptions, `run` and asyncio."""
 
 import asyncio
+import errno
 import os
 import signal
+import socket
 import sys
 import threading
 from unittest import mock
@@ -32,6 +34,11 @@ class PythonTest(ElectionTest):
             self.assertRaises(TypeError, lead.put, "k", 5)
             self.assertGreater(lead.put("é\0", "ü"), lead.token)
             self.assertEqual(self.values("é\0"), ["ü".encode()])
+
+    def test_a_campaign_outlasts_a_shortage_of_descriptors(self):
+        attempts = [OSError(errno.EMFILE, "too many open files"), socket.socketpair()]
+        with mock.patch("socket.socketpair", side_effect=attempts), self.assertLogs("conclave"), self.candidate() as lead:
+            self.assertTrue(lead.holds)
 
     def test_keyboard_interrupt_leaves_the_queue(self):
         def interrupt():
