@@ -138,7 +138,7 @@ void Endpoints::OnFailure(uint64_t dial, const absl::Status& state) {
   const auto found = dials_.find(dial);
   if (found == dials_.end()) return;
   Rotation& rotation = *found->second.rotation;
-  // Another endpoint may work, or the files may be in the middle of a renewal, so the code is always
+  // Another endpoint may work, or the files may be half renewed, so the code is always
   // Unavailable. Failures of the other rotation may be normal, and would hide the cause.
   if (&rotation == used_ || last_failure_.ok()) {
     last_failure_ = absl::UnavailableError(state.message());
@@ -166,7 +166,7 @@ void Endpoints::Drop(const std::shared_ptr<Link>& link, bool lost) {
     // The member that was left comes last.
     const auto at = std::ranges::find(used_->endpoints, left->endpoint());
     used_->next = static_cast<size_t>(at - used_->endpoints.begin()) + 1;
-    // A member without a leader accepts connections at once, and would always win with a head start.
+    // A member without a leader accepts connections at once, and must not get the head start.
     first_ = lost || discovered_.endpoints.empty() ? &given_ : &OtherThan(*used_);
     StartDialling();
   }

@@ -22,12 +22,14 @@ constexpr Duration kListIntervalAfterRejection = Seconds(30);
 
 bool IsLocal(const Endpoint& endpoint) {
   const std::string& host = endpoint.host;
-  return host.empty() || host.starts_with("localhost") || host.starts_with("127.") ||
-         host == "::1" || host == "0.0.0.0" || host == "::";
+  const bool numeric = host.find_first_not_of("0123456789.") == std::string::npos;
+  return host.empty() || host == "localhost" || host == "localhost.localdomain" ||
+         (numeric && host.starts_with("127.")) || host == "::1" || host == "0.0.0.0" ||
+         host == "::";
 }
 
 // Reads the list from the current member. A normal call would hide that the member is cut off,
-// because such a member still answers this one. It would also leave a slow link and end its streams.
+// because such a member still answers this one. It would also end the streams of a slow link.
 Co<absl::StatusOr<std::string>> ReadMemberList(Calls& calls) {
   const absl::StatusOr<std::string> token = co_await calls.Connect(Duration::max());
   if (!token.ok()) co_return token.status();

@@ -9,7 +9,7 @@
 
 namespace conclave::core {
 
-// The one classification of errors. Objects that have no time limit, such as watchers and campaigns,
+// The one classification of errors. Objects without a time limit, such as watchers and campaigns,
 // end only for kPermanent.
 enum class ErrorClass {
   kNone,

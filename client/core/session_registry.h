@@ -1,4 +1,5 @@
-// Receives the leases that a client keeps alive. Called on the lane, so it must not block.
+// Receives the leases that a client keeps alive, for fast failover (fast_failover.h).
+// Called on the lane, so it must not block.
 #pragma once
 
 #include <cstdint>

@@ -120,7 +120,8 @@ Holding::~Holding() {
   });
 }
 
-// Notices when somebody deletes or replaces the key or asks for a step-down, and when the cluster is restored.
+// Notices when somebody deletes or replaces the key or asks for a step-down, and when the cluster
+// is restored.
 Co<void> Holding::Guard(std::shared_ptr<State> state, int64_t revision) {
   Core& core = *state->core;
   Signal changed(&core.lane());

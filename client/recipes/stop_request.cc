@@ -1,4 +1,5 @@
-// How a hold ends on request. The holder keeps the time that TimeLeft has reported, and gets no more.
+// How a hold ends on request. The holder keeps the time that TimeLeft has reported, and gets no
+// more.
 #include <memory>
 #include <utility>
 

@@ -175,8 +175,7 @@ add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-
 add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
 add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
-for check in ("parsers", "abseil"):
-    add(f"packaging_{check}", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments=check)
+add("packaging_parsers", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
 add("released_managed", "e2e ci", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
 add("released_programs", "e2e ci packaging", "packaging/released",
     "conclave released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit", "cmake ninja", arguments="in-tree")
@@ -212,6 +211,7 @@ add_variant("differential_random_fresh", "e2e full", "differential_random", argu
 # Most of the time goes into the subprojects, which build the client without optimisation.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
     add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
+add_variant("packaging_abseil", "e2e full packaging", "packaging_parsers", arguments="abseil")
 add("packaging_conda", "e2e slow full load packaging", "packaging/dependencies", SERVER, "cmake ninja micromamba etcd openssl", arguments="conda", skips=True)
 for way in ("subproject", "installed"):
     add(f"released_programs_{way}", "e2e slow full packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)

@@ -60,7 +60,8 @@ class ServiceTerm {
         delay_(lease.delay()),
         service_(service) {}
 
-  // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign fails.
+  // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign
+  // fails.
   int Run() {
     while (!over_) {
       Ping();

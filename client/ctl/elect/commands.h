@@ -1,4 +1,5 @@
 // The commands for elections and locks that etcdctl does not have. hold_commands.cc lists them.
+// They run on the process's first thread.
 #pragma once
 
 #include <memory>

@@ -1,4 +1,5 @@
-// The health check of `elect run`: runs a shell command at intervals, without blocking. One thread.
+// The health check of `elect run`: runs a shell command at intervals, without blocking.
+// Needs the thread that waits for the guardian.
 #pragma once
 
 #include <sys/types.h>
@@ -36,7 +37,8 @@ class HealthCheck {
   HealthCheck(const HealthCheck&) = delete;
   HealthCheck& operator=(const HealthCheck&) = delete;
 
-  // Starts and collects checks when they are due. Call it several times a second. Reaps all children but the guardian, because this process inherits the orphans of each check.
+  // Starts and collects checks when they are due. Call it several times a second. Reaps all
+  // children but the guardian, because this process inherits the orphans of each check.
   void Poll(pid_t guardian);
   // Returns true once the check has failed too often in a row. No further check runs then.
   bool failed() const { return failures_ >= flags_.retries; }

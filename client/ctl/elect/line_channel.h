@@ -1,5 +1,6 @@
 // The lines of the election protocol (docs/reference/election-protocol.md) on the standard input
-// and output. Only Flush blocks, so a service that does not read cannot delay a deadline. One thread.
+// and output. Only Flush blocks, so a service that does not read cannot delay a deadline. One
+// thread.
 #pragma once
 
 #include <poll.h>

@@ -228,8 +228,8 @@ class Client {
   void FollowMembers() const;
 
   // Starts a watcher process that revokes this client's sessions as soon as this process has died.
-  // Its leaderships, locks and group memberships then end without waiting for the TTL. Do not use it
-  // if child processes continue the work. Blocks until the watcher runs, and needs no cluster.
+  // Its leaderships, locks and group memberships then end without waiting for the TTL. Do not use
+  // it if child processes continue the work. Blocks until the watcher runs, and needs no cluster.
   // NotFound: conclavectl is missing. FailedPrecondition: it is too old or did not start.
   // AlreadyExists: an earlier call has succeeded. After an error the client works as before.
   absl::Status EnableFastFailover(const FailoverOptions& options = {}) const;

@@ -86,9 +86,10 @@ class Election {
   absl::Status Run(const LeadFunction& lead, std::stop_token stop = {}) const;
   // Returns the current leader, or nullopt if there is none.
   Future<std::optional<Candidate>> Leader() const;
-  // Asks the current leader, in any process, to stop (Hold::RequestStop). Returns that candidate once
-  // its leadership has ended, or nullopt if there is no leader. etcd's clients and releases before
-  // 0.4.0 ignore the request, so add Future::WithTimeout. Needs permission to write under the name.
+  // Asks the current leader, in any process, to stop (Hold::RequestStop). Returns that candidate
+  // once its leadership has ended, or nullopt if there is no leader. etcd's clients and releases
+  // before 0.4.0 ignore the request, so add Future::WithTimeout. Needs permission to write under
+  // the name.
   Future<std::optional<Candidate>> StepDown() const;
   // Returns an observer of the leadership. It starts with its first Next or Each.
   Observer Observe() const;
