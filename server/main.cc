@@ -55,8 +55,9 @@ namespace {
 // Disks, above all remote ones, serve many reads in the time of one.
 constexpr size_t kDiskReadLanes = 16;
 
-// These need the processor: the others' work keeps most of the cores.
-size_t LongReadLanes(size_t cores) { return std::clamp<size_t>(cores / 4, 1, 4); }
+// These have a low priority, so other work keeps most of the CPU time. With only one, concurrent
+// lists would leave a core idle.
+size_t LongReadLanes(size_t cores) { return std::clamp<size_t>(cores / 4, 2, 4); }
 
 int Fail(const absl::Status& status) {
   std::fprintf(stderr, "%sconclave: %s\n", JournalPrefix(stderr, LogLevel::kError).c_str(),
