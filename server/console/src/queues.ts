@@ -48,7 +48,8 @@ function queueOf(key: Bytes, lease: string): Bytes | null {
   if (key.startsWith("config.seen/")) return null;
   const slash = key.lastIndexOf("/");
   // Clients write a negative ID with a sign, and members without.
-  const ids = [showId(lease), BigInt.asUintN(64, BigInt(lease)).toString(16)];
+  // The key of `lock run --hold-at-least` holds the lock too, until its lease expires.
+  const ids = [showId(lease), BigInt.asUintN(64, BigInt(lease)).toString(16), "hold-at-least"];
   return slash > 0 && ids.includes(key.slice(slash + 1)) ? key.slice(0, slash).replace(/(?!^)\/(read|write)$/, "") : null;
 }
 

@@ -53,6 +53,8 @@ export async function tellsQueuesApart(browser: Browser): Promise<void> {
   for (const folder of ["read", "read", "write", "read"]) await join(`table/${folder}`, "");
   await put("blocked/readme", "");
   await join("blocked", "host-a");
+  await grant(++lastLease);
+  await put("cron/hold-at-least", "host-c", { lease: String(lastLease) });
   await join("config.seen/web", "{}");
   await repeat(70, () => join("wide", "60", true));
   await press(page, "Refresh");
@@ -63,11 +65,12 @@ export async function tellsQueuesApart(browser: Browser): Promise<void> {
   await expectQueue(page, "table", "read-write lock, 2 waiting", 2);
   await expectQueue(page, "blocked", "election or lock, 1 waiting", 1);
   await see(card(page, "blocked").getByRole("rowheader"), "blocked/readme");
-  assert.equal(await page.getByRole("region").count(), 5);
+  await expectQueue(page, "cron", "election or lock, 0 waiting", 1);
+  assert.equal(await page.getByRole("region").count(), 6);
   await screenshot(page, "queue-kinds");
 
   await repeat(120, (i) => join(`shard-${String(i).padStart(3, "0")}`, "host-b"));
-  await see(page, "1–20 of 125");
+  await see(page, "1–20 of 126");
   await press(page, "Last");
   await card(page, "shard-119").waitFor();
   await search(page, "d-07");
