@@ -150,7 +150,8 @@ Co<void> Lease::KeepAlive(std::shared_ptr<State> state, Duration round_trip) {
   Core& core = *state->core;
   Backoff pause;
   int timeouts = 0;
-  co_await core.Sleep(Duration(state->ttl_ns / 3));
+  // A grant that had to wait for the end of an outage has already used a part of its TTL.
+  co_await core.Sleep(std::max(Duration(state->ttl_ns / 3) - round_trip, Duration::zero()));
   while (true) {
     while (core.clock().Now() > state->renew_until)
       co_await core.Sleep(Duration(state->ttl_ns / 100));
