@@ -32,6 +32,12 @@ bool ListsCommand(std::span<const std::string_view> list, std::string_view comma
 }  // namespace
 
 void CheckNamespaceScope(std::string_view command, const CLI::App& flags, GlobalOptions& options) {
+  // Processes with and without the CR would each elect a leader.
+  if (options.key_namespace.ends_with('\r')) {
+    throw Failure(kBadArguments,
+                  "the namespace ends in a carriage return; convert the file that sets it to LF "
+                  "line endings");
+  }
   if (options.key_namespace.empty() || ListsCommand(kNamespacedCommands, command)) return;
   const CLI::Option* const flag = flags.get_option("--namespace");
   const char* const variable = std::getenv(flag->get_envname().c_str());

@@ -5,6 +5,7 @@
 
 #include "client/core/key_calls.h"
 #include "client/core/lease.h"
+#include "client/core/outcome.h"
 #include "client/recipes/key_watch.h"
 #include "client/recipes/observer.h"
 
@@ -33,12 +34,28 @@ Co<absl::StatusOr<TxnResult>> SendStepDown(Core& core, const Candidate& leader, 
 
 Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string name,
                                                       Duration timeout) {
-  Co<absl::StatusOr<std::optional<Candidate>>> read = ReadLeader(core, std::move(name), timeout);
-  absl::StatusOr<std::optional<Candidate>> leader = co_await read;
+  absl::StatusOr<std::optional<Candidate>> leader;
+  while (true) {
+    Co<absl::StatusOr<std::optional<Candidate>>> read = ReadLeader(core, name, timeout);
+    leader = co_await read;
+    if (!IsTemporary(leader.status())) break;
+    co_await core.Sleep(PauseAfter(leader.status()));
+  }
   if (!leader.ok() || !leader->has_value()) co_return leader;
+  if (!IsCandidateKey(name, (*leader)->fence.key)) {
+    co_return absl::FailedPreconditionError((*leader)->fence.key + " is not a candidate of " +
+                                            name);
+  }
   while (true) {
     Co<absl::StatusOr<TxnResult>> send = SendStepDown(core, **leader, timeout);
     const absl::StatusOr<TxnResult> sent = co_await send;
+    // A caller that repeated the whole step-down after an error could depose the successor too.
+    // NotFound means that the request's lease has expired in an outage.
+    if ((IsTemporary(sent.status()) && !IsOutOfSpace(sent.status())) ||
+        absl::IsNotFound(sent.status())) {
+      co_await core.Sleep(PauseAfter(sent.status()));
+      continue;
+    }
     if (!sent.ok()) co_return sent.status();
     if (!sent->succeeded) co_return leader;
     Signal deleted(&core.lane());

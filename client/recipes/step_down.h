@@ -15,6 +15,11 @@ namespace conclave::core {
 // Returns the key whose deletion asks the holder of `key` to stop.
 inline std::string StepDownKey(const std::string& key) { return key + "/step-down"; }
 
+// Returns true if a key under NAME/ is a candidate's, and not of a longer name or a reservation.
+inline bool IsCandidateKey(const std::string& name, const std::string& key) {
+  return key.find_first_not_of("-0123456789abcdef", name.size() + 1) == std::string::npos;
+}
+
 // Implements Election::StepDown. `timeout` limits each call.
 Co<absl::StatusOr<std::optional<Candidate>>> StepDown(Core& core, std::string name,
                                                       Duration timeout);

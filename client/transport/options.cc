@@ -17,7 +17,9 @@ namespace {
 
 std::string VariableOr(const char* name, const std::string& fallback = "") {
   const char* const value = std::getenv(name);
-  return value == nullptr || *value == '\0' ? fallback : value;
+  std::string text = value == nullptr ? "" : value;
+  if (text.ends_with('\r')) text.pop_back();  // from a file with CRLF line endings
+  return text.empty() ? fallback : text;
 }
 
 absl::Status InvalidVariable(std::string_view name, std::string_view problem) {

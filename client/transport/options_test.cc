@@ -35,7 +35,7 @@ TEST(OptionsFromEnvironmentTest, ReadsTheVariablesOfConclavectl) {
   const ClientOptions options =
       OptionsWith({"ETCDCTL_ENDPOINTS=a:1, http://b:2,unix:/c,", "ETCDCTL_INSECURE_TRANSPORT=false",
                    "ETCDCTL_CERTS_DIR=app", "ETCDCTL_CACERT=other.crt", "ETCDCTL_USER=ada:p:w",
-                   "ETCDCTL_COMMAND_TIMEOUT=1m30s", "ETCDCTL_NAMESPACE=team/"},
+                   "ETCDCTL_COMMAND_TIMEOUT=1m30s", "ETCDCTL_NAMESPACE=team/\r"},
                   &keys)
           .value();
   EXPECT_THAT(options.endpoints, testing::ElementsAre("https://a:1", "http://b:2", "unix:/c"));

@@ -25,7 +25,7 @@ pid_t ExitedChild() {
 }  // namespace
 
 void HealthFlags::AddTo(Flags& flags) {
-  flags.Text("--health-check", command, "step down when this shell command keeps failing");
+  flags.Texts("--health-check", commands, "step down when this shell command keeps failing");
   flags.Seconds("--health-interval", interval, "time between checks, and the time limit of each");
   flags.Number("--health-retries", retries, "failures in a row that cause the step-down");
   flags.Seconds("--health-start-period", start_period,
@@ -33,7 +33,10 @@ void HealthFlags::AddTo(Flags& flags) {
 }
 
 void HealthFlags::Validate() const {
-  if (command.empty() && *this != HealthFlags()) {
+  if (commands.size() > 1 || (commands.size() == 1 && commands[0].empty())) {
+    throw Failure(kBadArguments, "--health-check takes one command, which must not be empty");
+  }
+  if (commands.empty() && *this != HealthFlags()) {
     throw Failure(kBadArguments, "the other --health flags need --health-check");
   }
   if (interval->count() <= 0 || retries <= 0) {
@@ -53,7 +56,7 @@ HealthCheck::~HealthCheck() {
 }
 
 void HealthCheck::Poll(pid_t guardian) {
-  if (flags_.command.empty()) return;
+  if (flags_.commands.empty()) return;
   if (running_ > 0) Collect();
   for (pid_t child = 0; (child = ExitedChild()) > 0 && child != guardian && child != running_;) {
     waitpid(child, nullptr, 0);
@@ -66,7 +69,7 @@ void HealthCheck::Start() {
   const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
   // The standard output belongs to the guarded command.
   const absl::StatusOr<pid_t> pid = SpawnGroup(
-      {"/bin/sh", "-c", "exec >/dev/null; " + flags_.command}, input.get(), -1, signals_);
+      {"/bin/sh", "-c", "exec >/dev/null; " + flags_.commands[0]}, input.get(), -1, signals_);
   if (!pid.ok()) return CountFailure(std::string(pid.status().message()));
   running_ = *pid;
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/options.h"
@@ -15,7 +16,7 @@
 namespace conclave::ctl {
 
 struct HealthFlags {
-  std::string command;  // empty for no check
+  std::vector<std::string> commands;  // one, or none for no check
   std::optional<std::chrono::nanoseconds> interval = std::chrono::seconds(5);
   std::optional<std::chrono::nanoseconds> start_period = std::chrono::seconds(0);
   std::int64_t retries = 3;

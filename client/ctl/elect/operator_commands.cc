@@ -11,14 +11,19 @@
 #include <nlohmann/json.hpp>
 #include "client/ctl/elect/commands.h"
 #include "client/ctl/go_text.h"
+#include "client/ctl/reservation.h"
+#include "client/recipes/step_down.h"
 #include "conclave/election.h"
 
 namespace conclave::ctl {
 namespace {
 
 struct ElectionQueue {
-  std::vector<KeyValue> candidates;     // the leader first
-  wire::LeaseTimeToLiveResponse lease;  // the leader's
+  std::vector<KeyValue> candidates;          // the oldest first
+  std::string no_leader = {};                // the reason, if there is no leader
+  wire::LeaseTimeToLiveResponse lease = {};  // the leader's
+
+  bool Leads(const KeyValue& pair) const { return no_leader.empty() && &pair == candidates.data(); }
 };
 
 // Returns true for JSON and false for text.
@@ -30,12 +35,25 @@ bool ElectionAsJson(const Tool& tool) {
                 "Use simple or json.");
 }
 
+// Returns why the oldest key is no leader, or an empty string.
+std::string BlockageOf(const std::string& name, const KeyValue& oldest) {
+  const std::string key = "the key " + Quoted(oldest.key);
+  if (oldest.lease == 0)
+    return key + " has no lease and never expires; delete it or use another name";
+  if (oldest.key == ReservationKey(name)) return key + " reserves it until --hold-at-least is over";
+  return core::IsCandidateKey(name, oldest.key) ? "" : key + " belongs to a longer name";
+}
+
 ElectionQueue ReadElection(Tool& tool, const std::string& name) {
   const auto listing =
       tool.client().List(Keys::Prefix(name + "/"), {.order = Order::kByCreation}).Wait();
   if (!listing.ok()) tool.Fail(listing.status());
-  ElectionQueue queue{.candidates = listing->pairs, .lease = {}};
-  if (queue.candidates.empty() || queue.candidates[0].lease == 0) return queue;
+  ElectionQueue queue{.candidates = listing->pairs};
+  queue.no_leader =
+      listing->pairs.empty() ? "there are no candidates" : BlockageOf(name, listing->pairs[0]);
+  std::erase_if(queue.candidates,
+                [&name](const KeyValue& pair) { return !BlockageOf(name, pair).empty(); });
+  if (!queue.no_leader.empty()) return queue;
   wire::LeaseTimeToLiveRequest request;
   request.set_id(queue.candidates[0].lease);
   queue.lease = tool.Call<wire::LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", request);
@@ -44,11 +62,8 @@ ElectionQueue ReadElection(Tool& tool, const std::string& name) {
 }
 
 void RequireLeader(const std::string& name, const ElectionQueue& queue) {
-  if (queue.candidates.empty()) throw Failure(kError, Quoted(name) + " has no candidates");
-  if (queue.candidates[0].lease != 0) return;
-  throw Failure(kError, fmt::format("the key {} blocks the election, because it has no lease and "
-                                    "never expires; delete it or use another name",
-                                    Quoted(queue.candidates[0].key)));
+  if (queue.no_leader.empty()) return;
+  throw Failure(kError, fmt::format("{} has no leader: {}", Quoted(name), queue.no_leader));
 }
 
 void PrintElectionJson(const ElectionQueue& queue) {
@@ -56,9 +71,9 @@ void PrintElectionJson(const ElectionQueue& queue) {
   Json all{{"leader", nullptr}, {"waiting", Json::array()}};
   for (const KeyValue& pair : queue.candidates) {
     const Json candidate{{"value", pair.value}, {"token", pair.create_revision}, {"key", pair.key}};
-    if (&pair != queue.candidates.data()) {
+    if (!queue.Leads(pair)) {
       all["waiting"].push_back(candidate);
-    } else if (pair.lease != 0) {
+    } else {
       all["leader"] = candidate;
       all["leader"]["ttl_seconds"] = queue.lease.grantedttl();
       all["leader"]["seconds_left"] = queue.lease.ttl();
@@ -71,9 +86,9 @@ void PrintElectionText(const ElectionQueue& queue) {
   for (const KeyValue& pair : queue.candidates) {
     const std::string candidate = fmt::format("{}, token {}, key {}", Quoted(pair.value),
                                               pair.create_revision, Quoted(pair.key));
-    if (&pair != queue.candidates.data()) {
+    if (!queue.Leads(pair)) {
       Print(fmt::format("waiting  {}\n", candidate));
-    } else if (pair.lease != 0) {
+    } else {
       Print(fmt::format("leader   {}, {} of {} s left\n", candidate, queue.lease.ttl(),
                         queue.lease.grantedttl()));
     }
@@ -94,7 +109,8 @@ int AskToStepDown(Tool& tool, const std::string& name) {
   const bool json = ElectionAsJson(tool);
   const ElectionQueue before = ReadElection(tool, name);
   RequireLeader(name, before);
-  const std::string leader = Quoted(before.candidates[0].value);
+  const KeyValue& oldest = before.candidates[0];
+  const std::string leader = Quoted(oldest.value.empty() ? oldest.key : oldest.value);
   const auto limit = std::chrono::ceil<std::chrono::seconds>(
       std::chrono::seconds(before.lease.grantedttl()) + tool.client().timeout());
   Future<std::optional<Candidate>> request = Election(tool.client(), name).StepDown();
@@ -102,17 +118,21 @@ int AskToStepDown(Tool& tool, const std::string& name) {
     PrintNotice(fmt::format("waiting up to {} s for {} to stop", limit.count(), leader));
   }
   if (!request.WaitFor(limit)) {
-    throw Failure(kError, fmt::format("{} still leads; etcd's clients and releases before 0.4.0 "
-                                      "ignore the request, so stop that process instead",
-                                      leader));
+    throw Failure(kError,
+                  fmt::format("cannot confirm that {} has stepped down; etcd's clients and "
+                              "releases before 0.4.0 ignore the request, so check with --status",
+                              leader));
   }
   const absl::StatusOr<std::optional<Candidate>> former = request.Wait();
   if (!former.ok()) tool.Fail(former.status());
-  if (!json)
-    Print(fmt::format("{} has stepped down\n", *former ? Quoted((*former)->value) : leader));
-  const ElectionQueue after = ReadElection(tool, name);
-  (json ? PrintElectionJson : PrintElectionText)(after);
-  if (after.candidates.empty()) Warn("no other candidate was waiting");
+  if (!json) Print(leader + " has stepped down\n");
+  try {
+    const ElectionQueue after = ReadElection(tool, name);
+    (json ? PrintElectionJson : PrintElectionText)(after);
+    RequireLeader(name, after);
+  } catch (const Failure& failure) {
+    Warn(failure.what());  // the step-down itself has succeeded
+  }
   return kDone;
 }
 

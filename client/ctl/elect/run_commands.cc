@@ -46,7 +46,7 @@ class RunCommand : public Command {
   }
 
   int Run(Tool& tool, const Words& words) override {
-    if (words.before.size() != 1 || words.after.empty()) {
+    if (words.before.size() != 1 || words.before[0].empty() || words.after.empty()) {
       throw Failure(kBadArguments, "`run` takes a name, -- and a command",
                     "For example: conclavectl lock run backups -- rsync -a /data /backup");
     }

@@ -77,6 +77,25 @@ TEST_F(StepDownTest, ReturnsNoCandidateWithoutALeader) {
   EXPECT_FALSE(Await(Election("admin").StepDown()).value().has_value());
 }
 
+TEST_F(StepDownTest, RejectsTheLeaderOfALongerName) {
+  const Hold leader = Lead("a");
+  const auto former = Await(conclave::Election(client("admin"), "jobs").StepDown());
+  EXPECT_TRUE(absl::IsFailedPrecondition(former.status())) << former.status();
+}
+
+TEST_F(StepDownTest, SlowGrantCausesNoStopRequest) {
+  const conclave::Client a = client("a");
+  ASSERT_TRUE(Await(a.Get("connect")).ok());
+  for (size_t i = 0; i < world().size(); ++i) {
+    world().network().Clog(world().member(i).end(), process("a").end(),
+                           world().scheduler().Now() + Milliseconds(3600));
+  }
+  const Hold leader = Await(conclave::Election(a, kName).Campaign()).value();
+  const Waiting<void> stops(leader.StopRequested());
+  Run(kTtl);
+  EXPECT_FALSE(stops.done());
+}
+
 TEST_F(StepDownTest, WatchdogFiresOnlyWithoutProgress) {
   const Hold leader = Lead("a");
   const Waiting<Hold> next = Stand("b");

@@ -130,7 +130,7 @@ class FailoverTest(ToolTest):
         watcher = self.watcher_of(holder)
         holder.kill()
         self.wait_for_exit(watcher)
-        self.assertEqual(self.status()["leader"]["key"], f"{self.name}/hold-at-least")
+        self.assertIn("reserves it until --hold-at-least", self.ctl("elect", "--step-down", self.name).stderr)
 
     def test_step_down_waits_for_the_command(self):
         leader, standby = self.start_two("--value=a\x1b\n", script=SLOW_TO_STOP)
@@ -172,11 +172,29 @@ class FailoverTest(ToolTest):
         self.assertIn("timed out after 100ms", leader.output())
         self.assertGreaterEqual(time.monotonic() - begun, 1)
 
+    def test_leader_of_a_longer_name_is_left_alone(self):
+        self.name = "outer/inner"
+        self.start_two()
+        for flag in ("--status", "--step-down"):
+            done = self.ctl("elect", flag, "outer")
+            self.assertEqual((done.returncode, done.stdout), (1, ""))
+            self.assertIn("belongs to a longer name", done.stderr)
+        self.check_still_leads()
+
+    def test_step_down_outlasts_a_rate_limit(self):
+        limits = pathlib.Path("limits.json").absolute()
+        limits.write_text(json.dumps({"limits": [{"per": "all", "methods": ["KV/Txn"], "requests": "1/s"}]}))
+        cluster = self.enterContext(Cluster(Binary.of(SERVER), flags=(f"--rate-limits-file={limits}",)))
+        self.environment = self.environment | {"ETCDCTL_ENDPOINTS": cluster.endpoints[0]}
+        leader = self.run_command()
+        leader.expect("leads")
+        self.assertEqual((self.ctl("elect", "--step-down", self.name).returncode, leader.wait(HANG_LIMIT_S)), (0, 5))
+
     def test_election_without_candidates_is_an_error(self):
         for flag in ("--status", "--step-down"):
             done = self.ctl("elect", flag, self.name)
-            self.assertEqual((done.returncode, done.stderr), (1, f'Error: "{self.name}" has no candidates\n'))
+            self.assertEqual((done.returncode, done.stderr), (1, f'Error: "{self.name}" has no leader: there are no candidates\n'))
 
     def test_flags_without_effect_are_rejected(self):
-        for flags in (["--failover-delay=1"], [FAST, "--failover-delay=6"], ["--health-retries=1"]):
+        for flags in (["--failover-delay=1"], [FAST, "--failover-delay=6"], ["--health-retries=1"], ["--health-check", ""]):
             self.assertEqual(self.ctl("elect", "run", *flags, self.name, "--", "true").returncode, 128, flags)

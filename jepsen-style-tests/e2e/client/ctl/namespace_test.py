@@ -33,6 +33,10 @@ class NamespaceTest(ToolTest):
     def outside(self, *arguments: object) -> list[str]:
         return self.inside("--namespace=", *arguments)
 
+    def test_carriage_return_is_rejected(self) -> None:
+        self.environment["ETCDCTL_NAMESPACE"] += "\r"
+        self.assertIn("carriage return", self.ctl("elect", "run", "a", "--", "true").stderr)
+
     def test_keys(self) -> None:
         self.assertEqual(self.inside("put", "a", "1", "--prev-kv"), ["OK", "a", "of-team/a"])
         for flags in ("--prefix", "--from-key", "--prefix --stream", "--prefix --min-revision=1"):
