@@ -14,7 +14,7 @@ conclave_program(conclave-sim
 set(simulate conclave-sim --jobs 2)
 conclave_add_test(sim_fixed LABELS sim load COMMAND ${simulate} --seeds 100)
 conclave_add_test(sim_regressions LABELS sim load COMMAND ${simulate} --seed-file "${CMAKE_CURRENT_SOURCE_DIR}/regression_seeds.txt")
-conclave_add_test(sim_same_trace LABELS sim load ci COMMAND ${simulate} --seeds 50 --twice)
+conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seeds 50 --twice)
 # A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
 # watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.
 conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --seeds 200 --kills 1
