@@ -26,17 +26,7 @@ foreach(target IN ITEMS conclave_client_transport conclave_client_transport_same
   endif()
 endforeach()
 
-if(CONCLAVE_MISSING_PARSERS)
-  # The parent has not yet declared what it links. So the error is a build step, which precedes any target that links conclave::client.
-  list(JOIN CONCLAVE_MISSING_PARSERS ", " missing)
-  message(STATUS "conclave::core is available. conclave::client also needs: ${missing}")
-  add_custom_target(conclave_missing_parsers
-    COMMAND "${CMAKE_COMMAND}" -E echo "error: conclave::client needs libraries that CMake did not find: ${missing}."
-      "Install them and run CMake again, or link conclave::core, which has keys, elections and locks."
-    COMMAND "${CMAKE_COMMAND}" -E false
-    VERBATIM)
-  add_dependencies(conclave_user_client conclave_missing_parsers)
-else()
+if(NOT CONCLAVE_MISSING_PARSERS)
   # The reader compiles toml++ from its headers with settings of its own, so it does not link the target.
   target_include_directories(conclave_config_text_same SYSTEM PRIVATE
     $<TARGET_PROPERTY:tomlplusplus::tomlplusplus,INTERFACE_INCLUDE_DIRECTORIES>)

@@ -53,6 +53,17 @@ def check_parsers(folder: str) -> None:
     error = must_fail("conclave::client needs libraries", "ninja", "-C", folder, f"CMakeFiles/leader.dir{EXAMPLE}/leader.cc.o")
     assert all(f" {name} (" in error for name in HIDE_PARSER) and " RE2 (" not in error, error
 
+    # A parent may define these two targets after it has added Conclave.
+    late = pathlib.Path(folder, "late")
+    late.mkdir()
+    lines = ["cmake_minimum_required(VERSION 3.25)", "project(late CXX)", f'add_subdirectory("{SOURCE}" conclave)',
+             f'add_executable(leader "{EXAMPLE}/leader.cc")', "target_link_libraries(leader conclave::client)",
+             *(f'add_library({name} STATIC "{EXAMPLE}/leader.cc")' for name in ("yaml", "pcre2-8"))]
+    (late / "CMakeLists.txt").write_text("\n".join(lines))
+    run("cmake", "-G", "Ninja", "-S", str(late), "-B", f"{late}/build", HIDE_PARSER["libyaml"])
+    steps = run("ninja", "-C", f"{late}/build", "-t", "commands", "leader")
+    assert "did not find" not in steps and {"libyaml.a", "libpcre2-8.a"} <= set(steps.splitlines()[-1].split()), steps
+
     # Only a parent project joins all sources of these libraries, so our own build misses local names that collide.
     run("ninja", "-C", folder, "conclave_client_protos_headers")
     units = [line for line in commands.splitlines() if re.search(r" -c .*conclave_client_(core|recipes)_same\.dir/Unity/(?!unity_released)", line)]
