@@ -467,10 +467,10 @@ absl::StatusOr<HashWork> MvccStore::PrepareHashKv(int64_t revision) const {
   };
 }
 
-LeaseKeysWork MvccStore::PrepareLeaseKeys() const {
+LeaseKeysWork MvccStore::PrepareLeaseKeys(int64_t lease) const {
   CHECK_MSG(keys_->drain.empty(), "a read in the middle of a drain");
-  return [view = engine_->NewView()](absl::FunctionRef<bool(std::string_view)> each) {
-    return Lessor::EachKey(*view, each);
+  return [view = engine_->NewView(), lease](absl::FunctionRef<bool(std::string_view)> each) {
+    return lease == 0 ? Lessor::EachKey(*view, each) : Lessor::EachKeyOf(*view, lease, {}, each);
   };
 }
 

@@ -81,7 +81,7 @@ class MvccStore final : public Store {
                                       etcdserverpb::TxnResponse* response) const override;
   TxnWork PrepareTxn(const etcdserverpb::TxnRequest& request) const override;
   absl::StatusOr<HashWork> PrepareHashKv(int64_t revision) const override;
-  LeaseKeysWork PrepareLeaseKeys() const override;
+  LeaseKeysWork PrepareLeaseKeys(int64_t lease) const override;
   HashWork PrepareHash() const override;
   StoreView ViewAll() const override;
   std::vector<etcdserverpb::Member> Members() const override { return members_.List(); }

@@ -249,7 +249,8 @@ class Store : public History {
                                               etcdserverpb::TxnResponse* response) const = 0;
   // The same as of now, to be read on another lane, however much it is.
   virtual TxnWork PrepareTxn(const etcdserverpb::TxnRequest& request) const = 0;
-  virtual LeaseKeysWork PrepareLeaseKeys() const = 0;
+  // Covers one lease, or all leases if `lease` is 0.
+  virtual LeaseKeysWork PrepareLeaseKeys(int64_t lease) const = 0;
   // Over the history up to `revision`, 0 for the newest, of the state as it is now.
   virtual absl::StatusOr<HashWork> PrepareHashKv(int64_t revision) const = 0;
   // Over everything that is replicated; equal on members at equal applied_index().

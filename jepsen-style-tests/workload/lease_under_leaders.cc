@@ -8,13 +8,11 @@
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "jepsen-style-tests/workload/lease.h"
 #include "jepsen-style-tests/workload/requests.h"
+#include "kvstore/proto/timer_lease.h"
 
 namespace conclave::sim {
 
 namespace {
-
-// In a healthy cluster a lease that nobody renews ends so long after its TTL at the latest.
-constexpr Duration kExpirySlack = Seconds(4);
 
 // Of the leases that see the leader change: the TTL, and after how long what happens. By then the
 // rules are sure of checkpoints that leave half the TTL at most.
@@ -36,7 +34,7 @@ class LeaseUnderLeaders : public Lease {
   Co<void> FinalReads(Session& session) override;
 
  private:
-  Co<void> HandOver(Session& session);
+  Co<void> HandOver(Session& session, bool timers);
   Co<void> ComeAndGo(Session& session);
   Co<void> MoveLeader(Session& session);
 
@@ -47,14 +45,22 @@ class LeaseUnderLeaders : public Lease {
 
 // Two leases see the leader change late in their lives. One was left alone and has no more than the
 // rest of its time left; the other was renewed just before and has all of it.
-Co<void> LeaseUnderLeaders::HandOver(Session& session) {
-  const auto alone = co_await session.LeaseGrant(0, kHandedOverTtlS);
+Co<void> LeaseUnderLeaders::HandOver(Session& session, bool timers) {
+  const auto new_id = [&] { return timers ? kv::TimerLeaseId(session.random().Next()) : 0; };
+  const auto alone = co_await session.LeaseGrant(new_id(), kHandedOverTtlS);
   if (alone.ok()) co_await session.Put(Key(0), session.UniqueValue(), alone.response.id());
-  const auto renewed = co_await session.LeaseGrant(0, kHandedOverTtlS);
+  const auto renewed = co_await session.LeaseGrant(new_id(), kHandedOverTtlS);
   co_await session.Sleep(kRenewedAfter);
   if (renewed.ok()) co_await session.LeaseKeepAlive(renewed.response.id());
   co_await session.Sleep(kHandedOverAfter);
   co_await MoveLeader(session);
+  if (timers && alone.ok()) {
+    const auto left = co_await session.LeaseTimeToLive(alone.response.id(), /*keys=*/false);
+    if (left.ok() && left.response.ttl() > kHandedOverTtlS / 2) {
+      world().Report(fmt::format("leases: timer restarted: {:x} has {} s of {} s left",
+                                 alone.response.id(), left.response.ttl(), kHandedOverTtlS));
+    }
+  }
   co_await session.Sleep(kSeenAfter);
 }
 
@@ -91,10 +97,9 @@ Co<void> LeaseUnderLeaders::FinalReads(Session& session) {
   const bool checkpoints = world().options().member.node.leases.checkpoint_step_min <= Seconds(2);
   if (session.random().OneIn(3)) {
     co_await ComeAndGo(session);
-  } else if (checkpoints) {
-    co_await HandOver(session);
   } else {
-    co_await session.Sleep(Seconds(kTtlMaxS) + kExpirySlack);
+    // With the default interval, only timer leases have checkpoints at this TTL.
+    co_await HandOver(session, /*timers=*/!checkpoints);
   }
   co_await session.Range(RangeOfPrefix(prefix()));
 }

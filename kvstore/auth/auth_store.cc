@@ -478,12 +478,15 @@ absl::Status AuthStore::CheckKeys(const Principal& principal, const RequestKeys&
 }
 
 absl::Status AuthStore::CheckReads(const Principal& principal,
-                                   const std::vector<std::string>& keys) const {
-  RequestKeys read;
-  for (const std::string& key : keys) {
-    read.uses.push_back({.span = KeySpan::Of(key, {}), .use = KeyUse::kGet});
-  }
-  return CheckKeys(principal, read);
+                                   const std::vector<std::string_view>& keys) const {
+  if (!enabled_ || principal.is_member()) return absl::OkStatus();
+  if (absl::Status status = CheckIdentity(principal); !status.ok()) return status;
+  const Rights& rights = RightsOf(principal.user);
+  const auto readable = [&rights](std::string_view key) {
+    return rights.reads.FirstMissingFrom(key) != key;
+  };
+  return rights.root || std::ranges::all_of(keys, readable) ? absl::OkStatus()
+                                                            : ErrPermissionDenied();
 }
 
 absl::Status AuthStore::CheckLease(const Principal& principal, const Lessor& lessor,

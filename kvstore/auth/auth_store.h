@@ -93,7 +93,8 @@ class AuthStore {
   // Users who may read what the request reads, and write what it writes, in both branches.
   absl::Status CheckKeys(const Principal& principal, const RequestKeys& keys) const;
   // Users who may read all of these keys; of a lease, for example.
-  absl::Status CheckReads(const Principal& principal, const std::vector<std::string>& keys) const;
+  absl::Status CheckReads(const Principal& principal,
+                          const std::vector<std::string_view>& keys) const;
   // Users who may write all keys of the lease. Reads one key per permission, not all of them.
   absl::Status CheckLease(const Principal& principal, const Lessor& lessor, int64_t lease) const;
   // All keys that a user may read, to be looked at elsewhere.

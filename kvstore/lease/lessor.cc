@@ -71,16 +71,6 @@ Instant Later(Instant from, Duration by) {
   return by < kLatestExpiry - from ? from + by : kLatestExpiry;
 }
 
-// Returns when the lease's next checkpoint is due: at `usual`, or sooner for a timer lease.
-Instant SoonerIfTimer(int64_t id, const auto& lease, Instant usual) {
-  if (!IsTimerLease(id) || lease.end == kNever || lease.checkpoint_seconds == kExpired)
-    return usual;
-  const Duration ttl = Seconds(lease.ttl_seconds);
-  const Duration known = lease.checkpoint_seconds == 0 ? ttl : Seconds(lease.checkpoint_seconds);
-  const Duration step = std::clamp(ttl / kTimerStepOfTtl, kStepMin, kTimerStepMax);
-  return step < known ? std::min(usual, lease.end - known + step) : usual;
-}
-
 }  // namespace
 
 std::string LeaseKey(int64_t id) { return IdKey(kLeasePrefix, id); }
@@ -199,7 +189,7 @@ void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) 
         shortens ? std::max<int64_t>(checkpoint.remaining_seconds, 0) : int64_t{0};
     Write(checkpoint.id, lease, batch);
     if (!promoted_) continue;
-    SetLook(checkpoint.id, lease, SoonerIfTimer(checkpoint.id, lease, CheckpointDue(lease)));
+    SetLook(checkpoint.id, lease, CheckpointDue(checkpoint.id, lease));
   }
   // Entries that are applied while this member is promoted are of its own term, so its own.
   if (shorter) under_way_.clear();
@@ -216,16 +206,24 @@ bool Lessor::Exists(int64_t id) const {
 
 std::vector<std::string> Lessor::Keys(int64_t id, std::string_view from, size_t limit) const {
   std::vector<std::string> keys;
+  EachKeyOf(*engine_, id, from, [&](std::string_view key) {
+    keys.emplace_back(key);
+    return keys.size() != limit;
+  });
+  return keys;
+}
+
+bool Lessor::EachKeyOf(const EngineReader& engine, int64_t id, std::string_view from,
+                       absl::FunctionRef<bool(std::string_view key)> each) {
   const std::string prefix = IdKey(kAttachmentPrefix, id);
-  const std::unique_ptr<Iterator> it = engine_->NewIterator();
+  const std::unique_ptr<Iterator> it = engine.NewIterator();
   it->SetBounds(prefix, id == INT64_MAX ? std::string(1, kAttachmentPrefix + 1)
                                         : IdKey(kAttachmentPrefix, id + 1));
   for (it->Seek(AttachmentKey(id, from)); it->Valid() && it->key().starts_with(prefix);
        it->Next()) {
-    keys.emplace_back(it->key().substr(prefix.size()));
-    if (keys.size() == limit) break;
+    if (!each(it->key().substr(prefix.size()))) return false;
   }
-  return keys;
+  return true;
 }
 
 bool Lessor::EachKey(const EngineReader& engine,
@@ -313,7 +311,7 @@ void Lessor::Promote(Instant now, Duration extend, const CheckpointPace& pace) {
     Lease& lease = leases_.at(id);
     lease.expiry = expiry;
     SetDue(id, lease, expiry);
-    SetLook(id, lease, SoonerIfTimer(id, lease, CheckpointDue(lease)));
+    SetLook(id, lease, CheckpointDue(id, lease));
   }
 }
 
@@ -384,7 +382,7 @@ void Lessor::StartClocks(Instant now) {
     if (found == leases_.end() || found->second.checkpoint_seconds == kExpired) continue;
     Lease& lease = found->second;
     SetEnd(id, lease, Later(now, Seconds(lease.ttl_seconds)));
-    SetLook(id, lease, SoonerIfTimer(id, lease, CheckpointDue(lease)));
+    SetLook(id, lease, CheckpointDue(id, lease));
   }
   not_started_.clear();
 }
@@ -393,7 +391,7 @@ Instant Lessor::NextExpiry() const { return by_due_.empty() ? kNever : by_due_.b
 
 // ---- Checkpoints. ----
 
-Instant Lessor::CheckpointDue(const Lease& lease) const {
+Instant Lessor::CheckpointDue(int64_t id, const Lease& lease) const {
   if (lease.end == kNever || lease.checkpoint_seconds == kExpired) return kNever;
   const bool first = lease.checkpoint_seconds == 0;
   const Duration ttl = Seconds(lease.ttl_seconds);
@@ -403,6 +401,9 @@ Instant Lessor::CheckpointDue(const Lease& lease) const {
   const bool hurries = lease.taken_over && pace_.last_tenure != Duration::max();
   if (hurries && !SEEDED_BUG(kLeaseOutlivesLeaders)) {
     step = std::min(step, std::max({kStepMin, pace_.last_tenure / 2, known_at - promoted_at_}));
+  }
+  if (IsTimerLease(id) && !SEEDED_BUG(kTimerLeaseRestarts)) {
+    step = std::min(step, std::clamp(ttl / kTimerStepOfTtl, kStepMin, kTimerStepMax));
   }
   return step < known ? known_at + step : kNever;
 }
@@ -415,7 +416,7 @@ LeaseCheckpoints Lessor::TakeCheckpoints(Instant now, size_t limit) {
     if (by_checkpoint_.empty() || by_checkpoint_.begin()->first > now) break;
     const int64_t id = by_checkpoint_.begin()->second;
     Lease& lease = leases_.at(id);
-    const Instant due = SoonerIfTimer(id, lease, CheckpointDue(lease));
+    const Instant due = CheckpointDue(id, lease);
     SetLook(id, lease, due > now ? due : kNever);
     if (due > now || lease.expiry <= now) continue;
     // 0 would mean all of it.
@@ -429,7 +430,7 @@ LeaseCheckpoints Lessor::TakeCheckpoints(Instant now, size_t limit) {
 void Lessor::DropCheckpoints() {
   for (const int64_t id : std::exchange(under_way_, {})) {
     Lease& lease = leases_.at(id);
-    SetLook(id, lease, SoonerIfTimer(id, lease, CheckpointDue(lease)));
+    SetLook(id, lease, CheckpointDue(id, lease));
   }
 }
 

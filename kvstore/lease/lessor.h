@@ -108,6 +108,9 @@ class Lessor {
   // disk.
   static bool EachKey(const EngineReader& engine,
                       absl::FunctionRef<bool(std::string_view key)> each);
+  // Does the same for the keys of one lease, beginning at `from`.
+  static bool EachKeyOf(const EngineReader& engine, int64_t id, std::string_view from,
+                        absl::FunctionRef<bool(std::string_view key)> each);
   std::optional<int64_t> GrantedTtl(int64_t id) const;
   // All ids; on the leader sorted by remaining time, elsewhere by id.
   std::vector<int64_t> List() const;
@@ -182,7 +185,7 @@ class Lessor {
   void SetDue(int64_t id, Lease& lease, Instant due);
   void SetLook(int64_t id, Lease& lease, Instant look);
   // When its next checkpoint is due; kNever if it is to run out without.
-  Instant CheckpointDue(const Lease& lease) const;
+  Instant CheckpointDue(int64_t id, const Lease& lease) const;
   // All clocks stand still until the next Promote.
   void StopClocks();
 

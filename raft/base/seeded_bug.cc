@@ -429,6 +429,8 @@ constexpr Story kStories[] = {
     {kRepairNotVerified, "a repair stores a peer's copy of a value without checking its hash",
      "scrub"},
     {kScrubSkipsValues, "the scrubber does not read the values in value files", "scrub"},
+    {kTimerLeaseRestarts, "a timer lease has no more checkpoints than any other lease",
+     "leases: timer restarted"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

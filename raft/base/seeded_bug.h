@@ -254,7 +254,8 @@
   BUG(kLargeRevokeKeepsLease, 232)      \
   /* Corrupt values. */                 \
   BUG(kRepairNotVerified, 233)          \
-  BUG(kScrubSkipsValues, 234)
+  BUG(kScrubSkipsValues, 234)           \
+  BUG(kTimerLeaseRestarts, 235)
 
 namespace conclave {
 

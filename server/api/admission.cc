@@ -120,10 +120,10 @@ absl::Status JudgeKeys(const ApiContext& context, Call& call, const kv::RequestK
 }
 
 absl::Status JudgeReads(const ApiContext& context, Call& call,
-                        const std::vector<std::string>& keys) {
+                        const google::protobuf::RepeatedPtrField<std::string>& keys) {
   if (!AsksForUsers(context) || keys.empty()) return absl::OkStatus();
   if (absl::Status status = JudgeForKeys(context, call); !status.ok()) return status;
-  return context.node->store().auth().CheckReads(call.principal(), keys);
+  return context.node->store().auth().CheckReads(call.principal(), {keys.begin(), keys.end()});
 }
 
 absl::Status JudgeLease(const ApiContext& context, Call& call, int64_t lease) {

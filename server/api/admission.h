@@ -224,7 +224,7 @@ absl::Status Judge(const ApiContext& context, Call& call, Access access);
 absl::Status JudgeKeys(const ApiContext& context, Call& call, const kv::RequestKeys& keys);
 // Whether the caller may read all of these keys; OK if there are none.
 absl::Status JudgeReads(const ApiContext& context, Call& call,
-                        const std::vector<std::string>& keys);
+                        const google::protobuf::RepeatedPtrField<std::string>& keys);
 // Whether the caller may write the keys that hang on the lease, which renewing it keeps.
 absl::Status JudgeLease(const ApiContext& context, Call& call, int64_t lease);
 

@@ -2,6 +2,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kvstore/errors.h"
 #include "raft/base/probe.h"
@@ -37,10 +38,30 @@ LeaseTimeToLiveResponse RemainingTime(kv::Store& store, const LeaseTimeToLiveReq
   }
   response.set_ttl(*remaining);
   response.set_grantedttl(*granted);
-  if (request.keys()) {
-    for (std::string& key : lessor.Keys(request.id())) response.add_keys(std::move(key));
-  }
   return response;
+}
+
+// Adds the lease's keys as of now. Reads a long list on another thread.
+void AddLeaseKeys(Node& node, LeaseTimeToLiveResponse response,
+                  LeaseKeeper::Done<LeaseTimeToLiveResponse> done) {
+  constexpr size_t kLongList = 1000;
+  std::vector<std::string> keys = node.store().lessor().Keys(response.id(), {}, kLongList);
+  if (keys.size() < kLongList) {
+    for (std::string& key : keys) response.add_keys(std::move(key));
+    return done(std::move(response));
+  }
+  const auto shared = std::make_shared<LeaseTimeToLiveResponse>(std::move(response));
+  node.long_reads().Run(
+      [shared, work = node.store().PrepareLeaseKeys(shared->id())]() mutable {
+        work([&shared](std::string_view key) {
+          shared->add_keys(key.data(), key.size());
+          return true;
+        });
+      },
+      [shared, done = std::move(done)](const absl::Status& status) mutable {
+        if (!status.ok()) return done(status);
+        done(std::move(*shared));
+      });
 }
 
 }  // namespace
@@ -167,7 +188,13 @@ void LeaseKeeper::AnswerAsLeader(const LeaseTimeToLiveRequest& request, Instant,
       [this, alive = alive_, request, done = std::move(done)](const absl::Status& status) mutable {
         if (!*alive) return;
         if (!status.ok()) return done(status);
-        done(RemainingTime(node_->store(), request, node_->lane()->Now()));
+        auto response = RemainingTime(node_->store(), request, node_->lane()->Now());
+        if (!request.keys() || response.grantedttl() == 0) return done(std::move(response));
+        AddLeaseKeys(
+            *node_, std::move(response),
+            [alive, done = std::move(done)](absl::StatusOr<LeaseTimeToLiveResponse> whole) mutable {
+              if (*alive) done(std::move(whole));
+            });
       });
 }
 

@@ -51,7 +51,7 @@ void Leases(const ApiContext& context, const CallRef& call, LeaseLeasesRequest&,
   // There may be very many.
   auto allowed = std::make_shared<bool>(false);
   context.node->long_reads().Run(
-      [work = context.node->store().PrepareLeaseKeys(), readable = auth.Reads(call->principal()),
+      [work = context.node->store().PrepareLeaseKeys(0), readable = auth.Reads(call->principal()),
        allowed]() mutable {
         *allowed = work([&readable](std::string_view key) {
           return readable.Covers(kv::KeySpan::Of(key, {}));
@@ -68,8 +68,7 @@ void TimeToLive(const ApiContext& context, const CallRef& call,
                 const LeaseTimeToLiveRequest& request, LeaseKeeper& keeper) {
   keeper.TimeToLive(request, [context, call](absl::StatusOr<LeaseTimeToLiveResponse> response) {
     if (!response.ok()) return call->Finish(response.status());
-    const absl::Status verdict =
-        JudgeReads(context, *call, {response->keys().begin(), response->keys().end()});
+    const absl::Status verdict = JudgeReads(context, *call, response->keys());
     if (!verdict.ok()) return call->Finish(verdict);
     context.node->FillHeader(response->mutable_header());
     call->Reply(*response);

@@ -132,6 +132,18 @@ TEST(LeaseServiceTest, TimeToLiveCountsDownAndNamesTheKeys) {
   EXPECT_THAT(without.keys(), IsEmpty());
 }
 
+TEST(LeaseServiceTest, TimeToLiveListsALargeLeaseWithoutTheKeysOfOthers) {
+  TestApi api;
+  for (const int64_t id : {9, 10, 11}) api.Grant(id, 3600);
+  api.Put("before", "", 9);
+  api.Put("after", "", 11);
+  std::vector<std::string> keys;
+  for (int i = 1000; i < 2100; ++i) api.Put(keys.emplace_back(std::to_string(i)), "", 10);
+  const auto response = api.Ask<LeaseTimeToLiveResponse>(kTimeToLive, WithKeys(10)).value();
+  EXPECT_EQ(response.grantedttl(), 3600);
+  EXPECT_THAT(response.keys(), ::testing::ElementsAreArray(keys));
+}
+
 TEST(LeaseServiceTest, TimeToLiveOfAnUnknownLeaseIsMinusOne) {
   TestApi api;
   const auto response = api.Ask<LeaseTimeToLiveResponse>(kTimeToLive, WithKeys(77));

@@ -125,7 +125,9 @@ class ObservedStore final : public kv::Store {
     return store_->PrepareTxn(request);
   }
   absl::StatusOr<kv::HashWork> PrepareHashKv(int64_t revision) const override;
-  kv::LeaseKeysWork PrepareLeaseKeys() const override { return store_->PrepareLeaseKeys(); }
+  kv::LeaseKeysWork PrepareLeaseKeys(int64_t lease) const override {
+    return store_->PrepareLeaseKeys(lease);
+  }
   kv::HashWork PrepareHash() const override { return store_->PrepareHash(); }
   kv::StoreView ViewAll() const override { return store_->ViewAll(); }
   std::vector<etcdserverpb::Member> Members() const override { return store_->Members(); }
