@@ -79,7 +79,7 @@ def main(options: argparse.Namespace) -> None:
 
         # The renewals continue while the voters flush.
         replica.start()
-        replica.wait_healthy()
+        replica.wait_healthy(10 * HANG_LIMIT_S)  # it must apply the delete first
         wait_for_delete(replica, options.keys)
         done.set()
         print(f"{options.keys} keys deleted in {elapsed:.1f} s, slowest keepalive {renewals.result() * 1000:.0f} ms, {peak}")
