@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "client/core/follow_members.h"
 #include "client/core/outcome.h"
 #include "client/ctl/errors/error_text.h"
 
@@ -20,10 +21,8 @@ absl::Status Explained(std::string_view operation, const absl::Status& status) {
             .advice = "Upgrade it, or use `conclavectl snapshot save`."};
   }
   if (absl::IsPermissionDenied(status)) text.advice = "A backup needs the role root.";
-  // Unusable TLS files keep their code before the first connection, so a wrong path ends the agent.
-  const bool may_pass = absl::IsFailedPrecondition(status)
-                            ? core::IsPassing(status)
-                            : core::IsTemporary(status) || absl::IsResourceExhausted(status);
+  const bool may_pass = (core::IsTemporary(status) && !core::IsTlsSetupError(status)) ||
+                        absl::IsResourceExhausted(status);
   return absl::Status(may_pass ? absl::StatusCode::kUnavailable : status.code(),
                       fmt::format("cannot {}: {}{}{}", operation, text.cause,
                                   text.advice.empty() ? "" : ". ", text.advice));
@@ -40,7 +39,7 @@ class ClusterSource : public Source {
  public:
   ClusterSource(const ClientOptions& options, const std::atomic<bool>& stopping)
       : client_(options), stopping_(stopping) {
-    client_.FollowMembers();
+    core::FollowCheckedMembers(client_);
   }
 
   absl::StatusOr<Checkpoint> Check(const conclavepb::BackupCheckpointRequest& request) override {

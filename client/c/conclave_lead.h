@@ -83,8 +83,7 @@ typedef struct cvl_term {
   int socket;
   bool ready, stopping, ended, exited, watchdog_due;
   int64_t token, stop_at, deadline, watchdog_ms;
-  char* fence;
-  char* answer;  // the line that answers the running request
+  char *fence, *answer;  // the answer is the line for the running request
   cvl_buffer in, out;
   char error[400];
 } cvl_term;
@@ -92,8 +91,7 @@ typedef struct cvl_term {
 typedef struct conclave_lead {
   pid_t owner;
   int64_t ttl_ms;
-  char* arguments[16];
-  char** environment;
+  char *arguments[16], **environment;
   int wake;       // an eventfd that interrupts the thread's poll
   int cancelled;  // atomic
   bool running;   // the thread has not been joined
@@ -101,6 +99,7 @@ typedef struct conclave_lead {
   pthread_cond_t changed;
   pthread_mutex_t mutex;  // guards the fields below
   bool requesting;
+  char members[8192];  // the latest `members` line, for the next child
   cvl_term term;
 } conclave_lead;
 
@@ -146,9 +145,7 @@ static inline bool cvl_stopping(conclave_lead* lead) {
   return lead->term.stopping || lead->term.ended || lead->term.exited || cvl_cancelled(lead);
 }
 
-static inline bool cvl_holds(const cvl_term* term) {
-  return !term->ended && cvl_now() < term->deadline;
-}
+static inline bool cvl_holds(const cvl_term* t) { return !t->ended && cvl_now() < t->deadline; }
 
 static inline void cvl_abort(cvl_term* term, const char* error) {
   if (!term->error[0]) snprintf(term->error, sizeof term->error, "%s", error);
@@ -210,6 +207,8 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
     term->answer = strdup(line);
     if (!term->answer) cvl_abort(term, "out of memory");
   }
+  const bool is_list = strncmp(line, "members ", 8) == 0 && strlen(line) <= 8190;
+  if (is_list) snprintf(lead->members, sizeof lead->members, "%.8190s\n", line);
   const char* kind = cvl_text(&line);
   if (strcmp(kind, "error") == 0) {
     cvl_abort(term, *line ? cvl_text(&line) : "conclavectl failed");
@@ -314,6 +313,7 @@ static inline void cvl_clear(cvl_term* term) {
 static inline int cvl_start(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   cvl_clear(term);
+  cvl_send(lead, lead->members, strlen(lead->members));
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return errno;
   term->socket = cvl_above_standard_streams(ends[0]);

@@ -43,7 +43,8 @@ constexpr std::size_t kExitsMax = 3;
 // leadership or a compacted revision, make the controller send different requests.
 bool IsFinal(const absl::Status& status) {
   return !core::IsTemporary(status) &&
-         (absl::IsPermissionDenied(status) || absl::IsInvalidArgument(status));
+         (absl::IsPermissionDenied(status) || absl::IsInvalidArgument(status) ||
+          absl::IsResourceExhausted(status));
 }
 
 // What the controller does next. Without `write` and `stop`, it waits.

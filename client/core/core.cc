@@ -72,8 +72,9 @@ Co<void> Core::Sleep(Duration duration) {
   co_await over;
 }
 
-void Core::FollowMembers() {
-  if (!closing_ && !std::exchange(follows_members_, true)) Start(core::FollowMembers(*this));
+void Core::FollowMembers(const FollowOptions& options) {
+  if (closing_ || std::exchange(follows_members_, true)) return;
+  Start(core::FollowMembers(*this, options));
 }
 
 Co<void> Core::RunToEnd(uint64_t id, Co<void> coroutine) {

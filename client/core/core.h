@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "client/core/calls.h"
 #include "client/core/environment.h"
+#include "client/core/follow_members.h"
 #include "client/core/key_namespace.h"
 #include "client/core/key_queues.h"
 #include "client/core/operation.h"
@@ -62,7 +63,7 @@ class Core : public std::enable_shared_from_this<Core> {
   Co<absl::StatusOr<Response>> Call(CallSpec spec);
 
   // From now on (follow_members.h).
-  void FollowMembers();
+  void FollowMembers(const FollowOptions& options = {});
 
   // Runs a coroutine until it ends, or Stop or the end of the core destroys it.
   uint64_t Start(Co<void> coroutine);

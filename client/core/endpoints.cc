@@ -47,7 +47,8 @@ size_t Endpoints::count() const {
   return addresses;
 }
 
-void Endpoints::SetDiscovered(const std::vector<std::string>& endpoints, MemberCheck check) {
+void Endpoints::SetDiscovered(const std::vector<std::string>& endpoints,
+                              std::optional<MemberCheck> check) {
   check_ = check;
   discovered_.endpoints.clear();
   for (const std::string& endpoint : endpoints) {
@@ -97,9 +98,9 @@ void Endpoints::DialNext(Rotation& rotation) {
     dials_[id].endpoint = endpoint;
     dials_[id].rotation = &rotation;
     const auto told = [this, id](const absl::Status& state) { OnState(id, state); };
-    dials_[id].connection = &rotation == &given_
+    dials_[id].connection = &rotation == &given_ || !check_
                                 ? transport_->Connect(endpoint, told)
-                                : ConnectChecked(*transport_, lane_, endpoint, check_, told);
+                                : ConnectChecked(*transport_, lane_, endpoint, *check_, told);
   }
   rotation.again.Start(kHeadStart, [this, &rotation] { DialNext(rotation); });
 }

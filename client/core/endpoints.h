@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -50,7 +51,8 @@ class Endpoints {
 
   const std::vector<std::string>& given() const { return given_.endpoints; }
   // Replaces the endpoints from the member list. The given ones stay.
-  void SetDiscovered(const std::vector<std::string>& endpoints, MemberCheck check);
+  void SetDiscovered(const std::vector<std::string>& endpoints, std::optional<MemberCheck> check);
+  bool has_checked_list() const { return check_.has_value(); }
 
   // Returns an error if the client has never connected, and each endpoint is malformed or has had
   // unusable TLS files at `since` or later. An error of the files is temporary.
@@ -101,7 +103,7 @@ class Endpoints {
   Rotation discovered_;
   Rotation* first_ = &given_;  // gets the head start
   Rotation* used_ = &given_;   // has made the last connection
-  MemberCheck check_;
+  std::optional<MemberCheck> check_;
 
   std::shared_ptr<Link> current_;
   uint64_t current_dial_ = 0;  // 0 until the first connection

@@ -1,6 +1,8 @@
 #include "client/core/follow_members.h"
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -8,6 +10,7 @@
 #include "client/core/member_check.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
+#include "client/core/runtime.h"
 #include "client/transport/endpoint.h"
 
 namespace conclave::core {
@@ -59,6 +62,13 @@ Co<void> SleepWhileConnected(Calls& calls, Duration longest) {
   co_await left.Wait(longest);
 }
 
+void UseMembers(Calls& calls, const wire::MemberListResponse& members, bool checked) {
+  std::optional<MemberCheck> check;
+  if (checked) check = MemberCheck{members.header().cluster_id(), calls.has_credentials()};
+  calls.endpoints().SetDiscovered(
+      EndpointsOf(members, calls.endpoints().given(), checked && calls.has_credentials()), check);
+}
+
 }  // namespace
 
 std::vector<std::string> EndpointsOf(const wire::MemberListResponse& members,
@@ -87,7 +97,7 @@ std::vector<std::string> EndpointsOf(const wire::MemberListResponse& members,
   return endpoints;
 }
 
-Co<void> FollowMembers(Core& core) {
+Co<void> FollowMembers(Core& core, FollowOptions options) {
   Calls& calls = core.calls();
   std::string known;
   Instant changing_until = Instant::min();
@@ -102,17 +112,33 @@ Co<void> FollowMembers(Core& core) {
       continue;
     }
     pause.Reset();
-    calls.endpoints().SetDiscovered(
-        EndpointsOf(members, calls.endpoints().given(), calls.has_credentials()),
-        {.cluster_id = members.header().cluster_id(), .has_credentials = calls.has_credentials()});
-    members.clear_header();
+    UseMembers(calls, members, options.checked);
+    const uint64_t cluster_id = members.header().cluster_id();
+    members.clear_header();  // its other fields change all the time
+    members.mutable_header()->set_cluster_id(cluster_id);
     const std::string previous = std::exchange(known, members.SerializeAsString());
+    if (options.changed && previous != known) options.changed(members);
     const Instant now = core.lane().Now();
     if (!previous.empty() && previous != known) changing_until = After(now, kChangeSeries);
     const Duration interval = now < changing_until ? kListIntervalAfterChange : kListInterval;
     co_await SleepWhileConnected(calls, interval);
     co_await core.Sleep(kReadAgain);  // a proxy may close every connection at once
   }
+}
+
+void FollowCheckedMembers(const Client& client, MembersChanged changed) {
+  Core* const core = client.runtime()->core().get();
+  core->Post([core, options = FollowOptions{.checked = true, .changed = std::move(changed)}] {
+    core->FollowMembers(options);
+  });
+}
+
+void SuggestMembers(const Client& client, wire::MemberListResponse members) {
+  Core* const core = client.runtime()->core().get();
+  core->Post([core, list = std::move(members)] {
+    if (core->closing() || core->calls().endpoints().has_checked_list()) return;
+    UseMembers(core->calls(), list, /*checked=*/true);
+  });
 }
 
 }  // namespace conclave::core

@@ -87,6 +87,10 @@ absl::Status AsTemporary(absl::Status status) {
   return status;
 }
 
+bool IsTlsSetupError(const absl::Status& status) {
+  return absl::IsFailedPrecondition(status) && status.GetPayload(kTemporary).has_value();
+}
+
 Duration PauseAfter(const absl::Status& status) {
   constexpr Duration kAfterRejection = Milliseconds(500);
   // These errors say that the keys have changed, so the next request differs.

@@ -31,6 +31,9 @@ ErrorClass Classify(const absl::Status& status);
 bool IsTemporary(const absl::Status& status);
 // Returns the same code and message, in the class kRetryLater.
 absl::Status AsTemporary(absl::Status status);
+// Returns true for the temporary error of a client that has never connected because of its TLS
+// files. Tools exit for it, because the usual cause is a wrong path.
+bool IsTlsSetupError(const absl::Status& status);
 // Returns the pause before a request is repeated by a loop that has no backoff of its own.
 Duration PauseAfter(const absl::Status& status);
 

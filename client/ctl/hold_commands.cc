@@ -3,6 +3,8 @@
 #include <cstring>
 #include <optional>
 
+#include "client/core/follow_members.h"
+#include "client/ctl/await_tls_files.h"
 #include "client/ctl/command.h"
 #include "client/ctl/elect/commands.h"
 #include "client/ctl/elect/lease_flags.h"
@@ -71,9 +73,10 @@ class Elect : public Command {
     if (words.size() == 2 && listen_) {
       throw Failure(kBadArguments, "proposal given but -l is set");
     }
+    AwaitTlsFiles(tool);
     const Signals signals;
     tool.printer();
-    tool.client().FollowMembers();
+    core::FollowCheckedMembers(tool.client());
     ConnectionObserver outages = ReportOutages(tool.client(), words[0]);
     if (listen_) return Observe(tool, signals, words[0]);
     const Election election(tool.client(), words[0], {.value = words[1], .ttl = kElectTtl});
@@ -120,9 +123,10 @@ class Lock : public Command {
                     "lock takes a lock name argument and an optional command to execute");
     }
     const std::chrono::milliseconds ttl = TtlOf(ttl_s_);
+    AwaitTlsFiles(tool);
     const Signals signals;
     tool.printer();
-    tool.client().FollowMembers();
+    core::FollowCheckedMembers(tool.client());
     ConnectionObserver outages = ReportOutages(tool.client(), words[0]);
     std::optional<int> signal;
     const auto hold =

@@ -5,8 +5,10 @@
 #include <stdexcept>
 #include <thread>
 
+#include "client/core/follow_members.h"
 #include "client/core/outcome.h"
 #include "client/core/runtime.h"
+#include "client/ctl/await_tls_files.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
 
@@ -129,7 +131,10 @@ class KeepAlive : public Command {
     const std::int64_t id =
         LeaseOf(OnlyWord(words, "lease keep-alive command needs lease ID as argument"));
     Printer& printer = tool.printer();
-    if (!once_) tool.client().FollowMembers();
+    if (!once_) {
+      AwaitTlsFiles(tool);
+      core::FollowCheckedMembers(tool.client());
+    }
     auto alive_until = Clock::now() + std::chrono::hours(24);
     std::chrono::nanoseconds timeout = tool.options().command_timeout;
     std::chrono::nanoseconds longest_timeout = timeout;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
+#include "client/core/follow_members.h"
 #include "client/ctl/command.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/key_range.h"
@@ -267,8 +268,8 @@ class MakeMirror : public Command {
     const ClientOptions destination = ClientOptionsOf(destination_);
     AllowProbes(destination.endpoints, destination.tls);
     const Client target(destination);
-    source.FollowMembers();
-    target.FollowMembers();
+    core::FollowCheckedMembers(source);
+    core::FollowCheckedMembers(target);
     Mirror(source, Destination(target, static_cast<std::size_t>(operations_max_)), prefix_,
            destination_prefix_)
         .Run(revision_);

@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "absl/strings/str_join.h"
+#include "client/core/follow_members.h"
 #include "client/core/outcome.h"
 #include "client/core/restore_detector.h"
 #include "client/ctl/command.h"
@@ -92,7 +93,7 @@ class Following {
         command_(std::move(command)) {}
 
   void Run() {
-    client_.FollowMembers();
+    core::FollowCheckedMembers(client_);
     int rejected_tokens = 0;
     while (true) {
       const std::shared_ptr<WatchStream> stream = Open();

@@ -157,13 +157,14 @@ Verdict StartFollower(Scene& s) {
   };
 }
 
-enum class OnPermanent { kReportsIt, kRetries, kUnspecified };
+enum class OnPermanent { kReportsIt, kRetries, kLeavesKeyToItsLease };
 
 struct Subject {
   const char* name;
   Verdict (*start)(Scene&);
   OnPermanent on_permanent = OnPermanent::kReportsIt;
   bool starts_during_fault = true;  // false if a call with a time limit creates it
+  bool starts_before_fault = true;  // false if it would have completed by then
 };
 
 const Subject kSubjects[] = {
@@ -178,7 +179,7 @@ const Subject kSubjects[] = {
     {"Barrier", [](Scene& s) { return Completes(Barrier(s.client, "barrier").Pass()); }},
     {"EndedRollout",
      [](Scene& s) { return Completes(ConfigStore(s.client).RunRollout("app", {.version = 1})); },
-     OnPermanent::kUnspecified},
+     OnPermanent::kReportsIt, true, false},
     {"ConfigReader", StartConfigReader, OnPermanent::kRetries},
     {"ConnectionObserver", StartConnectionObserver, OnPermanent::kRetries},
     {"FollowMembers", StartFollower, OnPermanent::kRetries},
@@ -186,15 +187,15 @@ const Subject kSubjects[] = {
     {"GroupMember", StartGroupMember, OnPermanent::kRetries, false},
     {"KeptHold", StartKeptHold, OnPermanent::kRetries, false},
     {"DeletedHold", StartDeletedHold, OnPermanent::kRetries, false},
-    {"DroppedHold", StartDroppedHold<false>, OnPermanent::kUnspecified, false},
-    {"DroppedHoldOfSession", StartDroppedHold<true>, OnPermanent::kUnspecified, false}};
+    {"DroppedHold", StartDroppedHold<false>, OnPermanent::kLeavesKeyToItsLease, false},
+    {"DroppedHoldOfSession", StartDroppedHold<true>, OnPermanent::kLeavesKeyToItsLease, false}};
 
 class ErrorClassesTest : public testing::TestWithParam<Subject> {
  protected:
   // Applies the fault to a running object, and to one that starts. It outlasts a call's time limit.
   static void Expect(const ScriptedMember& fault, const absl::Status& expected) {
     for (const bool from_start : {false, true}) {
-      if (from_start && !GetParam().starts_during_fault) continue;
+      if (!(from_start ? GetParam().starts_during_fault : GetParam().starts_before_fault)) continue;
       SCOPED_TRACE(testing::Message() << fault.connect_error << ", " << fault.call_error << " for "
                                       << fault.failing_methods << ", from start: " << from_start);
       Scene scene;
@@ -241,8 +242,9 @@ TEST_P(ErrorClassesTest, SurvivesRepeatedlyOutdatedTokens) {
 TEST_P(ErrorClassesTest, ReportsOrRetriesPermanentErrors) {
   const OnPermanent reaction = GetParam().on_permanent;
   for (const auto& [error_class, error] : kErrors) {
-    if (error_class != kPermanent || reaction == OnPermanent::kUnspecified) continue;
-    Expect({.call_error = error}, reaction == OnPermanent::kRetries ? absl::OkStatus() : error);
+    if (error_class != kPermanent) continue;
+    Expect({.call_error = error},
+           reaction == OnPermanent::kReportsIt ? error : OkIf(reaction == OnPermanent::kRetries));
   }
 }
 

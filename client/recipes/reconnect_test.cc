@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "client/core/follow_members.h"
 #include "client/core/scripted_cluster.h"
 
 namespace conclave::core {
@@ -18,7 +19,7 @@ class ReconnectTest : public testing::Test {
   Client Follower(const ClientOptions& options, const std::vector<std::string>& advertised) {
     cluster_.advertised = advertised;
     Client client = cluster_.NewClient(options);
-    client.FollowMembers();
+    FollowCheckedMembers(client);
     cluster_.Run(Milliseconds(100));
     return client;
   }
@@ -126,6 +127,37 @@ TEST_F(ReconnectTest, DoesNotLeaveTlsOrATunnelForPlainText) {
   EXPECT_FALSE(Read(tls).ok());
   EXPECT_FALSE(Read(tunnel).ok());
   EXPECT_EQ(cluster_.members.size(), 2U);
+}
+
+TEST_F(ReconnectTest, FollowMembersTrustsTheListAsInEarlierReleases) {
+  cluster_.advertised = {"http://m:1"};
+  const Client client = cluster_.NewClient({.endpoints = {"127.0.0.1:1"}, .token = "t"});
+  client.FollowMembers();
+  cluster_.Run(Milliseconds(100));
+  Stop("127.0.0.1:1");
+  cluster_.Set("m:1", {.cluster_id = 2});  // restored from a backup
+  EXPECT_TRUE(Read(client).ok());
+}
+
+TEST_F(ReconnectTest, ASuggestedListIsCheckedAndNeverReplacesANewerOne) {
+  wire::MemberListResponse members;
+  cluster_.advertised = {"http://old:1"};
+  const Client first = cluster_.NewClient({.endpoints = {"a:1"}});
+  FollowCheckedMembers(first, [&members](const wire::MemberListResponse& now) { members = now; });
+  cluster_.Run(Milliseconds(100));
+  first.Close();
+  const Client informed = Follower({.endpoints = {"a:1"}}, {"http://new:1"});
+  Stop("a:1");
+  const Client late = Follower({.endpoints = {"a:1"}}, {"http://new:1"});
+  cluster_.Set("old:1", {.cluster_id = 2});
+  Stop("new:1");
+  SuggestMembers(informed, members);
+  SuggestMembers(late, members);
+  cluster_.Set("new:1", {});
+  EXPECT_TRUE(Read(informed).ok());
+  EXPECT_TRUE(absl::IsUnavailable(Read(late)));
+  cluster_.Set("old:1", {});
+  EXPECT_TRUE(Read(late).ok());
 }
 
 TEST_F(ReconnectTest, PlainMembersStayPlainDespiteTlsOptions) {

@@ -14,6 +14,7 @@
 #include "absl/strings/str_split.h"
 #include "client/config/consumer.h"
 #include "client/core/descriptor.h"
+#include "client/core/follow_members.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/terminal_text.h"
@@ -150,7 +151,7 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
   };
   const auto presence =
       mode == Mode::kInstance ? config::Presence::kInstance : config::Presence::kObserver;
-  if (!once) tool.client().FollowMembers();
+  if (!once) core::FollowCheckedMembers(tool.client());
   Pollable opening(config::OpenWithConsumer(tool.client(), std::move(request), adapter, presence));
   std::array<pollfd, 3> events{
       {{signals.fd(), POLLIN, 0}, {adapter->failed_fd(), POLLIN, 0}, {opening.fd(), POLLIN, 0}}};

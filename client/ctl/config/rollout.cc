@@ -11,6 +11,8 @@
 #include <vector>
 
 #include <CLI/CLI.hpp>
+#include "client/core/follow_members.h"
+#include "client/ctl/await_tls_files.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/guard/signals.h"
@@ -94,8 +96,9 @@ class ConductAll : public Command {
     if (words.size() > 1) throw Failure(kBadArguments, "config conduct takes at most one prefix");
     const bool wants_json = WantsJson(tool);
     const std::string key = config::StageKey(words.empty() ? "" : words[0]);
+    AwaitTlsFiles(tool);
     const Signals signals;
-    tool.client().FollowMembers();
+    core::FollowCheckedMembers(tool.client());
     const ConnectionObserver outages = ReportOutages(tool.client(), key);
     const ConfigStore store(tool.client());
     Watcher watcher = tool.client().Watch(Keys::Prefix(key));
@@ -191,7 +194,7 @@ int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions opti
     };
     options.waiting = [table](const std::string& reason) { table->ShowWaiting(reason); };
   }
-  tool.client().FollowMembers();
+  core::FollowCheckedMembers(tool.client());
   std::optional<int> signal;
   const absl::StatusOr<std::string> outcome = WaitOrSignal(
       ConfigStore(tool.client()).RunRollout(name, std::move(options)), signals, signal);

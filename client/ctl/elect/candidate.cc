@@ -20,6 +20,7 @@
 #include "client/ctl/elect/fenced_requests.h"
 #include "client/ctl/elect/lease_flags.h"
 #include "client/ctl/elect/line_channel.h"
+#include "client/ctl/elect/member_memory.h"
 #include "client/ctl/elect/while_held.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/link.h"
@@ -53,6 +54,7 @@ class ServiceTerm {
       : tool_(tool),
         signals_(signals),
         channel_(channel),
+        members_(tool.client(), tool.options().endpoints),
         election_(tool.client(), name, {.value = value, .ttl = lease.ttl()}),
         waiter_(tool, signals, name, std::nullopt),
         requests_(channel),
@@ -65,6 +67,7 @@ class ServiceTerm {
   int Run() {
     while (!over_) {
       Ping();
+      members_.Report(channel_);
       if (!granted()) Campaign();
       if (hold_) ReportDeadline();
       requests_.Advance(granted() ? &*hold_ : nullptr);
@@ -176,7 +179,8 @@ class ServiceTerm {
                absl::SimpleAtoi(fields->at(1), &number) && number >= 0) {
       watchdog_ = milliseconds(number);
       if (granted()) hold_->ResetWatchdog(watchdog_);
-    } else if (status_ == kDone && (!fields || !requests_.Add(*fields))) {
+    } else if (status_ == kDone &&
+               !(fields && (members_.Restore(*fields) || requests_.Add(*fields)))) {
       Reject("malformed line " + Quoted(line.substr(0, 80)));
     }
   }
@@ -198,6 +202,7 @@ class ServiceTerm {
   Tool& tool_;
   const Signals& signals_;
   LineChannel& channel_;
+  MemberMemory members_;
   const Election election_;
   HoldWaiter waiter_;
   FencedRequests requests_;
@@ -242,7 +247,6 @@ class CandidateCommand : public Command {
       lease_.Validate();
       RequirePassword(tool.options());
       const Descriptor service = lease_.fast_failover() ? OpenService() : Descriptor();
-      tool.client().FollowMembers();
       core::KeepReady(tool.client());
       return ServiceTerm(tool, signals, channel, words.All()[0], value_, lease_, service.get())
           .Run();

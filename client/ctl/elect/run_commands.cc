@@ -7,6 +7,8 @@
 #include <string>
 
 #include "client/core/fast_failover.h"
+#include "client/core/follow_members.h"
+#include "client/ctl/await_tls_files.h"
 #include "client/ctl/elect/commands.h"
 #include "client/ctl/elect/lease_flags.h"
 #include "client/ctl/elect/while_held.h"
@@ -58,8 +60,10 @@ class RunCommand : public Command {
       throw Failure(kBadArguments, "--conflict-exit-code must be between 0 and 255");
     }
     ReserveStandardDescriptors();
+    if (!wait_) AwaitTlsFiles(tool);
     const Signals signals(Signals::Set::kForwarded);
-    tool.client().FollowMembers();  // may prompt for a password, which does not count as waiting
+    // This may prompt for a password, which does not count as waiting.
+    core::FollowCheckedMembers(tool.client());
     CommandToGuard command{.arguments = words.after, .environment = {}};
     if (lease_.fast_failover()) command.watcher = StartWatcher(tool, lease_.delay());
     HoldWaiter waiter(tool, signals, words.before[0], wait_);

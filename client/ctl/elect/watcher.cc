@@ -19,6 +19,7 @@
 
 #include "absl/strings/str_split.h"
 #include "client/core/fast_failover.h"
+#include "client/core/follow_members.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/watcher_link.h"
@@ -137,7 +138,7 @@ int RunWatcher() {
   if (fork() != 0) _exit(kDone);
 
   const Client client(settings->client);
-  client.FollowMembers();
+  core::FollowCheckedMembers(client);
   core::KeepReady(client);
   send(kSocket, &watcher_link::kReady, 1, MSG_NOSIGNAL);
   if (!AwaitProofOfDeath()) return kDone;

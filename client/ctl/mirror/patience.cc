@@ -46,8 +46,7 @@ void Patience::Wait(const absl::Status& status) {
 
 bool Patience::Passes(const absl::Status& status) {
   // A copy reports a full destination and wrong TLS files instead of waiting.
-  return core::IsTemporary(status) && !core::IsOutOfSpace(status) &&
-         !absl::IsFailedPrecondition(status);
+  return core::IsTemporary(status) && !core::IsOutOfSpace(status) && !core::IsTlsSetupError(status);
 }
 
 }  // namespace conclave::ctl

@@ -13,6 +13,8 @@ import java.util.concurrent.Executors;
 /** One campaign and its leadership, for one working thread. Needs Java 17. */
 public final class Leader implements AutoCloseable {
   private static final Path UPTIME = Path.of("/proc/uptime");
+  // Lets the next child find the cluster after its members were replaced.
+  private static volatile String members;
 
   private final Process child;
   // Writes in the background, because a paused child must not block the service.
@@ -32,6 +34,7 @@ public final class Leader implements AutoCloseable {
     String pid = Long.toString(ProcessHandle.current().pid());
     child = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name)
         .redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    if (members != null) send(members);
     new Thread(this::read, "conclave").start();
   }
 
@@ -112,6 +115,7 @@ public final class Leader implements AutoCloseable {
   }
 
   private synchronized void handle(String[] fields) throws IOException {
+    if (fields[0].equals("members")) members = String.join(" ", fields);
     if (shouldStop()) return;
     switch (fields[0]) {
       case "ready" -> error = fields[1].equals("1") ? null : "unknown protocol version";

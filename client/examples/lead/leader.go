@@ -30,6 +30,9 @@ func bootMillis() int64 {
 	return now.Nano() / 1e6
 }
 
+// members holds the line that lets the next child find the cluster after its members were replaced.
+var members atomic.Value
+
 // Term is one leadership.
 type Term struct {
 	Token   int64 // the fencing token
@@ -83,6 +86,8 @@ func (t *Term) read(output io.Reader, elected chan<- struct{}) error {
 			failure = nil
 		case kind == "ready" || kind == "error":
 			return errors.New(strings.Join(fields, " "))
+		case kind == "members":
+			members.Store(line)
 		case kind == "stop" || kind == "ended" || t.ShouldStop():
 			t.stop()
 		case kind == "ping":
@@ -119,6 +124,9 @@ func Lead(ctx context.Context, name string, fastFailover bool, work func(context
 	}
 	if err := child.Start(); err != nil {
 		return err
+	}
+	if line := members.Load(); line != nil {
+		fmt.Fprint(input, line)
 	}
 	term := &Term{input: input, answers: make(chan []string, 1)}
 	term.ctx, term.stop = context.WithCancel(ctx)

@@ -212,7 +212,8 @@ class Client {
   // Grants a lease and returns a session that keeps it alive.
   Future<Session> OpenSession(SessionOptions options = {}) const;
   // Returns true if the fencing token was still valid when the server checked it, and false for a
-  // waiter's key. The fence's key is relative to this client's Namespace.
+  // waiter's key. It accepts a waiter that it cannot tell from a holder, for example without read
+  // access to the queue (docs/guides/elections.md). The key is relative to the client's Namespace.
   Future<bool> Check(const Fence& fence) const;
   // Returns an observer of this client's connection to the cluster. Does not block or fail.
   ConnectionObserver ObserveConnection() const;

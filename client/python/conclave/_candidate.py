@@ -11,11 +11,14 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from ._errors import Cancelled, Error, RequestError, Timeout
 from ._lead import AsyncLead, Lead
-from ._term import Term, milliseconds
+from ._term import MemberLine, Term, milliseconds
 from ._waiting import Steps, Waiters, now, until
 
 RETRY_DELAY = 1.0
 SHORTAGES = (errno.EAGAIN, errno.ENOMEM, errno.EMFILE, errno.ENFILE)
+
+# The latest `members` line for each way to address a cluster. It outlives a Candidate, because a loop may call `lead` for each term.
+_member_lines: dict[tuple[str | None, ...], MemberLine] = {}
 
 
 def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float | None = None,
@@ -49,9 +52,12 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
     start = [os.fspath(program or os.environ.get("CONCLAVECTL") or "conclavectl"), "candidate"]
     start += [f"{flag}={text}" for flag, text in flags.items() if text is not None]
 
+    cluster = (flags["--endpoints"], environment.get("ETCDCTL_ENDPOINTS"), environment.get("CONCLAVE_CONTEXT"))
+    members = _member_lines.setdefault(cluster, MemberLine())
+
     def spawn(waiters: Waiters) -> Term:
         failover = ["--fast-failover", f"--pid={os.getpid()}"] if fast_failover else []
-        return Term([*start, *failover, "--", name], environment, waiters)
+        return Term([*start, *failover, "--", name], environment, waiters, members)
 
     return Candidate(name, spawn, campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5))
 

@@ -54,14 +54,21 @@ def _standard_error() -> int | None:
     return subprocess.DEVNULL
 
 
+class MemberLine:
+    """Carries the `members` line from one child to the next."""
+
+    latest = b""
+
+
 class Term:
     """One campaign and its leadership. Two threads do all I/O, so a paused child blocks no caller and an interrupt tears no line."""
 
-    def __init__(self, command: Sequence[str], environment: Mapping[str, str], waiters: Waiters) -> None:
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str], waiters: Waiters, members: MemberLine) -> None:
         self.waiters = waiters
         self.token = 0
         self.fence = ""
         self.error = ""
+        self._members = members
         self._owner = os.getpid()
         self._stop_at = self._deadline = math.inf
         self._ready = self._stopping = self._ended = self._exited = False
@@ -81,6 +88,7 @@ class Term:
 
     def start(self) -> None:
         """Begins to answer the child."""
+        self._outgoing.put(self._members.latest)
         threading.Thread(target=self._read, name="conclave-read", daemon=True).start()
 
     def deadline(self) -> float:
@@ -161,6 +169,8 @@ class Term:
         with contextlib.suppress(OSError), self._socket.makefile("rb") as lines:
             for line in lines:
                 if line.endswith(b"\n"):  # otherwise the child died within the line
+                    if line.startswith(b"members "):
+                        self._members.latest = line
                     self._handle(line.rstrip(b"\r\n").split(b" ") + [b""] * 4)
                     self.waiters.notify()
         self._socket.shutdown(socket.SHUT_RDWR)

@@ -48,13 +48,21 @@ class Reconnect(unittest.TestCase):
         [member] = self.members(1)
         late = self.folder / "late"
         commands = {"run": ["elect", "run", "a", "--", "echo", "leads"], "elect": ["elect", "b", "leads"], "lock": ["lock", "c", "echo", "leads"]}
+        commands["limited"] = ["lock", "run", "--wait=1h", "d", "--", "echo", "leads"]
         for log, words in commands.items():
-            self.start(log, member, "--certs-dir", late, *words)
+            self.start(log, member, "--certs-dir", late, f"--command-timeout={HANG_LIMIT_S}s", *words)
         for log in commands:
             self.expect(log, f"cannot read {late}/ca.crt")
         shutil.copytree(self.root, late)
         for log in commands:
             self.expect(log, "leads")
+
+    def test_a_mistyped_tls_path_ends_commands_that_retry(self):
+        [member] = self.members(1)
+        for command in ("elect run a -- true", "lock run a -- true", "elect a b", "elect -l a", "lock a", "lease keep-alive 1", "config conduct a"):
+            process = self.start(command, member, "--certs-dir", self.folder / "typo", "--command-timeout=100ms", *command.split())
+            self.assertEqual(process.wait(HANG_LIMIT_S), 1, command)
+            self.expect(command, f"Error: cannot read {self.folder}/typo/ca.crt")
 
     def test_commands_continue_on_members_that_they_were_not_given(self):
         given, other, _ = self.members(3)

@@ -7,7 +7,7 @@ import os
 import signal
 import sys
 
-from cluster import HANG_LIMIT_S, Binary
+from cluster import HANG_LIMIT_S, Binary, Cluster
 from cluster.production import ProductionCluster
 from e2e.client.lead.harness import FAR_MS, HERE, ElectionTest, Program, boot_ms, children_of, compiled_driver, eventually, exists
 from e2e.support.ctl import pause
@@ -97,6 +97,16 @@ class ScriptedCases(Cases):
         self.assertEqual(child.read(), "resign")
         child.close()
         self.assertEqual((service.read(), service.ask("state")), ("ok", "over stop"))
+
+    def test_passes_the_latest_member_list_to_the_next_child(self):
+        service, child = self.scripted_leader()
+        child.send("members old", "members a%20b 7 new")
+        service.send("resign")
+        self.assertEqual(child.read(), "resign")
+        child.close()
+        self.assertEqual(service.read(), "ok")
+        service.send("campaign")
+        self.assertEqual(self.next_child().read(), "members a%20b 7 new")
 
     def test_ended_and_error_override_the_deadline(self):
         for line in ("ended", "error broken"):
@@ -248,6 +258,16 @@ class SlowCases(Cases):
         self.assertRegex(self.service(timeout=1500).read(), "^timeout ")
         self.member.start()
         self.elected(service)
+
+    def test_a_later_term_does_not_need_the_given_endpoint(self):
+        self.use(self.enterContext(Cluster(Binary.of(SERVER), 3)))
+        service = self.leader()
+        token = service.token
+        self.member.kill()
+        eventually(lambda: service.ask("put x6b x") == "ok")
+        self.assertEqual(service.ask("resign"), "ok")
+        service.send("campaign")
+        self.assertGreater(self.elected(service).token, token)
 
     def test_on_the_production_cluster(self):
         cluster = self.enterContext(ProductionCluster(Binary.of(SERVER)))

@@ -20,10 +20,12 @@ SERVICE = ("bash", "-c", '"$0" "$1" --pid=$$ "${@:2}" <&0 & wait')
 class Child(Program):
     answers = True
     deadline = 0
+    members = ""
 
     def step(self):
-        """Returns the fields of the next line. Answers a ping, and records a deadline."""
-        fields = self.read().split(" ")
+        """Returns the fields of the next line. Answers a ping, records a deadline, and skips a member list."""
+        while (fields := self.read().split(" "))[0] == "members":
+            self.members = " ".join(fields)
         if fields[0] == "ping" and self.answers:
             try:
                 self.send("pong")
@@ -85,6 +87,18 @@ class Quick(ProtocolTest):
         first.expect_end()
         second.expect("leading")
         self.assertGreater(second.token, first.token)
+
+    def test_uses_a_member_list_only_with_the_same_endpoints(self):
+        first = self.leader()
+        eventually(lambda: first.request("get 1 k") and first.members)
+        gone = f"unix:{self.folder}/gone"
+        same, other = (self.child(f"--endpoints={gone}", f"--value={value}") for value in ("same", "other"))
+        other.send(first.members)
+        self.assertEqual(other.request("get 1 k", "failed")[1], "lost")
+        same.send(first.members.replace(self.environment["ETCDCTL_ENDPOINTS"], gone, 1))
+        first.send("resign")
+        same.expect("leading")
+        self.assertEqual(self.queue(), [b"same"])
 
     def test_requests_and_their_encoding(self):
         child = self.leader()
