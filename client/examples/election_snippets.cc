@@ -3,6 +3,7 @@
 
 // [program]
 #include <conclave/election.h>
+#include <conclave/options.h>
 
 #include <chrono>
 #include <iostream>
@@ -11,12 +12,13 @@
 
 int main(int argc, char** argv) {
   using namespace std::chrono_literals;
-  if (argc != 3) {
-    std::cerr << "usage: leader ENDPOINTS NAME\n";
+  const auto options = conclave::OptionsFromEnvironment();  // ETCDCTL_ENDPOINTS, TLS and the user
+  if (argc != 2 || !options.ok()) {
+    std::cerr << (options.ok() ? "usage: leader NAME" : options.status().ToString()) << "\n";
     return 2;
   }
-  const std::string name = argv[2];
-  const conclave::Client client(argv[1]);
+  const std::string name = argv[1];
+  const conclave::Client client(*options);
   const conclave::Election election(client, "jobs/leader", {.value = name, .ttl = 5s});
   const absl::Status error = election.Run([&](conclave::Hold& lead, const std::stop_token& stop) {
     std::cout << name << " leads with token " << lead.fence().token << "\n" << std::flush;

@@ -122,7 +122,7 @@ add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-ch
 for topic in ("first_start", "resize"):
     add(f"forming_{topic}", "e2e ci", f"e2e.forming.{topic}_test", CTL)
 add("tutorial", "e2e ci", "e2e.client.tutorial_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so")
-add("election_guide", "e2e ci", "e2e.client.election_guide_test", "conclave examples/election_snippets")
+add("election_guide", "e2e ci", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 add("lead_python", "e2e ci", "e2e.client.lead.python_test", CTL)
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
     add(f"lead_{topic}", "e2e ci", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")

@@ -5,7 +5,7 @@ import re
 import shlex
 import tempfile
 
-from cluster import Binary, Cluster
+from cluster import Binary, ProductionCluster
 from e2e.support.settings import EXAMPLES, SERVER
 from e2e.support.shell import Shell
 
@@ -16,8 +16,9 @@ def token_of(shell, name):
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster, Shell(pathlib.Path(folder), {}) as shell:
-        leader = f"{shlex.quote(EXAMPLES)}/election_snippets {cluster.endpoints[0]}"
+    with (tempfile.TemporaryDirectory() as folder, ProductionCluster(Binary.of(SERVER)) as cluster,
+          Shell(pathlib.Path(folder), cluster.environment | {"ETCDCTL_ENDPOINTS": cluster.members[0].client_url}) as shell):
+        leader = f"{shlex.quote(EXAMPLES)}/election_snippets"
         shell.run(f"{leader} a & a=$!")
         first = token_of(shell, "a")
         shell.run(f"{leader} b & kill -9 $a")
