@@ -210,7 +210,9 @@ class ErrorClassesTest : public testing::TestWithParam<Subject> {
       }
       scene.cluster.Set("a:1", {});
       scene.cluster.Run(Seconds(4));
-      EXPECT_EQ(verdict(), expected);
+      const absl::Status outcome = verdict();  // may add the key and a remedy to the message
+      EXPECT_EQ(outcome.code(), expected.code()) << outcome;
+      EXPECT_TRUE(Says(outcome, std::string(expected.message()))) << outcome;
     }
   }
 };
