@@ -57,8 +57,9 @@ absl::StatusOr<T> Parse(std::string_view what, std::string_view text, Read read)
 
 }  // namespace
 
-std::string ToJson(const ConfigLogEntry& entry) {
+std::string ToJson(const ConfigLogEntry& entry, bool emergency) {
   json object = JsonOf(entry);
+  if (emergency) object["emergency"] = true;
   if (!entry.format.empty()) object["format"] = entry.format;
   if (!entry.user.empty()) object["user"] = entry.user;
   if (!entry.id.empty()) object["id"] = entry.id;
@@ -91,6 +92,11 @@ std::string ToJson(const InstanceReport& report) {
 }
 
 std::string ToJson(const ConfigInstance& instance) { return ToJson(InstanceReport{instance}); }
+
+bool IsEmergencyEntry(std::string_view text) {
+  const auto read = [](const json& object) { return object.value("emergency", false); };
+  return Parse<bool>("log entry", text, read).value_or(false);
+}
 
 absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view text) {
   return Parse<ConfigLogEntry>("log entry", text, [](const json& object) {

@@ -35,10 +35,13 @@ struct InstanceReport : ConfigInstance {
 
 // The number of a version is in the key of its entry, the name of an instance in that of its
 // report. Texts that are not UTF-8 lose the bytes that JSON cannot hold.
-std::string ToJson(const ConfigLogEntry& entry);
+std::string ToJson(const ConfigLogEntry& entry, bool emergency = false);
 std::string ToJson(const Stage& stage);
 std::string ToJson(const InstanceReport& report);
 std::string ToJson(const ConfigInstance& instance);
+
+// Returns true if the log entry is that of an emergency change.
+bool IsEmergencyEntry(std::string_view json);
 
 // InvalidArgument: not what the functions above write.
 absl::StatusOr<ConfigLogEntry> ParseVersion(std::string_view json);

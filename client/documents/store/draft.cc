@@ -180,6 +180,7 @@ void AddEntries(const ConfigUpdate& update, const Origin& origin, VersionDraft& 
                                  origin.user,
                                  origin.id};
   draft.result.version = number;
+  draft.emergency = update.emergency && origin.restores == 0;
   if (!change.steps.has_value()) return;
   draft.stage = Stage{{.version = *draft.version,
                        .base = reading.document->mod_revision,
@@ -288,7 +289,7 @@ void AddWrites(const VersionDraft& draft, Txn& txn) {
   if (draft.stage.has_value()) {
     txn.Then(PutOp(StageKey(name), ToJson(*draft.stage)));
   } else {
-    AddVersion(draft.reading, *draft.version, txn);
+    AddVersion(draft.reading, *draft.version, txn, draft.emergency);
   }
 }
 

@@ -31,6 +31,7 @@ struct VersionDraft {
   std::optional<ConfigLogEntry> by_hand = {};    // texts that no publish has logged
   std::optional<ConfigLogEntry> version = {};
   std::optional<Stage> stage = {};  // `version` is rolled out instead of put in force
+  bool emergency = false;           // the log marks `version` as an emergency change
 };
 
 // Returns InvalidArgument for an update that is wrong whatever the store holds.

@@ -66,7 +66,7 @@ void AddRangeConditions(const std::vector<const Reading*>& readings, Txn& txn) {
   }
 }
 
-void AddVersion(const Reading& reading, const ConfigLogEntry& version, Txn& txn) {
+void AddVersion(const Reading& reading, const ConfigLogEntry& version, Txn& txn, bool emergency) {
   const std::string& name = reading.name;
   for (const auto& [document, text] : version.documents) {
     const auto layer = reading.layers.find(SplitLayer(document).layer);
@@ -83,7 +83,7 @@ void AddVersion(const Reading& reading, const ConfigLogEntry& version, Txn& txn)
     txn.Then(PutOp(FormatKey(name), deleted ? "" : version.format));
   }
   txn.Then(PutOp(LogKey(name), std::to_string(version.number)));
-  txn.Then(PutOp(LogEntryKey(name, version.number), ToJson(version)));
+  txn.Then(PutOp(LogEntryKey(name, version.number), ToJson(version, emergency)));
   if (version.number > kVersionsKept) {
     txn.Then(DeleteOp(
         Keys::Range(LogEntryKey(name, 0), LogEntryKey(name, version.number - kVersionsKept + 1))));

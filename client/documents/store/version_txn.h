@@ -29,7 +29,8 @@ void AddRangeConditions(const std::vector<const Reading*>& readings, Txn& txn);
 
 // Adds the operations that put `version` in force and end a rollout. A version without documents
 // deletes the configuration.
-void AddVersion(const Reading& reading, const ConfigLogEntry& version, Txn& txn);
+void AddVersion(const Reading& reading, const ConfigLogEntry& version, Txn& txn,
+                bool emergency = false);
 
 // Adds the operations that end the rollout of `version` without putting it in force.
 void AddAbandonment(const Reading& reading, const ConfigLogEntry& version, Txn& txn);
