@@ -3,14 +3,19 @@
 #include <charconv>
 #include <optional>
 
+#include <CLI/CLI.hpp>
 #include "absl/strings/str_split.h"
 #include "client/ctl/command.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/mistakes.h"
+#include "client/ctl/config/names.h"
+#include "client/ctl/config/regressions.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
+#include "client/documents/store/history.h"
 #include "client/documents/text/format.h"
 
 namespace conclave::ctl {
@@ -36,12 +41,12 @@ std::int64_t VersionOf(std::string_view word) {
   return *number;
 }
 
-template <typename Json>
-const Json& At(const Json& value, const std::string& pointer) {
+const json& At(const json& value, const std::string& pointer) {
   try {
-    return value.at(typename Json::json_pointer(pointer));
-  } catch (const typename Json::exception&) {  // tidy: allow(exceptions) nlohmann/json reports so
-    throw Failure(kError, fmt::format("there is nothing at {}", pointer));
+    return value.at(json::json_pointer(pointer));
+  } catch (const json::exception&) {  // tidy: allow(exceptions) nlohmann/json reports so
+    throw Failure(kError, fmt::format("there is nothing at {}{}", pointer,
+                                      PointerSuggestion(value, pointer)));
   }
 }
 
@@ -49,7 +54,7 @@ class Get : public Command {
  public:
   void AddFlags(Flags& flags) override {
     flags.Text("--layers", layers_, "apply these layers in order");
-    flags.Number("--version", version_, "read this version");
+    version_flag_ = flags.Number("--version", version_, "read this version");
   }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
@@ -88,9 +93,11 @@ class Get : public Command {
  private:
   ConfigLogEntry Read(Tool& tool, const std::string& name) const {
     if (version_ == 0) {
+      if (version_flag_->count() > 0) Warn("--version 0 reads the version in force");
       ConfigDetails details = ReadConfig(ConfigStore(tool.client()), name);
       return {{.documents = std::move(details.documents)}, std::move(details.format)};
     }
+    CheckKnownName(tool.client(), name);
     ConfigLogEntry entry = ReadVersion(tool.client(), name, VersionOf(std::to_string(version_)));
     if (entry.documents.contains(name)) return entry;
     throw Failure(kError, fmt::format("version {} of {} has no document", version_, name));
@@ -98,6 +105,7 @@ class Get : public Command {
 
   std::string layers_;
   std::int64_t version_ = 0;
+  const CLI::Option* version_flag_ = nullptr;
 };
 
 class Rollback : public ChangingCommand {
@@ -109,12 +117,31 @@ class Rollback : public ChangingCommand {
       throw Failure(kBadArguments, "config rollback takes a name and an optional version");
     }
     WantsJson(tool);
+    const std::int64_t version = words.size() == 2 ? VersionOf(words[1]) : 0;
     const auto result =
-        ConfigStore(tool.client())
-            .Restore(words[0], words.size() == 2 ? VersionOf(words[1]) : 0, Update().change)
-            .Wait();
+        ConfigStore(tool.client()).Restore(words[0], version, Update().change).Wait();
+    if (absl::IsNotFound(result.status())) CheckKnownName(tool.client(), words[0]);
     if (!result.ok()) FailConfig(result.status());
+    PrintWarnings(tool, {}, {*result});
+    WarnOfRegressions(tool, *result, /*emergency=*/false);
+    for (const auto& [document, text] : result->before) {
+      if (result->after.contains(document)) continue;
+      Warn(fmt::format("{} is deleted, because version {} does not have it", document,
+                       result->restores));
+    }
+    if (version == 0 && result->changed) WarnIfAlreadyAbandoned(tool.client(), *result);
     return Report(tool, *result);
+  }
+
+ private:
+  // A user who has seen a rollout fail may not know that the instances have left it already.
+  static void WarnIfAlreadyAbandoned(const Client& client, const ConfigResult& result) {
+    const auto entry = client.Get(config::LogEntryKey(result.name, result.version - 1)).Wait();
+    if (!entry.ok() || !entry->has_value() || config::EntryOf(**entry).abandoned.empty()) return;
+    Warn(
+        fmt::format("the rollout of version {} was abandoned already, so this rollback removes "
+                    "the version that was in force before it",
+                    result.version - 1));
   }
 };
 
@@ -126,8 +153,12 @@ class Diff : public Command {
       throw Failure(kBadArguments,
                     "config diff takes a name, followed by one version, two versions or a file");
     }
+    if (tool.options().format != "simple") {
+      Warn(fmt::format("-w {} has no effect on `config diff`", tool.options().format));
+    }
     const Client& client = tool.client();
     const std::string name = config::SplitLayer(words[0]).name;
+    if (words.size() == 3) CheckKnownName(client, name);
     if (words.size() == 2 && !NumberOf(words[1]).has_value()) {
       return CompareFile(ReadConfig(ConfigStore(client), name), words[0], words[1]);
     }
@@ -174,6 +205,9 @@ class Diff : public Command {
     ConfigTexts stored;
     if (const auto found = now.documents.find(document); found != now.documents.end()) {
       stored.insert(*found);
+    } else {
+      const auto [name, layer] = config::SplitLayer(document);
+      Warn(NoSuchLayer(name, layer, now.documents));
     }
     return Show(
         DiffTexts(stored, "in the store", {{document, ReadTextFile(file, now.format)}}, file));
@@ -197,14 +231,14 @@ class History : public Command {
     if (limit_ < 0)
       throw Failure(kBadArguments, "--limit takes a number of versions, or 0 for all");
     const ConfigStore store(tool.client());
-    const auto history = store.Log(words[0], limit_).Wait();
+    const auto history = ReadLoggedVersions(tool.client(), words[0], limit_);
     if (!history.ok()) FailConfig(history.status());
     if (history->empty()) ReadConfig(store, words[0]);  // fails unless it was put by hand
     json list = json::array();
     std::vector<std::vector<std::string>> rows{{"VERSION", "TIME", "AUTHOR", "USER", "REASON"}};
     bool users = false;
     for (std::size_t i = 0; i < history->size(); ++i) {
-      const ConfigLogEntry& version = (*history)[i];
+      const LoggedVersion& version = (*history)[i];
       list.push_back({{"version", version.number},
                       {"time", version.time},
                       {"author", version.author},
@@ -215,6 +249,7 @@ class History : public Command {
                       {"abandoned", version.abandoned},
                       {"deleted", IsDeletion(version)},
                       {"by_hand", version.by_hand}});
+      if (version.emergency) list.back()["emergency"] = true;
       // The format before the last row is unknown, unless that is the first version.
       std::string format_before = version.number == 1 ? "" : version.format;
       if (i + 1 < history->size()) format_before = (*history)[i + 1].format;
@@ -242,9 +277,10 @@ class History : public Command {
     return version.documents.empty() && !version.time.empty();
   }
 
-  static std::string ReasonOf(const ConfigLogEntry& version, const std::string& format_before) {
+  static std::string ReasonOf(const LoggedVersion& version, const std::string& format_before) {
     std::string reason = version.by_hand ? "put by hand" : version.reason;
     if (IsDeletion(version)) reason += " [deleted]";
+    if (version.emergency) reason += " [emergency]";
     if (version.restores != 0) reason += fmt::format(" [restores {}]", version.restores);
     if (!version.abandoned.empty()) reason += fmt::format(" [given up: {}]", version.abandoned);
     if (!version.format.empty() && version.format != format_before) {

@@ -13,6 +13,7 @@
 #include "client/ctl/cert_commands.h"
 #include "client/ctl/choose_command.h"
 #include "client/ctl/completion/complete.h"
+#include "client/ctl/config/dispatch.h"
 #include "client/ctl/help/help.h"
 #include "client/ctl/manual.h"
 #include "client/ctl/namespace_scope.h"
@@ -128,6 +129,8 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
     CheckNamespaceScope(chosen.command->name, app, options);
     options.command_timeout_given = app.count("--command-timeout") > 0;
     Tool tool(std::move(options));
+    if (GroupOf(chosen.command->name) == "config")
+      return RunConfigCommand(app, *command, tool, words);
     return command->Run(tool, words);
   } catch (const CLI::CallForHelp&) {
     Print(CommandHelp(commands, *chosen.command));

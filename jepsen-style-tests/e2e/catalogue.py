@@ -88,6 +88,7 @@ add("config_formats", "e2e", "e2e.client.config.formats_test", CTL, cost=3)
 add("dynamic_config", "e2e", "e2e.client.config.readers",
     f"{CTL} conclave-config-readers examples/limits examples/snippets examples/config_snippets examples/flag_snippets", cost=30)
 add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git")
+add("config_mistakes", "e2e", "e2e.client.config.mistakes_test", CTL)
 add("config_guides", "e2e", "e2e.client.config.guides_test", CTL)
 add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
 add("config_rollouts", "e2e", "e2e.client.config.rollouts_test", CTL)
@@ -274,7 +275,7 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
-    ctl_failover ctl_namespace ctl_reconnect
+    ctl_failover ctl_namespace ctl_reconnect config_mistakes
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full
 

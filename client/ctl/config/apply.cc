@@ -1,20 +1,27 @@
 // `config apply`: makes the store match a folder. It shows the differences and publishes them in
 // one transaction, which fails if one of these configurations has changed in between.
+// It rejects texts that would undo an emergency change or repeat an abandoned rollout.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
 #include <CLI/CLI.hpp>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
+#include "client/config/tally.h"
+#include "client/ctl/config/batches.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/folder.h"
+#include "client/ctl/config/regressions.h"
 #include "client/ctl/config/schema_file.h"
+#include "client/ctl/config/stage_flags.h"
 #include "client/ctl/config/stored.h"
+#include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
 #include "client/documents/text/format.h"
 
@@ -34,11 +41,22 @@ std::string SchemaStem(const std::string& file) {
 // Turns the files of a folder into an update.
 class FolderPlan {
  public:
-  FolderPlan(const Client& client, std::string prefix, ConfigUpdate& update)
-      : client_(client), prefix_(std::move(prefix)), update_(update) {}
+  // `formats` has the formats of --format, by the path within the folder.
+  FolderPlan(const Client& client, std::string prefix, std::map<std::string, std::string> formats,
+             ConfigUpdate& update)
+      : client_(client),
+        prefix_(std::move(prefix)),
+        formats_(std::move(formats)),
+        update_(update) {}
 
   // Adds the documents, layers and schemas. Moves the files that it cannot use to `skipped`.
   void AddFolder(FolderFiles& files, const std::vector<std::string>& refs) {
+    for (const auto& [file, format] : formats_) {
+      if (files.paths.contains(file) && SchemaStem(file).empty()) continue;
+      throw Failure(kBadArguments, fmt::format("--format names {}, which is not the path of a "
+                                               "document within the folder",
+                                               file));
+    }
     // A document comes before its layers, so that they find its name.
     for (const bool layers : {false, true}) {
       for (const auto& [file, path] : files.paths) {
@@ -80,7 +98,26 @@ class FolderPlan {
     return found->second;
   }
 
-  const std::map<std::string, std::string>& files() const { return files_; }
+  const std::map<std::string, config::Reading>& stored() const { return stored_; }
+
+  // Returns validation errors with the names of files, and with advice in the flags of `apply`.
+  absl::Status Explained(const absl::Status& status) const {
+    if (!absl::IsInvalidArgument(status)) return status;
+    std::vector<std::string> lines = absl::StrSplit(status.message(), '\n');
+    for (std::string& line : lines) {
+      constexpr std::string_view kFlag = " with --format ";
+      const std::size_t advice = line.rfind(kFlag);
+      const auto file = relative_paths_.find(line.substr(0, line.find(':')));
+      if (advice != std::string::npos && file != relative_paths_.end()) {
+        line.insert(advice + kFlag.size(), file->second + "=");
+      }
+      if (line.starts_with("cannot publish atomically")) {
+        line += ", or add --split to use several transactions";
+      }
+    }
+    return WithFileNames(absl::InvalidArgumentError(fmt::format("{}", fmt::join(lines, "\n"))),
+                         files_);
+  }
 
  private:
   // Returns false if the file of this name would be skipped, so that its absence means nothing.
@@ -110,8 +147,15 @@ class FolderPlan {
     const std::string last = file.substr(file.rfind('/') + 1);
     std::string document = folder + NameOfFile(last);
     std::optional<std::string> format(config::FormatOfExtension(document));
-    if (format->empty() && !last.ends_with(".json"))
+    const auto given = formats_.find(file);
+    if (given != formats_.end()) {
+      format = given->second;
+    } else if (const auto set = update_.formats.find(config::SplitLayer(document).name);
+               set != update_.formats.end()) {
+      format = set->second;
+    } else if (format->empty() && !last.ends_with(".json")) {
       format = KnownFormat(config::SplitLayer(document).name);
+    }
     if (!format.has_value()) return false;
     if (folder.find('@') != std::string::npos) {
       throw Failure(kInvalidInput, path + ": the name of a folder cannot contain '@'");
@@ -122,7 +166,14 @@ class FolderPlan {
       throw Failure(kInvalidInput,
                     fmt::format("two files are for {}: {} and {}", document, other->second, path));
     }
+    relative_paths_[document] = file;
     update_.texts[document] = std::move(text);
+    if (given == formats_.end()) return true;
+    const std::string name = config::SplitLayer(document).name;
+    if (update_.formats.emplace(name, *format).first->second != *format) {
+      throw Failure(kBadArguments,
+                    fmt::format("--format gives {} and its layers different formats", name));
+    }
     return true;
   }
 
@@ -153,8 +204,10 @@ class FolderPlan {
 
   const Client& client_;
   const std::string prefix_;
+  const std::map<std::string, std::string> formats_;
   ConfigUpdate& update_;
-  std::map<std::string, std::string> files_;  // the path of each document and layer
+  std::map<std::string, std::string> relative_paths_;  // as files_, but within the folder
+  std::map<std::string, std::string> files_;           // the path of each document and layer
   std::map<std::string, config::Reading> stored_;
 };
 
@@ -170,6 +223,59 @@ std::string DiffOfResult(const ConfigResult& result, const config::Reading& stor
   return DiffTexts(before, "in the store", after, "in the folder");
 }
 
+std::map<std::string, std::string> FormatsOfFiles(const std::vector<std::string>& words) {
+  std::map<std::string, std::string> formats;
+  for (const std::string& word : words) {
+    const std::size_t equals = word.rfind('=');
+    if (equals == std::string::npos) {
+      throw Failure(kBadArguments, "--format takes FILE=FORMAT, such as tsconfig.json=jsonc");
+    }
+    const std::string file = word.substr(0, equals);
+    const std::string format = word.substr(equals + 1);
+    if (const absl::Status status = config::CheckFormat(format); !status.ok()) {
+      throw Failure(kBadArguments, std::string(status.message()));
+    }
+    if (formats.emplace(file, format).first->second != format) {
+      throw Failure(kBadArguments, fmt::format("--format gives {} two formats", file));
+    }
+  }
+  return formats;
+}
+
+// An unchanged configuration must neither conflict nor lose its rollout to --emergency.
+void KeepOnlyChanges(const std::vector<ConfigResult>& changes, ConfigUpdate& update) {
+  std::set<std::string> names;
+  for (const ConfigResult& result : changes) {
+    names.insert(result.name);
+    if (!result.schema_changed) update.schemas.erase(result.name);
+  }
+  const auto unchanged = [&](const auto& each) {
+    return !names.contains(config::SplitLayer(each.first).name);
+  };
+  std::erase_if(update.texts, unchanged);
+  std::erase_if(update.formats, unchanged);
+  std::erase_if(update.schemas, unchanged);
+}
+
+void CheckOneRollout(const std::vector<ConfigResult>& changes) {
+  std::set<std::string> names;
+  for (const ConfigResult& result : changes) names.insert(result.name);
+  if (names.size() > 1) {
+    throw Failure(
+        kInvalidInput,
+        fmt::format("--stages rolls out one configuration, but the folder changes {}: {}; "
+                    "nothing is published",
+                    names.size(), config::ShortList(names)),
+        "Roll out each with `config publish --stages`, or apply one change at a time.");
+  }
+  if (changes.front().schema_changed) {
+    throw Failure(kInvalidInput,
+                  fmt::format("--stages cannot change the schema of {}; set it first with `config "
+                              "schema`; nothing is published",
+                              changes.front().name));
+  }
+}
+
 class ConfigApply : public ChangingCommand {
  public:
   void AddFlags(Flags& flags) override {
@@ -178,6 +284,13 @@ class ConfigApply : public ChangingCommand {
     flags.Switch("--prune", prune_, "delete the documents, layers and schemas that have no file");
     flags.Texts("--ref", refs_, kRefHelp);
     prefix_flag_ = flags.Text("--prefix", prefix_, "publish as PREFIX/NAME, and prune only there");
+    flags.Texts("--format", formats_, "FILE=FORMAT: the format of a file within the folder");
+    flags.Switch("--split", split_, "use several transactions if the change is too large for one");
+    flags.Switch("--allow-abandoned", allow_abandoned_,
+                 "publish a text although its rollout was abandoned");
+    flags.Switch("--allow-undo-emergency", allow_undo_emergency_,
+                 "change values that an emergency change has set");
+    stages_.Add(flags);
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -189,9 +302,14 @@ class ConfigApply : public ChangingCommand {
     }
     if (!prefix_.empty() && !prefix_.ends_with('/')) prefix_ += '/';
     WantsJson(tool);
-    FolderFiles files = ListFolder(words[0]);
+    stages_.Check();
     ConfigUpdate update = Update();
-    FolderPlan plan(tool.client(), prefix_, update);
+    if (stages_.staged() && (update.emergency || split_)) {
+      throw Failure(kBadArguments, fmt::format("{} cannot be used with --stages",
+                                               split_ ? "--split" : "--emergency"));
+    }
+    FolderFiles files = ListFolder(words[0]);
+    FolderPlan plan(tool.client(), prefix_, FormatsOfFiles(formats_), update);
     plan.AddFolder(files, refs_);
     if (!refs_.empty() && update.schemas.empty())
       Warn(words[0] + " has no schema that needs --ref");
@@ -214,42 +332,107 @@ class ConfigApply : public ChangingCommand {
 
  private:
   int ShowAndPublish(Tool& tool, ConfigUpdate update, FolderPlan& plan) const {
-    const ConfigStore store(tool.client());
-    update.dry_run = true;
-    auto results = store.Apply(update).Wait();
-    if (!results.ok()) FailConfig(WithFileNames(results.status(), plan.files()));
-    std::set<std::string> changed;
-    for (const ConfigResult& result : *results) {
+    std::vector<ConfigResult> changes;
+    std::size_t unchanged = 0;
+    for (ConfigResult& result : Validate(tool, update, plan)) {
       if (!result.changed && !result.schema_changed) {
         for (const std::string& warning : result.warnings) Warn(warning);
         if (result.abandoned_version != 0) Warn(result.name + ": its rollout continues");
+        ++unchanged;
         continue;
       }
-      changed.insert(result.name);
       if (!WantsJson(tool)) PrintText(DiffOfResult(result, plan.Stored(result.name), update));
+      changes.push_back(std::move(result));
     }
-    // An unchanged configuration must neither conflict nor lose its rollout to --emergency.
-    const auto unchanged = [&](const auto& each) {
-      return !changed.contains(config::SplitLayer(each.first).name);
-    };
-    std::erase_if(update.texts, unchanged);
-    std::erase_if(update.schemas, unchanged);
-    const std::size_t total = results->size();
-    std::erase_if(*results, [&](const ConfigResult& each) { return !changed.contains(each.name); });
-    if (dry_run_ || changed.empty()) {
-      PrintWarnings(tool, update, *results);
-      if (WantsJson(tool)) return Report(tool, *results);
-      Print(changed.empty() ? fmt::format("Nothing to change: {} up to date.\n", total)
-                            : fmt::format("Dry run: {} to change, {} up to date.\n", changed.size(),
-                                          total - changed.size()));
+    KeepOnlyChanges(changes, update);
+    WarnOfFormatChanges(tool, update);
+    CheckRegressions(tool, changes, update.emergency);
+    if (stages_.staged() && changes.empty()) {
+      Warn("no rollout is started, because no text has changed");
+    } else if (stages_.staged()) {
+      CheckOneRollout(changes);
+      stages_.AddStages(tool, update);
+      changes = Validate(tool, update, plan);
+    }
+    if (dry_run_ || changes.empty()) {
+      PrintWarnings(tool, update, changes);
+      if (WantsJson(tool)) return Report(tool, changes);
+      Print(changes.empty() ? fmt::format("Nothing to change: {} up to date.\n", unchanged)
+                            : fmt::format("Dry run: {} to change, {} up to date.\n", changes.size(),
+                                          unchanged));
       return kDone;
     }
-    update.dry_run = false;
-    return Report(tool, Apply(tool, std::move(update)));
+    if (split_) return PublishInBatches(tool, update, plan);
+    const std::vector<ConfigResult> results = Apply(tool, std::move(update));
+    return stages_.staged() ? stages_.Follow(tool, results.front()) : Report(tool, results);
+  }
+
+  // Returns the results of a dry run. Fails with the validation errors of all files.
+  std::vector<ConfigResult> Validate(Tool& tool, ConfigUpdate update,
+                                     const FolderPlan& plan) const {
+    update.dry_run = true;
+    std::vector<ConfigResult> all;
+    std::string errors;
+    for (ConfigUpdate& batch : split_ ? SplitUpdate(update, plan.stored()) : std::vector{update}) {
+      auto results = ConfigStore(tool.client()).Apply(std::move(batch)).Wait();
+      if (results.ok()) {
+        std::ranges::move(*results, std::back_inserter(all));
+        continue;
+      }
+      if (!absl::IsInvalidArgument(results.status())) FailConfig(results.status());
+      errors +=
+          (errors.empty() ? "" : "\n") + std::string(plan.Explained(results.status()).message());
+    }
+    if (!errors.empty()) throw Failure(kInvalidInput, errors);
+    return all;
+  }
+
+  // A folder keeps texts that the store has dropped on purpose, so they need a flag to return.
+  void CheckRegressions(Tool& tool, const std::vector<ConfigResult>& changes,
+                        bool emergency) const {
+    std::string errors;
+    for (const ConfigResult& result : changes) {
+      const auto regressions = FindRegressions(tool.client(), result, emergency);
+      if (!regressions.ok()) FailConfig(regressions.status());
+      for (const auto& [kind, message] : *regressions) {
+        if (kind == Regression::Kind::kAbandoned && !allow_abandoned_) {
+          errors += message + "; correct the folder, or add --allow-abandoned\n";
+        } else if (kind == Regression::Kind::kEmergency && !allow_undo_emergency_) {
+          errors +=
+              message + "; make that change in the folder too, or add --allow-undo-emergency\n";
+        } else {
+          Warn(message);
+        }
+      }
+    }
+    if (errors.empty()) return;
+    throw Failure(kError, VisibleLines(errors) + "Nothing is published.",
+                  "`conclavectl config history NAME` shows the reasons.");
+  }
+
+  static int PublishInBatches(Tool& tool, const ConfigUpdate& update, const FolderPlan& plan) {
+    std::vector<ConfigResult> published;
+    try {
+      for (ConfigUpdate& batch : SplitUpdate(update, plan.stored())) {
+        std::ranges::move(Apply(tool, std::move(batch)), std::back_inserter(published));
+      }
+    } catch (const Failure&) {
+      if (published.empty()) throw;
+      Report(tool, published);
+      Warn(fmt::format("only {} configurations are published; run the command again for the rest",
+                       published.size()));
+      throw;
+    }
+    return Report(tool, published);
   }
 
   bool dry_run_ = false;
   bool prune_ = false;
+  bool split_ = false;
+  bool allow_abandoned_ = false;
+  bool allow_undo_emergency_ = false;
+  StageFlags stages_;
+  std::vector<std::string> formats_;
   std::string prefix_;
   std::vector<std::string> refs_;
   CLI::Option* prefix_flag_ = nullptr;

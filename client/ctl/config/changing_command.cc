@@ -5,9 +5,12 @@
 #include <set>
 #include <utility>
 
+#include "client/ctl/config/mistakes.h"
+#include "client/ctl/config/regressions.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/check/candidate.h"
 #include "client/documents/keys.h"
+#include "client/documents/store/history.h"
 
 namespace conclave::ctl {
 namespace {
@@ -88,14 +91,36 @@ void ChangingCommand::PrintWarnings(Tool& tool, const ConfigUpdate& update,
     for (const std::string& warning : result.warnings) Warn(warning);
     WarnOfCombinations(tool.client(), update, result);
   }
+  WarnOfLikelyMistakes(tool.client(), update, results);
+}
+
+void ChangingCommand::WarnOfFormatChanges(Tool& tool, const ConfigUpdate& update) {
+  for (const auto& [name, format] : update.formats) {
+    const auto stored = ConfigStore(tool.client()).ReadDetails(name).Wait();
+    if (!stored.ok()) continue;  // the document is new, or the publish reports the error
+    const std::string_view before = config::EffectiveFormat(name, stored->format);
+    if (before == format) continue;
+    Warn(fmt::format("--format changes the format of {} and its layers from {} to {}", name, before,
+                     format));
+  }
+}
+
+void ChangingCommand::WarnOfRegressions(Tool& tool, const ConfigResult& result, bool emergency) {
+  const auto regressions = FindRegressions(tool.client(), result, emergency);
+  if (!regressions.ok()) {
+    return Warn(fmt::format("cannot compare {} with its history: {}", result.name,
+                            Tool::TextOf(regressions.status())));
+  }
+  for (const Regression& regression : *regressions) Warn(regression.message);
 }
 
 std::vector<ConfigResult> ChangingCommand::Apply(Tool& tool, ConfigUpdate update) {
   WantsJson(tool);  // rejects another output format before anything is written
-  const ConfigUpdate schemas{.schemas = update.schemas};
+  const ConfigUpdate context{
+      .schemas = update.schemas, .based_on = update.based_on, .force = update.force};
   auto results = ConfigStore(tool.client()).Apply(std::move(update)).Wait();
   if (!results.ok()) FailConfig(results.status());
-  PrintWarnings(tool, schemas, *results);
+  PrintWarnings(tool, context, *results);
   return *std::move(results);
 }
 

@@ -17,8 +17,8 @@ class ChangingCommand : public Command {
     flags.Switch("--emergency", emergency_, "abandon a rollout in progress instead of failing");
   }
 
-  // Prints the warnings of the results, and warns if a running reader combines layers that are
-  // invalid together.
+  // Prints the warnings of the results. Also warns of likely mistakes, and if a running reader
+  // combines layers that are invalid together.
   static void PrintWarnings(Tool& tool, const ConfigUpdate& update,
                             const std::vector<ConfigResult>& results);
 
@@ -33,6 +33,11 @@ class ChangingCommand : public Command {
   }
   // Commits the update and prints its warnings. Throws Failure.
   static std::vector<ConfigResult> Apply(Tool& tool, ConfigUpdate update);
+  // Warns if update.formats changes how a stored document is read. Call it before Apply.
+  static void WarnOfFormatChanges(Tool& tool, const ConfigUpdate& update);
+  // Warns if the result repeats a change that was abandoned or rolled back, or undoes an emergency
+  // change.
+  static void WarnOfRegressions(Tool& tool, const ConfigResult& result, bool emergency);
   // Print what happened to one configuration, or to several. JSON output is an object or a list.
   static int Report(const Tool& tool, const ConfigResult& result);
   static int Report(const Tool& tool, const std::vector<ConfigResult>& results);

@@ -122,15 +122,24 @@ class Edit : public ChangingCommand {
     if (found != contents->documents.end()) before = found->second;
     DraftFile draft(document, format, before);
     try {
-      const std::string now = EditUntilValid(store, draft, document, format, update);
+      const ConfigResult trial = EditUntilValid(store, draft, document, format, update);
+      const std::string now = *update.texts.at(document);
       const std::string diff =
           config::DiffLines(before, now, document + " (in the store)", document);
       if (diff.empty() && !reformatted) {
-        PrintError("Nothing has changed.\n");
+        PrintError("Nothing has changed{}.\n",
+                   update.emergency && contents->stage ? ", so the rollout continues" : "");
         return kDone;
       }
+      // The warnings come before the question, when the user can still act on them.
+      WarnOfFormatChanges(tool, update);
+      PrintWarnings(tool, update, {trial});
+      WarnOfRegressions(tool, trial, update.emergency);
+      if (!trial.before.contains(document)) PrintNotice(document + " does not exist yet.");
       if (!yes_) Confirm(diff, update.change.reason);
-      return Report(tool, Apply(tool, std::move(update)).front());
+      const auto results = store.Apply(std::move(update)).Wait();
+      if (!results.ok()) FailConfig(results.status());
+      return Report(tool, results->front());
     } catch (const Failure&) {
       draft.Keep();
       throw;
@@ -138,19 +147,20 @@ class Edit : public ChangingCommand {
   }
 
  private:
-  // Runs the editor until a publish would accept the text. Puts it into `update` and returns it.
-  std::string EditUntilValid(const ConfigStore& store, const DraftFile& draft,
-                             const std::string& document, const std::string& format,
-                             ConfigUpdate& update) const {
+  // Runs the editor until a publish would accept the text. Puts it into `update`, and returns
+  // the result of a dry run.
+  ConfigResult EditUntilValid(const ConfigStore& store, const DraftFile& draft,
+                              const std::string& document, const std::string& format,
+                              ConfigUpdate& update) const {
     while (true) {
       RunEditor(draft.path());
       try {
         update.texts[document] = ReadTextFile(draft.path(), format);
         ConfigUpdate trial = update;
         trial.dry_run = true;
-        const absl::Status status = store.Apply(std::move(trial)).Wait().status();
-        if (!status.ok()) FailConfig(status);
-        return *update.texts[document];
+        const auto results = store.Apply(std::move(trial)).Wait();
+        if (!results.ok()) FailConfig(results.status());
+        return results->front();
       } catch (const Failure& failure) {
         if (failure.status() != kInvalidInput) throw;
         PrintError("{}\n", failure.what());

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/names.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/keys.h"
 
@@ -46,7 +47,11 @@ wire::AuthRoleGetResponse EnsureRole(Tool& tool, const std::string& role) {
   wire::AuthRoleAddRequest add;
   add.set_name(role);
   const auto added = Tool::CallOn<wire::AuthRoleAddResponse>(tool.client(), "Auth/RoleAdd", add);
-  if (added.ok()) return {};
+  if (added.ok()) {
+    if (!WantsJson(tool))
+      PrintNotice(fmt::format("Created the role {}, which no user has yet.", role));
+    return {};
+  }
   if (added.status().message().find("role name already exists") == absl::string_view::npos) {
     tool.Fail(added.status());
   }
@@ -126,10 +131,25 @@ class ConfigGrant : public Command {
       PrintLines(TableOf(rows));
     }
     if (dry_run_) PrintNotice("Dry run: no permission was granted.");
+    WarnOfName(tool.client(), words[0]);
     return kDone;
   }
 
  private:
+  // A grant may come before its document, so a missing one is no error.
+  void WarnOfName(const Client& client, const std::string& name) const {
+    if (name.ends_with('/') != prefix_) {
+      return Warn(fmt::format(
+          fmt::runtime(prefix_ ? "--prefix covers every name that starts with {0}, not only {0}/"
+                               : "without --prefix, the grant does not cover the names under {0}"),
+          name));
+    }
+    if (prefix_) return;
+    const auto document = client.List(config::DocumentKey(name), {.count_only = true}).Wait();
+    if (!document.ok() || document->count > 0) return;
+    Warn(fmt::format("there is no document {} yet{}", name, NameSuggestion(client, name)));
+  }
+
   std::string reader_;
   std::string writer_;
   bool prefix_ = false;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/names.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/keys.h"
@@ -69,6 +70,10 @@ class ConfigList : public Command {
       PrintJson(list);
     } else {
       PrintLines(TableOf(rows));
+      if (list.empty() && !prefix.empty()) {
+        Warn(fmt::format("no name starts with \"{}\"{}", prefix,
+                         NameSuggestion(tool.client(), prefix)));
+      }
     }
     return kDone;
   }

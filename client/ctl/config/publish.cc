@@ -2,55 +2,20 @@
 // rollout.
 #include <fmt/format.h>
 
-#include <charconv>
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include <CLI/CLI.hpp>
-#include "absl/strings/str_split.h"
-#include "client/config/tally.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
-#include "client/ctl/config/rollout.h"
+#include "client/ctl/config/mistakes.h"
+#include "client/ctl/config/stage_flags.h"
 #include "client/ctl/terminal_text.h"
-#include "client/documents/keys.h"
+#include "client/documents/store/history.h"
 
 namespace conclave::ctl {
 namespace {
-
-constexpr std::chrono::hours kBakeMax{24 * 365};
-
-// Parses a percentage such as 5 or 5%.
-int PercentOf(std::string_view flag, std::string_view word) {
-  std::string_view digits = word;
-  if (digits.ends_with('%')) digits.remove_suffix(1);
-  int percent = -1;
-  const auto [last, error] = std::from_chars(digits.data(), digits.data() + digits.size(), percent);
-  if (error != std::errc() || last != digits.data() + digits.size() || percent < 0 ||
-      percent > 100) {
-    throw Failure(kBadArguments,
-                  fmt::format("{} takes whole percentages up to 100, not \"{}\"", flag, word));
-  }
-  return percent;
-}
-
-ConfigLabels RequiredLabels(const std::string& text) {
-  ConfigLabels labels;
-  for (const std::string& word : std::vector<std::string>(absl::StrSplit(text, ','))) {
-    const std::size_t equals = word.find('=');
-    if (equals == std::string::npos || equals == 0) {
-      throw Failure(kBadArguments,
-                    fmt::format("--only takes labels such as region=eu, not \"{}\"", word));
-    }
-    if (!labels.emplace(word.substr(0, equals), word.substr(equals + 1)).second) {
-      throw Failure(kBadArguments,
-                    fmt::format("--only names the label {} twice, but an instance must match all "
-                                "labels and has one value for each",
-                                word.substr(0, equals)));
-    }
-  }
-  return labels;
-}
 
 class Publish : public ChangingCommand {
  public:
@@ -58,15 +23,7 @@ class Publish : public ChangingCommand {
     ChangingCommand::AddFlags(flags);
     format_flag_ = flags.Text("--format", format_, kFormatHelp);
     flags.Switch("--dry-run", dry_run_, "validate, but publish nothing");
-    stages_flag_ = flags.Text(
-        "--stages", stages_, "roll out to these percentages of the instances first, such as 10,50");
-    only_flag_ =
-        flags.Text("--only", only_, "limit the stages to instances with these labels: region=eu");
-    stage_flags_ = {
-        only_flag_,
-        flags.Duration("--bake", bake_, "how long readers must run the version in each stage"),
-        flags.Text("--fail", fail_, "abandon the rollout if more of its instances fail"),
-        rollout_.Add(flags)};
+    stages_.Add(flags);
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -75,84 +32,45 @@ class Publish : public ChangingCommand {
     CheckFlags();
     ConfigUpdate update = Update();
     update.dry_run = dry_run_;
-    update.force = rollout_.force();
-    const bool staged = stages_flag_->count() > 0;
-    if (staged) update.change.steps = Steps();
-    ConfigRolloutOptions options = rollout_.Options();
-    AddFiles(words, format_, update);
-    if (staged && !update.force) CheckReaders(tool, update);
+    const std::map<std::string, std::string> files = AddFiles(words, format_, update);
+    const bool staged = stages_.staged();
+    const bool emergency = update.emergency;
+    stages_.AddStages(tool, update);
+    WarnOfFormatChanges(tool, update);
     const std::vector<ConfigResult> results = Apply(tool, std::move(update));
+    WarnOfMisreadFiles(files, format_, results);
+    for (const ConfigResult& result : results) WarnOfRegressions(tool, result, emergency);
     if (staged && !results.front().changed) {
       Warn(fmt::format("{}: no rollout is started, because the text is unchanged",
                        results.front().name));
     }
     if (dry_run_) return ReportDryRun(tool, results);
+    if (!WantsJson(tool)) NameNewConfigurations(words, files, results);
     if (!staged || !results.front().changed) return Report(tool, results);
-    options.version = results.front().version;
-    return FollowRollout(tool, results.front().name, std::move(options));
+    return stages_.Follow(tool, results.front());
   }
 
  private:
-  // Rejects flags that would have no effect.
   void CheckFlags() const {
-    std::vector<const CLI::Option*> all = stage_flags_;
-    all.insert(all.end(), {stages_flag_, format_flag_});
-    for (const CLI::Option* flag : all) {
-      if (flag->count() <= 1) continue;
-      throw Failure(kBadArguments, flag->get_name() + " is given more than once",
-                    "--stages and --only take lists that are separated by commas.");
-    }
+    stages_.Check();
+    if (format_flag_->count() > 1) throw Failure(kBadArguments, "--format is given more than once");
     if (format_flag_->count() > 0 && format_.empty()) {
       throw Failure(kBadArguments, fmt::format("--format takes {}", kFormatHelp));
     }
-    if (stages_flag_->count() > 0) return;
-    std::string needless = rollout_.force() ? "--force" : "";
-    for (const CLI::Option* flag : stage_flags_) {
-      if (flag->count() > 0) needless += (needless.empty() ? "" : ", ") + flag->get_name();
-    }
-    if (needless.empty()) return;
-    throw Failure(kBadArguments,
-                  needless + " cannot be used without --stages: nothing is published",
-                  "With --stages 100, all instances that match --only get the version first.");
   }
 
-  ConfigSteps Steps() const {
-    ConfigSteps steps{.percent = {},
-                      .bake = std::chrono::duration_cast<std::chrono::seconds>(bake_),
-                      .fail_percent = PercentOf("--fail", fail_)};
-    if (steps.bake != bake_ || bake_.count() < 0 || bake_ > kBakeMax) {
-      throw Failure(kBadArguments, "--bake takes whole seconds, from 0s to 8760h");
+  // The rule that drops .json but keeps other extensions is easy to miss.
+  static void NameNewConfigurations(const std::vector<std::string>& words,
+                                    const std::map<std::string, std::string>& files,
+                                    const std::vector<ConfigResult>& results) {
+    for (const ConfigResult& result : results) {
+      const auto file = files.find(result.name);
+      if (!result.before.empty() || file == files.end()) continue;
+      if (std::ranges::find(words, file->second) == words.end()) continue;  // it was NAME=FILE
+      PrintNotice(fmt::format("{} is published under the name \"{}\", in the format {}.",
+                              file->second, result.name,
+                              config::EffectiveFormat(result.name, result.format)));
     }
-    for (const std::string& word : std::vector<std::string>(absl::StrSplit(stages_, ','))) {
-      steps.percent.push_back(PercentOf("--stages", word));
-    }
-    if (only_flag_->count() > 0) steps.only = RequiredLabels(only_);
-    return steps;
-  }
-
-  // Fails if no running instance could try one of the texts that the update changes.
-  static void CheckReaders(Tool& tool, ConfigUpdate update) {
-    update.dry_run = true;
-    const auto results = ConfigStore(tool.client()).Apply(update).Wait();
-    // The publish itself reports the error.
-    if (absl::IsInvalidArgument(results.status())) return;
-    if (!results.ok()) FailConfig(results.status());
-    const ConfigResult& result = results->front();
-    if (!result.changed) return;
-    const auto reports =
-        tool.client().List(Keys::Prefix(config::ReportsPrefix(result.name))).Wait();
-    if (!reports.ok()) FailConfig(reports.status());
-    config::Tally tally(result.name, result.version);
-    tally.Reset(*reports);
-    const config::Evidence evidence =
-        tally.EvidenceFor(config::Stage{{.only = update.change.steps->only}},
-                          config::ChangesBetween(result.before, result.after));
-    if (evidence.missing.empty()) return;
-    throw Failure(
-        kError,
-        Visible(fmt::format("cannot roll out {}: {}; nothing is published", result.name,
-                            evidence.missing)),
-        "Start a reader that can try the change, or add --force to continue without one.");
   }
 
   static int ReportDryRun(const Tool& tool, const std::vector<ConfigResult>& results) {
@@ -171,15 +89,8 @@ class Publish : public ChangingCommand {
 
   std::string format_;
   bool dry_run_ = false;
-  std::string stages_;
-  std::chrono::nanoseconds bake_ = std::chrono::minutes(5);
-  std::string fail_ = "5%";
-  std::string only_;
-  RolloutFlags rollout_;
+  StageFlags stages_;
   const CLI::Option* format_flag_ = nullptr;
-  const CLI::Option* stages_flag_ = nullptr;
-  const CLI::Option* only_flag_ = nullptr;
-  std::vector<const CLI::Option*> stage_flags_;  // they need --stages
 };
 
 }  // namespace

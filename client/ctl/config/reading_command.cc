@@ -15,6 +15,7 @@
 #include "client/config/consumer.h"
 #include "client/core/descriptor.h"
 #include "client/core/follow_members.h"
+#include "client/ctl/config/names.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/terminal_text.h"
@@ -164,6 +165,9 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
     const ConfigState state = reader->state();
     if (state.source == ConfigSource::kFile) {
       Warn(fmt::format("using version {} of {} from the cache", state.version, name));
+    }
+    if (!once && state.refused && SaysNotStored(state.refused->reason, name)) {
+      Warn(fmt::format("waiting for the document {}{}", name, NameSuggestion(tool.client(), name)));
     }
   }
   for (std::string warned; reader && !once;) {

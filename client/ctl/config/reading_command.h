@@ -41,6 +41,7 @@ class ReadingCommand : public Command {
   // Returns true if --instance or --labels is given.
   bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }
   const std::optional<std::chrono::nanoseconds>& exec_timeout() const { return exec_timeout_; }
+  const std::string& layers() const { return layers_; }
 
  private:
   class Adapter;

@@ -1,7 +1,9 @@
 // `config schema`: prints, sets or deletes the schema of a configuration.
 #include <fmt/format.h>
 
+#include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/names.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
@@ -24,33 +26,44 @@ class SchemaCommand : public Command {
     if (!refs_.empty() && words.size() == 1) {
       throw Failure(kBadArguments, "--ref needs the file of a schema to set");
     }
+    if (const std::string& format = tool.options().format; format != "simple" && format != "json") {
+      Warn(fmt::format("-w {} has no effect on `config schema`", format));
+    }
     if (words.size() == 1) {
       // A schema may exist before its document.
       if (const absl::Status named = config::CheckName(words[0]); !named.ok()) FailConfig(named);
       const auto stored = tool.client().Get(config::SchemaKey(words[0])).Wait();
       if (!stored.ok()) FailConfig(stored.status());
       if (!delete_) {
-        if (!stored->has_value()) throw Failure(kError, words[0] + " has no schema");
+        if (!stored->has_value()) throw Failure(kError, NoSchema(tool, words[0]));
         PrintText((*stored)->value);
         return kDone;
       }
-      if (!stored->has_value()) Warn(words[0] + " has no schema");
+      if (!stored->has_value()) Warn(NoSchema(tool, words[0]));
     }
     std::optional<std::string> schema;
     if (!delete_) schema = ReadSchemaFile(words[1], refs_);
-    const absl::Status set =
-        ConfigStore(tool.client()).SetSchema(words[0], std::move(schema)).Wait();
-    if (!set.ok()) FailConfig(set);
+    const ConfigUpdate update{.schemas = {{words[0], std::move(schema)}}};
+    const auto results = ConfigStore(tool.client()).Apply(update).Wait();
+    if (!results.ok()) FailConfig(results.status());
+    ChangingCommand::PrintWarnings(tool, update, *results);
     if (!delete_ && !ReadStored(tool.client(), words[0]).document.has_value()) {
       Warn(
           fmt::format("there is no document {} yet, so the schema validates nothing; "
-                      "`conclavectl config list` shows the names",
-                      words[0]));
+                      "`conclavectl config list` shows the names{}",
+                      words[0], NameSuggestion(tool.client(), words[0])));
     }
     return kDone;
   }
 
  private:
+  static std::string NoSchema(Tool& tool, const std::string& name) {
+    const auto document =
+        tool.client().List(config::DocumentKey(name), {.count_only = true}).Wait();
+    const bool missing = document.ok() && document->count == 0;
+    return name + " has no schema" + (missing ? NameSuggestion(tool.client(), name) : "");
+  }
+
   bool delete_ = false;
   std::vector<std::string> refs_;
 };

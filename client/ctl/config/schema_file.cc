@@ -14,6 +14,7 @@
 #include "client/ctl/config/texts.h"
 #include "client/documents/schema/bundle.h"
 #include "client/documents/schema/index.h"
+#include "client/documents/schema/keywords.h"
 #include "client/documents/schema/schema.h"
 #include "client/documents/schema/uri.h"
 #include "client/documents/schema/warnings.h"
@@ -252,6 +253,13 @@ std::string ReadSchemaFile(const std::string& path, const std::vector<std::strin
   sources.WarnOfUnused(path);
   for (const config::SchemaFault& warning : config::WarningsOfSchema(schema)) {
     Warn(Located(path, document, config::Escaped(warning.pointer) + ": " + warning.message));
+  }
+  const auto is_keyword = [&](const config::KeywordRule& rule) {
+    return schema.contains(std::string(rule.name));
+  };
+  if (schema.is_object() && !schema.empty() &&
+      std::ranges::none_of(config::KeywordRules(), is_keyword)) {
+    Warn(path + " has no keyword of JSON Schema, so it accepts every document");
   }
   if (!bundled && config::ParseDocument("schema", text).ok()) return text;
   return TextToStore(path, schema);

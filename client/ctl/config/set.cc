@@ -7,6 +7,7 @@
 
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/mistakes.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/text/edit/set_value.h"
 
@@ -37,6 +38,11 @@ class Set : public ChangingCommand {
       if (results.ok()) {
         PrintWarnings(tool, update, *results);
         WarnIfRespelled(words[2], *update.texts.at(words[0]));
+        WarnOfSetMistakes(results->front(), words[0], words[1]);
+        // An unset shell variable gives an empty word.
+        if (words[2].empty() && type_.empty() && !words[1].empty() && results->front().changed) {
+          Warn(fmt::format("{} of {} is now an empty string", words[1], words[0]));
+        }
         return Report(tool, results->front());
       }
       if (!absl::IsAborted(results.status()) || details.stage || attempt == kAttemptsMax) {

@@ -9,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/mistakes.h"
 #include "client/ctl/config/schema_file.h"
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
@@ -89,6 +90,7 @@ class ConfigValidate : public Command {
     }
     if (!results.ok()) FailConfig(results.status());
     ChangingCommand::PrintWarnings(tool, update, *results);
+    WarnOfMisreadFiles(files_, format_, *results);
     return *std::move(results);
   }
 

@@ -1,8 +1,12 @@
 // `config watch`: each new value, for programs that do not use the library.
 #include <optional>
+#include <set>
+#include <utility>
 
+#include "absl/strings/str_split.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/reading_command.h"
+#include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/render/run_command.h"
 
@@ -20,6 +24,9 @@ class Watch : public ReadingCommand {
     if (command_.empty() && exec_timeout()) {
       throw Failure(kBadArguments, "--exec-timeout needs a command after --");
     }
+    if (const std::string& format = tool.options().format; format != "simple" && format != "json") {
+      Warn("-w " + format + " has no effect on `config watch`");
+    }
     // A person who only looks at the values must not count as evidence for a rollout.
     const Mode mode = command_.empty() && !HasIdentity() ? Mode::kObserver : Mode::kInstance;
     const Signals signals;
@@ -27,8 +34,14 @@ class Watch : public ReadingCommand {
   }
 
  private:
-  absl::StatusOr<std::string> Prepare(const config::Texts&, const nlohmann::json& value,
+  absl::StatusOr<std::string> Prepare(const config::Texts& texts, const nlohmann::json& value,
                                       const Signals&) override {
+    std::set<std::string> missing = absl::StrSplit(layers(), ',', absl::SkipEmpty());
+    for (const auto& [layer, text] : texts.layers) missing.erase(layer);
+    for (const std::string& layer : missing) {
+      if (!missing_layers_.contains(layer)) Warn(NoSuchLayer(texts.name, layer, {}));
+    }
+    missing_layers_ = std::move(missing);
     return value.dump();
   }
 
@@ -52,6 +65,7 @@ class Watch : public ReadingCommand {
 
   std::vector<std::string> command_;
   std::optional<std::string> applied_;
+  std::set<std::string> missing_layers_;  // each is reported once
 };
 
 }  // namespace
