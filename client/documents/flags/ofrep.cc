@@ -1,5 +1,6 @@
 #include "client/documents/flags/ofrep.h"
 
+#include <charconv>
 #include <string>
 #include <utility>
 
@@ -30,6 +31,42 @@ Json ResultOf(std::string_view flag, const Resolution& resolution) {
   return result;
 }
 
+// Returns the UTF-16 code unit that a \u escape at the start of the text stands for, or 0.
+unsigned EscapedUnit(std::string_view text) {
+  if (text.size() < 6 || !text.starts_with("\\u")) return 0;
+  unsigned unit = 0;
+  return std::from_chars(text.data() + 2, text.data() + 6, unit, 16).ptr == text.data() + 6 ? unit
+                                                                                            : 0;
+}
+
+// Replaces the escape of each unpaired surrogate by that of U+FFFD.
+std::string WithoutLoneSurrogates(std::string json) {
+  const auto half_at = [&](std::size_t at) {
+    return EscapedUnit(std::string_view(json).substr(at)) & 0xfc00;
+  };
+  for (std::size_t at = json.find('\\'); at != std::string::npos; at = json.find('\\', at + 2)) {
+    const unsigned half = half_at(at);
+    if (half == 0xd800 && half_at(at + 6) == 0xdc00) {
+      at += 6;
+    } else if (half == 0xd800 || half == 0xdc00) {
+      json.replace(at + 2, 4, "fffd");
+    }
+  }
+  return json;
+}
+
+// A context holds whatever the application knows about its user, such as a truncated name or a long
+// number. Unlike in a document, such a value is no reason to reject the rest.
+absl::StatusOr<Json> ParseRequest(std::string_view body) {
+  absl::StatusOr<config::Document> strict = config::ParseDocument("request", body);
+  if (strict.ok()) return std::move(strict->value);
+  Json lenient = Json::parse(WithoutLoneSurrogates(std::string(body)), /*cb=*/nullptr,
+                             /*allow_exceptions=*/false);
+  if (!lenient.is_discarded()) return lenient;
+  return absl::InvalidArgumentError("cannot read the request: " +
+                                    std::string(strict.status().message()));
+}
+
 }  // namespace
 
 absl::StatusOr<EvaluationContext> ContextOf(const Json& json) {
@@ -52,14 +89,10 @@ absl::StatusOr<EvaluationContext> ContextOf(const Json& json) {
 
 absl::StatusOr<EvaluationContext> ContextOfRequest(std::string_view body) {
   if (body.empty()) return EvaluationContext();
-  absl::StatusOr<config::Document> request = config::ParseDocument("request", body);
-  if (!request.ok()) {
-    return absl::InvalidArgumentError("cannot read the request: " +
-                                      std::string(request.status().message()));
-  }
-  if (!request->value.is_object())
-    return absl::InvalidArgumentError("the request must be a JSON object");
-  return ContextOf(request->value["context"]);
+  absl::StatusOr<Json> request = ParseRequest(body);
+  if (!request.ok()) return request.status();
+  if (!request->is_object()) return absl::InvalidArgumentError("the request must be a JSON object");
+  return ContextOf((*request)["context"]);
 }
 
 Json EvaluateOne(const FlagSet& set, std::string_view flag, const EvaluationContext& context,

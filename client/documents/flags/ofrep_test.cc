@@ -21,6 +21,20 @@ TEST(OfrepTest, ReadsTheContext) {
             "targetingKey must be a string");
 }
 
+TEST(OfrepTest, AcceptsTruncatedStringsAndLongNumbersInAContext) {
+  const absl::StatusOr<EvaluationContext> context = ContextOfRequest(R"({"context": {
+      "cut": "\ud83d\ude00\ud83d", "low": "\uDE00\ud83d\u0041", "path": "\\ud83d",
+      "id": 100000000000000000001}})");
+  ASSERT_TRUE(context.ok()) << context.status();
+  EXPECT_EQ(context->attributes.at("cut"), FlagValue("\U0001f600\ufffd"));
+  EXPECT_EQ(context->attributes.at("low"), FlagValue("\ufffd\ufffdA"));
+  EXPECT_EQ(context->attributes.at("path"), FlagValue("\\ud83d"));
+  EXPECT_EQ(context->attributes.at("id"), FlagValue(1e20));
+  const std::string deep = std::string(30'000, '[') + std::string(30'000, ']');
+  EXPECT_FALSE(ContextOfRequest(R"({"context": {"a": )" + deep + "}}").ok());
+  EXPECT_FALSE(ContextOfRequest(R"({"context": {"a": "\ud83d\)").ok());
+}
+
 TEST(OfrepTest, ReturnsResultsInTheProtocolsForm) {
   const FlagSet set = *FlagSet::Parse(Json::parse(R"({"metadata": {"v": 1}, "flags": {
       "late": {"variants": {"true": 2.5}, "metadata": {"team": "web"},
