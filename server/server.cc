@@ -51,6 +51,7 @@ HttpOptions HttpOptionsOf(const ServerConfig& config, const Http2Options& http2)
   options.cors_origins = config.cors;
   options.host_whitelist = config.host_whitelist;
   options.rejects_grpc_of_own_pages = config.enable_grpc_gateway && config.console == "read-only";
+  options.config_cert_auth = config.config_cert_auth;
   return options;
 }
 

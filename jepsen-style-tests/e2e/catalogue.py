@@ -111,6 +111,7 @@ add("ctl_namespace", "e2e ci", "e2e.client.ctl.namespace_test", f"{CTL} conclave
 add("ctl_reconnect", "e2e ci", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
 add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
 add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
+add("flags_production", "e2e ci", "e2e.client.config.flags_production_test", CTL, "curl")
 add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
 add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")

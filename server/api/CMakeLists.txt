@@ -3,7 +3,7 @@ conclave_library(conclave_api
     audited_call.cc auth_service.cc authentication.cc configuration_messages.cc downgrade.cc election_service.cc features_service.cc
     health_service.cc http_query.cc http_routes.cc inner_call.cc key_changes.cc leader_guard.cc lease_keeper.cc lease_service.cc
     lock_service.cc member.cc member_keeper.cc member_statuses.cc probes.cc queues.cc reply_admission.cc reconfiguration_check.cc
-    snapshot_stream.cc autopilot.cc autopilot_rules.cc diagnosis_service.cc configuration_backend.cc flag_cache.cc flag_service.cc
+    snapshot_stream.cc autopilot.cc autopilot_rules.cc diagnosis_service.cc configuration_backend.cc flag_cache.cc flag_service.cc stale_read.cc
     roster_service.cc peer_features.cc backup_service.cc
   APART
     admission.cc kv_service.cc paced_answer.cc paced_range.cc place_in_queue.cc range_reply.cc service.cc snapshot_service.cc txn_reply.cc

@@ -17,6 +17,7 @@
 #include "raft/base/text.h"
 #include "server/api/configuration_backend.h"
 #include "server/api/flag_cache.h"
+#include "server/api/stale_read.h"
 #include "server/auth/work_queue.h"
 
 namespace conclave::server {
@@ -67,56 +68,83 @@ std::string EtagOf(const std::string& body) {
   return fmt::format("\"{:02x}\"", fmt::join(hash.begin(), hash.begin() + 16, ""));
 }
 
+// OpenFeature's SDKs show a result's metadata to the application, but not the response's headers.
+nlohmann::json MarkedIfStale(nlohmann::json result, std::int64_t stale_revision) {
+  constexpr char kMark[] = "conclaveStaleRevision";
+  if (stale_revision == 0) return result;
+  result["metadata"][kMark] = stale_revision;
+  if (result.contains("flags")) {
+    for (nlohmann::json& flag : result["flags"]) flag["metadata"][kMark] = stale_revision;
+  }
+  return result;
+}
+
 // On the background executor.
 FlagsEvaluateResponse EvaluateFlags(const FlagsEvaluateRequest& request, CachedFlags& cached,
-                                    std::int64_t unix_seconds) {
+                                    std::int64_t unix_seconds, std::int64_t stale_revision) {
   const absl::StatusOr<EvaluationContext> context = flags::ContextOfRequest(request.body());
   if (!context.ok()) return Failure(request, "INVALID_CONTEXT", MessageOf(context.status()));
   const absl::StatusOr<flags::FlagSet>& set = cached.Get();
   if (!set.ok()) return BrokenDocument(request, set.status());
   if (!request.has_flag()) {
-    FlagsEvaluateResponse response =
-        ResponseOf(200, flags::EvaluateAll(*set, *context, unix_seconds));
+    FlagsEvaluateResponse response = ResponseOf(
+        200, MarkedIfStale(flags::EvaluateAll(*set, *context, unix_seconds), stale_revision));
     response.set_etag(EtagOf(response.body()));
     return response;
   }
   const nlohmann::json result = flags::EvaluateOne(*set, request.flag(), *context, unix_seconds);
-  if (!result.contains("errorCode")) return ResponseOf(200, result);
+  if (!result.contains("errorCode")) return ResponseOf(200, MarkedIfStale(result, stale_revision));
   return Failure(request, result.value("errorCode", ""), result.value("errorDetails", ""));
 }
 
 void QueueEvaluation(FlagService::State& state, const CallRef& call, FlagsEvaluateRequest request,
-                     config::Reading reading, std::int64_t unix_seconds) {
+                     AvailableReading read, std::int64_t unix_seconds) {
+  const std::int64_t stale_revision = read.stale ? read.reading.revision : 0;
+  const auto reply = [call, stale_revision](FlagsEvaluateResponse response) {
+    response.set_stale_revision(stale_revision);
+    call->Reply(response);
+  };
   const std::vector<std::string> layers(request.layers().begin(), request.layers().end());
   absl::StatusOr<std::shared_ptr<CachedFlags>> cached =
-      state.cache.Find(std::move(reading), layers);
+      state.cache.Find(std::move(read.reading), layers);
   if (absl::IsNotFound(cached.status())) {
-    return call->Reply(Failure(request, "FLAG_NOT_FOUND", MessageOf(cached.status())));
+    return reply(Failure(request, "FLAG_NOT_FOUND", MessageOf(cached.status())));
   }
   if (absl::IsInvalidArgument(cached.status())) {
-    return call->Reply(BrokenDocument(request, cached.status()));
+    return reply(BrokenDocument(request, cached.status()));
   }
   if (!cached.ok()) return call->Finish(cached.status());
   const auto response = std::make_shared<FlagsEvaluateResponse>();
   state.evaluations.Run(
       call->peer().address,
-      [response, unix_seconds, cached = *std::move(cached),
+      [response, unix_seconds, stale_revision, cached = *std::move(cached),
        asked = std::make_unique<FlagsEvaluateRequest>(std::move(request))] {
-        *response = EvaluateFlags(*asked, *cached, unix_seconds);
+        *response = EvaluateFlags(*asked, *cached, unix_seconds, stale_revision);
       },
-      [call, response](const absl::Status& status) {
+      [call, response, reply](const absl::Status& status) {
         if (!status.ok()) return call->Finish(status);
-        call->Reply(*response);
+        reply(std::move(*response));
       },
       [call] { return call->open(); });
 }
 
-Co<void> ReadAndEvaluate(config::Backend& backend, FlagService::State* state, CallRef call,
-                         FlagsEvaluateRequest request) {
-  std::vector<std::string> layers(request.layers().begin(), request.layers().end());
+Co<absl::StatusOr<AvailableReading>> ReadCurrent(config::Backend& backend, std::string name,
+                                                 std::vector<std::string> layers) {
   Co<absl::StatusOr<config::Reading>> read =
-      config::Read(backend, request.name(), std::move(layers));
+      config::Read(backend, std::move(name), std::move(layers));
   absl::StatusOr<config::Reading> reading = co_await read;
+  if (!reading.ok()) co_return reading.status();
+  co_return AvailableReading{.reading = *std::move(reading)};
+}
+
+Co<void> ReadAndEvaluate(ApiContext context, config::Backend& backend, FlagService::State* state,
+                         CallRef call, FlagsEvaluateRequest request) {
+  std::vector<std::string> layers(request.layers().begin(), request.layers().end());
+  Co<absl::StatusOr<AvailableReading>> read =
+      request.allow_stale()
+          ? ReadEvenIfStale(context, call, backend, request.name(), std::move(layers))
+          : ReadCurrent(backend, request.name(), std::move(layers));
+  absl::StatusOr<AvailableReading> reading = co_await read;
   if (reading.ok()) {
     QueueEvaluation(*state, call, std::move(request), *std::move(reading),
                     backend.WallMilliseconds() / 1000);
@@ -155,8 +183,9 @@ void FlagService::AddTo(DispatchTable& table, const ApiContext& context) {
                                              bytes.size(), kRequestBytesMax)));
     }
     RunWithConfigBackend(
-        api, call, [state, call, asked = std::move(request)](config::Backend& backend) mutable {
-          return ReadAndEvaluate(backend, state, call, std::move(asked));
+        api, call,
+        [api, state, call, asked = std::move(request)](config::Backend& backend) mutable {
+          return ReadAndEvaluate(api, backend, state, call, std::move(asked));
         });
   };
   AddUnary<FlagsEvaluateRequest>(table, "/conclavepb.Flags/Evaluate", context, handle);

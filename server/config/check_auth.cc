@@ -22,6 +22,11 @@ void CheckAuth(ServerConfig& config, std::vector<std::string>& warnings) {
     warnings.push_back("--console-hosts: ignored, because the console is off");
     config.console_hosts.clear();
   }
+  if (config.config_cert_auth && !config.enable_grpc_gateway) {
+    warnings.push_back("--config-cert-auth: ignored, because the JSON gateway is off");
+  } else if (config.config_cert_auth && !config.client_cert_auth && config.certs_dir.empty()) {
+    warnings.push_back("--config-cert-auth: ignored without --certs-dir or --client-cert-auth");
+  }
   if (config.audit_log_values && config.audit_log.empty()) {
     warnings.push_back("--audit-log-values: ignored, because --audit-log is not set");
   }

@@ -64,6 +64,13 @@ TEST(CheckAuthTest, NoWebSiteIsLetInUnlessNamed) {
   EXPECT_THAT(OutcomeOf({"--cors=*"}).warnings, ElementsAre(HasSubstr("any web site can write")));
 }
 
+TEST(CheckAuthTest, WarnsIfConfigCertAuthHasNoEffect) {
+  EXPECT_THAT(OutcomeOf({"--config-cert-auth"}).warnings,
+              ElementsAre(HasSubstr("ignored without --certs-dir")));
+  EXPECT_THAT(OutcomeOf({"--config-cert-auth", "--enable-grpc-gateway=false"}).warnings,
+              ElementsAre(HasSubstr("the JSON gateway is off")));
+}
+
 TEST(CheckAuthTest, ValuesWithoutAnAuditLogAreWarnedOf) {
   EXPECT_THAT(OutcomeOf({"--audit-log-values"}).warnings,
               ElementsAre(HasSubstr("--audit-log is not set")));

@@ -150,6 +150,7 @@ struct ServerConfig {
   bool enable_grpc_gateway = true;            // the API as JSON over plain HTTP
   std::string console = "on";                 // ours: off or read-only; it needs the gateway
   std::vector<std::string> console_hosts;     // ours: more names that the console is opened under
+  bool config_cert_auth = false;              // ours: certificates name users of OFREP and config
 
   // ---- Unsafe. ----
   bool unsafe_no_fsync = false;

@@ -428,6 +428,12 @@ constexpr Flag kFlags[] = {
      .group = G::kFeatures,
      .target = &C::enable_grpc_gateway,
      .help = "Enable the JSON gateway, which serves the API as JSON over HTTP."},
+    {.name = "config-cert-auth",
+     .group = G::kFeatures,
+     .target = &C::config_cert_auth,
+     .help = "Let a client certificate identify the user on OFREP and /v3/config, except for "
+             "browsers. All clients of a proxy then have the permissions of its certificate.",
+     .differs = kNotInEtcd},
     {.name = "console",
      .group = G::kFeatures,
      .target = &C::console,

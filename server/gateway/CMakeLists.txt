@@ -1,7 +1,8 @@
 conclave_library(conclave_gateway
   SOURCES gateway.cc gateway_call.cc gateway_errors.cc gateway_methods.cc json_messages.cc json_pieces.cc
-    json_socket.cc web_socket_frames.cc
-  DEPS conclave_http2 conclave_protos conclave_rpc OpenSSL::Crypto absl::strings nlohmann_json::nlohmann_json protobuf::libprotobuf)
+    json_socket.cc web_socket_frames.cc certificate_user.cc
+  DEPS conclave_http2 conclave_protos conclave_rpc OpenSSL::Crypto absl::strings nlohmann_json::nlohmann_json protobuf::libprotobuf
+  OWN conclave_logging)
 
 conclave_test(gateway_test
   SOURCES

@@ -5,6 +5,7 @@
 
 #include "fmt/format.h"
 #include "raft/base/check.h"
+#include "server/gateway/certificate_user.h"
 #include "server/gateway/gateway_errors.h"
 #include "server/gateway/json_messages.h"
 #include "server/http2/message_decoder.h"
@@ -33,6 +34,8 @@ GatewayCall::GatewayCall(const ServerContext* lane, const GatewayMethod* types,
       types_(types),
       method_(method),
       request_(std::move(request)),
+      certificate_names_user_(request_.path.find("/config/") != std::string::npos &&
+                              CertificateNamesUser(lane->http, request_)),
       response_(std::move(response)),
       unread_(request_.body) {}
 
@@ -40,6 +43,7 @@ GatewayCall::GatewayCall(const ServerContext* lane, const GatewayMethod* types,
 std::optional<std::string_view> GatewayCall::Metadata(std::string_view name) const {
   constexpr std::string_view kMetadata = "grpc-metadata-";
   constexpr std::string_view kOfHttp = "grpcgateway-";
+  if (name == "grpcgateway-accept" && certificate_names_user_) return std::nullopt;
   for (const auto& [header, value] : request_.headers) {
     const std::string_view key = header;
     if (key.starts_with(kMetadata) ? key.substr(kMetadata.size()) == name

@@ -93,6 +93,7 @@ class GatewayCall final : public Call,
   const GatewayMethod* const types_;
   const Method* const method_;
   HttpRequest request_;
+  const bool certificate_names_user_;
   const std::shared_ptr<HttpResponseWriter> response_;
   std::unique_ptr<StreamHandler> handler_;
   Instant begun_{};

@@ -88,8 +88,10 @@ std::vector<std::pair<std::string, std::string>> HttpRouter::CommonHeaders(
       {"Access-Control-Allow-Origin", any ? "*" : std::string(origin)},
       {"Access-Control-Allow-Headers", "accept, content-type, authorization"}};
   if (request.path.starts_with("/ofrep/")) {
-    headers.back().second += ", if-none-match, x-api-key, conclave-config, conclave-layers";
-    headers.emplace_back("Access-Control-Expose-Headers", "etag, retry-after");
+    headers.back().second +=
+        ", if-none-match, x-api-key, conclave-config, conclave-layers, conclave-allow-stale";
+    headers.emplace_back("Access-Control-Expose-Headers",
+                         "etag, retry-after, conclave-stale-revision");
   }
   return headers;
 }

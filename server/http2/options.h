@@ -63,6 +63,8 @@ struct HttpOptions {
   std::vector<std::string> own_names = {};
   // Rejects gRPC calls of scripts on the member's own origin, unless cors_origins has that origin.
   bool rejects_grpc_of_own_pages = false;
+  // On OFREP and /v3/config, a client certificate identifies the user of a call without a token.
+  bool config_cert_auth = false;
 };
 
 }  // namespace conclave::server

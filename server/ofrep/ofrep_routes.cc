@@ -9,12 +9,14 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
 #include "raft/base/check.h"
 #include "raft/base/text.h"
+#include "server/gateway/certificate_user.h"
 #include "server/gateway/json_messages.h"
 #include "server/http2/http_response_writer.h"
 #include "server/http2/server_context.h"
@@ -64,7 +66,9 @@ HttpResponse OfrepError(const absl::Status& status, const std::optional<std::str
   HttpResponse response{.code = HttpStatusOf(status), .content_type = "application/json"};
   std::string details(MessageOf(status));
   if (response.code == 401) {
-    details += "; send a token from /v3/auth/authenticate as Authorization: Bearer TOKEN";
+    details +=
+        "; send a token from /v3/auth/authenticate as Authorization: Bearer TOKEN. A client "
+        "certificate identifies a user only with --config-cert-auth, and never in a browser";
     response.headers.emplace_back("WWW-Authenticate", "Bearer");
   } else if (response.code == 429) {
     response.headers.emplace_back("Retry-After", RetryAfterOf(status).value_or("1"));
@@ -83,6 +87,7 @@ class OfrepCall final : public Call, public HttpResponseListener {
         method_(method),
         peer_(request.peer),
         token_(TokenIn(request)),
+        certificate_names_user_(CertificateNamesUser(lane.http, request)),
         known_etags_(ItemsOf(request, "if-none-match")),
         flag_(std::move(flag)),
         response_(std::move(response)),
@@ -91,8 +96,8 @@ class OfrepCall final : public Call, public HttpResponseListener {
   const CallPeer& peer() const override { return *peer_; }
   std::optional<std::string_view> Metadata(std::string_view name) const override {
     if (name == "token" && token_.has_value()) return *token_;
-    // As in the JSON gateway, a client certificate names no user.
-    if (name == "grpcgateway-accept") return "";
+    // Admission ignores the certificate of a call that has this metadata.
+    if (name == "grpcgateway-accept" && !certificate_names_user_) return "";
     return std::nullopt;
   }
   Instant deadline() const override { return kNever; }
@@ -143,6 +148,10 @@ class OfrepCall final : public Call, public HttpResponseListener {
     HttpResponse response{.code = static_cast<int>(answer.http_status()),
                           .content_type = "application/json",
                           .body = std::move(*answer.mutable_body())};
+    if (answer.stale_revision() != 0) {
+      response.headers.emplace_back("Conclave-Stale-Revision",
+                                    std::to_string(answer.stale_revision()));
+    }
     const std::string& etag = answer.etag();
     if (etag.empty()) return response;
     response.headers.emplace_back("ETag", etag);
@@ -160,6 +169,7 @@ class OfrepCall final : public Call, public HttpResponseListener {
   const Method* const method_;
   const std::shared_ptr<const CallPeer> peer_;
   const std::optional<std::string> token_;
+  const bool certificate_names_user_;
   const std::vector<std::string> known_etags_;
   const std::optional<std::string> flag_;
   const std::shared_ptr<HttpResponseWriter> response_;
@@ -183,6 +193,13 @@ void ServeOfrep(const ServerContext& lane, HttpRequest request,
   message.set_name(name.empty() ? "flags" : std::string(name));
   for (std::string& layer : ItemsOf(request, "conclave-layers"))
     message.add_layers(std::move(layer));
+  bool allow_stale = false;
+  if (const std::string_view allowed = request.Header("conclave-allow-stale");
+      !allowed.empty() && !absl::SimpleAtob(ToAbsl(allowed), &allow_stale)) {
+    return response->Respond(OfrepError(
+        absl::InvalidArgumentError("the header Conclave-Allow-Stale must be true or false"), flag));
+  }
+  message.set_allow_stale(allow_stale);
   if (flag.has_value()) message.set_flag(*flag);
   message.set_body(std::move(request.body));
   const std::string bytes = message.SerializeAsString();

@@ -20,11 +20,16 @@ from cluster.status import ANSWER_WITHIN_S
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
 # The caller's flags may override these.
-DEFAULTS = {"auto-compaction-retention": "1h", "io-lanes": "2"}
+DEFAULTS = {"auto-compaction-retention": "1h", "config-cert-auth": "true", "io-lanes": "2"}
 # The cluster sets these flags, or cannot work with them.
 RESERVED = ("name", "data-dir", "wal-dir", "config-file", "listen-client-urls", "listen-client-http-urls", "advertise-client-urls",
             "listen-peer-urls", "initial-advertise-peer-urls", "advertise-host", "listen-metrics-urls", "listen-zookeeper-urls",
             "initial-cluster", "initial-cluster-state", "join", "join-insecure", "cluster-size", "bootstrap-member", "replica", "certs-dir")
+
+
+def _usage_of(binary: Binary) -> str:
+    done = subprocess.run([binary.path, "--help"], stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=HANG_LIMIT_S)
+    return (done.stdout + done.stderr).decode(errors="replace")
 
 
 def check_options(binary: Binary, flags: Sequence[str]) -> None:
@@ -34,8 +39,7 @@ def check_options(binary: Binary, flags: Sequence[str]) -> None:
     for flag in flags:
         if (name := flag.lstrip("-").partition("=")[0]) in RESERVED:
             raise ValueError(f"cannot pass --{name} to the servers: --production chooses their roles, folders and addresses")
-    usage = subprocess.run([binary.path, "--help"], stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=HANG_LIMIT_S)
-    if b"--replica" not in usage.stdout + usage.stderr:
+    if "--replica" not in _usage_of(binary):
         raise ValueError(f"--production cannot use {binary.path}: it has no --replica; choose a later release")
 
 
@@ -147,8 +151,10 @@ class ProductionCluster(Cluster):
         self._zookeeper_tls = ssl.create_default_context(cafile=tls.authority)
         self._zookeeper_tls.load_cert_chain(self._keystore_of("root"))
         members = [ProductionMember(self.binary, f"m{i}", self.directory, *pair, tls) for i, pair in enumerate(pairs)]
-        # The server rejects a flag that a variable sets too.
-        defaults = [f"--{name}={value}" for name, value in DEFAULTS.items() if not os.environ.get(f"CONCLAVE_{name.upper().replace('-', '_')}")]
+        # The server rejects a flag that a variable sets too, and an earlier release rejects a newer flag.
+        usage = _usage_of(self.binary)
+        defaults = [f"--{name}={value}" for name, value in DEFAULTS.items()
+                    if f"--{name}" in usage and not os.environ.get(f"CONCLAVE_{name.upper().replace('-', '_')}")]
         for member, port in zip(members, reserve_ports(self.size), strict=True):
             self._ports.append(port)
             member.metrics_port = port.number
