@@ -43,7 +43,7 @@ void Run(std::string_view input) {
       Schema::Compile(Within("allOf", refers ? json(true) : schema));
   for (size_t i = 1; i < document->value.size(); ++i) {
     const json& value = document->value[i];
-    const std::vector<SchemaFault> faults = compiled->Check(value);
+    const std::vector<SchemaFault> faults = compiled->ShowingSecrets().Check(value);
     for (const SchemaFault& fault : faults) {
       CHECK(!fault.message.empty());
       CHECK_MSG(value.contains(json::json_pointer(fault.pointer)), fault.pointer);

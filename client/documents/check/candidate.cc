@@ -12,6 +12,7 @@
 #include "client/documents/check/sources.h"
 #include "client/documents/flags/flag_document.h"
 #include "client/documents/keys.h"
+#include "client/documents/schema/secrets.h"
 #include "client/documents/text/fault.h"
 
 namespace conclave::config {
@@ -43,11 +44,13 @@ class CandidateMerger {
     if (Parsed(candidate.name, faults_) != nullptr && candidate.schema.has_value()) {
       schema_ = CompileSchema("the schema of " + candidate.name, *candidate.schema, faults_);
     }
+    if (schema_.has_value() && candidate.show_secrets) schema_ = schema_->ShowingSecrets();
   }
 
   // Returns the syntax error of the document, or the error of the schema.
   const std::vector<Fault>& faults() const { return faults_; }
   bool exhausted() const { return work_ > kMergedBytesMax; }
+  bool has_secrets() const { return schema_.has_value() && !Secrets(*schema_).empty(); }
 
   // Returns a text without active profiles, or else null, and adds its syntax error to `faults`.
   const Source* Parsed(const std::string& document, std::vector<Fault>& faults) {
@@ -83,7 +86,16 @@ class CandidateMerger {
       return unmerged;
     }
     for (const std::string& name : names) work_ += candidate_.documents.at(name).size();
-    return MergeSources(sources, schema_, Checks::kSchemaAndFlags, &work_);
+    Merged merged = MergeSources(sources, schema_, Checks::kSchemaAndFlags, &work_);
+    if (!has_secrets() || candidate_.show_secrets) return merged;
+    // Only the schema's own errors are masked already.
+    std::vector<std::string*> messages;
+    for (Fault& warning : merged.warnings) messages.push_back(&warning.message);
+    if (std::ranges::any_of(sources, has_flags)) {
+      for (Fault& fault : merged.faults) messages.push_back(&fault.message);
+    }
+    Secrets(*schema_).MaskCopies(messages, merged.value);
+    return merged;
   }
 
  private:
@@ -91,7 +103,12 @@ class CandidateMerger {
                               std::vector<Fault>& faults) {
     const std::string& text = candidate_.documents.at(document);
     work_ += text.size();
-    return ParseSource(document, text, candidate_.format, profiles, faults);
+    std::optional<Source> source = ParseSource(document, text, candidate_.format, profiles, faults);
+    if (!source.has_value() && !candidate_.show_secrets) {
+      const Secrets secrets = schema_.has_value() ? Secrets(*schema_) : Secrets(candidate_.schema);
+      faults.back().message = secrets.MaskSyntaxError(faults.back().message);
+    }
+    return source;
   }
 
   const Candidate& candidate_;
@@ -159,6 +176,22 @@ bool IsNew(const Candidate& candidate, const std::string& document) {
   return stored == candidate.stored.end() || stored->second != candidate.documents.at(document);
 }
 
+// Returns an error if a text was copied from masked output, which would replace a secret.
+std::optional<Fault> FindSavedMask(const Candidate& candidate) {
+  for (const auto& [document, text] : candidate.documents) {
+    const std::size_t at = text.find(kSecretMaskStart);
+    const auto stored = candidate.stored.find(document);
+    const bool known = stored != candidate.stored.end() &&
+                       stored->second.find(kSecretMaskStart) != std::string::npos;
+    if (at == std::string::npos || known) continue;
+    if (Secrets(candidate.schema).empty()) break;
+    const absl::Status error = FaultAt(
+        text, at, "this is the mask of a secret, not its value; `config get` prints the real text");
+    return Fault{.document = document, .message = std::string(error.message())};
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Findings CheckCandidate(const Candidate& candidate) {
@@ -171,6 +204,7 @@ Findings CheckCandidate(const Candidate& candidate) {
                     size, kTextsMax);
     return {.faults = {{.document = name, .message = message}}};
   }
+  if (const std::optional<Fault> mask = FindSavedMask(candidate)) return {.faults = {*mask}};
   CandidateMerger merger(candidate);
   if (!merger.faults().empty()) return {.faults = merger.faults()};
   FindingList faults;

@@ -24,6 +24,7 @@ struct Candidate {
   ConfigTexts stored = {};     // what they replace; rules for new texts skip the unchanged ones
   std::string format = {};
   std::optional<std::string> schema = {};
+  bool show_secrets = false;  // messages may quote the values that the schema marks writeOnly
 };
 
 struct Findings {

@@ -20,6 +20,33 @@ Findings CheckYamlLayer(const std::string& layer, const ConfigTexts& stored = {}
                          .format = "yaml"});
 }
 
+constexpr char kSecretPin[] = R"({"properties": {"pin": {"writeOnly": true, "pattern": "^x"}}})";
+
+TEST(CandidateTest, QuotesSecretsOnlyOnRequest) {
+  for (const char* text : {"pin: a4711\n", "pin: 04711\n"}) {
+    for (const char* document : {"app", "app@eu"}) {
+      Candidate candidate{
+          .name = "app", .documents = {{"app", "{}"}}, .format = "yaml", .schema = kSecretPin};
+      candidate.documents[document] = text;
+      EXPECT_THAT(TextOf(CheckCandidate(candidate).faults),
+                  AllOf(StartsWith(document), ::testing::Not(HasSubstr("4711"))));
+      candidate.show_secrets = true;
+      EXPECT_THAT(TextOf(CheckCandidate(candidate).faults), HasSubstr("4711"));
+    }
+  }
+}
+
+TEST(CandidateTest, RejectsACopiedMask) {
+  Candidate candidate{.name = "app",
+                      .documents = {{"app", "a=1\npin=x<masked secret, changed>\n"}},
+                      .format = "env",
+                      .schema = kSecretPin};
+  EXPECT_THAT(TextOf(CheckCandidate(candidate).faults),
+              StartsWith("app: line 2, column 6: this is the mask of a secret"));
+  candidate.stored = candidate.documents;
+  EXPECT_THAT(CheckCandidate(candidate).faults, IsEmpty());
+}
+
 TEST(CandidateTest, RejectsAnEmptyYamlLayer) {
   EXPECT_THAT(TextOf(CheckYamlLayer("---\n# nothing yet\n").faults),
               AllOf(StartsWith("app.yaml@eu:"), HasSubstr("write {}")));

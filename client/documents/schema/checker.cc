@@ -5,6 +5,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "client/documents/schema/secrets.h"
 #include "client/documents/schema/similar.h"
 #include "client/documents/text/fault.h"
 #include "fmt/format.h"
@@ -92,13 +93,19 @@ std::vector<std::string_view> KnownKeys(const SchemaNode& schema, bool all) {
 
 }  // namespace
 
-std::vector<SchemaFault> SchemaChecker::Check(const SchemaNode& schema, const json& value) {
+std::vector<SchemaFault> SchemaChecker::Check(const SchemaGraph& graph, const json& value,
+                                              bool show_secrets) {
   // Most values fit, so the faults are looked for only when there are some.
   std::vector<SchemaFault> faults;
   for (std::vector<SchemaFault>* wanted :
        {static_cast<std::vector<SchemaFault>*>(nullptr), &faults}) {
+    if (wanted != nullptr && graph.has_secrets && !show_secrets) {
+      SecretFinder finder({&graph}, /*marks_all=*/false);
+      secrets_.emplace().Add(finder, value);
+      used_ += finder.steps_used();
+    }
     steps_ = Steps(kSchemaStepsMax);
-    const bool fits = Fits({.schema = schema,
+    const bool fits = Fits({.schema = graph.nodes.front(),
                             .value = value,
                             .path = nullptr,
                             .depth = 0,
@@ -119,10 +126,38 @@ std::vector<SchemaFault> SchemaChecker::Check(const SchemaNode& schema, const js
 }
 
 bool SchemaChecker::Refuse(const Part& part, const std::string& message) {
-  part.faults->push_back({.pointer = PointerOf(part.path), .message = message});
+  part.faults->push_back({.pointer = ShownPointer(part.path), .message = message});
   // Every failed choice keeps its own copy of the pointer.
   steps_.Spend((part.faults->back().pointer.size() + message.size()) / 8);
   return false;
+}
+
+bool SchemaChecker::IsSecret(const Part& part) const {
+  if (!secrets_.has_value()) return false;
+  // For propertyNames the value is a copy of the key.
+  return secrets_->Hides(part.value) ||
+         (part.path != nullptr && secrets_->HidesKey(part.path->key));
+}
+
+std::string SchemaChecker::ShownValue(const Part& part) const {
+  return part.value.is_primitive() && IsSecret(part) ? std::string(kSecretMask) : Shown(part.value);
+}
+
+std::string SchemaChecker::ShownMismatch(const Part& part) const {
+  // A typo such as "password:abc" turns a YAML map into a string that holds its secrets.
+  const bool may_hold_secrets = secrets_.has_value() && part.value.is_string() &&
+                                (part.schema.types & (kObject | kList)) != 0;
+  if (part.value.is_structured() || (!may_hold_secrets && !IsSecret(part))) {
+    return Shown(part.value);
+  }
+  return NamesOf(TypeOf(part.value, part.schema.draft));
+}
+
+std::string SchemaChecker::ShownPointer(const Path* path) const {
+  if (!secrets_.has_value() || path == nullptr) return PointerOf(path);
+  const Path last = {.key = path->key, .index = path->index};
+  return ShownPointer(path->parent) +
+         (secrets_->HidesKey(path->key) ? fmt::format("/{}", kSecretMask) : PointerOf(&last));
 }
 
 bool SchemaChecker::IsDecided(const Part& part, bool fits) {
@@ -193,12 +228,13 @@ bool SchemaChecker::FitsValue(const Part& part) {
   const json& value = part.value;
   if ((schema.types & TypeOf(value, schema.draft)) == 0) {
     return part.faults != nullptr &&
-           Refuse(part, fmt::format("must be {}, but is {}", NamesOf(schema.types), Shown(value)));
+           Refuse(part,
+                  fmt::format("must be {}, but is {}", NamesOf(schema.types), ShownMismatch(part)));
   }
   if (schema.constant != nullptr && !AreEqual(value, *schema.constant, &steps_)) {
     return part.faults != nullptr &&
            Refuse(part,
-                  fmt::format("must be {}, but is {}", Shown(*schema.constant), Shown(value)));
+                  fmt::format("must be {}, but is {}", Shown(*schema.constant), ShownValue(part)));
   }
   if (schema.allowed == nullptr) return true;
   const auto [begin, end] = schema.allowed_set.equal_range(HashOf(value, &steps_));
@@ -206,8 +242,8 @@ bool SchemaChecker::FitsValue(const Part& part) {
       begin, end, [&](const auto& entry) { return AreEqual(value, *entry.second, &steps_); });
   if (allowed) return true;
   return part.faults != nullptr &&
-         Refuse(part,
-                fmt::format("must be {}, but is {}", AllowedValues(*schema.allowed), Shown(value)));
+         Refuse(part, fmt::format("must be {}, but is {}", AllowedValues(*schema.allowed),
+                                  ShownValue(part)));
 }
 
 bool SchemaChecker::FitsNumber(const Part& part) {
@@ -216,7 +252,7 @@ bool SchemaChecker::FitsNumber(const Part& part) {
   const auto judge = [&](const json* bound, bool fits, const char* wanted) {
     if (bound == nullptr || fits) return true;
     return part.faults != nullptr && Refuse(part, fmt::format("must be {} {}, but is {}", wanted,
-                                                              Shown(*bound), Shown(value)));
+                                                              Shown(*bound), ShownValue(part)));
   };
   const auto compared = [&](const json* bound) {
     return bound == nullptr ? 0 : CompareNumbers(value, *bound);
@@ -236,8 +272,10 @@ bool SchemaChecker::FitsSize(const Part& part, std::size_t size, const SizeRange
   if (part.faults == nullptr) return false;
   const bool few = size < range.least;
   const std::uint64_t bound = few ? range.least : range.most;
+  std::string has = std::to_string(size);
+  if (IsSecret(part)) has = few ? "fewer" : "more";
   return Refuse(part, fmt::format("must have at {} {} {}{}, but has {}", few ? "least" : "most",
-                                  bound, unit, bound == 1 ? "" : "s", size));
+                                  bound, unit, bound == 1 ? "" : "s", has));
 }
 
 bool SchemaChecker::FitsText(const Part& part) {
@@ -248,7 +286,7 @@ bool SchemaChecker::FitsText(const Part& part) {
   if (schema.pattern == nullptr || matcher_.Matches(*schema.pattern, text, &steps_)) return true;
   return part.faults != nullptr &&
          Refuse(part, fmt::format("must match the pattern {}, but is {}",
-                                  Quoted(*schema.pattern_text), Quoted(text)));
+                                  Quoted(*schema.pattern_text), ShownValue(part)));
 }
 
 bool SchemaChecker::FitsWithin(const Part& part, const SchemaNode* schema, const json& value,
@@ -406,7 +444,9 @@ bool SchemaChecker::FitsOtherMember(const Part& part, const SchemaNode* schema,
   steps_.Spend(names.size() * (1 + std::min<std::size_t>(key.size(), 40)));  // edit distances
   Part unknown = part;
   unknown.path = &path;
-  return Refuse(unknown, fmt::format("the key {} is not known here{}", Quoted(key),
+  const bool hidden = secrets_.has_value() && secrets_->HidesKey(&key);
+  return Refuse(unknown, fmt::format("the key {} is not known here{}",
+                                     hidden ? std::string(kSecretMask) : Quoted(key),
                                      SuggestionFor(key, names)));
 }
 
@@ -465,7 +505,7 @@ bool SchemaChecker::FitsOthers(const Part& part) {
   if (schema.excluded != nullptr && !IsDecided(part, fits) && FitsAlso(negated, schema.excluded)) {
     fits = part.faults != nullptr &&
            Refuse(part,
-                  fmt::format("must not be what \"not\" describes, but is {}", Shown(part.value)));
+                  fmt::format("must not be what \"not\" describes, but is {}", ShownValue(part)));
   }
   if (schema.condition != nullptr && !IsDecided(part, fits)) {
     const SchemaNode* const then =
@@ -502,7 +542,7 @@ bool SchemaChecker::FitsChoice(const Part& part, const std::vector<const SchemaN
   const auto meant =
       std::max_element(tried.begin(), tried.end(),
                        [&](const auto& a, const auto& b) { return depth(a) < depth(b); });
-  const std::string here = PointerOf(part.path);
+  const std::string here = ShownPointer(part.path);
   if (meant->front().pointer != here) {
     part.faults->insert(part.faults->end(), meant->begin(), meant->end());
     return false;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "client/documents/schema/path.h"
 #include "client/documents/schema/pattern.h"
 #include "client/documents/schema/schema.h"
+#include "client/documents/schema/secret_finder.h"
 #include "client/documents/schema/values.h"
 #include "nlohmann/json.hpp"
 
@@ -18,7 +20,8 @@ namespace conclave::config {
 class SchemaChecker {
  public:
   // As Schema::Check.
-  std::vector<SchemaFault> Check(const SchemaNode& schema, const nlohmann::json& value);
+  std::vector<SchemaFault> Check(const SchemaGraph& graph, const nlohmann::json& value,
+                                 bool show_secrets);
   // Returns the steps that Check has used.
   std::size_t used() const { return used_; }
 
@@ -74,6 +77,11 @@ class SchemaChecker {
   const SchemaNode* TargetOf(const Part& part, const DynamicReference& reference);
   // False, with the fault if somebody wants to know.
   bool Refuse(const Part& part, const std::string& message);
+  bool IsSecret(const Part& part) const;
+  // Return the value, what has the wrong type, and the pointer for a message, without secrets.
+  std::string ShownValue(const Part& part) const;
+  std::string ShownMismatch(const Part& part) const;
+  std::string ShownPointer(const Path* path) const;
   bool FitsSize(const Part& part, std::size_t size, const SizeRange& range, const char* unit);
   // Whether the part must not be looked at further.
   static bool IsDecided(const Part& part, bool fits);
@@ -81,6 +89,7 @@ class SchemaChecker {
   Steps steps_ = Steps(0);
   std::size_t used_ = 0;
   PatternMatcher matcher_;
+  std::optional<SecretParts> secrets_;  // set while faults are collected, if they must be masked
   bool too_deep_ = false;
 };
 

@@ -169,6 +169,10 @@ absl::Status SchemaCompiler::CompileNode(const Task& task) {
   if (!vocabularies.ok()) return vocabularies.status();
   task.node->draft = resource.draft;
   task.node->anchors = AnchorsOf(resource);
+  // The mark changes no validation, so it counts in every draft, and also next to a $ref.
+  const auto mark = schema.find("writeOnly");
+  task.node->write_only = mark != schema.end() && *mark == true;
+  graph_.has_secrets = graph_.has_secrets || task.node->write_only;
   const bool only_reference = IsOnlyReference(task.place);
   for (const auto& [name, value] : schema.get_ref<const json::object_t&>()) {
     const KeywordRule* const rule = FindKeyword(name, resource.draft);

@@ -62,6 +62,7 @@ struct Dependency {
 // Null and empty stand for keywords that are not there.
 struct SchemaNode {
   bool accepts_nothing = false;  // the schema `false`
+  bool write_only = false;
   Draft draft = kAnyDraft;
   const DynamicAnchors* anchors = nullptr;  // of its resource
   unsigned types = kAnyType;
@@ -111,6 +112,7 @@ struct SchemaGraph {
   std::deque<SchemaNode> nodes = {};  // the first is that of the whole schema
   std::map<std::string_view, Pattern> patterns = {};
   std::deque<DynamicAnchors> anchors = {};
+  bool has_secrets = false;  // a node is write_only
 };
 
 }  // namespace conclave::config

@@ -11,7 +11,7 @@ class Schema::Impl {
   explicit Impl(nlohmann::json schema) : schema_(std::move(schema)) {}
 
   absl::Status Compile() { return SchemaCompiler(graph_).Compile(schema_); }
-  const SchemaNode& root() const { return graph_.nodes.front(); }
+  const SchemaGraph& graph() const { return graph_; }
 
  private:
   const nlohmann::json schema_;  // the graph refers to it
@@ -26,9 +26,17 @@ absl::StatusOr<Schema> Schema::Compile(const nlohmann::json& schema) {
 
 std::vector<SchemaFault> Schema::Check(const nlohmann::json& value, std::size_t* steps) const {
   SchemaChecker checker;
-  std::vector<SchemaFault> faults = checker.Check(impl_->root(), value);
+  std::vector<SchemaFault> faults = checker.Check(graph(), value, shows_secrets_);
   if (steps != nullptr) *steps += checker.used();
   return faults;
 }
+
+Schema Schema::ShowingSecrets() const {
+  Schema schema = *this;
+  schema.shows_secrets_ = true;
+  return schema;
+}
+
+const SchemaGraph& Schema::graph() const { return impl_->graph(); }
 
 }  // namespace conclave::config

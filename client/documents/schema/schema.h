@@ -24,20 +24,30 @@ struct SchemaFault {
   std::string message;  // "must be at least 1, but is -3"
 };
 
+struct SchemaGraph;
+
 class Schema {
  public:
   // InvalidArgument, as "POINTER: CAUSE": a keyword is invalid, or a $ref leads out of the schema.
   static absl::StatusOr<Schema> Compile(const nlohmann::json& schema);
 
   // Empty if the value is as the schema wants it; else the first faults. A value that would take
-  // seconds to check has one fault, which says so. Adds the steps that it used to `*steps`.
+  // seconds to check has one fault, which says so. Adds the steps that it used to `*steps`. The
+  // faults quote no secret (secrets.h).
   std::vector<SchemaFault> Check(const nlohmann::json& value, std::size_t* steps = nullptr) const;
+
+  // Returns the same schema, but its faults quote secrets too.
+  Schema ShowingSecrets() const;
+
+  // Returns the compiled form, which lives as long as any copy of the schema.
+  const SchemaGraph& graph() const;
 
  private:
   class Impl;
   explicit Schema(std::shared_ptr<const Impl> impl) : impl_(std::move(impl)) {}
 
   std::shared_ptr<const Impl> impl_;
+  bool shows_secrets_ = false;
 };
 
 }  // namespace conclave::config

@@ -22,6 +22,9 @@ constexpr std::size_t kWarningsMax = 20;
 // Returns an empty string if there is nothing to warn about.
 std::string WarningOfKeyword(const SchemaPlace& place, const std::string& name, const json& value) {
   const Draft draft = place.resource->draft;
+  if (name == "writeOnly" && !value.is_boolean()) {
+    return fmt::format("writeOnly masks nothing, because it is {}; write true", Shown(value));
+  }
   if (const KeywordRule* const rule = FindKeyword(name, draft)) {
     if (!rule->validates) return "";
     // Generators repeat the type next to a $ref, which does no harm.
@@ -34,7 +37,7 @@ std::string WarningOfKeyword(const SchemaPlace& place, const std::string& name, 
     if (!rule->validates) return "";
     return fmt::format("{} is ignored, because it is not a keyword of {}", name, UriOfDraft(draft));
   }
-  std::vector<std::string_view> names;
+  std::vector<std::string_view> names = {"writeOnly"};
   for (const KeywordRule& rule : KeywordRules()) {
     if (rule.validates && (rule.drafts & draft) != 0) names.push_back(rule.name);
   }

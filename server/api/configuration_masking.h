@@ -1,0 +1,16 @@
+// The method Mask of the Configuration service: prepares texts for display, with the code that
+// conclavectl uses (client/documents/schema/secrets.h).
+#pragma once
+
+#include "absl/status/statusor.h"
+#include "client/documents/store/backend.h"
+#include "kvstore/proto/config_check.pb.h"
+
+namespace conclave::server {
+
+// Masks in the background, and reads no key. InvalidArgument: the request exceeds a limit, or its
+// value is not JSON.
+Co<absl::StatusOr<conclavepb::ConfigurationMaskResponse>> MaskConfiguration(
+    config::Backend& backend, conclavepb::ConfigurationMaskRequest request);
+
+}  // namespace conclave::server
