@@ -10,6 +10,7 @@
 #include "client/config/reader_state.h"
 #include "client/core/patience.h"
 #include "client/documents/keys.h"
+#include "client/documents/schema/secrets.h"
 #include "client/recipes/key_watch.h"
 #include "raft/base/seeded_bug.h"
 
@@ -75,8 +76,10 @@ absl::StatusOr<std::shared_ptr<const void>> Reader::State::Accept(const Texts& t
                                                              : request.accept(merged.value.dump());
   if (accepted.ok() || (consumer != nullptr && absl::IsCancelled(accepted.status())))
     return accepted;
-  return absl::InvalidArgumentError(
-      fmt::format("{}: {}", texts.name, std::string(accepted.status().message())));
+  // The reason appears in reports and in the history.
+  const std::string reason =
+      Secrets(texts.schema).MaskCopies(std::string(accepted.status().message()), merged.value);
+  return absl::InvalidArgumentError(fmt::format("{}: {}", texts.name, reason));
 }
 
 Verdict Reader::State::Judge(const Texts& texts) {

@@ -12,6 +12,7 @@
 #include "client/documents/flags/flag_document.h"
 #include "client/documents/flags/flag_set.h"
 #include "client/documents/schema/schema.h"
+#include "client/documents/schema/secrets.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/fault.h"
 #include "raft/base/seeded_bug.h"
@@ -132,7 +133,11 @@ Merged Merge(const Texts& texts, Checks checks) {
     parsed.push_back(
         ParseSource(texts.name + "@" + layer, text, texts.format, profiles, failed.faults));
   }
-  if (!failed.faults.empty()) return failed;
+  if (!failed.faults.empty()) {
+    const Secrets secrets(texts.schema);
+    for (Fault& fault : failed.faults) fault.message = secrets.MaskSyntaxError(fault.message);
+    return failed;
+  }
   std::optional<Schema> schema;
   if (texts.schema.has_value()) {
     schema = CompileSchema("the schema of " + texts.name, *texts.schema, failed.faults);

@@ -114,7 +114,7 @@ absl::StatusOr<std::string> FormatAfter(const Reading& reading, const ConfigUpda
       fmt::format("cannot record the format {}: no permission for {}", format, FormatKey(name)));
 }
 
-absl::Status Validate(VersionDraft& draft) {
+absl::Status Validate(VersionDraft& draft, bool show_secrets) {
   ConfigResult& result = draft.result;
   if (result.schema_changed && draft.schema.has_value()) {
     if (const std::optional<Fault> fault = FaultOfSchema(*draft.schema)) {
@@ -129,7 +129,8 @@ absl::Status Validate(VersionDraft& draft) {
                       .documents = result.after,
                       .stored = result.restores != 0 ? result.after : result.before,
                       .format = result.format,
-                      .schema = draft.schema});
+                      .schema = draft.schema,
+                      .show_secrets = show_secrets});
   if (!findings.faults.empty()) {
     const bool by_schema = result.restores != 0 && draft.schema.has_value();
     return absl::InvalidArgumentError(
@@ -266,7 +267,7 @@ absl::StatusOr<VersionDraft> MakeDraft(Reading reading, const ConfigUpdate& upda
                     name, result.after.empty() ? "deleted" : "new"));
   }
   draft.reading = std::move(reading);
-  if (absl::Status status = Validate(draft); !status.ok()) return status;
+  if (absl::Status status = Validate(draft, update.show_secrets); !status.ok()) return status;
   AddEntries(update, origin, draft);
   return draft;
 }

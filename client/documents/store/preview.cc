@@ -11,13 +11,14 @@
 namespace conclave::config {
 
 absl::StatusOr<Preview> PreviewTexts(Texts texts, const std::set<std::string>& unchanged,
-                                     bool merge) {
+                                     bool merge, bool show_secrets) {
   if (texts.format.empty()) texts.format = InferFormat(texts.name, texts.document);
   if (absl::Status status = CheckFormat(texts.format); !status.ok()) return status;
   Candidate candidate{.name = texts.name,
                       .documents = {{texts.name, texts.document}},
                       .format = texts.format,
-                      .schema = texts.schema};
+                      .schema = texts.schema,
+                      .show_secrets = show_secrets};
   for (const auto& [layer, text] : texts.layers) {
     candidate.documents[texts.name + "@" + layer] = text;
   }

@@ -23,7 +23,7 @@ struct Preview {
 // that are stored already. With `merge`, it also merges all layers and validates the result.
 // InvalidArgument: the format is unknown.
 absl::StatusOr<Preview> PreviewTexts(Texts texts, const std::set<std::string>& unchanged,
-                                     bool merge);
+                                     bool merge, bool show_secrets = false);
 
 // Returns the value of the version in force, and a warning for each layer that does not exist.
 // NotFound: there is no document. FailedPrecondition: a reader would reject the value.

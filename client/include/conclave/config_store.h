@@ -127,6 +127,8 @@ struct ConfigUpdate {
   bool dry_run = false;    // validate and return the results, but write nothing
   bool emergency = false;  // abandon a rollout in progress, and change the version in force
   bool force = false;      // the stages of change.steps advance without evidence from readers
+  // Validation errors may quote the values that the schema marks writeOnly.
+  bool show_secrets = false;
 };
 
 // The effect of an update or a rollback on one configuration.
