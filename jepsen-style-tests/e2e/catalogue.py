@@ -85,6 +85,7 @@ add("released", "e2e", "e2e.compat.released.old_data", SERVER, "etcdctl protoc")
 add("services", "e2e load", "e2e.client.services.recipes", "conclave conclave-client-driver", "etcd etcdctl")
 add("services_following", "e2e", "e2e.client.services.following", f"{CTL} conclave-snapshot conclave-client-driver")
 add("config_formats", "e2e", "e2e.client.config.formats_test", CTL, cost=3)
+add("config_layers", "e2e", "e2e.client.config.layers_test", CTL, cost=5)
 add("dynamic_config", "e2e", "e2e.client.config.readers",
     f"{CTL} conclave-config-readers examples/limits examples/snippets examples/config_snippets examples/flag_snippets", cost=30)
 add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git")
@@ -117,6 +118,7 @@ add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
 add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
 add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
 add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl", arguments="-k optional -k covers")
+add_variant("config_layers_full", "e2e full", "config_layers", arguments="--seeds 500")
 add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
 add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
@@ -270,7 +272,7 @@ add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 # Servers have I/O threads by default from four cores, which few test machines have. At least half of the real-process tests
 # therefore ask for them, and the others keep the default. A variant does not inherit this. ProductionCluster always has I/O threads.
 WITH_IO_THREADS = """
-    services services_following config_formats dynamic_config config_rollouts config_render console_server config_http crash
+    services services_following config_formats config_layers dynamic_config config_rollouts config_render console_server config_http crash
 
     ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls tls_ports restore
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics

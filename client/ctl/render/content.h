@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/documents/texts.h"
@@ -11,9 +12,11 @@
 
 namespace conclave::ctl {
 
-// Returns the stored text if no layer changes it and it suits the extension of `path`. Otherwise
-// returns `value` as JSON, or InvalidArgument if the file's reader would not expect JSON.
+// Returns the stored text with the changes of its layers, if its format suits the extension of
+// `path`. Otherwise returns `value` as JSON, or InvalidArgument if the file's reader would not
+// expect JSON. Appends to `warnings` where the file's reader could get another value.
 absl::StatusOr<std::string> ContentFor(std::string_view path, const config::Texts& texts,
-                                       const nlohmann::json& value);
+                                       const nlohmann::json& value,
+                                       std::vector<std::string>* warnings = nullptr);
 
 }  // namespace conclave::ctl

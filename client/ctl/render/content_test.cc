@@ -75,10 +75,10 @@ TEST(ContentTest, SuitsTheTarget) {
   }
   EXPECT_EQ(content("a@b/app.JSON"), as_json);
   EXPECT_THAT(content(".env"), HasSubstr("error cannot write a toml document as env"));
-  texts.layers = {{"eu", ""}};
+  texts.layers = {{"eu", "a = 0x1"}};
   EXPECT_EQ(content("app.yaml"), as_json);
-  EXPECT_THAT(content("app.toml"), HasSubstr("error cannot write merged layers as toml"));
-  EXPECT_THAT(content("app"), HasSubstr("error cannot write merged layers as toml"));
+  EXPECT_EQ(content("app.toml"), "a = 0x1 # one\n");
+  EXPECT_EQ(content("app"), "a = 0x1 # one\n");
   texts.format = "";
   EXPECT_EQ(content("app"), as_json);
   texts.format = "text";

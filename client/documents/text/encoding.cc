@@ -8,6 +8,7 @@
 #include "client/documents/text/document.h"
 #include "client/documents/text/fault.h"
 #include "client/documents/text/format.h"
+#include "client/documents/text/key_values.h"
 #include "fmt/format.h"
 
 namespace conclave::config {
@@ -191,6 +192,8 @@ absl::StatusOr<std::string> TextOfFile(std::string_view bytes, std::string_view 
     if (format != kPropertiesFormat || has_mark || !IsLatin1(bytes)) return status;
     text.clear();
     for (const char byte : bytes) AppendUtf8(text, static_cast<std::uint8_t>(byte));
+    // The store does not record the encoding, and Java reads escapes the same in every encoding.
+    return WithAsciiProperties(WithLineFeeds(text));
   }
   return format == kTextFormat ? text : WithLineFeeds(text);
 }

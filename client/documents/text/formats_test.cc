@@ -125,7 +125,7 @@ TEST(FormatsTest, PropertiesFollowJava) {
   ExpectErrors("properties", {{"a=1\nb=C:\\users", "line 2, column 5: \\u needs four"},
                               {"a=\\ud834", "half of a surrogate pair"},
                               {"a=\xe9", "not UTF-8"}});
-  EXPECT_EQ(TextOfFile("a=\xe9\r\n", "properties").value_or(""), "a=é\n");
+  EXPECT_EQ(TextOfFile("a=\xe9\r\n", "properties").value_or(""), "a=\\u00e9\n");
   EXPECT_EQ(TextOfFile("a=é\n", "properties").value_or(""), "a=é\n");
   EXPECT_FALSE(TextOfFile("a=\x80", "properties").ok());
 }

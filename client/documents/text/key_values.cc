@@ -11,6 +11,7 @@
 #include "client/documents/text/encoding.h"
 #include "client/documents/text/fault.h"
 #include "client/documents/text/profiles.h"
+#include "fmt/format.h"
 
 namespace conclave::config {
 namespace {
@@ -188,9 +189,10 @@ absl::StatusOr<std::vector<AssignmentSection>> ScanProperties(std::string_view t
       sections.back().end = cursor.at();
       sections.emplace_back();
     }
+    Assignment property{.line_begin = cursor.at()};
     SkipPropertyBlanks(cursor);
     if (cursor.Sees("#!\n")) continue;
-    absl::Status status = TakeProperty(cursor, sections.back().assignments.emplace_back());
+    absl::Status status = TakeProperty(cursor, sections.back().assignments.emplace_back(property));
     if (!status.ok()) return status;
   }
   sections.back().end = text.size();
@@ -200,9 +202,10 @@ absl::StatusOr<std::vector<AssignmentSection>> ScanProperties(std::string_view t
 absl::StatusOr<std::vector<AssignmentSection>> ScanEnv(std::string_view text) {
   std::vector<AssignmentSection> sections(1);
   for (TextCursor cursor(text); !cursor.done(); cursor.SkipLine()) {
+    Assignment variable{.line_begin = cursor.at()};
     cursor.SkipBlanks();
     if (cursor.Sees("#\n")) continue;
-    absl::Status status = TakeVariable(cursor, sections.back().assignments.emplace_back());
+    absl::Status status = TakeVariable(cursor, sections.back().assignments.emplace_back(variable));
     if (!status.ok()) return status;
   }
   sections.back().end = text.size();
@@ -232,6 +235,35 @@ absl::StatusOr<Document> ReadProperties(std::string_view text,
     if (!section.assignments.empty()) documents.push_back(DocumentOf(section));
   }
   return MergeDocuments(std::move(documents), profiles);
+}
+
+std::string PropertyEscape(char32_t character) {
+  const auto code = static_cast<std::uint32_t>(character);
+  if (code < 0x10000) return fmt::format("\\u{:04x}", code);
+  return PropertyEscape(0xd800 + ((code - 0x10000) >> 10)) +
+         PropertyEscape(0xdc00 + (code & 0x3ff));
+}
+
+std::string WithAsciiProperties(std::string_view text) {
+  const absl::StatusOr<std::vector<AssignmentSection>> sections = ScanProperties(text);
+  if (!sections.ok()) return std::string(text);
+  std::string ascii;
+  std::size_t at = 0;
+  for (const AssignmentSection& section : *sections) {
+    for (const Assignment& property : section.assignments) {
+      ascii += text.substr(at, property.line_begin - at);
+      at = property.end;
+      std::string_view rest = text.substr(property.line_begin, at - property.line_begin);
+      for (bool escaped = false; !rest.empty();) {
+        const char32_t c = TakeCharacter(rest);
+        // A backslash before such a character has no meaning, and becomes that of the escape.
+        ascii += c < 0x80 ? std::string(1, static_cast<char>(c))
+                          : PropertyEscape(c).substr(escaped ? 1 : 0);
+        escaped = c == '\\' && !escaped;
+      }
+    }
+  }
+  return ascii += text.substr(at);
 }
 
 absl::StatusOr<Document> ReadEnv(std::string_view text) {

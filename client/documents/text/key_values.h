@@ -16,7 +16,8 @@ struct Assignment {
   std::string key = {};
   std::string value = {};
   std::size_t line = 1;
-  std::size_t begin = 0;  // of the value in the text, with its quotes
+  std::size_t line_begin = 0;  // in the text
+  std::size_t begin = 0;       // of the value in the text, with its quotes
   std::size_t end = 0;
   bool has_separator = true;  // a properties line may consist of a key alone
 };
@@ -37,6 +38,13 @@ Document DocumentOf(const AssignmentSection& section);
 // Follows java.util.Properties, and merges sections as profiles.h describes.
 absl::StatusOr<Document> ReadProperties(std::string_view text,
                                         const std::vector<std::string>& profiles);
+
+// Returns the character as one \uXXXX escape, or as two for a surrogate pair.
+std::string PropertyEscape(char32_t character);
+
+// Returns a properties text with \uXXXX for the characters of its keys and values that are not
+// ASCII. An invalid text is unchanged.
+std::string WithAsciiProperties(std::string_view text);
 
 // Accepts `export`, comments, and quoted values of several lines. Does not expand variables.
 absl::StatusOr<Document> ReadEnv(std::string_view text);

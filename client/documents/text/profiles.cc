@@ -217,6 +217,11 @@ absl::StatusOr<Document> MergeDocuments(std::vector<Document> documents,
   return merged;
 }
 
+absl::StatusOr<bool> TakeConditions(Document& document, const std::vector<std::string>& profiles) {
+  ProfileMatcher matcher(profiles);
+  return Applies(document, matcher);
+}
+
 bool IsConditional(json document) {
   std::vector<Activation> activations;
   if (document.is_object()) TakeActivations(document, "", json::json_pointer(), activations);

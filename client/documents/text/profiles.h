@@ -17,6 +17,10 @@ namespace conclave::config {
 absl::StatusOr<Document> MergeDocuments(std::vector<Document> documents,
                                         const std::vector<std::string>& profiles);
 
+// Removes the conditions from a document that is a map, and returns true if they hold.
+// InvalidArgument: a condition is invalid.
+absl::StatusOr<bool> TakeConditions(Document& document, const std::vector<std::string>& profiles);
+
 // Returns true if the document applies only under a condition.
 bool IsConditional(nlohmann::json document);
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "client/documents/text/encoding.h"
+#include "client/documents/text/toml_reader.h"
 #include "fmt/format.h"
 
 namespace conclave::config {
@@ -46,9 +47,33 @@ std::string DoubleQuoted(std::string_view text) {
   return quoted + '"';
 }
 
+bool NeedsNoEscapes(std::string text, std::string_view allowed) {
+  std::erase_if(text, [&](char c) { return allowed.find(c) != std::string_view::npos; });
+  return DoubleQuoted(text).size() == text.size() + 2;
+}
+
+std::string WithDecimalPoint(std::string_view number) {
+  const std::size_t end = number.find_first_not_of("-0123456789");
+  if (end == 0 || end == std::string_view::npos || number[end] != 'e') return std::string(number);
+  return Spliced(number, end, end, ".0");
+}
+
+std::size_t EndOfTomlItem(std::string_view text, std::size_t at) {
+  std::size_t end = at;
+  for (std::size_t depth = 0; at < text.size();) {
+    const char c = text[at];
+    if (depth == 0 && std::string_view(",]}#\n").find(c) != std::string_view::npos) break;
+    if (c == '[' || c == '{') ++depth;
+    if (c == ']' || c == '}') --depth;
+    at = EndOfTomlToken(text, at);
+    if (c != ' ' && c != '\t') end = at;
+  }
+  return end;
+}
+
 std::string OneLine(const nlohmann::json& value, StringWriter key, StringWriter string) {
   if (value.is_string()) return string(value.get_ref<const std::string&>());
-  if (!value.is_structured()) return value.dump();
+  if (!value.is_structured()) return WithDecimalPoint(value.dump());
   std::string items;
   for (auto item = value.begin(); item != value.end(); ++item) {
     if (!items.empty()) items += ", ";

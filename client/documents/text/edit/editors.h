@@ -40,6 +40,15 @@ std::size_t LineEnd(std::string_view text, std::size_t at);
 // Returns a string in double quotes, with escapes that JSON, YAML and TOML share.
 std::string DoubleQuoted(std::string_view text);
 
+// Returns true if the string needs no escapes, other than for `allowed` characters.
+bool NeedsNoEscapes(std::string text, std::string_view allowed);
+
+// Returns 1.0e-05 for 1e-05, which YAML 1.1 reads as a string. Returns other tokens as they are.
+std::string WithDecimalPoint(std::string_view number);
+
+// Returns the end of the TOML value, or of the key and value, that begins at `at`.
+std::size_t EndOfTomlItem(std::string_view text, std::size_t at);
+
 // Returns a value on one line. `key` writes a key with its separator, and `string` a string.
 using StringWriter = std::string (*)(std::string_view);
 std::string OneLine(const nlohmann::json& value, StringWriter key, StringWriter string);

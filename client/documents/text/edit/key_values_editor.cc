@@ -1,10 +1,10 @@
 // Edits .properties and .env files.
 #include <algorithm>
-#include <cstdint>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "client/documents/text/edit/editors.h"
+#include "client/documents/text/edit/set_value.h"
 #include "client/documents/text/encoding.h"
 #include "client/documents/text/key_values.h"
 #include "client/documents/text/profiles.h"
@@ -16,16 +16,12 @@ namespace {
 // Writes ASCII only, which Java reads the same as Latin-1 and as UTF-8.
 std::string PropertyText(std::string_view text, bool is_key) {
   std::string written;
-  const auto add_unit = [&](std::uint32_t unit) { written += fmt::format("\\u{:04x}", unit); };
   while (!text.empty()) {
     const char32_t c = TakeCharacter(text);
     if (c == '\n') {
       written += "\\n";
-    } else if (c >= 0x10000) {
-      add_unit(0xd800 + ((c - 0x10000) >> 10));
-      add_unit(0xdc00 + (c & 0x3ff));
     } else if (c < 0x20 || c >= 0x7f) {
-      add_unit(c);
+      written += PropertyEscape(c);
     } else {
       const bool special = std::u32string_view(U" =:#!").find(c) != std::u32string_view::npos;
       if (c == '\\' || (special && (is_key || written.empty()))) written += '\\';
@@ -35,6 +31,18 @@ std::string PropertyText(std::string_view text, bool is_key) {
   return written;
 }
 
+// Returns true if shells and the dotenv libraries all read the value in single quotes as it is.
+// python-dotenv has the escapes \\ and \' there.
+bool FitsSingleQuotes(std::string_view value) {
+  return value.find_first_of("'\r") == std::string_view::npos && !value.ends_with('\\') &&
+         value.find("\\\\") == std::string_view::npos;
+}
+
+// In double quotes a shell needs escapes for these characters, and dotenv keeps some of them.
+bool FitsDoubleQuotes(std::string_view value) {
+  return value.find_first_of("\\\"$`\r") == std::string_view::npos;
+}
+
 // Quotes the value so that a shell, too, reads it without expanding anything.
 std::string VariableText(const std::string& value, char old_quote) {
   const bool bare = std::ranges::all_of(value, [](char c) {
@@ -42,7 +50,8 @@ std::string VariableText(const std::string& value, char old_quote) {
            std::string_view("_./:@,+=%-").find(c) != std::string_view::npos;
   });
   if (bare && old_quote != '"' && old_quote != '\'') return value;
-  if (old_quote != '"' && value.find_first_of("'\r") == std::string::npos) return "'" + value + "'";
+  const bool keeps_double = old_quote == '"' && FitsDoubleQuotes(value);
+  if (!keeps_double && FitsSingleQuotes(value)) return "'" + value + "'";
   return '"' +
          absl::StrReplaceAll(
              value, {{"\\", "\\\\"}, {"\"", "\\\""}, {"$", "\\$"}, {"`", "\\`"}, {"\r", "\\r"}}) +
@@ -81,6 +90,17 @@ absl::StatusOr<std::string> EditAssignments(std::string_view text, const ValueEd
 }
 
 }  // namespace
+
+std::string EnvValueWarning(std::string_view value) {
+  if (!FitsSingleQuotes(value) && !FitsDoubleQuotes(value)) {
+    return "no quoting of this value suits every reader of env files: it is written with "
+           "backslashes as for a shell, and a dotenv library may keep them; check what your "
+           "service reads";
+  }
+  if (value.find("${") == std::string_view::npos) return "";
+  return "python-dotenv expands ${...} even in single quotes; if the value is meant literally, "
+         "load the file with interpolate=False";
+}
 
 absl::StatusOr<std::string> EditProperties(std::string_view text, const ValueEdit& edit) {
   return EditAssignments(text, edit, /*is_env=*/false);

@@ -33,4 +33,8 @@ struct SetRequest {
 absl::StatusOr<std::string> SetWord(const std::map<std::string, std::string>& texts,
                                     const SetRequest& request);
 
+// Returns a warning if some readers of an env file would not get this value as SetValue writes it,
+// and an empty string otherwise. The warning does not contain the value.
+std::string EnvValueWarning(std::string_view value);
+
 }  // namespace conclave::config

@@ -120,7 +120,9 @@ TEST(SetValueTest, KeepsTheLayoutOfFlatFormats) {
                              {"#---\nspring.profiles=p\na=1\n", "/a", "2",
                               "a=2\n#---\nspring.profiles=p\na=1\n"}});
   ExpectEdits("env", {{"export A=1 # a\n", "/A", "$b c", "export A='$b c' # a\n"},
-                      {"A=\"1\"", "/A", "$2", "A=\"\\$2\""},
+                      {"A=\"1\"", "/A", "$2", "A='$2'"},
+                      {"A=\"1\"", "/A", "b c", "A=\"b c\""},
+                      {"A=1", "/A", "it's $2", "A=\"it's \\$2\""},
                       {"A=1\n", "/B C", "2", "error: would be invalid"}});
   ExpectEdits("text", {{"a", "", "1", "1"}, {"a", "/b", "1", "error: not an object"}});
 }

@@ -25,20 +25,6 @@ bool HoldsNull(const nlohmann::json& value) {
                                : value.is_null();
 }
 
-// Returns the end of the value, or of the key and value, that begins at `at`.
-std::size_t EndOfTomlItem(std::string_view text, std::size_t at) {
-  std::size_t end = at;
-  for (std::size_t depth = 0; at < text.size();) {
-    const char c = text[at];
-    if (depth == 0 && std::string_view(",]}#\n").find(c) != std::string_view::npos) break;
-    if (c == '[' || c == '{') ++depth;
-    if (c == ']' || c == '}') --depth;
-    at = EndOfTomlToken(text, at);
-    if (c != ' ' && c != '\t') end = at;
-  }
-  return end;
-}
-
 // Finds the last item from `at` on, before one of the characters in `stops`.
 Brackets LastTomlItem(std::string_view text, std::size_t at, std::string_view stops) {
   Brackets brackets;

@@ -49,12 +49,6 @@ std::string BlockYaml(const nlohmann::json& value, const std::string& margin) {
   return text;
 }
 
-// Returns true if the string needs no escapes, other than for `allowed` characters.
-bool NeedsNoEscapes(std::string text, std::string_view allowed) {
-  std::erase_if(text, [&](char c) { return allowed.find(c) != std::string_view::npos; });
-  return DoubleQuoted(text).size() == text.size() + 2;
-}
-
 class YamlEditor {
  public:
   YamlEditor(std::string_view text, const std::vector<YamlNode>& nodes, const ValueEdit& edit)

@@ -7,6 +7,8 @@ import re
 import subprocess
 import tempfile
 
+import dotenv
+
 from cluster import HANG_LIMIT_S, Binary, Cluster
 from e2e import REPOSITORY
 from e2e.support.settings import CTL, SERVER
@@ -80,6 +82,45 @@ def files_keep_their_meaning(tool):
     assert "--format properties" in tool.run("config", "publish", tool.file("c.yaml", "db.host=a\ndb.port=1\n"), status=3)
 
 
+def rendered(tool, name, target, *words):
+    """Returns the file, and the warnings of the command."""
+    output = tool.run("config", "render", name, "--to", str(tool.folder / target), "--once", *words)
+    return (tool.folder / target).read_bytes(), [line for line in output.splitlines() if "Warning" in line]
+
+
+def render_keeps_the_format_of_the_document(tool):
+    tool.run("config", "publish", tool.file("d.yaml", "port: 80 # http\ndebug: no\n"), tool.file("d@eu.yaml", "port: 81\n"))
+    assert rendered(tool, "d.yaml", "out.conf", "--layers", "eu") == (b"port: 81 # http\ndebug: no\n", [])
+    assert json.loads(rendered(tool, "d.yaml", "out.json", "--layers", "eu")[0]) == {"port": 81, "debug": "no"}
+
+
+def render_warns_about_a_dotted_key(tool):
+    tool.run("config", "publish", tool.file("e.yaml", "server: {host: h}\nserver.port: 80\n"), tool.file("e@eu.yaml", "server: {port: 443}"))
+    text, (warning,) = rendered(tool, "e.yaml", "out.yaml", "--layers", "eu")
+    assert text == b"server.port: 80\nserver: {host: h, port: 443}\n"
+    assert "/server.port" in warning
+
+
+def properties_arrive_in_any_encoding(tool):
+    tool.run("config", "publish", tool.file("f.properties", b"a=M\xfcnchen\n"), tool.file("f@eu.properties", b"b=K\xf6ln\n"),
+             tool.file("g.properties", "a=München\n".encode()))
+    assert rendered(tool, "f.properties", "out.properties", "--layers", "eu") == (b"a=M\\u00fcnchen\nb=K\\u00f6ln\n", [])
+    text, (warning,) = rendered(tool, "g.properties", "out.properties")
+    assert text == "a=München\n".encode() and "Latin-1" in warning
+
+
+def set_writes_values_that_dotenv_and_shells_read(tool):
+    target = tool.folder / "out.env"
+    for number, password in enumerate(["pa$$word", "a`b`", 'a"b', "it's", "a\\b", "a #b", "$(x)\n2"]):
+        tool.run("config", "publish", tool.file(f"h{number}.env", 'P="old"\nQ="q"\n'))
+        assert "Warning" not in tool.run("config", "set", f"h{number}.env", "/P", password)
+        rendered(tool, f"h{number}.env", target.name)
+        assert dotenv.dotenv_values(target) == {"P": password, "Q": "q"}
+        assert subprocess.check_output(["sh", "-c", '. "$0"; printf %s "$P"', target], text=True, timeout=HANG_LIMIT_S) == password
+    assert "dotenv library may keep" in tool.run("config", "set", "h0.env", "/P", "it's $5")
+    assert "interpolate=False" in tool.run("config", "set", "h0.env", "/P", "${x}")
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER), size=1) as cluster:
         tool = Tool(CTL, cluster, pathlib.Path(folder))
@@ -91,3 +132,7 @@ def main():
         a_name_that_is_not_stored_gets_a_warning(tool)
         set_keeps_the_meaning_of_unrecorded_yaml(tool)
         files_keep_their_meaning(tool)
+        render_keeps_the_format_of_the_document(tool)
+        render_warns_about_a_dotted_key(tool)
+        properties_arrive_in_any_encoding(tool)
+        set_writes_values_that_dotenv_and_shells_read(tool)
