@@ -92,8 +92,10 @@ class Render : public ReadingCommand {
 
   absl::StatusOr<std::string> Prepare(const config::Texts& texts, const nlohmann::json& value,
                                       const Signals& signals) override {
+    std::vector<std::string> warnings;
     const absl::StatusOr<std::string> content =
-        template_ ? template_->Render(value) : ContentFor(to_, texts, value);
+        template_ ? template_->Render(value) : ContentFor(to_, texts, value, &warnings);
+    for (const std::string& warning : warnings) Warn(warning);
     if (!content.ok()) return content.status();
     const absl::StatusOr<bool> replaced =
         target_->Replace(*content, [&](const std::string& candidate) {

@@ -10,6 +10,7 @@
 #include "client/ctl/config/mistakes.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/text/edit/set_value.h"
+#include "client/documents/text/format.h"
 
 namespace conclave::ctl {
 namespace {
@@ -36,6 +37,7 @@ class Set : public ChangingCommand {
       const ConfigUpdate update = UpdateOf(details, words);
       const auto results = store.Apply(update).Wait();
       if (results.ok()) {
+        if (details.format == config::kEnvFormat) WarnOfEnvQuoting(words[2]);
         PrintWarnings(tool, update, *results);
         WarnIfRespelled(words[2], *update.texts.at(words[0]));
         WarnOfSetMistakes(results->front(), words[0], words[1]);
@@ -55,6 +57,10 @@ class Set : public ChangingCommand {
 
  private:
   static constexpr int kAttemptsMax = 30;
+
+  static void WarnOfEnvQuoting(const std::string& word) {
+    if (const std::string warning = config::EnvValueWarning(word); !warning.empty()) Warn(warning);
+  }
 
   // A version such as 1.10 is easily mistaken for a number.
   static void WarnIfRespelled(const std::string& word, const std::string& text) {
