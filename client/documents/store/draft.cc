@@ -100,7 +100,11 @@ absl::StatusOr<std::string> FormatAfter(const Reading& reading, const ConfigUpda
         reading.document.has_value() && ParseDocument(name, reading.document->value).ok();
     const std::string_view inferred =
         readable ? EffectiveFormat(name, "") : InferFormat(name, result.after.at(name));
-    if (!reading.document.has_value() || KeepMeaning(result, inferred)) format = inferred;
+    const bool may_record = std::ranges::all_of(
+        result.after, [&](const auto& each) { return MayRecordFormat(inferred, each.second); });
+    if (may_record && (!reading.document.has_value() || KeepMeaning(result, inferred))) {
+      format = inferred;
+    }
   }
   if (format == recorded) return format;
   if (!staged && !reading.format_denied) return format;

@@ -6,7 +6,9 @@
 
 #include "absl/strings/ascii.h"
 #include "client/documents/text/document.h"
+#include "client/documents/text/encoding.h"
 #include "client/documents/text/fault.h"
+#include "client/documents/text/yaml_reader.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 
@@ -56,6 +58,11 @@ std::string_view InferFormat(std::string_view name, std::string_view text) {
   if (BeginsAsJsonObject(text)) return kJsonFormat;
   const absl::StatusOr<Document> json = ParseDocument(name, text, kJsonFormat);
   return json.ok() ? kJsonFormat : implied;
+}
+
+bool MayRecordFormat(std::string_view format, std::string_view text) {
+  if (format != kYamlFormat || text.size() > kTextMax || !CheckUtf8(text).ok()) return true;
+  return !NeedsUnrecordedYamlReader(WithLineFeeds(text.substr(EncodingOf(text).mark_size)));
 }
 
 }  // namespace conclave::config

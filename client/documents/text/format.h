@@ -30,4 +30,7 @@ std::string_view FormatOfExtension(std::string_view name);
 // that valid JSON is JSON under any name but YAML's, as it is without a record.
 std::string_view InferFormat(std::string_view name, std::string_view text);
 
+// Returns false for rare YAML syntax that some releases read only without a recorded format.
+bool MayRecordFormat(std::string_view format, std::string_view text);
+
 }  // namespace conclave::config

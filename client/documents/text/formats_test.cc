@@ -178,11 +178,33 @@ TEST(FormatsTest, RecordedYamlAgreesWithUnrecordedYaml) {
                         {"a:\n  b: 1\n c: 2", "check the indentation"},
                         {"a: \x7f", "column 4"},
                         {"a: b\u2028c", "\\u2028"},
-                        {"%TAG ! a\n---\n1", "%TAG"},
+                        {"%TAG ! a\n---\n!b 1", "%TAG"},
                         {"a: &x 1\n---\nb: *x", "undefined anchor"},
-                        {"a: &x:y 1", "column 6: the name of an anchor"},
+                        {"a: &x:y 1\n---\nb: 2", "column 6: the name of an anchor"},
                         {Times(100'000, "["), "64 levels"},
                         {Times(100'000, "- "), "64 levels"}});
+}
+
+TEST(FormatsTest, YamlMayHaveSyntaxThatLibyamlLacks) {
+  const Examples texts = {{"%NOTE a\n---\nb: 1", R"({"b":1})"},
+                          {"%TAG !y! tag:yaml.org,2002:\n---\nb: !y!str 1", R"({"b":"1"})"},
+                          {"a: &x.y 1\nb: &p:q 2\nc: *x.y", R"({"a":1,"b":2,"c":1})"},
+                          {"a: &p:q 2", R"({"a":2})"},
+                          {"hosts: [::1, :80]", R"({"hosts":["::1",":80"]})"},
+                          {"-\ta\n", R"(["a"])"},
+                          {"make: |\n  \tcc\n", R"({"make":"\tcc\n"})"},
+                          {"some\nwords\n", R"("some words")"}};
+  ExpectValues("yaml", texts);
+  for (const auto& [text, value] : texts) EXPECT_FALSE(MayRecordFormat("yaml", text)) << text;
+  EXPECT_TRUE(MayRecordFormat("yaml", "a: 1"));
+  ExpectErrors("yaml", {{"port:80\nhost:a\n", "one string"}, {"a:\n\t- 1", "indented with a tab"}});
+}
+
+TEST(FormatsTest, YamlKeepsAQuestionMarkAndALastLineOfSpaces) {
+  ExpectValues("yaml", {{"{?a: 1, ? b: 2}", R"({"?a":1,"b":2})"},
+                        {"a: |+\n  ", R"({"a":"\n"})"},
+                        {"a: |\n  b\n    ", R"({"a":"b\n  \n"})"},
+                        {"a: |\n  b", R"({"a":"b"})"}});
 }
 
 TEST(FormatsTest, AliasLimitsHoldForAllDocumentsTogether) {

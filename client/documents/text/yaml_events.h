@@ -41,7 +41,9 @@ struct YamlNode {
 absl::StatusOr<std::vector<YamlNode>> ReadYamlNodes(std::string_view text);
 
 // Does the same with libyaml, for any number of documents. Each root's `next` is the next root.
-absl::StatusOr<std::vector<YamlNode>> ReadYamlStream(std::string_view text);
+// Sets `*unsupported` if the error is at syntax that YAML 1.2 may allow, but libyaml lacks.
+absl::StatusOr<std::vector<YamlNode>> ReadYamlStream(std::string_view text,
+                                                     bool* unsupported = nullptr);
 
 // Returns InvalidArgument for control characters and for other versions of YAML.
 absl::Status CheckYamlText(std::string_view text);

@@ -357,6 +357,24 @@ absl::Status CheckIsNotOtherFormat(std::string_view text, const YamlNode& root) 
                  "with --format properties, env, toml or text");
 }
 
+// Returns true for an unquoted string of several lines that has no sign of settings in it.
+bool IsProse(std::string_view text, const YamlNode& root) {
+  if (CheckIsNotOtherFormat(text, root).ok()) return false;
+  const auto lacks_space = [](char first, char second) {
+    return first == ':' && second != '#' && second != '\n';
+  };
+  return root.value.find_first_of("=;{") == std::string::npos &&
+         std::ranges::adjacent_find(root.value, lacks_space) == root.value.end();
+}
+
+// Does what ReadYamlStream does, and also counts prose as unsupported.
+absl::StatusOr<std::vector<YamlNode>> ReadSupportedYaml(std::string_view text, bool& unsupported) {
+  absl::StatusOr<std::vector<YamlNode>> nodes = ReadYamlStream(text, &unsupported);
+  if (!nodes.ok() || nodes->size() != 1 || !IsProse(text, nodes->front())) return nodes;
+  unsupported = true;
+  return CheckIsNotOtherFormat(text, nodes->front());
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<Document>> YamlDocuments(std::string_view text,
@@ -378,7 +396,14 @@ absl::StatusOr<Document> ReadYaml(std::string_view text, const std::vector<std::
     documents.push_back(*std::move(document));
     return MergeDocuments(std::move(documents), profiles);
   }
-  const absl::StatusOr<std::vector<YamlNode>> nodes = ReadYamlStream(text);
+  bool unsupported = false;
+  const absl::StatusOr<std::vector<YamlNode>> nodes = ReadSupportedYaml(text, unsupported);
+  if (unsupported) {
+    absl::StatusOr<Document> document = ReadUnrecordedYaml(text);
+    if (!document.ok()) return nodes.status();
+    documents.push_back(*std::move(document));
+    return MergeDocuments(std::move(documents), profiles);
+  }
   if (!nodes.ok()) return nodes.status();
   if (nodes->empty()) {
     return absl::InvalidArgumentError("the document is empty: write {} for one without settings");
@@ -392,6 +417,12 @@ absl::StatusOr<Document> ReadYaml(std::string_view text, const std::vector<std::
   }
   if (documents.empty()) return std::move(all->front());
   return MergeDocuments(std::move(documents), profiles);
+}
+
+bool NeedsUnrecordedYamlReader(std::string_view text) {
+  bool unsupported = false;
+  return !AsJson(text).has_value() && !ReadSupportedYaml(text, unsupported).ok() && unsupported &&
+         ReadUnrecordedYaml(text).ok();
 }
 
 absl::StatusOr<Document> ReadUnrecordedYaml(std::string_view text) {

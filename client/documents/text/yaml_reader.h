@@ -17,6 +17,10 @@ namespace conclave::config {
 // Reads the format `yaml`. Several documents are merged as profiles.h describes.
 absl::StatusOr<Document> ReadYaml(std::string_view text, const std::vector<std::string>& profiles);
 
+// Returns true if the text has valid syntax that libyaml lacks, so that ReadYaml passes it to
+// ReadUnrecordedYaml. Some releases read such a text only if no format is recorded.
+bool NeedsUnrecordedYamlReader(std::string_view text);
+
 // Reads a document without a recorded format, as earlier releases do.
 absl::StatusOr<Document> ReadUnrecordedYaml(std::string_view text);
 

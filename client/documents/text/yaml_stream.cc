@@ -41,19 +41,42 @@ class StreamReader {
     if (yaml_parser_initialize(&parser) == 0) return absl::ResourceExhaustedError("out of memory");
     const absl::Cleanup delete_parser = [&] { yaml_parser_delete(&parser); };
     yaml_parser_set_encoding(&parser, YAML_UTF8_ENCODING);
-    yaml_parser_set_input_string(&parser, reinterpret_cast<const unsigned char*>(text_.data()),
-                                 text_.size());
+    // A last line of spaces is a line of a block scalar, also without its line break.
+    std::string input(text_);
+    const std::size_t last = text_.find_last_not_of(' ');
+    if (last < text_.size() - 1 && text_[last] == '\n') input += '\n';
+    yaml_parser_set_input_string(&parser, reinterpret_cast<const unsigned char*>(input.data()),
+                                 input.size());
     while (true) {
       yaml_event_t event;
-      if (yaml_parser_parse(&parser, &event) == 0) return ErrorOf(parser);
+      if (yaml_parser_parse(&parser, &event) == 0) {
+        unsupported_ = IsUnsupported(parser);
+        return ErrorOf(parser);
+      }
       const absl::Cleanup delete_event = [&] { yaml_event_delete(&event); };
       if (event.type == YAML_STREAM_END_EVENT) return std::move(nodes_);
       if (absl::Status status = Take(event); !status.ok()) return status;
-      if (absl::Status status = CheckLastAnchor(); !status.ok()) return status;
+      if (absl::Status status = CheckLastAnchor(); !status.ok()) {
+        unsupported_ = true;
+        return status;
+      }
     }
   }
 
+  bool unsupported() const { return unsupported_; }
+
  private:
+  // libyaml rejects reserved directives, most characters in the names of anchors, tabs in some
+  // places, and a string in brackets that begins with a colon.
+  bool IsUnsupported(const yaml_parser_t& parser) const {
+    if (parser.problem == nullptr || parser.context == nullptr) return false;
+    const std::string_view context = parser.context;
+    const std::string_view rest = text_.substr(OffsetOf(parser.problem_mark));
+    return std::string_view(parser.problem) == "found unknown directive name" ||
+           context.ends_with("an anchor") || rest.starts_with('\t') ||
+           (context.ends_with("a flow node") && rest.starts_with(':'));
+  }
+
   // YAML 1.2 reads "&a:b" as one name. libyaml would take ":b" for a part of the value.
   absl::Status CheckLastAnchor() const {
     if (nodes_.empty() || nodes_.back().anchor.empty()) return absl::OkStatus();
@@ -149,6 +172,11 @@ class StreamReader {
     node.style = StyleOfScalar(scalar.style);
     node.plain = node.style == '\0' && scalar.tag == nullptr;
     node.omitted = node.plain && node.value.empty();
+    // In brackets, libyaml takes the first character of "?a" for the indicator of a key.
+    if (node.plain && !node.omitted && text_.substr(0, node.at).ends_with('?')) {
+      node.value.insert(0, "?");
+      --node.at;
+    }
     if (node.style != '|' && node.style != '>') return;
     // A block scalar extends over the empty lines after it, which count only if it keeps them.
     const std::size_t last = node.value.ends_with("\n\n")
@@ -197,16 +225,18 @@ class StreamReader {
   std::vector<std::size_t> open_;
   std::map<std::string, std::size_t> anchors_;
   std::size_t last_end_ = 0;
+  bool unsupported_ = false;
 };
 
 }  // namespace
 
-absl::StatusOr<std::vector<YamlNode>> ReadYamlStream(std::string_view text) {
+absl::StatusOr<std::vector<YamlNode>> ReadYamlStream(std::string_view text, bool* unsupported) {
   if (text.empty()) return std::vector<YamlNode>();
   if (absl::Status status = CheckYamlText(text); !status.ok()) return status;
   // libyaml takes quadratic time for these directives, and only the standard tags have a meaning.
   const std::size_t directive = text.starts_with("%TAG") ? 0 : text.find("\n%TAG");
   if (directive != std::string_view::npos) {
+    if (unsupported != nullptr) *unsupported = true;
     return FaultAt(text, text.find('%', directive), "%TAG directives are not supported");
   }
   // libyaml follows YAML 1.1 here.
@@ -218,7 +248,10 @@ absl::StatusOr<std::vector<YamlNode>> ReadYamlStream(std::string_view text) {
                                  Escaped(separator)));
     }
   }
-  return StreamReader(text).Read();
+  StreamReader reader(text);
+  absl::StatusOr<std::vector<YamlNode>> nodes = reader.Read();
+  if (unsupported != nullptr) *unsupported = reader.unsupported();
+  return nodes;
 }
 
 }  // namespace conclave::config

@@ -82,6 +82,16 @@ def files_keep_their_meaning(tool):
     assert "--format properties" in tool.run("config", "publish", tool.file("c.yaml", "db.host=a\ndb.port=1\n"), status=3)
 
 
+def rare_yaml_syntax_publishes_without_a_format(tool):
+    def format_of(path):
+        return re.search(r'"format": ?"(\w*)"', tool.run("config", "validate", path, "-w", "json"))[1]
+
+    for name, text, recorded in [("rare.yaml", "hosts: [::1]\n", ""), ("usual.yaml", "hosts: ['::1']\n", "yaml")]:
+        tool.run("config", "publish", tool.file(name, text))
+        assert value(tool, name) == {"hosts": ["::1"]}
+        assert format_of(str(tool.folder / name)) == recorded
+
+
 def rendered(tool, name, target, *words):
     """Returns the file, and the warnings of the command."""
     output = tool.run("config", "render", name, "--to", str(tool.folder / target), "--once", *words)
@@ -136,3 +146,4 @@ def main():
         render_warns_about_a_dotted_key(tool)
         properties_arrive_in_any_encoding(tool)
         set_writes_values_that_dotenv_and_shells_read(tool)
+        rare_yaml_syntax_publishes_without_a_format(tool)
