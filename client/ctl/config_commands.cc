@@ -147,6 +147,9 @@ class Rollback : public ChangingCommand {
 
 class Diff : public Command {
  public:
+  void AddFlags(Flags& flags) override {
+    flags.Switch("--show-secrets", show_secrets_, kShowSecretsHelp);
+  }
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
     if (words.empty() || words.size() > 3) {
@@ -175,6 +178,8 @@ class Diff : public Command {
       std::erase_if(before.documents, other);
       std::erase_if(after.documents, other);
     }
+    StoredSecrets(client, name, show_secrets_)
+        .MaskChange(before.documents, before.format, after.documents, after.format);
     std::string text =
         DiffTexts(before.documents, fmt::format("version {}", before.number), after.documents,
                   words.size() == 3 ? "version " + words[2] : "now");
@@ -199,7 +204,7 @@ class Diff : public Command {
   }
 
   // A file that is named after a layer of the document is compared with that layer.
-  static int CompareFile(const ConfigDetails& now, std::string document, const std::string& file) {
+  int CompareFile(const ConfigDetails& now, std::string document, const std::string& file) const {
     const std::string named = NameOfFile(file.substr(file.rfind('/') + 1));
     if (named.starts_with(document + "@")) document = named;
     ConfigTexts stored;
@@ -209,14 +214,18 @@ class Diff : public Command {
       const auto [name, layer] = config::SplitLayer(document);
       Warn(NoSuchLayer(name, layer, now.documents));
     }
-    return Show(
-        DiffTexts(stored, "in the store", {{document, ReadTextFile(file, now.format)}}, file));
+    ConfigTexts local = {{document, ReadTextFile(file, now.format)}};
+    if (!show_secrets_)
+      config::Secrets(now.schema).MaskChange(stored, now.format, local, now.format);
+    return Show(DiffTexts(stored, "in the store", local, file));
   }
 
   static int Show(const std::string& text) {
     PrintText(text);
     return text.empty() ? kDone : kDifferent;
   }
+
+  bool show_secrets_ = false;
 };
 
 class History : public Command {

@@ -92,6 +92,7 @@ add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git"
 add("config_mistakes", "e2e", "e2e.client.config.mistakes_test", CTL)
 add("config_guides", "e2e", "e2e.client.config.guides_test", CTL)
 add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
+add("config_secrets", "e2e", "e2e.client.config.secrets_test", CTL)
 add("config_rollouts", "e2e", "e2e.client.config.rollouts_test", CTL)
 add("config_render", "e2e", "e2e.client.config.render_test", f"{CTL} conclave-snapshot", f"{NGINX} curl")
 add("feature_flags", "e2e", "e2e.client.config.flags_test", CTL, "curl")

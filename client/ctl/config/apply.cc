@@ -341,7 +341,10 @@ class ConfigApply : public ChangingCommand {
         ++unchanged;
         continue;
       }
-      if (!WantsJson(tool)) PrintText(DiffOfResult(result, plan.Stored(result.name), update));
+      if (!WantsJson(tool)) {
+        const ConfigResult masked = MaskedResult(tool.client(), update, result);
+        PrintText(DiffOfResult(masked, plan.Stored(result.name), update));
+      }
       changes.push_back(std::move(result));
     }
     KeepOnlyChanges(changes, update);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/ctl/command.h"
+#include "client/ctl/config/masking.h"
 #include "client/ctl/config/texts.h"
 
 namespace conclave::ctl {
@@ -15,6 +16,7 @@ class ChangingCommand : public Command {
   void AddFlags(Flags& flags) override {
     AddLogFlags(flags);
     flags.Switch("--emergency", emergency_, "abandon a rollout in progress instead of failing");
+    flags.Switch("--show-secrets", show_secrets_, kShowSecretsHelp);
   }
 
   // Prints the warnings of the results. Also warns of likely mistakes, and if a running reader
@@ -29,7 +31,9 @@ class ChangingCommand : public Command {
   }
   // Returns an update that has the values of the flags, and no texts yet.
   ConfigUpdate Update() const {
-    return {.change = {.author = author_, .reason = reason_}, .emergency = emergency_};
+    return {.change = {.author = author_, .reason = reason_},
+            .emergency = emergency_,
+            .show_secrets = show_secrets_};
   }
   // Commits the update and prints its warnings. Throws Failure.
   static std::vector<ConfigResult> Apply(Tool& tool, ConfigUpdate update);
@@ -46,6 +50,7 @@ class ChangingCommand : public Command {
   std::string reason_;
   std::string author_ = AuthorHere();
   bool emergency_ = false;
+  bool show_secrets_ = false;
 };
 
 }  // namespace conclave::ctl

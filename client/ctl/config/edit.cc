@@ -16,7 +16,6 @@
 #include "client/ctl/config/commands.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
-#include "client/documents/text/diff.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/format.h"
 
@@ -124,8 +123,8 @@ class Edit : public ChangingCommand {
     try {
       const ConfigResult trial = EditUntilValid(store, draft, document, format, update);
       const std::string now = *update.texts.at(document);
-      const std::string diff =
-          config::DiffLines(before, now, document + " (in the store)", document);
+      const std::string diff = MaskedDiff(StoredSecrets(tool.client(), name, update.show_secrets),
+                                          document, before, contents->format, now, format);
       if (diff.empty() && !reformatted) {
         PrintError("Nothing has changed{}.\n",
                    update.emergency && contents->stage ? ", so the rollout continues" : "");

@@ -39,7 +39,8 @@ class Set : public ChangingCommand {
       if (results.ok()) {
         if (details.format == config::kEnvFormat) WarnOfEnvQuoting(words[2]);
         PrintWarnings(tool, update, *results);
-        WarnIfRespelled(words[2], *update.texts.at(words[0]));
+        WarnIfRespelled(words[2], *update.texts.at(words[0]),
+                        !update.show_secrets && config::Secrets(details.schema).Covers(words[1]));
         WarnOfSetMistakes(results->front(), words[0], words[1]);
         // An unset shell variable gives an empty word.
         if (words[2].empty() && type_.empty() && !words[1].empty() && results->front().changed) {
@@ -63,11 +64,12 @@ class Set : public ChangingCommand {
   }
 
   // A version such as 1.10 is easily mistaken for a number.
-  static void WarnIfRespelled(const std::string& word, const std::string& text) {
+  static void WarnIfRespelled(const std::string& word, const std::string& text, bool is_secret) {
     const auto number = nlohmann::json::parse(word, nullptr, /*allow_exceptions=*/false);
     if (!number.is_number_float() || text.find(word) != std::string::npos) return;
-    Warn(fmt::format("{} is stored as the number {}; to keep it as typed, add --type string", word,
-                     number.dump()));
+    Warn(fmt::format("{} is stored as the number {}; to keep it as typed, add --type string",
+                     is_secret ? "the value" : word,
+                     is_secret ? std::string(config::kSecretMask) : number.dump()));
   }
 
   ConfigUpdate UpdateOf(const ConfigDetails& details, const std::vector<std::string>& words) const {
@@ -80,8 +82,10 @@ class Set : public ChangingCommand {
                                                                            .word = words[2],
                                                                            .type = type_});
     if (!text.ok()) {
-      const std::string message = fmt::format("cannot set {} in {}: {}", pointer, document,
-                                              std::string(text.status().message()));
+      std::string cause(text.status().message());
+      if (!Update().show_secrets)
+        cause = MaskedSetMessage(details, document, pointer, words[2], cause);
+      const std::string message = fmt::format("cannot set {} in {}: {}", pointer, document, cause);
       if (!absl::IsFailedPrecondition(text.status())) throw Failure(kInvalidInput, message);
       throw Failure(kBadFeature, message,
                     fmt::format("Use `conclavectl config edit {}`.", document));

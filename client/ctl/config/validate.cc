@@ -45,6 +45,7 @@ class ConfigValidate : public Command {
     flags.Switch("--offline", offline_, "check only the files, without a server");
     flags.Text("--layers", layer_list_, "also check the document with these layers together");
     flags.Text("--format", format_, kFormatHelp);
+    flags.Switch("--show-secrets", show_secrets_, kShowSecretsHelp);
   }
 
   int Run(Tool& tool, const Words& all) override {
@@ -59,7 +60,7 @@ class ConfigValidate : public Command {
     offline_ = offline_ || schema_.has_value();
     for (const std::vector<std::string>& group : GroupsOfWords(words)) {
       // A rollout in progress delays a publish, but does not make the files invalid.
-      ConfigUpdate update{.dry_run = true, .emergency = true};
+      ConfigUpdate update{.dry_run = true, .emergency = true, .show_secrets = show_secrets_};
       files_ = AddFiles(group, format_, update);
       for (const ConfigResult& result : offline_ ? CheckFiles(update) : DryRun(tool, update)) {
         const std::optional<KeyValue> stored =
@@ -130,7 +131,8 @@ class ConfigValidate : public Command {
                                       .documents = result.after,
                                       .stored = result.before,
                                       .format = result.format,
-                                      .schema = schema};
+                                      .schema = schema,
+                                      .show_secrets = show_secrets_};
     // A publish does not validate unchanged texts, but they may have been put by hand.
     std::vector<config::Fault> faults;
     if (!result.changed) faults = config::CheckCandidate(candidate).faults;
@@ -169,6 +171,7 @@ class ConfigValidate : public Command {
   bool offline_ = false;
   std::string layer_list_;
   std::string format_;
+  bool show_secrets_ = false;
 
   std::vector<std::string> layers_;
   std::optional<std::string> schema_;
