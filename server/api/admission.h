@@ -194,6 +194,9 @@ inline Policy PolicyOf(const grpc::health::v1::HealthListRequest&) {
 inline Policy PolicyOf(const conclavepb::ConfigurationCheckRequest&) {
   return {.access = Access::kUser, .learner = true, .fenced = true};
 }
+inline Policy PolicyOf(const conclavepb::ConfigurationMaskRequest&) {
+  return {.access = Access::kUser, .learner = true, .fenced = true};
+}
 inline Policy PolicyOf(const conclavepb::FeaturesRequest&) {
   return {.access = Access::kAnybody, .learner = true, .fenced = true, .leaderless = true};
 }

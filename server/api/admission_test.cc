@@ -158,6 +158,7 @@ std::vector<Question> ClusterMethods() {
       {"/conclavepb.Configuration/Get", Needs::kUser, ""},
       {"/conclavepb.Configuration/History", Needs::kUser, ""},
       {"/conclavepb.Configuration/Instances", Needs::kUser, ""},
+      {"/conclavepb.Configuration/Mask", Needs::kUser, ""},
       {"/conclavepb.Configuration/Publish", Needs::kUser, ""},
       {"/conclavepb.Configuration/Rollback", Needs::kUser, ""},
       {"/conclavepb.Caller/Get", Needs::kToken, ""},

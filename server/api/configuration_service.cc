@@ -18,6 +18,7 @@
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "server/api/configuration_backend.h"
+#include "server/api/configuration_masking.h"
 #include "server/api/configuration_messages.h"
 #include "server/api/service.h"
 
@@ -96,8 +97,8 @@ absl::StatusOr<ConfigurationCheckResponse> CheckTexts(const ConfigurationCheckRe
     texts.layers.emplace_back(layer.name(), layer.text());
   }
   const std::set<std::string> unchanged(request.unchanged().begin(), request.unchanged().end());
-  const absl::StatusOr<config::Preview> preview =
-      config::PreviewTexts(std::move(texts), unchanged, !request.skip_value());
+  const absl::StatusOr<config::Preview> preview = config::PreviewTexts(
+      std::move(texts), unchanged, !request.skip_value(), request.show_secrets());
   if (!preview.ok()) return preview.status();
   const config::Findings& findings = preview->findings;
   for (const config::Fault& fault : findings.faults) *response.add_faults() = ToMessage(fault);
@@ -323,6 +324,7 @@ void AddConfigurationService(DispatchTable& table, const ApiContext& context) {
   const auto reads = std::make_shared<int>(kReadsMax);
   const auto writes = std::make_shared<int>(kWritesMax);
   AddMethod(table, context, "Check", Check, reads, writes);
+  AddMethod(table, context, "Mask", MaskConfiguration, reads, writes);
   AddMethod(table, context, "Get", Get, reads, writes);
   AddMethod(table, context, "List", List, reads, writes);
   AddMethod(table, context, "History", History, reads, writes);

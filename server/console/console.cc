@@ -35,6 +35,7 @@ constexpr std::string_view kReads[] = {
     "/conclavepb.Configuration/History",
     "/conclavepb.Configuration/Instances",
     "/conclavepb.Configuration/List",
+    "/conclavepb.Configuration/Mask",
     "/conclavepb.Members/Status",
     "/etcdserverpb.Auth/AuthStatus",
     "/etcdserverpb.Auth/Authenticate",

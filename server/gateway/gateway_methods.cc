@@ -37,6 +37,7 @@ constexpr std::pair<std::string_view, std::string_view> kMethods[] = {
     {"cluster/resize", "conclavepb.Roster/Resize"},
     {"cluster/diagnosis", "conclavepb.Diagnosis/Get"},
     {"config/check", "conclavepb.Configuration/Check"},
+    {"config/mask", "conclavepb.Configuration/Mask"},
     {"config/get", "conclavepb.Configuration/Get"},
     {"config/list", "conclavepb.Configuration/List"},
     {"config/history", "conclavepb.Configuration/History"},

@@ -56,6 +56,23 @@ def mistakes_are_rejected(cluster):
     assert (got["version"], got["documents"], got["schema"]) == ("1", {"web.yaml": "# größe\nport: 80\n"}, schema), got
 
 
+def only_mask_hides_secrets(cluster):
+    member = cluster.members[0]
+    schema = '{"properties": {"pin": {"writeOnly": true, "maxLength": 4, "pattern": "^4"}}}'
+    call(member, "publish", {"texts": {"door.env": "pin=4711\n"}, "schemas": {"door.env": schema}})
+    got = call(member, "get", {"name": "door.env"})
+    assert (got["documents"], got["value"]) == ({"door.env": "pin=4711\n"}, '{"pin":"4711"}'), got
+    masked = call(member, "mask", {"schema": schema, "before": got["documents"], "after": {"door.env": "pin=4712\n"},
+                                   "before_format": "env", "after_format": "env", "value": got["value"]})
+    assert masked["has_secrets"] and masked["value"] == '{"pin":"<masked secret>"}', masked
+    assert (masked["before"], masked["after"]) == ({"door.env": "pin=<masked secret>\n"}, {"door.env": "pin=<masked secret, changed>\n"})
+    assert "has_secrets" not in call(member, "mask", {"schema": "{}"})
+    assert "202 texts" in call(member, "mask", {"schema": schema, "after": {f"t{i}": "{}" for i in range(203)}}, 400)["message"]
+    assert "but is <masked secret>" in call(member, "publish", {"texts": {"door.env": "pin=5711"}}, 400)["message"]
+    checked = call(member, "check", {"name": "door.env", "document": "pin=5711", "schema": schema, "show_secrets": True})
+    assert "5711" in checked["faults"][0]["message"], checked
+
+
 def the_list_shows_versions_and_rollouts(cluster, tool):
     member = cluster.members[0]
     call(member, "publish", {"texts": {f"many/{i:02}": "{}" for i in range(51)}})
@@ -164,6 +181,7 @@ def main():
             tool = Tool(CTL, cluster, folder)
             the_guide_works(cluster, tool)
             mistakes_are_rejected(cluster)
+            only_mask_hides_secrets(cluster)
             the_list_shows_versions_and_rollouts(cluster, tool)
             concurrent_publishers_lose_nothing(cluster, tool)
         users_are_recorded_audited_and_limited(folder)
