@@ -3,6 +3,7 @@
 import { call } from "./api";
 import type { Changes, Documents, Labels } from "./config_input";
 import { layerOf } from "./config_input";
+import { marksSecrets } from "./config_masking";
 import { compareNames } from "./words";
 import { writeCall } from "./write_call";
 
@@ -87,6 +88,8 @@ export interface Reading extends Contents {
   name: string;
   /** False if there is no document. A schema, layers and a history may be there even so. */
   exists: boolean;
+  /** True if the schema marks some value writeOnly. */
+  hasSecrets: boolean;
   stage: Stage | null;
   /** The newest entry of the history, without its texts. */
   latest: Version | null;
@@ -105,6 +108,7 @@ export async function readConfiguration(name: string): Promise<Reading> {
     documents,
     not_utf8: sent.not_utf8 ?? [],
     schema: sent.schema ?? null,
+    hasSecrets: await marksSecrets(sent.schema ?? null),
     stage: stageOf(sent.stage),
     latest: latest ?? null,
   };
@@ -203,13 +207,15 @@ export interface Candidate {
   documents: Documents;
   format: string;
   schema: string | null;
+  /** Errors may quote secrets. */
+  showSecrets?: boolean;
 }
 
 /** The previous check. Checks wait for each other, because a member queues only a few for each client. */
 let lastCheck: Promise<unknown> = Promise.resolve();
 
 /** Validates as a publish does. With `layers`, it takes only those, and also merges them in their order. */
-export async function check({ reading, documents, format, schema }: Candidate, signal: AbortSignal, layers?: string[]): Promise<Checked> {
+export async function check({ reading, documents, format, schema, showSecrets = false }: Candidate, signal: AbortSignal, layers?: string[]): Promise<Checked> {
   const { name } = reading;
   const taken = layers ?? Object.keys(documents).map(layerOf).filter(Boolean);
   const request = {
@@ -219,6 +225,7 @@ export async function check({ reading, documents, format, schema }: Candidate, s
     layers: taken.map((layer) => ({ name: layer, text: documents[`${name}@${layer}`] ?? "" })),
     unchanged: Object.keys(documents).filter((document) => documents[document] === reading.documents[document]),
     skip_value: layers === undefined,
+    show_secrets: showSecrets,
     ...(schema === null ? {} : { schema }),
   };
   const checking = lastCheck.then(() => {
@@ -262,11 +269,11 @@ export function publish(name: string, { texts, format, basedOn, ...rest }: Publi
 }
 
 /** Returns the version that a rollback would restore. */
-export async function previousVersion({ name, revision }: Reading): Promise<Pick<Version, "number" | "documents">> {
-  type Answer = { result: { restores?: string; after?: Documents } };
+export async function previousVersion({ name, revision }: Reading): Promise<Pick<Version, "number" | "documents" | "format">> {
+  type Answer = { result: { restores?: string; after?: Documents; format?: string } };
   const { result } = await call<Answer>("config/rollback", { name, based_on: revision, dry_run: true });
   if (result.restores === undefined) throw new Error("A rollout has started meanwhile.");
-  return { number: Number(result.restores), documents: result.after ?? {} };
+  return { number: Number(result.restores), documents: result.after ?? {}, format: result.format ?? "" };
 }
 
 export function restore({ name, revision }: Reading, version: number, change: Change): Promise<void> {

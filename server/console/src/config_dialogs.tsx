@@ -8,6 +8,8 @@ import type { Draft } from "./config_draft";
 import { Warnings } from "./config_editor";
 import type { Documents } from "./config_input";
 import { readLabels, readSteps } from "./config_input";
+import type { Formats } from "./config_masking";
+import { NotMasked, SecretsButton, useMasked } from "./config_secrets";
 import type { Action } from "./store";
 import { useAction } from "./store";
 import { Choice, DialogForm, Notice, TextField } from "./ui";
@@ -15,23 +17,36 @@ import { LineDifference } from "./value_view";
 
 const AUTHOR = "conclave-author";
 
-export function DocumentsDifference({ before, after }: { before: Documents; after: Documents }): JSX.Element {
-  const names = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
+interface DifferenceProps {
+  before: Documents;
+  after: Documents;
+  /** By default both are in the format of the version in force. */
+  formats?: Partial<Formats>;
+}
+
+/** Shows the texts that differ, with their secrets masked. */
+export function DocumentsDifference({ before, after, formats }: DifferenceProps): JSX.Element {
   const textIn = (documents: Documents, name: string): string | null => (Object.hasOwn(documents, name) ? documents[name]! : null);
-  const changed = names.filter((name) => textIn(before, name) !== textIn(after, name));
+  const isChanged = (name: string): boolean => textIn(before, name) !== textIn(after, name);
+  const changed = Object.keys({ ...before, ...after }).filter(isChanged).sort();
+  const changedIn = (documents: Documents): Documents => Object.fromEntries(Object.entries(documents).filter(([name]) => isChanged(name)));
+  const { texts, error } = useMasked({ before: changedIn(before), after: changedIn(after) }, formats);
   if (changed.length === 0) return <p class="quiet">The texts are unchanged.</p>;
   return (
     <>
-      {changed.map((name) => (
-        <section key={name} aria-label={`Changes of ${name}`}>
-          <h3 class="mono break">
-            {name}
-            {!Object.hasOwn(after, name) && <small> is deleted</small>}
-            {!Object.hasOwn(before, name) && <small> is new</small>}
-          </h3>
-          <LineDifference before={textIn(before, name) ?? ""} after={textIn(after, name) ?? ""} />
-        </section>
-      ))}
+      {texts === null && <NotMasked error={error} />}
+      {texts !== null &&
+        changed.map((name) => (
+          <section key={name} aria-label={`Changes of ${name}`}>
+            <h3 class="mono break">
+              {name}
+              {!Object.hasOwn(after, name) && <small> is deleted</small>}
+              {!Object.hasOwn(before, name) && <small> is new</small>}
+            </h3>
+            <LineDifference before={textIn(texts.before, name) ?? ""} after={textIn(texts.after, name) ?? ""} />
+          </section>
+        ))}
+      <SecretsButton />
     </>
   );
 }
@@ -119,11 +134,13 @@ interface PublishProps {
   reading: Reading;
   draft: Draft;
   documents: Documents;
+  /** The format that the texts will have. */
+  format: string;
   warnings: Fault[];
   onClose: () => void;
 }
 
-export function PublishDialog({ reading, draft, documents, warnings, onClose }: PublishProps): JSX.Element {
+export function PublishDialog({ reading, draft, documents, format: newFormat, warnings, onClose }: PublishProps): JSX.Element {
   const action = useAction();
   const [way, setWay] = useState<"at once" | "in steps">("at once");
   const [input, setInput] = useState<RolloutInput>({ percent: "10, 50", bake: "300", fail: "5", only: "", force: false });
@@ -141,7 +158,7 @@ export function PublishDialog({ reading, draft, documents, warnings, onClose }: 
   const isBlocked = staged !== undefined && !emergency;
   return (
     <ChangeForm title={`Publish ${reading.name}`} submit="Publish" reason="" isBlocked={isBlocked} action={action} onSubmit={submit} onClose={onClose}>
-      <DocumentsDifference before={reading.documents} after={documents} />
+      <DocumentsDifference before={reading.documents} after={documents} formats={{ after_format: newFormat }} />
       {draft.format && <p>The format becomes {draft.format}.</p>}
       <Warnings warnings={warnings} />
       {staged !== undefined && (
@@ -176,7 +193,7 @@ interface RollbackProps {
 export function RollbackDialog({ reading, version, onClose }: RollbackProps): JSX.Element | null {
   const action = useAction();
   const [shown] = useState(reading); // what the difference is of
-  const [wanted, setWanted] = useState<Pick<Version, "number" | "documents"> | null>(version);
+  const [wanted, setWanted] = useState<Pick<Version, "number" | "documents" | "format"> | null>(version);
   useEffect(() => {
     if (version !== null) return;
     action.run(async () => setWanted(await previousVersion(shown)));
@@ -197,7 +214,7 @@ export function RollbackDialog({ reading, version, onClose }: RollbackProps): JS
       }}
       onClose={onClose}
     >
-      {wanted && <DocumentsDifference before={shown.documents} after={wanted.documents} />}
+      {wanted && <DocumentsDifference before={shown.documents} after={wanted.documents} formats={{ before_format: shown.format, after_format: wanted.format }} />}
     </ChangeForm>
   );
 }

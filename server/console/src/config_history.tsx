@@ -83,7 +83,7 @@ function VersionItem({ version, before, isPresent, onRestore }: ItemProps): JSX.
       {abandoned && <p class="break">Abandoned: {abandoned}</p>}
       <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
         <summary>{before ? `Changes since version ${before.number}` : "Texts"}</summary>
-        {isOpen && <DocumentsDifference before={before?.documents ?? {}} after={version.documents} />}
+        {isOpen && <DocumentsDifference before={before?.documents ?? {}} after={version.documents} formats={{ before_format: before?.format ?? "", after_format: format }} />}
       </details>
     </li>
   );

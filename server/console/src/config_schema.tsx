@@ -5,6 +5,7 @@ import type { Reading } from "./config_api";
 import { check, showFault } from "./config_api";
 import { SchemaDialog } from "./config_dialogs";
 import { TextEditor, useFindings, Verdict } from "./config_editor";
+import { useSecrets } from "./config_secrets";
 import { Notice } from "./ui";
 import { LineDifference } from "./value_view";
 
@@ -26,12 +27,13 @@ export function SchemaView({ reading, mayWrite, draft, onDraft }: SchemaProps): 
   const present = reading.schema ?? "";
   const [isAsking, setIsAsking] = useState(false);
   const text = draft?.text ?? present;
+  const showSecrets = useSecrets().isShown;
   const findings = useFindings(
     (signal) => {
       const documents = text.trim() === "" ? {} : reading.documents;
-      return check({ reading, documents, format: reading.format, schema: text.trim() === "" ? null : text }, signal);
+      return check({ reading, documents, format: reading.format, schema: text.trim() === "" ? null : text, showSecrets }, signal);
     },
-    [text, reading],
+    [text, reading, showSecrets],
   );
   const faults = findings.checked?.faults ?? [];
   const broken = faults.filter((fault) => fault.document);

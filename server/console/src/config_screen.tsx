@@ -10,6 +10,7 @@ import { ConfigHistory } from "./config_history";
 import { nameFault } from "./config_input";
 import { readPermittedList } from "./config_list";
 import { ReadersView } from "./config_readers";
+import { SecretsOf } from "./config_secrets";
 import { ConfigTexts } from "./config_texts";
 import { useFollowing } from "./following";
 import { usePermissions } from "./permissions";
@@ -168,7 +169,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
       </div>
       <Failure text={error} />
       {reading && (
-        <>
+        <SecretsOf reading={reading}>
           <InForce reading={reading} />
           {reading.exists && (
             <ReadersView name={name} stage={stage} {...(mayChange && stage ? { onGiveUp: () => setQuestion({ kind: "give up", stage }) } : {})} />
@@ -180,7 +181,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
           />
           {question?.kind === "roll back" && <RollbackDialog reading={reading} version={question.version} onClose={close} />}
           {question?.kind === "give up" && <GiveUpDialog name={name} stage={question.stage} onClose={close} />}
-        </>
+        </SecretsOf>
       )}
     </>
   );

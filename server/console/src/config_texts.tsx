@@ -8,9 +8,11 @@ import type { Draft } from "./config_draft";
 import { useDraft } from "./config_draft";
 import type { Findings } from "./config_editor";
 import { TextEditor, useFindings, Verdict, Warnings } from "./config_editor";
+import type { Documents } from "./config_input";
 import { FORMATS, layerOf, nameFault } from "./config_input";
 import type { SchemaDraft } from "./config_schema";
 import { SchemaView } from "./config_schema";
+import { NotMasked, SecretsButton, useMasked, useSecrets } from "./config_secrets";
 import { useStoredDraft } from "./drafts";
 import { DraftsOverflow } from "./drafts_view";
 import { indentJson } from "./json_text";
@@ -35,15 +37,20 @@ export function ConfigTexts({ reading, mayWrite }: { reading: Reading; mayWrite:
   const shown: Record<string, string | null> = { ...reading.documents, ...binary, ...draft.texts };
   // The tab of a new layer disappears when the edits are discarded.
   const tab = wantedTab === SCHEMA || wantedTab === VALUE || Object.hasOwn(shown, wantedTab) ? wantedTab : name;
-  const candidate = { reading, documents: documents ?? NO_DOCUMENTS, format: draft.format || (reading.exists ? reading.format : ""), schema: reading.schema };
+  const showSecrets = useSecrets().isShown;
+  const chosenFormat = draft.format || (reading.exists ? reading.format : "");
+  const candidate = { reading, documents: documents ?? NO_DOCUMENTS, format: chosenFormat, schema: reading.schema, showSecrets };
   const findings = useFindings(
     async (signal) => {
       if (documents === null) throw new Error(draft.fault);
       return check(candidate, signal);
     },
-    [documents, draft.fault, candidate.format],
+    [documents, draft.fault, candidate.format, reading.schema, showSecrets],
   );
   const { faults = [], warnings = [], format = "" } = findings.checked ?? {};
+  const textFormat = reading.exists ? chosenFormat : chosenFormat || format;
+  // In a wrong format, the keys of secrets would not be recognized.
+  const mayChooseFormat = mayWrite && (showSecrets || !reading.hasSecrets || !reading.exists);
   const mayPublish = draft.isChanged && documents !== null && !draft.isOvertaken && faults.length === 0;
   return (
     <section
@@ -61,7 +68,8 @@ export function ConfigTexts({ reading, mayWrite }: { reading: Reading; mayWrite:
         <ServiceValue candidate={candidate} />
       ) : (
         <DocumentText
-          label={`Text of ${tab}`}
+          name={tab}
+          format={textFormat}
           text={Object.hasOwn(shown, tab) ? shown[tab]! : null}
           isLayer={tab !== name}
           mayWrite={mayWrite}
@@ -69,13 +77,14 @@ export function ConfigTexts({ reading, mayWrite }: { reading: Reading; mayWrite:
           onWrite={(text) => draft.write(tab, text)}
         />
       )}
-      {tab !== SCHEMA && <FormatChoice value={candidate.format} inferred={format} mayWrite={mayWrite} onChange={draft.chooseFormat} />}
+      {tab !== SCHEMA && <SecretsButton />}
+      {tab !== SCHEMA && <FormatChoice value={candidate.format} inferred={format} mayWrite={mayChooseFormat} onChange={draft.chooseFormat} />}
       {tab !== SCHEMA && <Warnings warnings={warnings} />}
-      {draft.isOvertaken && <Overtaken reading={reading} draft={draft} />}
+      {draft.isOvertaken && <Overtaken reading={reading} draft={draft} format={textFormat} />}
       <DraftsOverflow />
       {mayWrite && tab !== SCHEMA && <PublishBar draft={draft} findings={findings} mayPublish={mayPublish} onPublish={() => setDialog("publish")} />}
       {dialog === "publish" && documents && (
-        <PublishDialog reading={reading} draft={draft} documents={documents} warnings={warnings} onClose={() => setDialog(null)} />
+        <PublishDialog reading={reading} draft={draft} documents={documents} format={textFormat} warnings={warnings} onClose={() => setDialog(null)} />
       )}
       {dialog === "layer" && (
         <LayerDialog
@@ -159,12 +168,12 @@ function FormatChoice({ value, inferred, mayWrite, onChange }: FormatProps): JSX
   );
 }
 
-function Overtaken({ reading, draft }: { reading: Reading; draft: Draft }): JSX.Element {
+function Overtaken({ reading, draft, format }: { reading: Reading; draft: Draft; format: string }): JSX.Element {
   const { version } = reading;
   return (
     <Notice mood="warn" title="The configuration was changed after you started editing">
       <p>{version ? `Version ${version} is now in force.` : "It was changed without a publish."} Publishing your edit would make these changes:</p>
-      {draft.documents && <DocumentsDifference before={reading.documents} after={draft.documents} />}
+      {draft.documents && <DocumentsDifference before={reading.documents} after={draft.documents} formats={{ after_format: format }} />}
       <button type="button" onClick={draft.goOn}>Keep my edit</button>
     </Notice>
   );
@@ -190,7 +199,8 @@ function PublishBar({ draft, findings, mayPublish, onPublish }: BarProps): JSX.E
 }
 
 interface DocumentTextProps {
-  label: string;
+  name: string;
+  format: string;
   /** null: it is deleted, or no text. */
   text: string | null;
   isLayer: boolean;
@@ -199,11 +209,26 @@ interface DocumentTextProps {
   onWrite: (text: string | null) => void;
 }
 
-function DocumentText({ label, text, isLayer, mayWrite, faults, onWrite }: DocumentTextProps): JSX.Element {
+/** A masked text is read-only, so that no mask can get into the draft. */
+function DocumentText({ name, format, text, isLayer, mayWrite, faults, onWrite }: DocumentTextProps): JSX.Element {
+  const { isShown } = useSecrets();
+  const [typed, setTyped] = useState<string | null>(null); // a text stays open while the user types a secret into it
+  const { texts, error } = useMasked({ after: { [name]: text ?? "" } }, { after_format: format }, text === typed);
+  const shown = texts?.after[name];
+  const onInput = (now: string): void => {
+    setTyped(isShown ? null : now);
+    onWrite(now);
+  };
+  useEffect(() => setTyped(null), [isShown]);
   if (text === null) return <Notice mood="info">There is no text to show: it is not UTF-8, or the next publish deletes it.</Notice>;
   return (
     <>
-      <TextEditor label={label} text={text} faults={faults} {...(mayWrite ? { onInput: onWrite } : {})} />
+      {shown === undefined ? (
+        <NotMasked error={error} />
+      ) : (
+        <TextEditor label={`Text of ${name}`} text={shown} faults={faults} {...(mayWrite && shown === text ? { onInput } : {})} />
+      )}
+      {mayWrite && shown !== undefined && shown !== text && <p class="quiet">To edit this text, show its secrets.</p>}
       {isLayer && mayWrite && (
         <div>
           <button type="button" onClick={() => onWrite(null)}>Delete this layer</button>
@@ -262,7 +287,7 @@ function ServiceValue({ candidate }: { candidate: Candidate }): JSX.Element {
       (reason: unknown) => finish(null, String(reason instanceof Error ? reason.message : reason)),
     );
     return () => ended.abort();
-  }, [documents, format, schema, chosen]);
+  }, [documents, format, schema, chosen, candidate.showSecrets]);
   return (
     <div class="value">
       {layers.length > 0 && (
@@ -289,10 +314,23 @@ function ServiceValue({ candidate }: { candidate: Candidate }): JSX.Element {
         </Notice>
       )}
       {checked?.value !== undefined && (
-        <pre class="mono wrap" role="group" tabIndex={0} aria-label="Value">
-          {indentJson(checked.value) ?? checked.value}
-        </pre>
+        <MaskedValue
+          value={checked.value}
+          format={checked.format}
+          sources={Object.fromEntries(Object.entries(documents).filter(([name]) => ["", ...used].includes(layerOf(name))))}
+        />
       )}
     </div>
+  );
+}
+
+/** `sources` are the texts from which the value was merged. */
+function MaskedValue({ value, format, sources }: { value: string; format: string; sources: Documents }): JSX.Element {
+  const { texts, error } = useMasked({ value, after: sources }, { after_format: format });
+  if (texts === null) return <NotMasked error={error} />;
+  return (
+    <pre class="mono wrap" role="group" tabIndex={0} aria-label="Value">
+      {indentJson(texts.value) ?? texts.value}
+    </pre>
   );
 }

@@ -5,6 +5,7 @@ import { silentSince } from "./api";
 import type { Bytes } from "./bytes";
 import { fromBase64, showKey, toText } from "./bytes";
 import type { KeyRange } from "./key_ranges";
+import { GuardedExcerpt } from "./key_secrets";
 import type { WatchEvent } from "./messages";
 import { linkTo } from "./route";
 import { useStore } from "./store";
@@ -17,6 +18,7 @@ const EVENTS_SHOWN = 100;
 
 /** What is shown of an event: values may be long. */
 interface Change {
+  name: Bytes;
   key: string;
   revision: number;
   kind: "created" | "changed" | "deleted";
@@ -29,6 +31,7 @@ function changeOf(event: WatchEvent, at: string): Change {
   const size = (kv.value ?? "").length;
   const value = fromBase64(size > 300 ? "" : kv.value);
   return {
+    name: fromBase64(kv.key),
     key: showKey(fromBase64(kv.key)),
     revision: Number(kv.mod_revision),
     kind: type === "DELETE" ? "deleted" : kv.version === "1" ? "created" : "changed",
@@ -101,7 +104,7 @@ function ChangeLine({ change }: { change: Change }): JSX.Element {
       <a class="mono break" href={linkTo("keys", { key: change.key })}>
         {change.key}
       </a>
-      <span class="mono quiet cut">{change.value}</span>
+      <span class="mono quiet cut">{change.value && <GuardedExcerpt name={change.name} text={change.value} />}</span>
     </li>
   );
 }

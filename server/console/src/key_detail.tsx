@@ -9,6 +9,7 @@ import type { KeyDraft } from "./key_editor";
 import { beginEdit, KeyEditor, useKeyDraft } from "./key_editor";
 import { History } from "./key_history";
 import { singleKey } from "./key_ranges";
+import { GuardedValue } from "./key_secrets";
 import type { KeyValue, RangeResponse, TxnResponse } from "./messages";
 import { usePermissions } from "./permissions";
 import { linkTo } from "./route";
@@ -89,7 +90,13 @@ export function KeyDetail({ name, onClose }: { name: Bytes; onClose: () => void 
         </button>
         <h2 class="mono">{showKey(name)}</h2>
       </div>
-      {mayRead ? <ReadableKey name={name} /> : <UnreadableKey name={name} />}
+      {mayRead ? (
+        <GuardedValue name={name}>
+          <ReadableKey name={name} />
+        </GuardedValue>
+      ) : (
+        <UnreadableKey name={name} />
+      )}
     </article>
   );
 }

@@ -6,6 +6,7 @@ import { fromBase64, showKey } from "./bytes";
 import { excerptOf, searchPattern } from "./key_formats";
 import type { KeyRange } from "./key_ranges";
 import { countKeys, decodedSize, scanKeys } from "./key_scan";
+import { GuardedExcerpt } from "./key_secrets";
 import { useJob } from "./store";
 import { Failure } from "./ui";
 import { plural, showCount } from "./words";
@@ -102,7 +103,7 @@ export function KeySearch({ selected, linkOf, ...query }: SearchProps): JSX.Elem
           <li key={key}>
             <a class="mono" href={linkOf(key)} aria-current={key === selected}>
               <span class="cut">{showKey(key)}</span>
-              {excerpt && <small class="cut">{excerpt}</small>}
+              {excerpt && <small class="cut"><GuardedExcerpt name={key} text={excerpt} /></small>}
             </a>
           </li>
         ))}

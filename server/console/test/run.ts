@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Browser } from "playwright-core";
 import { base64, faults, firstView, newCluster, openBrowser, openPage, order, post, put, settings, signInWith, STRANGE_NAME } from "./browser";
 import { changesConfigurations } from "./config";
+import { masksSecrets } from "./config_secrets";
 import { fill, press, retried, screenshot, see } from "./doing";
 import { takeFigures } from "./figures";
 import * as tasks from "./tasks";
@@ -214,7 +215,7 @@ const isWanted = (task: Task): boolean => settings.task === "" || settings.task 
 
 /** The groups of each entry share a cluster, in this order. The tasks of a group run at the same time. */
 const SHARING: { production: boolean; groups: Task[][] }[] = [
-  { production: true, groups: [[editsAKey, findsKeys, seesWhoHolds], [outlivesItsMember]] },
+  { production: true, groups: [[editsAKey, findsKeys, seesWhoHolds], [masksSecrets], [outlivesItsMember]] },
   // These add a member by hand, start a service that has no TLS, and enable authentication.
   { production: false, groups: [[addsAMemberToAStaticCluster], [changesConfigurations], [asksForUsers]] },
 ];
