@@ -1,5 +1,5 @@
-// The rollout controller: advances a rollout on evidence from its readers, and abandons it if they
-// fail. All controllers of a name follow the rollout, but only the elected one writes. Lane only.
+// Runs the rollout controller (client/documents/store/controller.h) in a client, which campaigns
+// with a key on its own lease. Lane only.
 #pragma once
 
 #include <memory>

@@ -7,7 +7,6 @@
 
 #include "client/config/conductor.h"
 #include "client/config/core_backend.h"
-#include "client/config/tally.h"
 #include "client/core/key_calls.h"
 #include "client/core/runtime.h"
 #include "client/documents/keys.h"

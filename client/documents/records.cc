@@ -80,6 +80,8 @@ std::string ToJson(const Stage& stage) {
   if (stage.force) object["force"] = true;
   if (!stage.include.empty()) object["include"] = stage.include;
   if (!stage.id.empty()) object["id"] = stage.id;
+  if (!stage.note.empty()) object["note"] = stage.note;
+  if (!stage.stopped.empty()) object["stopped"] = stage.stopped;
   return JsonText(object);
 }
 
@@ -119,8 +121,13 @@ absl::StatusOr<Stage> ParseStage(std::string_view text) {
     for (const json& step : object.at("steps").get_ref<const json::array_t&>()) {
       stage.steps.push_back(RecordNumber<int>(step));
     }
-    return Stage{std::move(stage), object.value("user", ""), object.value("force", false),
-                 object.value("include", std::set<std::string>()), object.value("id", "")};
+    return Stage{std::move(stage),
+                 object.value("user", ""),
+                 object.value("force", false),
+                 object.value("include", std::set<std::string>()),
+                 object.value("id", ""),
+                 object.value("note", ""),
+                 object.value("stopped", "")};
   });
 }
 

@@ -19,7 +19,9 @@ struct Stage : ConfigStage {
   bool force = false;     // stages advance without evidence from readers
   // Instances that take part whatever their place is, if they have the labels in `only`.
   std::set<std::string> include = {};
-  std::string id = {};  // as in ConfigLogEntry
+  std::string id = {};       // as in ConfigLogEntry
+  std::string note = {};     // why the stage has more than its share of the instances
+  std::string stopped = {};  // why the rollout has stopped; the cluster does not advance it then
 
   friend bool operator==(const Stage&, const Stage&) = default;
 };

@@ -12,7 +12,6 @@
 #include <CLI/CLI.hpp>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
-#include "client/config/tally.h"
 #include "client/ctl/config/batches.h"
 #include "client/ctl/config/changing_command.h"
 #include "client/ctl/config/commands.h"
@@ -23,6 +22,7 @@
 #include "client/ctl/config/stored.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
+#include "client/documents/store/tally.h"
 #include "client/documents/text/format.h"
 
 namespace conclave::ctl {

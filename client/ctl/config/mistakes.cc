@@ -9,12 +9,12 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
-#include "client/config/tally.h"
 #include "client/ctl/config/names.h"
 #include "client/ctl/tool.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
 #include "client/documents/schema/similar.h"
+#include "client/documents/store/tally.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/format.h"
 

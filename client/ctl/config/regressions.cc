@@ -7,11 +7,11 @@
 #include <set>
 #include <utility>
 
-#include "client/config/tally.h"
 #include "client/ctl/config/fingerprints.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
 #include "client/documents/store/history.h"
+#include "client/documents/store/tally.h"
 
 namespace conclave::ctl {
 namespace {

@@ -7,10 +7,10 @@
 
 #include <CLI/CLI.hpp>
 #include "absl/strings/str_split.h"
-#include "client/config/tally.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
+#include "client/documents/store/tally.h"
 
 namespace conclave::ctl {
 namespace {

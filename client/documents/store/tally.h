@@ -12,15 +12,13 @@
 #include <vector>
 
 #include "client/documents/records.h"
+#include "client/documents/store/stage_choice.h"
 #include "conclave/config_store.h"
 #include "conclave/watch.h"
 #include "raft/base/time.h"
 
 namespace conclave::config {
 
-// The texts that a rollout adds, changes or deletes: layers by their own names, and the document as
-// the empty string.
-using ChangedTexts = std::set<std::string>;
 // Returns the texts that differ, or the document if none does.
 ChangedTexts ChangesBetween(const ConfigTexts& before, const ConfigTexts& after);
 
@@ -57,16 +55,15 @@ class Tally {
   std::string Trouble(int fail_percent, const ChangedTexts& changed) const;
   // Before the first stage, it is enough that each changed text has a reader that can take part.
   Evidence EvidenceFor(const Stage& stage, const ChangedTexts& changed) const;
-  // Returns the stage at `percent`. It gets at least one more instance, if there is one.
-  Stage Advanced(Stage stage, int percent) const;
-  // Adds a reader of each changed text that has none in the stage. Returns false if it added none.
-  bool AddReaders(Stage& stage, const ChangedTexts& changed) const;
+  // Returns the running instances that have the labels of the stage (stage_choice.h).
+  std::vector<StageCandidate> Candidates(const Stage& stage) const;
 
  private:
   struct Entry {
     InstanceReport report = {};
     int place = 0;
     std::optional<Instant> applied = {};  // since when it has run the staged version
+    std::int64_t created = 0;             // the revision of its first report
   };
   // Running instances by the changed texts that they read.
   using Readers = std::map<std::string, std::vector<const Entry*>>;
@@ -84,6 +81,7 @@ class Tally {
   std::string name_;
   std::int64_t version_;
   std::int64_t revision_ = 0;
+  std::int64_t first_tried_ = 0;          // the revision of the first report of the staged version
   std::map<std::string, Entry> reports_;  // by key
   // The following three are by instance name, and keep instances that have gone.
   std::map<std::string, std::set<std::string>> tried_;  // with the layers of each

@@ -1,4 +1,4 @@
-#include "client/config/tally.h"
+#include "client/documents/store/tally.h"
 
 #include <fmt/format.h>
 
@@ -12,7 +12,6 @@
 namespace conclave::config {
 namespace {
 
-constexpr int kPlacesPerPercent = 100;
 constexpr std::size_t kListedMax = 10;
 
 bool IsRunning(const InstanceReport& report) {
@@ -84,6 +83,7 @@ void Tally::Put(const KeyValue& pair, Instant now) {
   entry.report = ReportOf(name_, pair);
   const InstanceReport& report = entry.report;
   entry.place = PlaceInStage(name_, version_, report.name);
+  entry.created = pair.create_revision;
   const bool staged = report.version == version_ && !report.state.empty();
   if (staged && report.state == "applied") {
     entry.applied = entry.applied.value_or(now);
@@ -91,6 +91,7 @@ void Tally::Put(const KeyValue& pair, Instant now) {
     entry.applied.reset();
   }
   if (!staged) return;
+  if (first_tried_ == 0) first_tried_ = pair.mod_revision;
   std::set<std::string>& layers = tried_[report.name];
   if (report.layers.has_value()) layers.insert(report.layers->begin(), report.layers->end());
   if (report.state == "left") left_.insert(report.name);
@@ -242,34 +243,26 @@ Evidence Tally::EvidenceFor(const Stage& stage, const ChangedTexts& changed) con
   return evidence;
 }
 
-Stage Tally::Advanced(Stage stage, int percent) const {
-  const int share = std::max(stage.below, kPlacesPerPercent * std::clamp(percent, 0, 100));
-  std::optional<int> next;  // the first place of an instance that is not in the stage yet
+std::vector<StageCandidate> Tally::Candidates(const Stage& stage) const {
+  std::map<std::string, StageCandidate> by_name;
   for (const auto& [key, entry] : reports_) {
     const InstanceReport& report = entry.report;
     if (!IsRunning(report) || !HasLabels({report.name, report.labels}, stage.only)) continue;
-    if (!InStage(entry, stage)) next = std::min(next.value_or(entry.place), entry.place);
-  }
-  stage.below = std::max(share, next.value_or(0) + 1);
-  stage.percent = percent;
-  return stage;
-}
-
-bool Tally::AddReaders(Stage& stage, const ChangedTexts& changed) const {
-  bool added = false;
-  for (const auto& [text, readers] : ReadersOf(stage, changed)) {
-    const auto in_stage = [&](const Entry* reader) { return InStage(*reader, stage); };
-    if (readers.empty() || std::ranges::any_of(readers, in_stage)) continue;
-    const Entry& first = **std::ranges::min_element(readers, {}, &Entry::place);
-    // Raising `below` to the only reader of a layer could put most other instances in the stage.
-    if (first.report.layers.has_value()) {
-      stage.include.insert(first.report.name);
+    StageCandidate& candidate = by_name[report.name];
+    candidate.name = report.name;
+    candidate.place = entry.place;
+    if (report.layers.has_value()) {
+      candidate.layers.insert(report.layers->begin(), report.layers->end());
     } else {
-      stage.below = std::max(stage.below, first.place + 1);
+      candidate.obeys_names = false;
     }
-    added = added || in_stage(&first);
+    if (entry.created < first_tried_ && !tried_.contains(report.name)) candidate.spared = true;
   }
-  return added;
+  std::vector<StageCandidate> candidates;
+  candidates.reserve(by_name.size());
+  for (auto& [name, candidate] : by_name) candidates.push_back(std::move(candidate));
+  std::ranges::stable_sort(candidates, {}, &StageCandidate::place);
+  return candidates;
 }
 
 }  // namespace conclave::config

@@ -1,0 +1,152 @@
+#include "client/documents/store/stage_choice.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace conclave::config {
+namespace {
+
+using StageCandidates = std::vector<StageCandidate>;
+
+constexpr int kPlacesPerPercent = 100;
+// A stage up to this size lists its instances by name. A threshold would also admit instances that
+// start later, and a few of those can be a large part of a small service.
+constexpr std::size_t kNamedInstancesMax = 100;
+
+bool IsChosen(const StageCandidate& candidate, const Stage& stage) {
+  return candidate.place < stage.below ||
+         (candidate.obeys_names && stage.include.contains(candidate.name));
+}
+
+// Also counts an instance of which only some processes obey its name.
+bool HasVersion(const StageCandidate& candidate, const Stage& stage) {
+  return candidate.place < stage.below || stage.include.contains(candidate.name);
+}
+
+std::size_t CountTaken(const StageCandidates& candidates, const Stage& stage) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      candidates, [&](const StageCandidate& each) { return HasVersion(each, stage); }));
+}
+
+// Prefers instances that read many of the changed layers, so that few are needed.
+bool AddLayerReaders(Stage& stage, const StageCandidates& candidates, ChangedTexts unread) {
+  unread.erase("");
+  const auto mark_read = [&](const StageCandidate& reader) {
+    for (const std::string& layer : reader.layers) unread.erase(layer);
+  };
+  const auto count_unread = [&](const StageCandidate& reader) {
+    return std::ranges::count_if(reader.layers,
+                                 [&](const std::string& layer) { return unread.contains(layer); });
+  };
+  for (const StageCandidate& candidate : candidates) {
+    if (HasVersion(candidate, stage)) mark_read(candidate);
+  }
+  bool added = false;
+  while (!unread.empty()) {
+    const auto best = std::ranges::max_element(candidates, {}, count_unread);
+    if (best == candidates.end() || count_unread(*best) == 0) break;
+    stage.include.insert(best->name);
+    mark_read(*best);
+    added = true;
+  }
+  return added;
+}
+
+// Returns true if only one of several instances is left. The others may have exited because of the
+// version, so it must not follow them.
+bool IsLastSpared(const StageCandidates& candidates) {
+  return candidates.size() == 1 && candidates.front().spared;
+}
+
+bool AddDocumentReader(Stage& stage, const StageCandidates& candidates) {
+  if (candidates.empty() || CountTaken(candidates, stage) > 0) return false;
+  const StageCandidate& first = candidates.front();
+  if (first.obeys_names) {
+    stage.include.insert(first.name);
+  } else {
+    stage.below = first.place + 1;
+  }
+  return true;
+}
+
+// Adds instances in the order of their places, until the stage has its share.
+void FillStage(Stage& stage, const StageCandidates& candidates) {
+  const std::size_t share = ShareOfStage(candidates.size(), stage.percent);
+  std::size_t taken = CountTaken(candidates, stage);
+  for (auto next = candidates.begin(); next != candidates.end() && taken < share; ++next) {
+    if (IsChosen(*next, stage)) continue;
+    // A threshold cannot separate instances that have the same place.
+    std::size_t tied = 0;
+    for (auto same = next; same != candidates.end() && same->place == next->place; ++same) {
+      if (!HasVersion(*same, stage)) ++tied;
+    }
+    const bool fits = taken + tied <= share;
+    if (next->obeys_names && (share <= kNamedInstancesMax || !fits)) {
+      stage.include.insert(next->name);
+      ++taken;
+    } else if (fits) {
+      stage.below = next->place + 1;
+      taken += tied;
+    } else {
+      return;
+    }
+  }
+}
+
+// Drops the names of instances that have gone, because others have taken their part of the share.
+// Then notes whether the stage exceeds that share.
+void SettleStage(Stage& stage, const StageCandidates& candidates, bool added_layer_readers) {
+  std::set<std::string> running;
+  for (const StageCandidate& candidate : candidates) {
+    if (stage.include.contains(candidate.name)) running.insert(candidate.name);
+  }
+  stage.include = std::move(running);
+  const std::size_t share = ShareOfStage(candidates.size(), stage.percent);
+  const std::size_t taken = CountTaken(candidates, stage);
+  if (taken <= share) {
+    stage.note.clear();
+  } else if (added_layer_readers || !stage.note.empty()) {
+    stage.note = fmt::format(
+        "the stage of {} % takes {} of {} instances instead of {}, so that each changed layer has "
+        "a reader",
+        stage.percent, taken, candidates.size(), share);
+  }
+}
+
+}  // namespace
+
+std::size_t ShareOfStage(std::size_t instances, int percent) {
+  if (percent >= 100) return instances;
+  const std::size_t share = (instances * static_cast<std::size_t>(std::max(percent, 0)) + 99) / 100;
+  return instances > 1 ? std::min(share, instances - 1) : share;
+}
+
+Stage AdvancedStage(Stage stage, int percent, const std::vector<StageCandidate>& candidates,
+                    const ChangedTexts& changed) {
+  stage.percent = percent;
+  // Without reports there is nothing to count, as in a forced rollout to readers that send none.
+  if (percent >= 100 || candidates.empty()) {
+    stage.below = std::max(stage.below, kPlacesPerPercent * std::clamp(percent, 0, 100));
+  }
+  const bool for_layers = AddLayerReaders(stage, candidates, changed);
+  if (!IsLastSpared(candidates)) {
+    AddDocumentReader(stage, candidates);
+    FillStage(stage, candidates);
+  }
+  SettleStage(stage, candidates, for_layers);
+  return stage;
+}
+
+bool AddMissingReaders(Stage& stage, const std::vector<StageCandidate>& candidates,
+                       const ChangedTexts& changed) {
+  const bool for_layers = AddLayerReaders(stage, candidates, changed);
+  const bool for_document =
+      changed.contains("") && !IsLastSpared(candidates) && AddDocumentReader(stage, candidates);
+  if (!for_layers && !for_document) return false;
+  SettleStage(stage, candidates, for_layers);
+  return true;
+}
+
+}  // namespace conclave::config
