@@ -7,8 +7,9 @@ conclave_library(conclave_api
     roster_service.cc peer_features.cc backup_service.cc
   APART
     admission.cc kv_service.cc paced_answer.cc paced_range.cc place_in_queue.cc range_reply.cc service.cc snapshot_service.cc txn_reply.cc
-    watch_service.cc cluster_service.cc maintenance_service.cc observation.cc configuration_service.cc usage_service.cc
-    configuration_masking.cc
+    watch_service.cc cluster_service.cc maintenance_service.cc observation.cc usage_service.cc configuration_masking.cc
+  APART  # these use the client's Txn, which other sources have as a function
+    configuration_service.cc rollout_backend.cc rollout_handover.cc rollout_run.cc rollout_supervisor.cc rollout_watch.cc
   DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes conclave_diagnosis conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc conclave_zookeeper nlohmann_json::nlohmann_json
   OWN OpenSSL::Crypto)
 
@@ -25,7 +26,7 @@ conclave_test(conclave_api_test
     autopilot_rules_test.cc
   APART lease_service_test.cc audited_call_test.cc member_keeper_test.cc txn_reply_test.cc
   APART range_reply_test.cc
-  APART request_identity_test.cc
+  APART request_identity_test.cc rollout_service_test.cc
   DEPS conclave_api_testing ONE_THREAD)
 conclave_test(reply_admission_test SOURCES reply_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.

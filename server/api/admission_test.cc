@@ -161,6 +161,8 @@ std::vector<Question> ClusterMethods() {
       {"/conclavepb.Configuration/Mask", Needs::kUser, ""},
       {"/conclavepb.Configuration/Publish", Needs::kUser, ""},
       {"/conclavepb.Configuration/Rollback", Needs::kUser, ""},
+      {"/conclavepb.Rollouts/Resume", Needs::kUser, ""},
+      {"/conclavepb.Rollouts/Status", Needs::kUser, ""},
       {"/conclavepb.Caller/Get", Needs::kToken, ""},
       Of<AlarmRequest>("Maintenance/Alarm", Needs::kUser),
       Of<AlarmRequest>("Maintenance/Alarm", Needs::kRoot, all),
@@ -326,7 +328,7 @@ TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
   size_t found = 0;
   for (const char* file :
        {"rpc", "diagnosis", "usage", "lock", "election", "health", "features", "member_status",
-        "roster", "config_check", "flag_evaluation", "backup"}) {
+        "roster", "config_check", "flag_evaluation", "backup", "rollout"}) {
     const auto* const protos = google::protobuf::DescriptorPool::generated_pool()->FindFileByName(
         "kvstore/proto/" + std::string(file) + ".proto");
     ASSERT_NE(protos, nullptr) << file;

@@ -30,6 +30,8 @@ class CallerBackend final : public config::Backend {
   std::size_t UpdateBytesMax() const override { return std::size_t{8} << 20; }
   std::int64_t WallMilliseconds() override;
 
+  const ApiContext& context() const { return context_; }
+  kv::Principal principal() const { return call_->principal(); }
   // Returns the store's revision after the last transaction, or 0 before the first.
   std::int64_t revision() const { return revision_; }
 

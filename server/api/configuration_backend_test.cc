@@ -227,7 +227,7 @@ TEST_F(ConfigurationBackendTest, AbandoningAnEndedRolloutRestoresNothing) {
   ASSERT_TRUE(Publish(Number(2)).ok());
   const auto staged = Publish(Number(3, "rollout { percent: 20 }")).value().results(0);
   EXPECT_TRUE(staged.staged());
-  EXPECT_THAT(staged.warnings(), ElementsAre(HasSubstr("config conduct")));
+  EXPECT_THAT(staged.warnings(), ElementsAre());
   EXPECT_EQ(Get().value().value(), R"({"n":2})");
   EXPECT_EQ(Rollback("abandon: 3").value().result().abandoned_version(), 3);
   EXPECT_TRUE(absl::IsAborted(Rollback("abandon: 3").status()));

@@ -1,5 +1,5 @@
-// The Configuration service: reads, validates and publishes configurations with the client
-// library's code (configuration_backend.h). Parsing and validation run in the background.
+// The Configuration and Rollouts services: read, validate and publish configurations with the
+// client library's code (configuration_backend.h). Parsing and validation run in the background.
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -15,12 +15,26 @@
 #include "client/documents/store/preview.h"
 #include "client/documents/store/publisher.h"
 #include "client/documents/store/queries.h"
+#include "client/documents/store/rollout_state.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "server/api/configuration_backend.h"
 #include "server/api/configuration_masking.h"
 #include "server/api/configuration_messages.h"
+#include "server/api/rollout_handover.h"
 #include "server/api/service.h"
+
+namespace conclavepb {
+
+// AddUnary finds these functions by the request's namespace. The keys are authorized later.
+inline conclave::server::Policy PolicyOf(const ConfigurationResumeRequest&) {
+  return {.access = conclave::server::Access::kUser};
+}
+inline conclave::server::Policy PolicyOf(const ConfigurationRolloutStatusRequest&) {
+  return {.access = conclave::server::Access::kUser};
+}
+
+}  // namespace conclavepb
 
 namespace conclave::server {
 
@@ -38,8 +52,12 @@ using conclavepb::ConfigurationListRequest;
 using conclavepb::ConfigurationListResponse;
 using conclavepb::ConfigurationPublishRequest;
 using conclavepb::ConfigurationPublishResponse;
+using conclavepb::ConfigurationResumeRequest;
+using conclavepb::ConfigurationResumeResponse;
 using conclavepb::ConfigurationRollbackRequest;
 using conclavepb::ConfigurationRollbackResponse;
+using conclavepb::ConfigurationRolloutStatusRequest;
+using conclavepb::ConfigurationRolloutStatusResponse;
 using config::Backend;
 
 // A publish checks each layer alone, within a bound on its work. A merge has no such bound.
@@ -198,7 +216,54 @@ Co<absl::StatusOr<ConfigurationInstancesResponse>> Instances(
   co_return ToMessage(*reports);
 }
 
+Co<absl::StatusOr<ConfigurationRolloutStatusResponse>> RolloutStatus(
+    Backend& backend, ConfigurationRolloutStatusRequest request) {
+  auto read = config::ReadRolloutState(backend, request.name());
+  const absl::StatusOr<config::RolloutState> state = co_await read;
+  if (!state.ok()) co_return state.status();
+  ConfigurationRolloutStatusResponse response;
+  response.set_controller(state->controller);
+  response.set_handed_over(state->handed_over);
+  response.set_member(state->member);
+  response.set_user(state->user);
+  response.set_stopped(state->stopped);
+  response.set_note(state->note);
+  if (state->bake_seconds_left) response.set_bake_seconds_left(*state->bake_seconds_left);
+  if (state->seconds_left) response.set_seconds_left(*state->seconds_left);
+  co_return response;
+}
+
 // ---- Writing. ----
+
+Co<absl::StatusOr<ConfigurationResumeResponse>> Resume(CallerBackend& backend,
+                                                       ConfigurationResumeRequest request) {
+  if (absl::Status status = CheckNameSize(request.name()); !status.ok()) co_return status;
+  if (absl::Status status = CheckNameSize(request.key_prefix()); !status.ok()) co_return status;
+  auto hand_over =
+      HandOverRollout(backend.context(), backend.principal(), std::move(request), std::nullopt);
+  const absl::StatusOr<bool> running = co_await hand_over;
+  if (!running.ok()) co_return running.status();
+  ConfigurationResumeResponse response;
+  response.set_running(*running);
+  co_return response;
+}
+
+// Hands the rollout that a publish has begun over to the cluster. Returns a warning if it does not
+// run there.
+Co<std::string> StartRollout(CallerBackend& backend, const ConfigResult& result) {
+  ConfigurationResumeRequest request;
+  request.set_name(result.name);
+  request.set_version(result.version);
+  auto hand_over = HandOverRollout(backend.context(), backend.principal(), request, result.after);
+  const absl::StatusOr<bool> running = co_await hand_over;
+  if (running.value_or(false)) co_return "";
+  const std::string cause = running.ok()
+                                ? "the leader has not taken it over, and may run an earlier release"
+                                : std::string(running.status().message());
+  co_return config::ValidUtf8(fmt::format(
+      "{}: the rollout of version {} advances only while `conclavectl config conduct` runs: {}",
+      result.name, result.version, cause));
+}
 
 // Removes the texts that are the same before and after.
 void KeepChangedTexts(ConfigResult& result) {
@@ -213,7 +278,7 @@ void KeepChangedTexts(ConfigResult& result) {
   }
 }
 
-Co<absl::StatusOr<ConfigurationPublishResponse>> Publish(Backend& backend,
+Co<absl::StatusOr<ConfigurationPublishResponse>> Publish(CallerBackend& backend,
                                                          ConfigurationPublishRequest request) {
   const absl::Status count = CheckTextCount(request.texts_size() + request.delete_texts_size());
   if (!count.ok()) co_return count;
@@ -227,14 +292,16 @@ Co<absl::StatusOr<ConfigurationPublishResponse>> Publish(Backend& backend,
   if (!results.ok()) co_return results.status();
   ConfigurationPublishResponse response;
   for (ConfigResult& result : *results) {
+    const bool staged = request.has_rollout() && result.changed;
+    if (staged && !request.dry_run()) {
+      Co<std::string> start = StartRollout(backend, result);
+      std::string warning = co_await start;
+      if (!warning.empty()) result.warnings.push_back(std::move(warning));
+    }
     KeepChangedTexts(result);
     conclavepb::ConfigurationResult& added = *response.add_results();
     added = ToMessage(result, request.dry_run());
-    if (!request.has_rollout() || !result.changed) continue;
-    added.set_staged(true);
-    added.add_warnings(fmt::format(
-        "{}: the rollout of version {} advances only while `conclavectl config conduct` runs",
-        result.name, result.version));
+    added.set_staged(staged);
   }
   co_return response;
 }
@@ -298,12 +365,12 @@ bool CountsAsWrite(const ApiContext& context, Call& call, const Request& request
 }
 
 // `reads` and `writes` count the calls that may still start. Further calls get ErrTooManyRequests.
-template <typename Request, typename Response>
+template <typename Request, typename Response, typename MethodBackend>
 void AddMethod(DispatchTable& table, const ApiContext& api, const std::string& name,
-               Co<absl::StatusOr<Response>> (*method)(Backend&, Request),
+               Co<absl::StatusOr<Response>> (*method)(MethodBackend&, Request),
                const std::shared_ptr<int>& reads, const std::shared_ptr<int>& writes) {
   AddUnary<Request>(
-      table, "/conclavepb.Configuration/" + name, api,
+      table, "/conclavepb." + name, api,
       [method, reads, writes](const ApiContext& context, const CallRef& call, Request& request,
                               std::string_view) {
         const std::shared_ptr<int> free = CountsAsWrite(context, *call, request) ? writes : reads;
@@ -323,14 +390,16 @@ void AddConfigurationService(DispatchTable& table, const ApiContext& context) {
   // Counted apart, so that many reads leave places for an emergency change.
   const auto reads = std::make_shared<int>(kReadsMax);
   const auto writes = std::make_shared<int>(kWritesMax);
-  AddMethod(table, context, "Check", Check, reads, writes);
-  AddMethod(table, context, "Mask", MaskConfiguration, reads, writes);
-  AddMethod(table, context, "Get", Get, reads, writes);
-  AddMethod(table, context, "List", List, reads, writes);
-  AddMethod(table, context, "History", History, reads, writes);
-  AddMethod(table, context, "Instances", Instances, reads, writes);
-  AddMethod(table, context, "Publish", Publish, reads, writes);
-  AddMethod(table, context, "Rollback", Rollback, reads, writes);
+  AddMethod(table, context, "Configuration/Check", Check, reads, writes);
+  AddMethod(table, context, "Configuration/Mask", MaskConfiguration, reads, writes);
+  AddMethod(table, context, "Configuration/Get", Get, reads, writes);
+  AddMethod(table, context, "Configuration/List", List, reads, writes);
+  AddMethod(table, context, "Configuration/History", History, reads, writes);
+  AddMethod(table, context, "Configuration/Instances", Instances, reads, writes);
+  AddMethod(table, context, "Configuration/Publish", Publish, reads, writes);
+  AddMethod(table, context, "Configuration/Rollback", Rollback, reads, writes);
+  AddMethod(table, context, "Rollouts/Resume", Resume, reads, writes);
+  AddMethod(table, context, "Rollouts/Status", RolloutStatus, reads, writes);
 }
 
 }  // namespace conclave::server

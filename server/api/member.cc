@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/api/backup_service.h"
+#include "server/api/rollout_supervisor.h"
 #include "server/api/roster_service.h"
 #include "server/api/usage_service.h"
 #include "server/zookeeper/service.h"
@@ -102,6 +103,8 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddDowngrade(methods_, context_);
   zookeeper_ = std::make_unique<zookeeper::Service>(
       ZooKeeperContextOf(context_, std::move(options.zookeeper)));
+  rollouts_ = MakeRolloutSupervisor(context_);
+  node_->AddObserver(rollouts_.get());
 }
 
 Member::~Member() = default;

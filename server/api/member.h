@@ -85,6 +85,7 @@ class Member : private NodeObserver {
   const ApiContext context_;
   DispatchTable methods_;
   std::unique_ptr<zookeeper::Service> zookeeper_;
+  std::unique_ptr<NodeObserver> rollouts_;
 };
 
 }  // namespace conclave::server

@@ -11,6 +11,7 @@
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
 #include "kvstore/proto/lock.pb.h"
+#include "kvstore/proto/rollout.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "server/audit/audit_transaction.h"
 
@@ -123,6 +124,15 @@ void DescribeOne(const conclavepb::ConfigurationRollbackRequest& request, AuditR
   DescribeConfiguration(request.dry_run() ? "get" : "put", request.name(), record);
   if (request.dry_run()) record.Text(AuditField::kAction, "dry-run");
   if (request.version() != 0) record.Text(AuditField::kVersion, std::to_string(request.version()));
+}
+void DescribeOne(const conclavepb::ConfigurationResumeRequest& request, AuditRecord& record) {
+  record.Keys("put", KeySpan::Of(request.key_prefix() + "config/" + request.name(), {}));
+  if (request.force()) record.Text(AuditField::kAction, "force");
+  if (request.version() != 0) record.Text(AuditField::kVersion, std::to_string(request.version()));
+}
+void DescribeOne(const conclavepb::ConfigurationRolloutStatusRequest& request,
+                 AuditRecord& record) {
+  DescribeConfiguration("get", request.name(), record);
 }
 
 void DescribePublish(const conclavepb::ConfigurationPublishRequest& request, bool rejected,
@@ -259,7 +269,8 @@ Describers AllDescribers() {
       conclavepb::UsageRequest, conclavepb::FlagsEvaluateRequest,
       conclavepb::ConfigurationGetRequest, conclavepb::ConfigurationHistoryRequest,
       conclavepb::ConfigurationInstancesRequest, conclavepb::ConfigurationListRequest,
-      conclavepb::ConfigurationRollbackRequest>();
+      conclavepb::ConfigurationRollbackRequest, conclavepb::ConfigurationResumeRequest,
+      conclavepb::ConfigurationRolloutStatusRequest>();
 }
 
 }  // namespace

@@ -37,6 +37,7 @@ constexpr std::string_view kReads[] = {
     "/conclavepb.Configuration/List",
     "/conclavepb.Configuration/Mask",
     "/conclavepb.Members/Status",
+    "/conclavepb.Rollouts/Status",
     "/etcdserverpb.Auth/AuthStatus",
     "/etcdserverpb.Auth/Authenticate",
     "/etcdserverpb.Auth/RoleGet",

@@ -44,6 +44,8 @@ constexpr std::pair<std::string_view, std::string_view> kMethods[] = {
     {"config/instances", "conclavepb.Configuration/Instances"},
     {"config/publish", "conclavepb.Configuration/Publish"},
     {"config/rollback", "conclavepb.Configuration/Rollback"},
+    {"config/resume", "conclavepb.Rollouts/Resume"},
+    {"config/rollout", "conclavepb.Rollouts/Status"},
     {"maintenance/alarm", "etcdserverpb.Maintenance/Alarm"},
     {"maintenance/status", "etcdserverpb.Maintenance/Status"},
     {"maintenance/defragment", "etcdserverpb.Maintenance/Defragment"},

@@ -13,6 +13,7 @@
 #include "kvstore/proto/health.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/member_status.pb.h"
+#include "kvstore/proto/rollout.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/proto/usage.pb.h"
@@ -50,6 +51,7 @@ std::vector<KnownMethod> KnownMethods() {
         v3lockpb::LockRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file(),
         conclavepb::ConfigurationCheckRequest::descriptor()->file(),
+        conclavepb::ConfigurationResumeRequest::descriptor()->file(),
         conclavepb::DiagnosisRequest::descriptor()->file(),
         conclavepb::UsageRequest::descriptor()->file(),
         conclavepb::FeaturesRequest::descriptor()->file(),
