@@ -18,7 +18,7 @@ conclave_library(conclave_ctl_common
   DEPS conclave_client_headers conclave_client_protos conclave_client_tls_context CLI11::CLI11 absl::status absl::strings fmt::fmt
   OWN conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
-conclave_client_proto_library(conclave_ctl_protos diagnosis member_status roster usage)
+conclave_client_proto_library(conclave_ctl_protos diagnosis member_status rollout roster usage)
 
 conclave_library(conclave_ctl
   SOURCES

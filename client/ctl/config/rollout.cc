@@ -7,11 +7,13 @@
 #include <memory>
 #include <mutex>
 #include <set>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include <CLI/CLI.hpp>
 #include "client/core/follow_members.h"
+#include "client/core/outcome.h"
 #include "client/ctl/await_tls_files.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/texts.h"
@@ -22,6 +24,7 @@
 #include "client/documents/json_text.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
+#include "client/proto/rollout.pb.h"
 
 namespace conclave::ctl {
 namespace {
@@ -29,7 +32,7 @@ namespace {
 // Shows the progress of a rollout, and draws it again after each change.
 class RolloutTable {
  public:
-  void Show(const ConfigStage& stage, const std::vector<ConfigInstance>& instances) {
+  void Show(const config::Stage& stage, const std::vector<ConfigInstance>& instances) {
     std::map<std::string, std::size_t> states;
     std::vector<std::string> lines(1);
     for (const ConfigInstance& instance : instances) {
@@ -45,6 +48,7 @@ class RolloutTable {
     for (const auto& [state, count] : states) {
       if (state != "applied") lines[0] += fmt::format(", {} {}", count, Visible(state));
     }
+    if (!stage.note.empty()) lines.push_back("  note: " + Visible(stage.note));
     if (std::exchange(lines_, lines) != lines) Draw();
   }
 
@@ -66,6 +70,74 @@ class RolloutTable {
   std::string waiting_;
   LiveText text_{LiveText::Place::kInline};
 };
+
+// Asks the cluster to advance the rollout, also after this process has exited. Returns false, after
+// a warning, if only this process will.
+bool HandOverToCluster(Tool& tool, const std::string& name, const ConfigRolloutOptions& options) {
+  constexpr std::string_view kMethod = "/conclavepb.Rollouts/Resume";
+  constexpr int kAttempts = 4;
+  wire::ConfigurationResumeRequest request;
+  request.set_name(name);
+  request.set_version(options.version);
+  request.set_force(options.force);
+  if (options.wait.has_value()) request.set_wait_ms(options.wait->count());
+  request.set_key_prefix(NamespaceOf(tool.client()).prefix());
+  absl::StatusOr<wire::ConfigurationResumeResponse> response;
+  for (int attempt = 1;; ++attempt) {
+    response = Tool::Parse<wire::ConfigurationResumeResponse>(
+        kMethod, tool.client().Call(kMethod, request.SerializeAsString()).Wait());
+    if (attempt == kAttempts || !core::IsTemporary(response.status())) break;
+    std::this_thread::sleep_for(attempt * core::PauseAfter(response.status()));
+  }
+  if (response.ok() && response->running()) return true;
+  // Another controller has already ended the rollout.
+  if (absl::IsFailedPrecondition(response.status())) return false;
+  std::string cause = "its leader has not taken it over, and may run an earlier release";
+  if (absl::IsUnimplemented(response.status())) {
+    cause = "the server is etcd or an earlier release";
+  } else if (!response.ok()) {
+    cause = Tool::TextOf(response.status());
+  }
+  Warn(
+      fmt::format("the cluster does not advance this rollout: {}. It advances only while this "
+                  "command or `config conduct` runs",
+                  cause));
+  return false;
+}
+
+// Records the reason, which makes the cluster stop too. The cluster's own time limit starts again
+// at each change of leader.
+void MarkStopped(const Client& client, const std::string& name, std::int64_t version,
+                 const std::string& reason) {
+  while (true) {
+    const auto pair = client.Get(config::StageKey(name)).Wait();
+    absl::Status status = pair.status();
+    if (pair.ok()) {
+      auto stage = config::ParseStage(pair->has_value() ? (*pair)->value : "");
+      if (!stage.ok() || stage->version.number != version || !stage->stopped.empty()) return;
+      stage->stopped = reason;
+      Txn txn;
+      txn.If(Unchanged(**pair)).Then(PutOp((*pair)->key, config::ToJson(*stage)));
+      status = client.Commit(std::move(txn)).Wait().status();
+    }
+    if (!status.ok()) return Warn("the cluster may continue the rollout: " + Tool::TextOf(status));
+  }
+}
+
+// Sets the callbacks that show the progress. With JSON output they only print warnings.
+void ShowRolloutProgress(bool wants_json, ConfigRolloutOptions& options) {
+  // Only callbacks use these, and they run one at a time.
+  const auto table = wants_json ? nullptr : std::make_shared<RolloutTable>();
+  const auto noted = std::make_shared<std::string>();
+  options.progress = [table, noted](const ConfigStage& shown,
+                                    const std::vector<ConfigInstance>& instances) {
+    const auto& stage = static_cast<const config::Stage&>(shown);  // see RunController
+    if (table != nullptr) return table->Show(stage, instances);
+    if (std::exchange(*noted, stage.note) != stage.note && !noted->empty()) Warn(*noted);
+  };
+  if (table == nullptr) return;
+  options.waiting = [table](const std::string& reason) { table->ShowWaiting(reason); };
+}
 
 class Resume : public Command {
  public:
@@ -185,30 +257,36 @@ int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions opti
   const bool wants_json = WantsJson(tool);
   const std::int64_t version = options.version;
   const Signals signals;
-  if (!wants_json) {
-    // Only callbacks use the table, and they run one at a time.
-    const auto table = std::make_shared<RolloutTable>();
-    options.progress = [table](const ConfigStage& stage,
-                               const std::vector<ConfigInstance>& instances) {
-      table->Show(stage, instances);
-    };
-    options.waiting = [table](const std::string& reason) { table->ShowWaiting(reason); };
+  const bool handed_over = HandOverToCluster(tool, name, options);
+  if (handed_over && !wants_json) {
+    Print(fmt::format("{}: the cluster advances version {}, also if this command exits\n",
+                      Visible(name), version));
   }
+  ShowRolloutProgress(wants_json, options);
   core::FollowCheckedMembers(tool.client());
   std::optional<int> signal;
   const absl::StatusOr<std::string> outcome = WaitOrSignal(
       ConfigStore(tool.client()).RunRollout(name, std::move(options)), signals, signal);
   const bool interrupted = signal.has_value() && !outcome.ok();
   const bool stopped = interrupted || absl::IsFailedPrecondition(outcome.status());
+  const bool continues = interrupted && handed_over;
   if (!outcome.ok() && !stopped) FailConfig(outcome.status());
   const std::string reason = interrupted ? "interrupted"
                              : stopped   ? std::string(outcome.status().message())
                                          : *outcome;
+  if (stopped && !interrupted) MarkStopped(tool.client(), name, version, reason);
   if (wants_json) {
     nlohmann::json result{{"name", name}, {"version", version}, {"changed", reason.empty()}};
     result["rollout"] = stopped ? "stopped" : reason.empty() ? "completed" : "abandoned";
+    if (continues) result["rollout"] = "running";
     if (!reason.empty()) result["reason"] = reason;
     PrintJson(nlohmann::json::array({result}));
+  }
+  if (continues) {
+    throw Failure(
+        kInterrupted, "interrupted, but the cluster continues the rollout",
+        fmt::format("`config status {0}` shows it, and `config rollback {0}` abandons it.",
+                    Visible(name)));
   }
   if (stopped) {
     throw Failure(interrupted ? kInterrupted : kError, Visible(reason),

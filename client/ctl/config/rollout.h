@@ -26,8 +26,9 @@ class RolloutFlags {
   CLI::Option* wait_flag_ = nullptr;
 };
 
-// Blocks until the version is in force. Throws Failure if the rollout is abandoned, stops or is
-// interrupted. JSON output is a list with one result, as for a publish without stages.
+// Hands the rollout over to the cluster, or warns that only this process advances it, and blocks
+// until the version is in force. Throws Failure if the rollout is abandoned or stops, or at a
+// signal. JSON output is a list with one result, as for a publish without stages.
 int FollowRollout(Tool& tool, const std::string& name, ConfigRolloutOptions options);
 
 // Returns the commands that continue or abandon a rollout.

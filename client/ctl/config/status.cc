@@ -4,17 +4,19 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <optional>
 #include <set>
 
-#include "client/config/tally.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/rollout.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/terminal_text.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
+#include "client/documents/store/rollout_state.h"
+#include "client/documents/store/tally.h"
 
 namespace conclave::ctl {
 namespace {
@@ -27,9 +29,9 @@ struct Overview {
   ConfigDetails details = {};
   std::optional<ConfigLogEntry> in_force = {};
   std::optional<config::Stage> stage = {};
-  std::string waiting = {};  // the evidence that the stage lacks
-  bool has_controller = true;
-  std::vector<InstanceReport> instances = {};  // those that need attention come first
+  std::string waiting = {};                          // the evidence that the stage lacks
+  std::optional<config::RolloutState> rollout = {};  // unset if the election cannot be read
+  std::vector<InstanceReport> instances = {};        // those that need attention come first
   std::set<std::string> layers = {};
   std::set<std::string> missing_layers = {};  // that instances ask for
 };
@@ -49,10 +51,11 @@ void AddRollout(const Client& client, const Listing& reports, Overview& overview
   const bool same = stage.ok() && stage->version.number == overview.details.stage->version.number;
   overview.stage = same ? *stage : config::Stage{*overview.details.stage};
   if (!same) return;
-  const auto controllers =
-      client.List(Keys::Prefix(config::ConductorsName(overview.name) + "/"), {.count_only = true})
-          .Wait();
-  overview.has_controller = !controllers.ok() || controllers->count > 0;
+  const auto election = client.Commit(config::ReadElectionTxn(overview.name)).Wait();
+  const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+  if (election.ok()) {
+    overview.rollout = config::StateOfRollout(*stage, *election, now.time_since_epoch().count());
+  }
   if (stage->force) return;
   config::Tally tally(overview.name, stage->version.number);
   tally.Reset(reports);
@@ -96,6 +99,14 @@ Overview ReadOverview(const Client& client, const std::string& name) {
   return overview;
 }
 
+void AddRolloutJson(const config::RolloutState& rollout, json& stage) {
+  stage["controller"] = rollout.controller;
+  if (rollout.handed_over) stage["cluster"] = {{"member", rollout.member}, {"user", rollout.user}};
+  if (!rollout.stopped.empty()) stage["stopped"] = rollout.stopped;
+  if (rollout.bake_seconds_left) stage["bake_seconds_left"] = *rollout.bake_seconds_left;
+  if (rollout.seconds_left) stage["seconds_left"] = *rollout.seconds_left;
+}
+
 json JsonOf(const Overview& overview) {
   json value{{"version", overview.details.version},
              {"revision", overview.details.revision},
@@ -112,7 +123,9 @@ json JsonOf(const Overview& overview) {
                       {"user", stage->user},
                       {"forced", stage->force},
                       {"waiting", overview.waiting},
-                      {"paused", !overview.has_controller}};
+                      {"paused", overview.rollout && overview.rollout->controller.empty()}};
+    if (!stage->note.empty()) value["stage"]["note"] = stage->note;
+    if (overview.rollout.has_value()) AddRolloutJson(*overview.rollout, value["stage"]);
   }
   for (const InstanceReport& instance : overview.instances) {
     json& added = value["instances"].emplace_back(json{{"name", instance.name},
@@ -127,6 +140,32 @@ json JsonOf(const Overview& overview) {
 
 std::string WithUser(const ConfigVersion& version, const std::string& user) {
   return Describe(version) + (user.empty() ? "" : fmt::format(" (user {})", user));
+}
+
+std::string TimeLeftText(std::int64_t seconds) {
+  if (seconds < 60) return fmt::format("{}s", seconds);
+  if (seconds < 3600) return fmt::format("{}m{}s", seconds / 60, seconds % 60);
+  return fmt::format("{}h{}m", seconds / 3600, seconds % 3600 / 60);
+}
+
+void AddRolloutLines(const std::string& name, const config::RolloutState& rollout,
+                     std::vector<std::string>& lines) {
+  const std::string cluster = fmt::format("the cluster (member {}{})", rollout.member,
+                                          rollout.user.empty() ? "" : ", as user " + rollout.user);
+  if (rollout.controller.empty()) {
+    if (!rollout.stopped.empty()) lines.push_back("  stopped: " + rollout.stopped);
+    lines.push_back("  paused: no controller is running. " + RolloutAdvice(name));
+  } else if (rollout.controller == "cluster") {
+    lines.push_back("  advanced by " + cluster);
+  } else {
+    lines.push_back("  advanced by a client process, " +
+                    (rollout.handed_over ? "and after that by " + cluster : "while that runs"));
+  }
+  if (rollout.bake_seconds_left && rollout.seconds_left) {
+    lines.push_back(fmt::format("  time left: {} in this stage, at least {} in all",
+                                TimeLeftText(*rollout.bake_seconds_left),
+                                TimeLeftText(*rollout.seconds_left)));
+  }
 }
 
 std::vector<std::string> HeadLines(const Overview& overview) {
@@ -144,9 +183,8 @@ std::vector<std::string> HeadLines(const Overview& overview) {
                                 WithUser(stage->version, stage->user)));
     if (stage->force) lines.emplace_back("  forced: the stages advance without evidence");
     if (!overview.waiting.empty()) lines.push_back("  waiting: " + overview.waiting);
-    if (!overview.has_controller) {
-      lines.push_back("  paused: no controller is running. " + RolloutAdvice(overview.name));
-    }
+    if (!stage->note.empty()) lines.push_back("  note: " + stage->note);
+    if (overview.rollout.has_value()) AddRolloutLines(overview.name, *overview.rollout, lines);
   }
   if (!overview.layers.empty()) lines.push_back("layers: " + config::ShortList(overview.layers));
   return lines;
