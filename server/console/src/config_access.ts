@@ -20,9 +20,11 @@ export function canWriteConfig(may: Permissions, name: string): boolean {
   return keysOf(name).every((range) => may.canRead(range) && may.canWrite(range));
 }
 
+export const controllersPrefix = (name: string): string => `config.conductor/${name.replaceAll("/", "@")}/`;
+
 /** Returns the prefixes of the instances' reports and of the rollout controllers' election. */
 export function instancePrefixes(name: string): string[] {
-  return [`config.seen/${name}@`, `config.conductor/${name.replaceAll("/", "@")}/`];
+  return [`config.seen/${name}@`, controllersPrefix(name)];
 }
 
 export function canReadInstances(may: Permissions, name: string): boolean {

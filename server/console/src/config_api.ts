@@ -137,17 +137,42 @@ export interface Readers {
   /** Those that do not run their version come first. */
   instances: Instance[];
   count: number;
-  isConducted: boolean;
 }
 
 export async function readReaders(name: string): Promise<Readers> {
-  const sent = await call<{ instances?: Sent<Instance>[]; count?: string; conducted?: boolean }>("config/instances", { name });
+  const sent = await call<{ instances?: Sent<Instance>[]; count?: string }>("config/instances", { name });
   const instances = (sent.instances ?? []).map(
     (each): Instance => ({ name: "", state: "", reason: "", labels: {}, layers: [], ...each, version: toNumber(each.version) }),
   );
   const isWell = (instance: Instance): number => Number(instance.state === "applied");
   instances.sort((a, b) => isWell(a) - isWell(b) || compareNames(a.name, b.name));
-  return { instances, count: toNumber(sent.count), isConducted: sent.conducted === true };
+  return { instances, count: toNumber(sent.count) };
+}
+
+/** Who advances a rollout. `controller` is empty while it is paused. */
+export interface Progress {
+  controller: "cluster" | "client" | "";
+  handed_over: boolean;
+  member: string;
+  user: string;
+  stopped: string;
+  note: string;
+  /** Times of this browser's clock; null while the stage is not baking. */
+  ends: { stage: number; all: number } | null;
+}
+
+export async function readProgress(name: string): Promise<Progress> {
+  type Answer = Partial<Omit<Progress, "ends">> & { bake_seconds_left?: string; seconds_left?: string };
+  const { bake_seconds_left: stage, seconds_left: all, ...sent } = await call<Answer>("config/rollout", { name });
+  const timeIn = (seconds: string | undefined): number => Date.now() + 1000 * toNumber(seconds);
+  const ends = stage === undefined ? null : { stage: timeIn(stage), all: timeIn(all) };
+  return { controller: "", handed_over: false, member: "", user: "", stopped: "", note: "", ...sent, ends };
+}
+
+/** Lets the cluster advance the rollout with the permissions of this page's user. */
+export async function resume(name: string, version: number): Promise<void> {
+  const { running } = await writeCall<{ running?: boolean }>("config/resume", { name, version });
+  if (!running) throw new Error("The leader has not taken the rollout over. It may run an earlier release.");
 }
 
 interface Summary {

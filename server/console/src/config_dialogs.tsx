@@ -123,9 +123,7 @@ function RolloutFields({ input, onInput }: { input: RolloutInput; onInput: (now:
         {field("only", "Only labels", "Limits the stages to these instances, as in region=eu.")}
       </div>
       <Checkbox label="Advance even if no instance has tried the change" checked={input.force} onChange={(force) => onInput({ ...input, force })} />
-      <p class="quiet">
-        The rollout advances only while <code>conclavectl config conduct</code> runs.
-      </p>
+      <p class="quiet">The cluster advances the rollout with your permissions, also after you close this page.</p>
     </>
   );
 }

@@ -1,18 +1,17 @@
 // Which instances run which version, who refused one and why, and how far a roll-out has come.
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
 import { toBytes } from "./bytes";
 import { canReadInstances, instancePrefixes } from "./config_access";
 import type { Instance, Readers, Stage } from "./config_api";
 import { readReaders, showAuthor } from "./config_api";
 import type { Labels } from "./config_input";
+import { ProgressView } from "./config_progress";
 import { useFollowing } from "./following";
 import { usePermissions } from "./permissions";
-import { Failure, Meter, Notice } from "./ui";
-import { plural, showCount } from "./words";
+import { Failure, Meter } from "./ui";
+import { plural, showCount, showSpan } from "./words";
 
 const ROWS_MAX = 200;
-const CONDUCTOR_MS = 4_000; // until an elected one counts as missing
 
 export const showLabels = (labels: Labels): string =>
   Object.entries(labels)
@@ -34,7 +33,7 @@ export function ReadersView({ name, stage, onGiveUp }: ReadersProps): JSX.Elemen
   const [readers, error] = useFollowing(async () => (mayRead ? readReaders(name) : null), places, [name, mayRead]);
   return (
     <section aria-label="Instances">
-      {stage && <RollOut stage={stage} readers={readers} {...(onGiveUp ? { onGiveUp } : {})} />}
+      {stage && <RollOut name={name} stage={stage} readers={readers} {...(onGiveUp ? { onGiveUp } : {})} />}
       <Failure text={error} />
       {readers && (
         <details open={stage !== null}>
@@ -104,12 +103,13 @@ function InstanceTable({ instances }: { instances: Instance[] }): JSX.Element {
 }
 
 interface RollOutProps {
+  name: string;
   stage: Stage;
   readers: Readers | null;
   onGiveUp?: () => void;
 }
 
-function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
+function RollOut({ name, stage, readers, onGiveUp }: RollOutProps): JSX.Element {
   const { version, percent, rollout } = stage;
   const steps = rollout.percent;
   const having = readers?.instances.filter((each) => each.version === version.number && each.state === "applied").length ?? 0;
@@ -140,30 +140,14 @@ function RollOut({ stage, readers, onGiveUp }: RollOutProps): JSX.Element {
         </p>
       )}
       <p class="quiet break">
-        Each stage must run for {rollout.bake_seconds} s without failures. The rollout is abandoned if more than {rollout.fail_percent} % of its instances fail.
+        Each stage must run for {showSpan(1000 * rollout.bake_seconds)} without failures. The rollout is abandoned if more than {rollout.fail_percent} % of its instances fail.
         {labels && ` Only instances with ${labels} take part in the stages.`}
         {rollout.force && " It advances even if no instance has tried it."}
       </p>
       <p class="quiet">
         If it does not advance, <code>conclavectl config status</code> says what it waits for.
       </p>
-      {readers && !readers.isConducted && <NoConductor />}
+      {readers && <ProgressView name={name} stage={stage} mayResume={onGiveUp !== undefined} />}
     </div>
-  );
-}
-
-function NoConductor(): JSX.Element | null {
-  const [isMissing, setIsMissing] = useState(false);
-  useEffect(() => {
-    const timer = window.setTimeout(() => setIsMissing(true), CONDUCTOR_MS);
-    return () => window.clearTimeout(timer);
-  }, []);
-  if (!isMissing) return null;
-  return (
-    <Notice mood="warn" title="The rollout is paused, because no rollout controller is running">
-      <p>
-        Start <code>conclavectl config conduct</code> on any machine. It advances all rollouts, and you can run several copies.
-      </p>
-    </Notice>
   );
 }

@@ -118,15 +118,15 @@ async function mendsAFault(page: Page): Promise<void> {
   assert.equal(await ctl("config", "get", NAME, "/per_second"), "300\n");
 }
 
-/** Real readers take it step by step, once somebody conducts; what they refuse is given up. */
+/** Real readers take it in stages, which the cluster advances; what they refuse is given up. */
 async function rollsOut(page: Page): Promise<void> {
   ["host-1", "host-2", "host-3"].forEach(startReader);
   await see(page, "3 instances read it: 3 with version 3");
   await write(page, "400");
   await publish(page, "Christmas", { "Stages, %": "20, 60", "Bake time, s": "3" });
   await see(page, "Version 4 is being rolled out");
-  await see(page, "no rollout controller is running");
-  const conductor = start("conclavectl", "config", "conduct");
+  await see(page, "The cluster advances it on");
+  await see(page, /Time left: \d s in this stage/);
   await page.locator("li[aria-current=step]", { hasText: "20 %" }).waitFor();
   await see(page, "1 of 3 instances run it");
   await screenshot(page, "configuration");
@@ -142,9 +142,13 @@ async function rollsOut(page: Page): Promise<void> {
   assert.match((await versions())[0]!.abandoned, /per_second must be at least 1/);
   await see(page, "Version 4 is in force");
 
-  conductor.kill();
   await write(page, "450");
   await publish(page, "later", { "Only labels": "region=eu" });
+  await see(page, "The cluster advances it on");
+  await assert.rejects(ctl("config", "resume", NAME, "--wait", "1ms"));
+  await see(page, /Reason: .*no instance has the labels region=eu/);
+  await press(page, "Resume rollout");
+  await see(page, "The cluster advances it on");
   await press(page, "Abandon rollout…");
   await press(page, "Abandon rollout");
   await see(page, "Version 6 was abandoned");
