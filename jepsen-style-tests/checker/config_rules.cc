@@ -41,6 +41,7 @@ class ConfigRules {
 
   Report Check() && {
     for (const ConfigObservation& observation : history_.observations) CheckValue(observation);
+    CheckHandOver();
     for (const ConfigObservation& observation : history_.observations) CheckRest(observation);
     for (const ConfigPublication& publication : history_.publications) CheckChange(publication);
     for (const int64_t revision : changes_) CheckEvidence(revision);
@@ -100,6 +101,19 @@ class ConfigRules {
     if (value.value("n", 0) < 0) {
       report_.Fail("config-bad", ToText(observation), {ProofOf(observation)});
     }
+  }
+
+  // At rest, the cluster must have completed, abandoned or stopped a rollout that it was given.
+  void CheckHandOver() {
+    if (std::ranges::none_of(history_.observations, &ConfigObservation::at_rest)) return;
+    const mvccpb::KeyValue* const record =
+        versions_.Get("conclave.rollout/" + stage_, last_revision_);
+    if (record == nullptr) return;
+    report_.Fail(
+        "config-stuck",
+        fmt::format("the cluster got a rollout at {}, and has neither ended nor stopped it",
+                    record->mod_revision()),
+        {});
   }
 
   void CheckRest(const ConfigObservation& observation) {

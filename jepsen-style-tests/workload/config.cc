@@ -1,6 +1,6 @@
 // Dynamic configuration (client/config): services that read one, die and start again; operators who
-// publish, some of them step by step; and somebody who changes it by hand, now and then to what its
-// schema forbids.
+// publish, some of them in stages that they or the cluster advance; and somebody who changes it by
+// hand, now and then to what its schema forbids.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -14,6 +14,7 @@
 #include "jepsen-style-tests/workload/later.h"
 #include "jepsen-style-tests/workload/library_process.h"
 #include "jepsen-style-tests/workload/portable_workloads.h"
+#include "kvstore/proto/rollout.pb.h"
 #include "raft/base/memory_file_system.h"
 
 namespace conclave::sim {
@@ -28,6 +29,8 @@ constexpr uint64_t kPublicationsMin = 3;
 constexpr uint64_t kObservationsMin = 3;
 // How long a conductor goes on at most.
 constexpr Duration kConductMax = Seconds(20);
+// Until the cluster has ended or stopped its rollout, once nothing is broken any more.
+constexpr int kClusterRolloutSecondsMax = 60;
 // Until all services have the last version, once nothing is broken any more.
 constexpr Duration kRest = Seconds(20);
 
@@ -60,6 +63,12 @@ ConfigChange ChangeOf(int64_t based_on, bool staged, bool mistyped) {
   return change;
 }
 ConfigRolloutOptions Forced() { return {.force = true}; }
+std::string HandOverRequest(const std::string& name) {
+  conclavepb::ConfigurationResumeRequest request;
+  request.set_name(name);
+  request.set_wait_ms(3000);
+  return request.SerializeAsString();
+}
 
 class ConfigWorkload : public Workload {
  public:
@@ -111,13 +120,19 @@ class ConfigWorkload : public Workload {
   }
   void Observe(const Service& service, bool at_rest);
   Co<void> Operator(Session& session);
-  Co<void> Change(Session& session, ConfigStore store);
+  Co<void> Change(Session& session, conclave::Client client);
+  // Returns false if the cluster keeps a rollout for too long.
+  Co<bool> AwaitClusterRollout(Session& session);
+  // Declares the keys that the leader writes for a rollout, without a request of a client.
+  void ShareKeysWithCluster();
   Co<void> HandWorker(Session& session);
 
   const std::string name_;
   const ProcessMaker new_process_;
   std::vector<std::shared_ptr<Service>> services_;
   bool has_schema_ = false;
+  // The cluster may have got a rollout. Only a simulated history has the key that shows its end.
+  bool handed_over_ = false;
   checker::ConfigHistory& history_ = evidence().config;
 };
 
@@ -174,7 +189,15 @@ Co<void> ConfigWorkload::Serve(std::shared_ptr<Service> service, Session& sessio
 
 // ---- Operators. ----
 
-Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
+void ConfigWorkload::ShareKeysWithCluster() {
+  for (const char* prefix : {"conclave.rollout/config.stage/", "config/", "config.stage/",
+                             "config.log/", "config.conductor/"}) {
+    history().AddSharedKeys(prefix + name_);
+  }
+}
+
+Co<void> ConfigWorkload::Change(Session& session, conclave::Client client) {
+  const ConfigStore store(client);
   Future<ConfigContents> read = store.Read(name_);
   const absl::StatusOr<ConfigContents> now = co_await read;
   if (!now.ok() && !absl::IsNotFound(now.status())) co_return;
@@ -196,6 +219,16 @@ Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
                                      .at_once = !staged});
   }
   if (!staged && !(now.ok() && now->stage.has_value())) co_return;
+  if (site().is_simulated() && session.random().OneIn(2)) {
+    if (!std::exchange(handed_over_, true)) ShareKeysWithCluster();
+    Future<std::string> hand_over =
+        client.Call("/conclavepb.Rollouts/Resume", HandOverRequest(name_));
+    const absl::StatusOr<std::string> handed_over = co_await hand_over;
+    if (handed_over.ok()) {
+      co_await session.SleepUpTo(Seconds(5));
+      co_return;
+    }
+  }
   // Whoever has begun it, or a successor.
   Future<std::string> conduct = store.Conduct(name_);
   const Later give_up(site(), kConductMax, [&conduct] { conduct.Cancel(); });
@@ -210,7 +243,8 @@ Co<void> ConfigWorkload::Change(Session& session, ConfigStore store) {
 Co<void> ConfigWorkload::Operator(Session& session) {
   while (loading()) {
     const std::unique_ptr<LibraryProcess> process = NewProcess(session, nullptr);
-    const ConfigStore store(process->NewClient());
+    const conclave::Client client = process->NewClient();
+    const ConfigStore store(client);
     if (!has_schema_) {
       Future<void> set = store.SetSchema(name_, kSchema);
       const absl::Status done = co_await set;
@@ -219,7 +253,7 @@ Co<void> ConfigWorkload::Operator(Session& session) {
       if (!has_schema_) continue;
     }
     for (uint64_t changes = session.random().Between(1, 5); changes > 0 && loading(); --changes) {
-      Co<void> change = Change(session, store);
+      Co<void> change = Change(session, client);
       co_await change;
       co_await Think(session);
     }
@@ -239,9 +273,23 @@ Co<void> ConfigWorkload::HandWorker(Session& session) {
 
 // ---- The end. ----
 
+Co<bool> ConfigWorkload::AwaitClusterRollout(Session& session) {
+  for (int seconds = 0; seconds < kClusterRolloutSecondsMax; ++seconds) {
+    const auto record = co_await session.Get("conclave.rollout/config.stage/" + name_);
+    if (record.ok() && record.response.kvs().empty()) co_return true;
+    co_await session.Sleep(Seconds(1));
+  }
+  co_return false;
+}
+
 Co<void> ConfigWorkload::FinalReads(Session& session) {
-  // Nobody conducts any more.
-  while (true) {
+  bool ended = true;
+  if (handed_over_) {
+    Co<bool> wait = AwaitClusterRollout(session);
+    ended = co_await wait;
+  }
+  // No controller runs any more. A rollout that is stuck in the cluster is left for the checker.
+  while (ended) {
     const auto deleted = co_await session.Delete("config.stage/" + name_);
     if (deleted.ok()) break;
   }

@@ -78,14 +78,14 @@ def the_list_shows_versions_and_rollouts(cluster, tool):
     call(member, "publish", {"texts": {f"many/{i:02}": "{}" for i in range(51)}})
     call(member, "publish", {"texts": {"many/30": '{"a": 1}'}, "rollout": {"percent": [25]}})
     tool.run("put", "config/many/31@eu", "{}")
-    tool.run("put", "config.seen/many/30@host/1", '{"version": 2, "state": "rejected", "layers": ["eu"]}')
+    tool.run("put", "config.seen/many/30@host/1", '{"version": 1, "state": "rejected", "layers": ["eu"]}')
     listed = call(member, "list", {"prefix": "many/"})
     rows = listed["configurations"]
     assert listed["more"] and [row["name"] for row in rows] == [f"many/{i:02}" for i in range(50)], listed
     assert (rows[30]["stage"]["rollout"]["percent"], rows[30]["failing"]) == ([25], 1), rows[30]
     assert [row["name"] for row in rows if row.get("version") != "1"] == ["many/31"], "its layer was put by hand"
     instances = call(member, "instances", {"name": "many/30"})["instances"]
-    assert instances == [{"name": "host", "version": "2", "state": "rejected", "layers": ["eu"]}], instances
+    assert instances == [{"name": "host", "version": "1", "state": "rejected", "layers": ["eu"]}], instances
 
 
 def concurrent_publishers_lose_nothing(cluster, tool):

@@ -15,6 +15,7 @@ from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool, read_until
 
 BAD_ARGUMENTS = 128
+INTERRUPTED = 5
 LARGE = 200_000
 
 
@@ -91,6 +92,7 @@ def a_stopped_rollout_says_why_and_can_be_resumed(tool, _cluster):
     assert stopped[0]["rollout"] == "stopped" and reason in stopped[0]["reason"], stopped
     assert f"waiting: {reason}" in tool.run("config", "status", "stops")
     wait_until(lambda: status_of(tool, "stops")["stage"]["paused"], HANG_LIMIT_S, "the controller's key to go")
+    assert reason in status_of(tool, "stops")["stage"]["stopped"]
     with running(tool, "config", "conduct", "stops") as controller:
         read_until(controller, f"stops: waiting: {reason}")
         assert reason in tool.run("config", "resume", "stops", "--wait", "1ms", status=1)
@@ -100,6 +102,30 @@ def a_stopped_rollout_says_why_and_can_be_resumed(tool, _cluster):
     report(tool, "stops", "silent", 3, "failing", reason="reload failed")
     failed = leading_json(publish(tool, "stops", 3, "--stages", "10", "--force", "-w", "json", status=1))
     assert failed[0]["rollout"] == "abandoned" and "reload failed" in failed[0]["reason"], failed
+
+
+def a_stage_says_when_readers_of_layers_exceed_its_share(tool, _cluster):
+    publish(tool, "wide", {})
+    for instance, layer in (("a", "eu"), ("b", "us"), ("c", "us")):
+        report(tool, "wide", instance, 1, layers=[layer])
+    layers = [tool.file(f"wide@{layer}.json", {"n": 1}) for layer in ("eu", "us")]
+    with running(tool, "config", "publish", *layers, "--stages", "10") as rollout:
+        read_until(rollout, "note: the stage of 10 % takes 2 of 3 instances instead of 1")
+        assert "takes 2 of 3 instances" in tool.run("config", "status", "wide")
+        rollout.send_signal(signal.SIGINT)
+        read_until(rollout, "the cluster continues the rollout")
+        assert rollout.wait(HANG_LIMIT_S) == INTERRUPTED
+    tool.run("config", "rollback", "wide")
+
+
+def a_rollout_in_a_namespace_outlives_its_publisher(tool, _cluster):
+    scoped = ("--namespace", "team/")
+    publish(tool, "scoped", 1, *scoped)
+    tool.run("put", "config.seen/scoped@a/1", '{"version": 1, "state": "applied"}', *scoped)
+    with running(tool, "config", "publish", tool.file("scoped.json", 2), "--stages", "50", "--bake", "0s", *scoped) as rollout:
+        read_until(rollout, "the cluster advances version 2")
+    tool.run("put", "config.seen/scoped@a/1", '{"version": 2, "state": "applied"}', *scoped)
+    wait_until(lambda: tool.run("config", "get", "scoped", *scoped) == "2", HANG_LIMIT_S, "the version to be in force")
 
 
 def status_shows_layers(tool, _cluster):
@@ -147,7 +173,8 @@ def main():
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
         tool = Tool(CTL, cluster, pathlib.Path(folder))
         for test in (no_option_is_ignored, a_change_that_no_instance_can_try_is_not_staged,
-                     a_stopped_rollout_says_why_and_can_be_resumed, status_shows_layers,
+                     a_stopped_rollout_says_why_and_can_be_resumed, a_stage_says_when_readers_of_layers_exceed_its_share,
+                     a_rollout_in_a_namespace_outlives_its_publisher, status_shows_layers,
                      history_and_reports_cause_no_reads_of_documents, status_shows_the_user):
             test(tool, cluster)
             print(test.__name__, flush=True)
