@@ -26,7 +26,6 @@ namespace {
 
 // How long the command waits for a server before it starts from the cache.
 constexpr std::chrono::seconds kWaitBeforeCache{3};
-constexpr int kStatePollMs = 1000;
 
 ConfigLabels LabelsOfFlag(const std::string& flag) {
   ConfigLabels labels;
@@ -174,7 +173,10 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
     const std::string trouble = reader->state().trouble;
     if (std::exchange(warned, trouble) != trouble && !trouble.empty())
       WarnLines(PlainTrouble(trouble));
-    if (poll(events.data(), 2, kStatePollMs) > 0) break;
+    const Pause pause = Maintain();
+    events[2] = {pause.until_readable, POLLIN, 0};
+    poll(events.data(), events.size(), static_cast<int>(pause.longest.count()));
+    if (events[0].revents != 0 || events[1].revents != 0) break;
   }
   if (const std::optional<Failure> failure = adapter->Close()) throw Failure(*failure);
   if (!once) return kDone;

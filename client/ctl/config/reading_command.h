@@ -38,10 +38,20 @@ class ReadingCommand : public Command {
   // `prepared` is empty if the command starts without a usable version.
   virtual absl::Status Apply(const std::string& prepared, const Signals& signals) = 0;
 
+  struct Pause {
+    std::chrono::milliseconds longest{1000};
+    int until_readable = -1;  // a descriptor that ends the pause
+  };
+  // Does the command's other work, and returns the pause before the next call. It runs on the
+  // thread that called Follow, concurrently with Prepare and Apply, and never with kOnce.
+  virtual Pause Maintain() { return {}; }
+
   // Returns true if --instance or --labels is given.
   bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }
   const std::optional<std::chrono::nanoseconds>& exec_timeout() const { return exec_timeout_; }
   const std::string& layers() const { return layers_; }
+  bool HasCache() const { return !cache_dir_.empty(); }
+  void DisableCache() { cache_dir_.clear(); }
 
  private:
   class Adapter;
