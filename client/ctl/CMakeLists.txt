@@ -34,6 +34,8 @@ conclave_library(conclave_ctl
     config/publish.cc config/reading_command.cc config/render.cc config/rollout.cc config/schema.cc config/schema_file.cc config/set.cc
     config/status.cc config/stored.cc config/texts.cc config/validate.cc config/watch.cc render/content.cc render/run_command.cc
     render/target_file.cc render/template.cc
+    render/file_set.cc render/file_writer.cc render/outputs.cc render/refresher.cc render/render_flags.cc render/sources.cc
+    render/template_expression.cc render/template_filters.cc render/template_syntax.cc
   APART
     check/load.cc check/resident_memory.cc doctor/doctor_command.cc doctor/local_checks.cc doctor/observe.cc doctor/report.cc
     doctor/report_output.cc status/local_diagnosis.cc
@@ -42,7 +44,7 @@ conclave_library(conclave_ctl
     mirror/patience.cc mirror/same_cluster.cc mirror/tree_keys.cc roster/removal_plan.cc roster/resize_command.cc roster/roster_commands.cc
     status/status_command.cc status/summary.cc status/summary_output.cc top/cluster_view.cc top/members.cc top/metrics_page.cc
   APART
-    hold_commands.cc elect/candidate.cc elect/fenced_requests.cc elect/health_check.cc elect/lease_flags.cc elect/line_channel.cc
+    hold_commands.cc elect/candidate.cc elect/fenced_requests.cc elect/group_command.cc elect/health_check.cc elect/lease_flags.cc elect/line_channel.cc
     elect/member_memory.cc elect/operator_commands.cc elect/run_commands.cc elect/watcher.cc elect/while_held.cc await_tls_files.cc
   DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos conclave_health nlohmann_json::nlohmann_json
   OWN conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::libxcrypt)
@@ -53,5 +55,6 @@ conclave_test(ctl_test
     command_line_test.cc context_file_test.cc go_text_test.cc member_names_test.cc terminal_text_test.cc use_context_test.cc
     completion/completion_test.cc errors/error_text_test.cc help/help_test.cc mirror/batched_writer_test.cc print/printer_test.cc
     render/content_test.cc roster/removal_plan_test.cc status/summary_test.cc top/top_test.cc
+    render/outputs_test.cc render/template_test.cc
   APART typed_lines_test.cc
   DEPS conclave_ctl ONE_THREAD)

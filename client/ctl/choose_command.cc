@@ -58,8 +58,9 @@ Places FindWords(const std::vector<std::string>& arguments) {
 
 // Abbreviations that were unique in a release, and that newer commands have made ambiguous.
 constexpr std::pair<std::string_view, std::string_view> kKeptAbbreviations[] = {
-    {"s", "snapshot"},   {"config d", "diff"}, {"config g", "get"}, {"config r", "rollback"},
-    {"do", "downgrade"}, {"u", "user"},        {"us", "user"},      {"snapshot sa", "save"}};
+    {"s", "snapshot"},        {"config d", "diff"},    {"config g", "get"},
+    {"config r", "rollback"}, {"do", "downgrade"},     {"u", "user"},
+    {"us", "user"},           {"snapshot sa", "save"}, {"g", "get"}};
 
 // What other tools call our commands.
 constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {

@@ -325,7 +325,7 @@ std::vector<CommandEntry> ConfigCommands() {
       {"config status", "<name>", "Shows which version each instance runs", MakeConfigStatus},
       {"config watch", "<name> [-- command ...]", "Prints each new value, or runs a command",
        MakeConfigWatch},
-      {"config render", "<name> --to <file>", "Keeps a file up to date and reloads its service",
+      {"config render", "[name] --to <file>", "Keeps files up to date and reloads their service",
        MakeConfigRender},
       {"config schema", "<name> [file]", "Prints or sets the JSON Schema of a configuration",
        MakeConfigSchema},

@@ -163,7 +163,9 @@ std::vector<CommandEntry> HoldCommands() {
        Make<Lock>},
       {"lock run", "<name> -- command ...", "Runs a command while holding a lock", MakeLockRun},
       {"candidate", "<name>", "Campaigns for its parent process, over a line protocol",
-       MakeCandidate}};
+       MakeCandidate},
+      {"group join", "<group> <id> [value]", "Keeps a key in a group until interrupted",
+       MakeGroupJoin}};
 }
 
 }  // namespace conclave::ctl

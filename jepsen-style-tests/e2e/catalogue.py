@@ -96,6 +96,7 @@ add("config_secrets", "e2e", "e2e.client.config.secrets_test", CTL)
 add("config_rollouts", "e2e", "e2e.client.config.rollouts_test", CTL)
 add("config_cluster_rollouts", "e2e ci", "e2e.client.config.cluster_rollouts_test", CTL, "etcd")
 add("config_render", "e2e", "e2e.client.config.render_test", f"{CTL} conclave-snapshot", f"{NGINX} curl")
+add("config_render_sources", "e2e", "e2e.client.config.render_sources_test", CTL, f"{NGINX} curl")
 add("feature_flags", "e2e", "e2e.client.config.flags_test", CTL, "curl")
 add("console_server", "e2e", "e2e.api.console.server_test", SERVER, f"{NGINX} openssl")
 add("config_http", "e2e", "e2e.client.config.http_test", CTL, "curl openssl")
@@ -280,7 +281,7 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
-    ctl_failover ctl_namespace ctl_reconnect config_mistakes
+    ctl_failover ctl_namespace ctl_reconnect config_mistakes config_render_sources
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full
 

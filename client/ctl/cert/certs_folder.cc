@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "client/credentials/issuer.h"
-#include "client/ctl/render/target_file.h"
+#include "client/ctl/render/file_set.h"
 #include "client/ctl/tool.h"
 #include "raft/base/text.h"
 
@@ -85,12 +85,11 @@ Certificates CertsFolder::ReadCertificates(const std::string& name) const {
 void CertsFolder::Write(const std::string& name, const std::string& content) {
   const std::string path = path_ + name;
   RequireFileCall(files_.CreateDirectory(DirectoryOf(path)));
-  TargetFile::Options options{.path = path, .mode = std::nullopt, .warn = Warn};
-  if (!files_.Exists(path)) options.mode = 0600;
-  const auto file = TargetFile::Open(std::move(options));
+  TargetFile::Options options{.path = path, .attributes = {}, .notify = PrintNotice};
+  if (!files_.Exists(path)) options.attributes.mode = 0600;
+  absl::StatusOr<FileSet> file = FileSet::Open({options}, /*needs_reload=*/false);
   RequireFileCall(file.status());
-  RequireFileCall(
-      (*file)->Replace(content, [](const std::string&) { return absl::OkStatus(); }).status());
+  RequireFileCall(file->Replace({FileContent{.bytes = content}}, {}).status());
 }
 
 void CertsFolder::RemoveFolder(const std::string& name) {

@@ -1,131 +1,213 @@
-// `config render`: keeps a file up to date with a configuration, and reloads the file's service.
+// `config render`: keeps files up to date with a configuration, keys, groups and elections, and
+// reloads the service that reads them.
 #include <fmt/format.h>
+#include <poll.h>
 
-#include <charconv>
+#include <algorithm>
+#include <array>
 #include <optional>
+#include <utility>
 
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_split.h"
+#include "client/core/follow_members.h"
 #include "client/ctl/config/commands.h"
 #include "client/ctl/config/reading_command.h"
+#include "client/ctl/config/stored.h"
 #include "client/ctl/config/texts.h"
-#include "client/ctl/render/content.h"
+#include "client/ctl/render/refresher.h"
 #include "client/ctl/render/run_command.h"
-#include "client/ctl/render/target_file.h"
-#include "client/ctl/render/template.h"
+#include "client/documents/keys.h"
 
 namespace conclave::ctl {
 namespace {
 
 constexpr std::chrono::seconds kDefaultExecTimeout{30};
-
-mode_t ModeOf(const std::string& text) {
-  mode_t mode = 0;
-  const auto [last, error] = std::from_chars(text.data(), text.data() + text.size(), mode, 8);
-  if (error != std::errc() || last != text.data() + text.size() || mode > 07777) {
-    throw Failure(kBadArguments, "--mode takes octal permissions such as 0640, not " + text);
-  }
-  return mode;
-}
+// For reads without which the rendering can continue.
+constexpr std::chrono::seconds kOptionalReadTimeout{1};
 
 class Render : public ReadingCommand {
  public:
   void AddFlags(Flags& flags) override {
-    flags.Text("--to", to_, "the file to write");
-    flags.Text("--template", template_path_, "a Mustache template for the file's content");
-    flags.Text("--check", check_, "shell command that must accept the new file, whose path is $1");
-    flags.Text("--reload", reload_, "shell command to run after the file has changed");
-    flags.Text("--mode", mode_, "permissions of the file, such as 0640; default: keep them");
-    flags.Switch("--once", once_, "render the current version, then exit");
+    flags_.AddTo(flags);
     ReadingCommand::AddFlags(flags);
   }
 
-  int Run(Tool& tool, const Words& all) override {
-    const std::vector<std::string> words = all.All();
-    if (words.size() != 1 || to_.empty()) {
-      throw Failure(kBadArguments, "config render takes a name and --to FILE");
-    }
-    CheckFlags(tool);
-    if (!template_path_.empty()) {
-      absl::StatusOr<Template> parsed =
-          Template::Parse(template_path_, ReadTextFile(template_path_));
-      if (!parsed.ok()) FailConfig(parsed.status());
-      template_ = *std::move(parsed);
-    }
+  int Run(Tool& tool, const Words& words) override {
+    if (WantsJson(tool)) throw Failure(kBadFeature, "config render has no JSON output");
+    plan_ = flags_.Plan(words.All());
+    CheckFlags();
+    if (plan_.action == Action::kDryRun) PrepareDryRun();
     const Signals signals;
-    auto target =
-        TargetFile::Open({.path = to_,
-                          .mode = mode_.empty() ? std::nullopt : std::optional(ModeOf(mode_)),
-                          .needs_reload = !reload_.empty(),
-                          .warn = Warn});
-    if (!target.ok()) throw Failure(kIo, std::string(target.status().message()));
-    target_ = *std::move(target);
-    return Follow(tool, words[0], once_ ? Mode::kOnce : Mode::kInstance, signals);
+    const absl::Cleanup finish = [&] {
+      refresher_.reset();
+      writer_.reset();
+      // A signal stays pending until now, so that running commands can see it.
+      while (signals.Take()) continue;
+    };
+    writer_.emplace(plan_, exec_timeout().value_or(kDefaultExecTimeout), signals);
+    client_ = &tool.client();
+    if (plan_.action == Action::kFollow) return KeepRendering(tool, signals);
+    RenderOnce(tool, signals);
+    if (plan_.action == Action::kDryRun) PrintDryRun(plan_, writer_->TakeRendered());
+    if (plan_.action == Action::kPrint) PrintText(writer_->TakeRendered().at(0).content.bytes);
+    return kDone;
   }
 
  private:
-  void CheckFlags(const Tool& tool) const {
-    if (WantsJson(tool)) throw Failure(kBadFeature, "config render has no JSON output");
-    const auto check_has = [&](const char* text) { return check_.find(text) != std::string::npos; };
-    // A command such as `nginx -t` would check the old file, and let any new one pass.
-    if (!check_.empty() && !check_has("$1") && !check_has("${1") && !check_has("$@")) {
+  using Action = RenderPlan::Action;
+
+  bool HasCommand() const {
+    return !plan_.check.empty() || !plan_.check_in_place.empty() || !plan_.reload.empty();
+  }
+
+  void CheckFlags() const {
+    if (plan_.configuration.empty() && (HasIdentity() || HasCache() || !layers().empty())) {
       throw Failure(kBadArguments,
-                    "--check must use the path of the new file, which is $1. Put the command in "
-                    "single quotes: --check 'nginx -t -c \"$1\"'");
+                    "--layers, --instance, --labels and --cache-dir need the name of a "
+                    "configuration; they do not apply to --prefix, --group and --leader");
     }
-    if (once_ && HasIdentity()) {
-      throw Failure(kBadArguments,
-                    "--once takes no part in rollouts, so it takes no --instance or --labels");
+    if (plan_.action != Action::kFollow && plan_.action != Action::kDryRun && HasIdentity()) {
+      throw Failure(
+          kBadArguments,
+          fmt::format("{} takes no part in rollouts, so it takes no --instance or --labels",
+                      plan_.action == Action::kOnce ? "--once" : "--to -"));
     }
-    if (exec_timeout() && check_.empty() && reload_.empty()) {
+    if (exec_timeout() && !HasCommand()) {
       throw Failure(kBadArguments, "--exec-timeout needs --check or --reload");
+    }
+    if (exec_timeout() && exec_timeout()->count() < 0) {
+      throw Failure(kBadArguments, "--exec-timeout must not be negative");
     }
   }
 
-  absl::Status Shell(const std::string& name, const std::string& script, const std::string& path,
-                     const Signals& signals) const {
-    if (script.empty()) return absl::OkStatus();
-    return RunShortCommand({.name = name,
-                            .arguments = {"/bin/sh", "-c", script, "sh", path},
-                            .capture = true,
-                            .limit = exec_timeout().value_or(kDefaultExecTimeout)},
-                           signals);
+  // A dry run takes the command line of the real one, and says which parts it leaves out.
+  void PrepareDryRun() {
+    if (HasCommand()) PrintNotice("--dry-run runs no check and no reload");
+    if (HasCache()) PrintNotice("--dry-run does not use --cache-dir");
+    if (HasIdentity()) {
+      PrintNotice("--dry-run shows the version in force, whatever --instance and --labels are");
+    }
+    DisableCache();
+  }
+
+  int KeepRendering(Tool& tool, const Signals& signals) {
+    const bool has_configuration = !plan_.configuration.empty();
+    if (!plan_.sources.empty()) core::FollowCheckedMembers(*client_);
+    debounce_.emplace(plan_.debounce, plan_.debounce_max);
+    refresher_.emplace(*client_, plan_, *writer_, signals);
+    // The reader starts after the sources are known, so that it rejects no version for their lack.
+    while (!has_configuration || !refresher_->has_sources()) {
+      const Pause pause = Maintain();
+      if (has_configuration && refresher_->has_sources()) break;
+      std::array<pollfd, 2> events{{{signals.fd(), POLLIN, 0}, {pause.until_readable, POLLIN, 0}}};
+      poll(events.data(), events.size(), static_cast<int>(pause.longest.count()));
+      if (events[0].revents != 0) return kDone;
+    }
+    return Follow(tool, plan_.configuration, Mode::kInstance, signals);
+  }
+
+  void RenderOnce(Tool& tool, const Signals& signals) {
+    const auto fail = [&signals](int status, const absl::Status& error) {
+      throw Failure(IsInterrupted(signals) ? kInterrupted : status, std::string(error.message()));
+    };
+    absl::StatusOr<SourceValues> sources = ReadSources(*client_, plan_.sources, signals);
+    if (sources.ok()) writer_->SetSources(*sources);
+    if (sources.ok() && !plan_.configuration.empty()) {
+      Follow(tool, plan_.configuration, Mode::kOnce, signals);
+      return;
+    }
+    const absl::Status written = writer_->Refresh();
+    if (const absl::Status reloaded = writer_->Reload(""); !reloaded.ok()) fail(kError, reloaded);
+    if (!written.ok()) fail(kInvalidInput, written);
+    if (sources.ok()) return;
+    const bool unreachable =
+        absl::IsUnavailable(sources.status()) || absl::IsDeadlineExceeded(sources.status());
+    fail(unreachable ? kBadConnection : kError, sources.status());
+  }
+
+  // A missing layer is no error, because a fleet may name layers that only some hosts have.
+  void WarnOfMissingLayers(const config::Texts& texts) {
+    std::vector<std::string> missing = absl::StrSplit(layers(), ',', absl::SkipEmpty());
+    for (const auto& layer : texts.layers) std::erase(missing, layer.first);
+    if (std::exchange(missing_layers_, missing) == missing || missing.empty()) return;
+    const std::string prefix = config::LayersPrefix(texts.name);
+    const Listing stored = client_->WithTimeout(kOptionalReadTimeout)
+                               .List(Keys::Prefix(prefix), {.keys_only = true})
+                               .Wait()
+                               .value_or(Listing());
+    ConfigTexts documents;
+    for (const KeyValue& pair : stored.pairs) {
+      documents[texts.name + "@" + pair.key.substr(prefix.size())];
+    }
+    for (const std::string& layer : missing) {
+      documents.erase(texts.name + "@" + layer);  // a staged version may lack it
+      Warn(NoSuchLayer(texts.name, layer, documents));
+    }
+  }
+
+  // Returns the revisions of the document and its layers, or nothing if they cannot be read.
+  std::optional<std::vector<std::int64_t>> ReadRevisions() const {
+    Txn txn;
+    txn.Then(GetOp(config::DocumentKey(plan_.configuration), {.keys_only = true}));
+    const std::vector<std::string> names = absl::StrSplit(layers(), ',', absl::SkipEmpty());
+    for (const std::string& layer : names) {
+      txn.Then(GetOp(config::LayersPrefix(plan_.configuration) + layer, {.keys_only = true}));
+    }
+    const auto result = client_->WithTimeout(kOptionalReadTimeout).Commit(std::move(txn)).Wait();
+    if (!result.ok()) return std::nullopt;
+    std::vector<std::int64_t> revisions;
+    for (const OpResult& each : result->results) {
+      const std::vector<KeyValue>& pairs = std::get<Listing>(each).pairs;
+      revisions.push_back(pairs.empty() ? 0 : pairs.front().mod_revision);
+    }
+    return revisions;
+  }
+
+  // Waits for --debounce, and returns true if a key of the reader has changed meanwhile. The reader
+  // then reads again, so this version can be skipped.
+  bool IsSuperseded(const Signals& signals) {
+    const Debounce::Time due = debounce_->OnChange(std::chrono::steady_clock::now());
+    const auto before = ReadRevisions();
+    const auto left = due - std::chrono::steady_clock::now();
+    pollfd signal{signals.fd(), POLLIN, 0};
+    const auto wait = std::chrono::ceil<std::chrono::milliseconds>(left).count();
+    if (poll(&signal, 1, static_cast<int>(std::max<std::int64_t>(0, wait))) > 0) return true;
+    if (!before || debounce_->IsOverdue(std::chrono::steady_clock::now())) return false;
+    const auto after = ReadRevisions();
+    return after && after != before;
   }
 
   absl::StatusOr<std::string> Prepare(const config::Texts& texts, const nlohmann::json& value,
                                       const Signals& signals) override {
-    std::vector<std::string> warnings;
-    const absl::StatusOr<std::string> content =
-        template_ ? template_->Render(value) : ContentFor(to_, texts, value, &warnings);
-    for (const std::string& warning : warnings) Warn(warning);
-    if (!content.ok()) return content.status();
-    const absl::StatusOr<bool> replaced =
-        target_->Replace(*content, [&](const std::string& candidate) {
-          return Shell("the check", check_, candidate, signals);
-        });
-    if (!replaced.ok()) return replaced.status();
-    const std::string version = texts.version == 0 ? fmt::format("revision {}", texts.revision)
-                                                   : fmt::format("version {}", texts.version);
-    PrintNotice(fmt::format(
-        fmt::runtime(*replaced ? "wrote {1} to {0}" : "{0} is up to date with {1}"), to_, version));
-    return version;
+    // The first version and the steps of a rollout do not wait.
+    const bool waits = debounce_ && plan_.debounce.count() > 0 && may_wait_ && !texts.staged;
+    if (waits && IsSuperseded(signals)) return absl::CancelledError("superseded");
+    if (debounce_) debounce_->Reset();
+    WarnOfMissingLayers(texts);
+    absl::StatusOr<std::string> accepted = writer_->Accept(texts, value);
+    if (accepted.ok()) may_wait_ = !texts.staged;
+    return accepted;
   }
 
-  absl::Status Apply(const std::string& version, const Signals& signals) override {
-    if (reload_.empty() || !target_->reload_pending()) return absl::OkStatus();
-    if (absl::Status status = Shell("the reload", reload_, to_, signals); !status.ok())
-      return status;
-    absl::Status recorded = target_->SetReloadPending(false);
-    if (recorded.ok()) PrintNotice("reloaded " + (version.empty() ? to_ : version));
-    return recorded;
+  absl::Status Apply(const std::string& version, const Signals&) override {
+    return writer_->Reload(version);
   }
 
-  std::string to_;
-  std::string template_path_;
-  std::string check_;
-  std::string reload_;
-  std::string mode_;
-  bool once_ = false;
-  std::optional<Template> template_;
-  std::unique_ptr<TargetFile> target_;
+  Pause Maintain() override {
+    const std::chrono::milliseconds longest = refresher_->Step();
+    return {.longest = longest, .until_readable = refresher_->fd()};
+  }
+
+  RenderFlags flags_;
+  RenderPlan plan_;
+  const Client* client_ = nullptr;
+  std::optional<FileWriter> writer_;
+  std::optional<Refresher> refresher_;
+  // Prepare uses these.
+  std::optional<Debounce> debounce_;
+  bool may_wait_ = false;
+  std::vector<std::string> missing_layers_;
 };
 
 }  // namespace

@@ -13,6 +13,8 @@ namespace conclave::ctl {
 std::unique_ptr<Command> MakeElectRun();
 std::unique_ptr<Command> MakeLockRun();
 std::unique_ptr<Command> MakeCandidate();
+// Returns the command `group join`.
+std::unique_ptr<Command> MakeGroupJoin();
 
 // Run `elect --status` and `elect --step-down`, and return the exit status. They throw Failure.
 int PrintElection(Tool& tool, const std::string& name);

@@ -1,40 +1,29 @@
-// kainjow's library parses the template. Its renderer prints nothing for a missing variable, a
-// boolean or an object, and cannot report them, so this file walks the parsed tags.
 #include "client/ctl/render/template.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <kainjow/mustache.hpp>
 #include <optional>
+#include <set>
+#include <stdexcept>
 #include <string_view>
 #include <utility>
-#include <vector>
 
-#include "absl/strings/numbers.h"
+#include "client/ctl/render/template_syntax.h"
 
 namespace conclave::ctl {
 namespace {
 
 using nlohmann::json;
-using Component = kainjow::mustache::component<std::string>;
-using TagType = kainjow::mustache::tag_type;
 
-// Bytes of output plus tags visited. Nested sections multiply both.
-constexpr std::size_t kTemplateWorkMax = std::size_t{64} << 20;
-
-// Follows a dotted name. A key may itself contain dots, as in a .properties file.
-const json* FollowName(const json& value, std::string_view name) {
-  if (!value.is_object()) return nullptr;
-  if (const auto whole = value.find(std::string(name)); whole != value.end()) return &*whole;
-  for (std::size_t dot = name.find('.'); dot != std::string_view::npos;
-       dot = name.find('.', dot + 1)) {
-    const auto part = value.find(std::string(name.substr(0, dot)));
-    if (part == value.end()) continue;
-    if (const json* found = FollowName(*part, name.substr(dot + 1))) return found;
-  }
-  return nullptr;
-}
+// Nested sections multiply the output and the steps. A step is a part of the template, a pass of a
+// loop, a lookup, a value that a filter handles, or kBytesPerStep bytes of a name or a value.
+constexpr std::size_t kTemplateOutputMax = std::size_t{64} << 20;
+constexpr std::size_t kTemplateStepsMax = 20'000'000;
+constexpr std::size_t kBytesPerStep = 8;
+// A value that a filter handles is allocated, and may be kept for a whole section.
+constexpr std::size_t kStepsPerValue = 8;
+constexpr std::size_t kTemplateWarningsMax = 20;
 
 // Returns the name before a suffix such as ".@json", or "." if the suffix stands alone.
 std::optional<std::string_view> NameBefore(std::string_view name, std::string_view suffix) {
@@ -43,164 +32,331 @@ std::optional<std::string_view> NameBefore(std::string_view name, std::string_vi
   return name.substr(0, name.size() - suffix.size());
 }
 
-}  // namespace
-
-struct Template::Parsed {
-  std::string name;
-  std::string text;
-  Component root;
-
-  absl::Status ErrorAt(std::size_t offset, std::string_view message) const {
-    const std::string_view before = std::string_view(text).substr(0, offset);
-    return absl::InvalidArgumentError(
-        fmt::format("{}:{}: {}", name, 1 + std::ranges::count(before, '\n'), message));
-  }
+// Ends the rendering. Template::Render turns it into a status.
+class RenderError : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
 };
 
-class Template::Renderer {
+class TemplateRenderer {
  public:
-  explicit Renderer(const Parsed& parsed) : parsed_(parsed) {}
+  TemplateRenderer(const TemplateSyntax& syntax, std::vector<std::string>* warnings)
+      : syntax_(syntax), parts_(syntax.parts.data()), warnings_(warnings) {}
 
-  absl::StatusOr<std::string> Run(const json& value) {
-    if (absl::Status status = Enter(parsed_.root, {.value = &value}); !status.ok()) return status;
+  std::string Run(const json& value, const json& sources) {
+    scopes_ = {{.value = &sources}, {.value = &value}};
+    has_sources_ = !sources.empty();
+    VisitParts(0, syntax_.parts.size());
     EndLine("");
     return std::move(output_);
   }
 
  private:
+  using Kind = TemplatePart::Kind;
+
   struct Scope {
     const json* value = nullptr;
-    const json* key = nullptr;   // in a loop over entries
-    const json* last = nullptr;  // in any loop
+    const json* key = nullptr;    // in a loop over entries
+    const json* last = nullptr;   // in any loop
+    const json* index = nullptr;  // in any loop
   };
 
-  const json* Find(std::string_view name) const {
-    if (name == ".") return scopes_.back().value;
-    const std::string first(name.substr(0, name.find('.')));
-    for (auto scope = scopes_.rbegin(); scope != scopes_.rend(); ++scope) {
-      if (name == "@key" && scope->key != nullptr) return scope->key;
-      if (name == "@last" && scope->last != nullptr) return scope->last;
-      if (const json* found = FollowName(*scope->value, name)) return found;
-      if (scope->value->contains(first)) break;  // it hides the outer scopes
+  [[noreturn]] void Fail(std::size_t tag, std::string_view cause) const {
+    throw RenderError(syntax_.MessageFor(parts_[tag], cause));
+  }
+
+  [[noreturn]] void FailAsMissing(std::size_t tag) const {
+    Fail(tag, has_sources_ ? "is not in the configuration or the sources"
+                           : "is not in the configuration");
+  }
+
+  template <typename T>
+  T OrFail(std::size_t tag, absl::StatusOr<T> result) const {
+    if (!result.ok()) Fail(tag, std::string(result.status().message()));
+    return *std::move(result);
+  }
+
+  void WarnAbout(std::size_t tag, std::string_view text) {
+    if (warnings_ == nullptr || warned_.size() == kTemplateWarningsMax) return;
+    if (warned_.insert(tag).second) warnings_->push_back(syntax_.MessageFor(parts_[tag], text));
+  }
+
+  void Charge(std::size_t steps) {
+    steps_ += steps;
+    if (steps_ <= kTemplateStepsMax) return;
+    throw RenderError(syntax_.name +
+                      ": rendering takes more than 20 million steps; nest fewer loops");
+  }
+
+  void ChargeFor(const json& value) {
+    Charge(kStepsPerValue +
+           (value.is_string() ? value.get_ref<const std::string&>().size() / kBytesPerStep : 0));
+    if (!value.is_structured()) return;
+    for (auto item = value.begin(); item != value.end(); ++item) {
+      if (value.is_object()) Charge(item.key().size() / kBytesPerStep);
+      ChargeFor(*item);
+    }
+  }
+
+  const json* Member(const json& object, std::string_view key) {
+    Charge(1 + key.size() / kBytesPerStep);
+    if (!object.is_object()) return nullptr;
+    const auto& members = object.get_ref<const json::object_t&>();
+    const auto found = members.find(key);
+    return found == members.end() ? nullptr : &found->second;
+  }
+
+  // Follows a dotted name. A key may itself contain dots, as in a .properties file.
+  const json* FollowName(const json& value, std::string_view name) {
+    if (const json* whole = Member(value, name); whole != nullptr || !value.is_object()) {
+      return whole;
+    }
+    for (std::size_t dot = name.find('.'); dot != std::string_view::npos;
+         dot = name.find('.', dot + 1)) {
+      const json* part = Member(value, name.substr(0, dot));
+      if (part == nullptr) continue;
+      if (const json* found = FollowName(*part, name.substr(dot + 1))) return found;
     }
     return nullptr;
   }
 
-  absl::Status Error(const Component& tag, std::string_view cause) const {
-    return parsed_.ErrorAt(tag.position, fmt::format("{{{{{}}}}} {}", tag.tag.name, cause));
+  const json* Find(std::string_view name) {
+    if (name == ".") return scopes_.back().value;
+    const std::string_view first = name.substr(0, name.find('.'));
+    const json* index = nullptr;
+    for (std::size_t level = scopes_.size(); level-- > 0;) {
+      const Scope& scope = scopes_[level];
+      if (scope.key != nullptr && name == "@key") return scope.key;
+      if (scope.last != nullptr && name == "@last") return scope.last;
+      if (index == nullptr) index = scope.index;
+      if (const json* found = FollowName(*scope.value, name)) return found;
+      // The first part of the name hides the outer scopes.
+      if (first.size() != name.size() && Member(*scope.value, first) != nullptr) break;
+    }
+    return name == "@index" ? index : nullptr;
+  }
+
+  // Returns null for a missing value. The result may point to `made`.
+  const json* Evaluate(std::size_t tag, const TemplateOperand& operand, json& made) {
+    const json* value = operand.name.empty() ? &operand.literal : Find(operand.name);
+    for (const TemplateOperand::Call& call : operand.calls) {
+      const TemplateFilter& filter = *call.filter;
+      ChargeFor(call.argument);
+      if (filter.apply == nullptr) {
+        if (value == nullptr || value->is_null()) value = &call.argument;
+      } else if (value != nullptr) {
+        if (filter.name != "length") ChargeFor(*value);
+        absl::StatusOr<json> result =
+            filter.apply(*value, TextOfScalar(call.argument).value_or(""));
+        if (!result.ok()) {
+          Fail(tag, fmt::format("failed: the filter {} {}", filter.name,
+                                std::string(result.status().message())));
+        }
+        made = *std::move(result);
+        ChargeFor(made);
+        value = &made;
+      }
+    }
+    return value;
+  }
+
+  // Returns the value of a variable or a section, as Evaluate does.
+  const json* ValueOfTag(std::size_t tag, std::string_view name, json& made) {
+    if (const json* found = Find(name)) return found;
+    const auto operand = syntax_.operands.find(tag);
+    if (operand == syntax_.operands.end()) return nullptr;
+    if (operand->second.ok()) return Evaluate(tag, *operand->second, made);
+    const std::string cause(operand->second.status().message());
+    if (parts_[tag].kind == Kind::kVariable) Fail(tag, cause);
+    WarnAbout(tag, "counts as a missing key, because it " + cause);
+    return nullptr;
+  }
+
+  bool Holds(std::size_t tag, const TemplateComparison& comparison) {
+    json made_left;
+    json made_right;
+    Charge(1);
+    const json* left = Evaluate(tag, comparison.left, made_left);
+    if (comparison.relation.empty()) {
+      return (left != nullptr && IsTruthy(*left)) != comparison.negated;
+    }
+    const json* right = Evaluate(tag, comparison.right, made_right);
+    if (left == nullptr || right == nullptr) {
+      Fail(tag, fmt::format("compares {}, which is missing; give it a | default",
+                            (left == nullptr ? comparison.left : comparison.right).name));
+    }
+    const bool result = OrFail(tag, CompareValues(*left, comparison.relation, *right));
+    ChargeFor(*left);
+    ChargeFor(*right);
+    return result != comparison.negated;
+  }
+
+  // Returns true if the branch that starts at this `if` or `else` applies.
+  bool Applies(std::size_t tag) {
+    const auto condition = syntax_.conditions.find(tag);
+    if (condition == syntax_.conditions.end()) return true;
+    return std::ranges::any_of(condition->second, [&](const auto& all) {
+      return std::ranges::all_of(all, [&](const auto& each) { return Holds(tag, each); });
+    });
+  }
+
+  void Write(std::string_view text) {
+    written_ += text.size();
+    if (written_ > kTemplateOutputMax) {
+      throw RenderError(syntax_.name + ": the output exceeds 64 MiB");
+    }
+    output_ += text;
   }
 
   // Drops a line that has only white space and tags that print nothing, as Mustache specifies.
-  void EndLine(const std::string& line_end) {
-    if (has_silent_tag_ && !has_content_) {
-      output_.resize(line_start_);
-    } else {
-      output_ += line_end;
-    }
+  void EndLine(std::string_view line_end) {
+    Write(line_end);
+    if (has_silent_tag_ && !has_content_) output_.resize(line_start_);
     line_start_ = output_.size();
     has_silent_tag_ = has_content_ = false;
   }
 
-  absl::Status Variable(const Component& tag) {
-    const std::optional<std::string_view> as_json = NameBefore(tag.tag.name, ".@json");
-    const json* value = Find(as_json.value_or(tag.tag.name));
-    if (value == nullptr) return Error(tag, "is not in the configuration");
-    if (!as_json && (value->is_null() || value->is_structured())) {
-      return Error(tag, fmt::format("is of type {}; use a section or .@json", value->type_name()));
-    }
-    output_ += !as_json && value->is_string() ? value->get<std::string>() : value->dump();
+  void WriteWithinLine(std::string_view text) {
+    Write(text);
+    has_content_ = has_content_ || text.find_first_not_of(" \t") != std::string_view::npos;
+  }
+
+  // Only the first and the last line of a text can have a tag.
+  void Text(std::string_view text) {
+    const std::size_t first = text.find_first_of("\r\n");
+    WriteWithinLine(text.substr(0, first));
+    if (first == std::string_view::npos) return;
+    const std::size_t second = first + (text.substr(first).starts_with("\r\n") ? 2 : 1);
+    const std::size_t last = text.find_last_of("\r\n") + 1;
+    EndLine(text.substr(first, second - first));
+    EndLine(text.substr(second, last - second));
+    WriteWithinLine(text.substr(last));
+  }
+
+  void Variable(std::size_t tag) {
+    const std::string_view name = syntax_.TextOf(parts_[tag]);
+    const std::optional<std::string_view> as_json = NameBefore(name, ".@json");
+    json made;
+    const json* value = ValueOfTag(tag, as_json.value_or(name), made);
+    if (value == nullptr) FailAsMissing(tag);
+    const std::optional<std::string> text =
+        as_json ? OrFail(tag, JsonOfTemplateValue(*value)) : TextOfScalar(*value);
+    if (!text) Fail(tag, fmt::format("is of type {}; use a section or .@json", value->type_name()));
+    Write(*text);
     has_content_ = true;
-    return absl::OkStatus();
   }
 
-  absl::Status Section(const Component& tag) {
-    const std::optional<std::string_view> entries = NameBefore(tag.tag.name, ".@entries");
-    const json* value = Find(entries.value_or(tag.tag.name));
-    if (entries && value == nullptr) return Error(tag, "is not in the configuration");
-    if (entries && !value->is_object()) return Error(tag, "needs an object");
+  void Section(std::size_t tag) {
+    const std::string_view name = syntax_.TextOf(parts_[tag]);
+    const std::optional<std::string_view> entries = NameBefore(name, ".@entries");
+    json made;
+    const json* value = ValueOfTag(tag, entries.value_or(name), made);
+    if (entries && value == nullptr) FailAsMissing(tag);
+    if (entries && !value->is_object()) Fail(tag, "needs an object");
+    if (value != nullptr && value->is_string() &&
+        !SpelledBoolean(value->get_ref<const std::string&>()).value_or(true)) {
+      WarnAbout(tag,
+                "is a string that spells false, but a section takes every string as true; "
+                "test it with {{#if NAME}} ... {{/if}}");
+    }
     const bool is_loop = value != nullptr && (entries || value->is_array());
-    const bool is_false =
-        value == nullptr || value->is_null() || *value == false || (is_loop && value->empty());
-    if (tag.tag.type == TagType::section_begin_inverted) {
-      return is_false ? Enter(tag, {.value = scopes_.back().value}) : absl::OkStatus();
+    const bool is_false = value == nullptr || value->is_null() ||
+                          (value->is_boolean() && !value->get<bool>()) ||
+                          (is_loop && value->empty());
+    if (parts_[tag].kind == Kind::kInverted) {
+      if (is_false) Enter(tag, {.value = scopes_.back().value});
+    } else if (is_loop) {
+      Loop(tag, *value);
+    } else if (!is_false) {
+      Enter(tag, {.value = value});
     }
-    if (is_false) return absl::OkStatus();
-    if (!is_loop) return Enter(tag, {.value = value});
-    std::size_t left = value->size();
-    for (const auto& item : value->items()) {
-      const json key = item.key();
-      const json last = --left == 0;
-      absl::Status status = Enter(tag, {&item.value(), entries ? &key : nullptr, &last});
-      if (!status.ok()) return status;
-    }
-    return absl::OkStatus();
   }
 
-  absl::Status Enter(const Component& section, Scope scope) {
-    steps_ += 1 + section.children.size();
+  void Loop(std::size_t tag, const json& items) {
+    std::size_t index = 0;
+    const std::size_t size = items.size();
+    const bool has_keys = items.is_object();
+    for (auto item = items.begin(); index < size; ++item, ++index) {
+      if (has_keys) Charge(item.key().size() / kBytesPerStep);
+      const json key = has_keys ? json(item.key()) : json();
+      const json last = index + 1 == size;
+      const json number = index;
+      Charge(2);
+      Enter(tag, {&*item, has_keys ? &key : nullptr, &last, &number});
+    }
+  }
+
+  void Enter(std::size_t section, Scope scope) {
     scopes_.push_back(scope);
-    absl::Status status;
-    for (auto child = section.children.begin(); status.ok(); ++child) {
-      if (steps_ + output_.size() > kTemplateWorkMax) {
-        status = absl::InvalidArgumentError(parsed_.name + ": the output exceeds 64 MiB");
-      } else if (child == section.children.end()) {
+    VisitParts(section + 1, parts_[section].next);
+    scopes_.pop_back();
+    has_silent_tag_ = true;  // its end tag
+  }
+
+  void Branches(std::size_t tag) {
+    const std::size_t end = parts_[tag].next;
+    for (std::size_t branch = tag; branch < end;) {
+      std::size_t next = branch + 1;
+      for (; next < end && parts_[next].kind != Kind::kElse; next = parts_[next].next) Charge(1);
+      if (Applies(branch)) {
+        VisitParts(branch + 1, next);
         break;
+      }
+      branch = next;
+    }
+    has_silent_tag_ = true;
+  }
+
+  void VisitParts(std::size_t begin, std::size_t end) {
+    for (std::size_t index = begin; index < end; index = parts_[index].next) {
+      Charge(1);
+      const Kind kind = parts_[index].kind;
+      if (kind == Kind::kText) {
+        Text(syntax_.TextOf(parts_[index]));
+      } else if (kind == Kind::kVariable) {
+        Variable(index);
+      } else if (kind == Kind::kPartial) {
+        Fail(index, "is a partial, which is not supported");
       } else {
-        status = Visit(*child);
+        has_silent_tag_ = true;
+        if (kind == Kind::kIf) Branches(index);
+        if (kind == Kind::kSection || kind == Kind::kInverted) Section(index);
       }
     }
-    scopes_.pop_back();
-    if (section.tag.is_section_begin()) has_silent_tag_ = true;  // its end tag
-    return status;
   }
 
-  absl::Status Visit(const Component& part) {
-    const TagType type = part.tag.type;
-    if (type == TagType::variable || type == TagType::unescaped_variable) return Variable(part);
-    if (type == TagType::partial) return Error(part, "is a partial, which is not supported");
-    if (part.is_newline()) {
-      EndLine(part.text);
-    } else if (part.is_text()) {
-      output_ += part.text;
-      has_content_ = has_content_ || !part.is_non_newline_whitespace();
-    } else {
-      has_silent_tag_ = true;
-      if (part.tag.is_section_begin()) return Section(part);
-    }
-    return absl::OkStatus();
-  }
-
-  const Parsed& parsed_;
+  const TemplateSyntax& syntax_;
+  const TemplatePart* const parts_;
+  std::vector<std::string>* const warnings_;
+  std::set<std::size_t> warned_;
+  bool has_sources_ = false;
   std::vector<Scope> scopes_;
   std::string output_;
+  std::size_t written_ = 0;  // includes the lines that were dropped
   std::size_t steps_ = 0;
   std::size_t line_start_ = 0;
   bool has_silent_tag_ = false;  // in the current line
   bool has_content_ = false;
 };
 
+}  // namespace
+
 absl::StatusOr<Template> Template::Parse(std::string name, std::string text) {
-  auto parsed = std::make_shared<Parsed>(Parsed{std::move(name), std::move(text), {}});
-  kainjow::mustache::context<std::string> context;
-  kainjow::mustache::context_internal<std::string> state(context);
-  std::string error;
-  const kainjow::mustache::parser<std::string> parser(parsed->text, state, parsed->root, error);
-  if (!error.empty()) {
-    // The library's messages end with " at OFFSET".
-    const std::size_t at = error.rfind(" at ");
-    std::size_t offset = 0;
-    if (at == std::string::npos || !absl::SimpleAtoi(error.substr(at + 4), &offset)) {
-      return absl::InvalidArgumentError(parsed->name + ": " + error);
-    }
-    return parsed->ErrorAt(offset, error.substr(0, at));
-  }
+  absl::StatusOr<TemplateSyntax> syntax = ParseTemplateSyntax(std::move(name), std::move(text));
+  if (!syntax.ok()) return syntax.status();
   Template result;
-  result.parsed_ = std::move(parsed);
+  result.syntax_ = std::make_shared<const TemplateSyntax>(*std::move(syntax));
   return result;
 }
 
-absl::StatusOr<std::string> Template::Render(const json& value) const {
-  return Renderer(*parsed_).Run(value);
+absl::StatusOr<std::string> Template::Render(const nlohmann::json& value,
+                                             const nlohmann::json& sources,
+                                             std::vector<std::string>* warnings) const {
+  try {
+    return TemplateRenderer(*syntax_, warnings).Run(value, sources);
+  } catch (const RenderError& error) {
+    return absl::InvalidArgumentError(error.what());
+  }
 }
 
 }  // namespace conclave::ctl

@@ -99,7 +99,7 @@ class Files(ReaderTest):
         self.assertIn("--mode", self.once("--mode", "rw", status=128))
         self.assertIn("--labels", self.once("--labels", "a=b", status=128))
         self.assertIn("not a regular file", self.once(to=".", status=6))
-        self.assertIn("No such file", self.once(to="missing/out", status=6))
+        self.assertIn("Not a directory", self.once(to="app.json/out", status=6))
         self.assertIn("--template", self.once(to="app.env", status=3))
         self.assertIn("t:1: {{m}} is not", self.once("--template", self.tool.file("t", "{{m}}"), status=3))
         self.assertEqual(sorted(os.listdir()), ["app.json", "t"])

@@ -1,0 +1,58 @@
+// Renders the files of a plan, checks them and reloads their service. It keeps the last accepted
+// version and the last sources, so that either can change alone. Any thread; calls run one at a
+// time, and block while a check or the reload runs.
+#pragma once
+
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/ctl/guard/signals.h"
+#include "client/ctl/render/file_set.h"
+#include "client/ctl/render/outputs.h"
+
+namespace conclave::ctl {
+
+class FileWriter {
+ public:
+  // Locks the files, unless the plan only prints. Throws Failure. The arguments must outlive it.
+  FileWriter(const RenderPlan& plan, std::chrono::nanoseconds exec_timeout, const Signals& signals);
+
+  // Sets the sources for the following calls.
+  void SetSources(SourceValues sources);
+  // Writes the files for a version, and returns its description. The sources must be set. After an
+  // error the files and the accepted version are unchanged.
+  absl::StatusOr<std::string> Accept(const config::Texts& texts, const nlohmann::json& value);
+  // Writes the files for the accepted version and the sources. Does nothing while one is lacking.
+  absl::Status Refresh();
+  // Runs the reload if one is pending. `what` is for the notice, and may be empty.
+  absl::Status Reload(const std::string& what);
+
+  // Returns true if a file that was written has been deleted.
+  bool IsOneDeleted();
+  // Returns the last content, if the plan only prints.
+  std::vector<RenderedFile> TakeRendered();
+
+ private:
+  absl::Status Write(const RenderedVersion* version, bool report_unchanged);
+  absl::Status Shell(const std::string& name, const std::string& script,
+                     const std::vector<std::string>& paths, const RenderedVersion* version) const;
+  void NotifyOnce(const std::string& line);
+
+  const RenderPlan& plan_;
+  const std::chrono::nanoseconds exec_timeout_;
+  const Signals& signals_;
+  std::mutex mutex_;
+  std::set<std::string> notified_;
+  std::optional<FileSet> files_;
+  std::optional<SourceValues> sources_;
+  std::optional<RenderedVersion> accepted_;
+  std::vector<RenderedFile> rendered_;
+  bool has_written_ = false;
+};
+
+}  // namespace conclave::ctl
