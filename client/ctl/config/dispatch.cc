@@ -24,9 +24,12 @@ void WarnOfDroppedFlags(const CLI::App& app) {
       continue;
     }
     if (flag->count() > 1) {
-      Warn(fmt::format(
-          "{} is given {} times, and only the last value is used{}", name, flag->count(),
-          name == "--layers" || name == "--labels" ? "; separate several values with commas" : ""));
+      std::string_view advice;
+      if (name == "--layers" || name == "--labels")
+        advice = "; separate several values with commas";
+      if (name == "--to") advice = "; for several files, repeat --file TEMPLATE:TARGET";
+      Warn(fmt::format("{} is given {} times, and only the last value is used{}", name,
+                       flag->count(), advice));
     }
     if (flag->results().back().empty() && name != "--message") Warn(name + " has an empty value");
   }

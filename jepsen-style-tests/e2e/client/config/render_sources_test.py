@@ -145,6 +145,7 @@ class Sources(RenderTest):
                                ("app --file t:out --template t", "needs --to")):
             self.assertIn(message, self.render(*words.split(), status=128))
         self.assertRegex(self.render("app", "--layers", "prdo", "--to", "out", "--once"), 'no layer "prdo".*prod')
+        self.assertIn("repeat --file", self.render("app", "--to", "a", "--to", "b", "--once"))
         self.assertIn("does not use $2", self.render("app", "--file", "t:a", "--file", "t:b", "--check", 'test -e "$1"', "--once"))
 
 
