@@ -1,9 +1,11 @@
 // Which instances run which version, who refused one and why, and how far a roll-out has come.
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { toBytes } from "./bytes";
 import { canReadInstances, instancePrefixes } from "./config_access";
-import type { Instance, Readers, Stage } from "./config_api";
+import type { Instance, Readers, Reading, Stage } from "./config_api";
 import { readReaders, showAuthor } from "./config_api";
+import { DocumentsDifference } from "./config_dialogs";
 import type { Labels } from "./config_input";
 import { ProgressView } from "./config_progress";
 import { useFollowing } from "./following";
@@ -21,19 +23,19 @@ export const showLabels = (labels: Labels): string =>
 const showNumber = (version: number): string => (version === 0 ? "unversioned" : String(version));
 
 interface ReadersProps {
-  name: string;
-  stage: Stage | null;
+  reading: Reading;
   /** Gives the roll-out up; none where nothing may be changed. */
   onGiveUp?: () => void;
 }
 
-export function ReadersView({ name, stage, onGiveUp }: ReadersProps): JSX.Element {
+export function ReadersView({ reading, onGiveUp }: ReadersProps): JSX.Element {
+  const { name, stage } = reading;
   const mayRead = canReadInstances(usePermissions(), name);
   const places = mayRead ? instancePrefixes(name).map((key) => ({ key: toBytes(key), isPrefix: true })) : [];
   const [readers, error] = useFollowing(async () => (mayRead ? readReaders(name) : null), places, [name, mayRead]);
   return (
     <section aria-label="Instances">
-      {stage && <RollOut name={name} stage={stage} readers={readers} {...(onGiveUp ? { onGiveUp } : {})} />}
+      {stage && <RollOut reading={reading} stage={stage} readers={readers} {...(onGiveUp ? { onGiveUp } : {})} />}
       <Failure text={error} />
       {readers && (
         <details open={stage !== null}>
@@ -103,13 +105,15 @@ function InstanceTable({ instances }: { instances: Instance[] }): JSX.Element {
 }
 
 interface RollOutProps {
-  name: string;
+  reading: Reading;
   stage: Stage;
   readers: Readers | null;
   onGiveUp?: () => void;
 }
 
-function RollOut({ name, stage, readers, onGiveUp }: RollOutProps): JSX.Element {
+function RollOut({ reading, stage, readers, onGiveUp }: RollOutProps): JSX.Element {
+  const { name, documents, format } = reading;
+  const [showsChanges, setShowsChanges] = useState(false);
   const { version, percent, rollout } = stage;
   const steps = rollout.percent;
   const having = readers?.instances.filter((each) => each.version === version.number && each.state === "applied").length ?? 0;
@@ -125,6 +129,10 @@ function RollOut({ name, stage, readers, onGiveUp }: RollOutProps): JSX.Element 
         )}
       </div>
       <p class="break">{[showAuthor(version), version.reason].filter(Boolean).join(": ")}</p>
+      <details onToggle={(event) => setShowsChanges(event.currentTarget.open)}>
+        <summary>Staged changes</summary>
+        {showsChanges && <DocumentsDifference before={documents} after={version.documents} formats={{ before_format: format, after_format: version.format }} />}
+      </details>
       <ol class="steps" aria-label="Stages">
         {[...steps, 100].map((step, i) => (
           <li key={i} {...(i < steps.length && step === percent ? { "aria-current": "step" } : {})}>

@@ -172,7 +172,7 @@ function Configuration({ name }: { name: string }): JSX.Element {
         <SecretsOf reading={reading}>
           <InForce reading={reading} />
           {reading.exists && (
-            <ReadersView name={name} stage={stage} {...(mayChange && stage ? { onGiveUp: () => setQuestion({ kind: "give up", stage }) } : {})} />
+            <ReadersView reading={reading} {...(mayChange && stage ? { onGiveUp: () => setQuestion({ kind: "give up", stage }) } : {})} />
           )}
           <ConfigTexts reading={reading} mayWrite={mayChange} />
           <ConfigHistory

@@ -196,6 +196,9 @@ async function makesAnEmergencyChange(page: Page): Promise<void> {
   await write(page, "70");
   await publish(page, "slowly", { "Stages, %": "50" });
   await see(page, "Version 12 is being rolled out");
+  const staged = page.locator("details", { hasText: "Staged changes" });
+  await staged.locator("summary").click();
+  await staged.getByRole("region", { name: `Changes of ${NAME}` }).filter({ hasText: "70" }).waitFor();
   await write(page, "1");
   await press(page, "Publish…");
   await fill(page, "Reason", "stop the sale");
