@@ -50,6 +50,7 @@ struct ConfigRulesOptions {
 // order in which they are looked for:
 //   config-torn         a value that document, layer or stage of its revision do not make
 //   config-bad          a value that its schema forbids
+//   config-stuck        at rest, the cluster has neither ended nor stopped a rollout that it got
 //   config-late         at rest, a service has neither the last good value nor a right to refuse it
 //   config-lost-publish an acknowledged publish without a rollout never changed the document
 //   config-lost-change  a publish went over a change that its author had not seen
