@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/tool.h"
+#include "raft/base/text.h"
 
 namespace conclave::ctl {
 namespace {
@@ -51,8 +53,13 @@ absl::Status FileWriter::Shell(const std::string& name, const std::string& scrip
   absl::Status status = RunShortCommand(command, signals_);
   if (status.ok() || version == nullptr) return status;
   // The output may quote the file, and becomes a part of `config status`.
-  return {status.code(),
-          version->secrets.MaskCopies(std::string(status.message()), version->value)};
+  std::string message = version->secrets.MaskCopies(std::string(status.message()), version->value);
+  if (accepted_) message = accepted_->secrets.MaskCopies(std::move(message), accepted_->value);
+  std::vector<std::pair<absl::string_view, absl::string_view>> masks;
+  masks.reserve(old_secrets_.size());
+  for (const std::string& secret : old_secrets_)
+    masks.emplace_back(secret, ToAbsl(config::kSecretMask));
+  return {status.code(), absl::StrReplaceAll(message, masks)};
 }
 
 absl::Status FileWriter::Write(const RenderedVersion* version, bool report_unchanged) {
@@ -65,6 +72,7 @@ absl::Status FileWriter::Write(const RenderedVersion* version, bool report_uncha
     rendered_ = *std::move(rendered);
     return absl::OkStatus();
   }
+  old_secrets_ = PossibleOldSecrets(plan_, *rendered);
   std::vector<FileContent> contents;
   for (RenderedFile& file : *rendered) contents.push_back(std::move(file.content));
   const auto check = [this, version](const std::string& script) -> FileSet::Check {

@@ -52,6 +52,7 @@ class FileWriter {
   std::optional<SourceValues> sources_;
   std::optional<RenderedVersion> accepted_;
   std::vector<RenderedFile> rendered_;
+  std::set<std::string> old_secrets_;  // of the files before the last write
   bool has_written_ = false;
 };
 

@@ -130,6 +130,29 @@ std::string MaskRenderedDiff(const std::string& diff, const std::string& masked)
   return result;
 }
 
+std::set<std::string> PossibleOldSecrets(const RenderPlan& plan,
+                                         const std::vector<RenderedFile>& files) {
+  constexpr std::size_t kSecretBytesMin = 4;  // as in Secrets::MaskCopies
+  std::set<std::string> secrets;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    if (!files[i].masked) continue;
+    // If the file cannot be read, its replacement fails before any check.
+    const std::optional<std::string> old =
+        ReadTargetFile(plan.outputs[i].path).value_or(std::nullopt);
+    if (!old) continue;
+    const std::set<std::string> shown = absl::StrSplit(*files[i].masked, '\n');
+    const std::vector<std::string> lines = absl::StrSplit(*old, '\n');
+    for (const std::string& line : lines) {
+      const std::string masked = MaskDiffLine(line, shown);
+      if (masked == line) continue;
+      std::string hidden = line.substr(masked.size() - config::kSecretMask.size());
+      absl::StripAsciiWhitespace(&hidden);
+      if (hidden.size() >= kSecretBytesMin) secrets.insert(std::move(hidden));
+    }
+  }
+  return secrets;
+}
+
 void PrintDryRun(const RenderPlan& plan, const std::vector<RenderedFile>& files) {
   bool has_masks = false;
   for (std::size_t i = 0; i < files.size(); ++i) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,5 +42,10 @@ std::string MaskRenderedDiff(const std::string& diff, const std::string& masked)
 
 // Prints how the files would change. Throws Failure if one cannot be read.
 void PrintDryRun(const RenderPlan& plan, const std::vector<RenderedFile>& files);
+
+// Returns the parts of the files on disk that a dry run would mask. They may be earlier secrets,
+// which the current version no longer knows.
+std::set<std::string> PossibleOldSecrets(const RenderPlan& plan,
+                                         const std::vector<RenderedFile>& files);
 
 }  // namespace conclave::ctl

@@ -169,6 +169,7 @@ std::vector<RenderOutput> RenderFlags::Outputs() const {
   if (!mode_.empty()) attributes.mode = ModeOf("--mode", mode_);
   if (to_.empty() && !template_.empty()) RejectRenderFlag("--template needs --to");
   std::vector<RenderOutput> outputs;
+  std::vector<std::string> templates{template_};
   if (!to_.empty()) outputs.push_back({to_, ReadTemplate(template_), attributes});
   for (const std::string& file : files_) {
     const std::vector<std::string> parts = absl::StrSplit(file, ':');
@@ -176,6 +177,7 @@ std::vector<RenderOutput> RenderFlags::Outputs() const {
       RejectRenderFlag("--file takes TEMPLATE:TARGET or TEMPLATE:TARGET:MODE, not " + file);
     }
     outputs.push_back({parts[1], ReadTemplate(parts[0]), attributes});
+    templates.push_back(parts[0]);
     if (parts.size() == 3) outputs.back().attributes.mode = ModeOf("MODE in --file", parts[2]);
   }
   std::set<std::filesystem::path> targets;
@@ -185,6 +187,11 @@ std::vector<RenderOutput> RenderFlags::Outputs() const {
         std::filesystem::weakly_canonical(std::filesystem::absolute(output.path, error), error);
     if (!error && !targets.insert(target).second) {
       RejectRenderFlag("two outputs are the same file, " + output.path);
+    }
+    for (const std::string& path : templates) {
+      if (output.path != "-" && std::filesystem::equivalent(path, output.path, error)) {
+        RejectRenderFlag(fmt::format("the output {} would overwrite a template", output.path));
+      }
     }
   }
   return outputs;

@@ -142,7 +142,7 @@ class Sources(RenderTest):
                                ("app --file t:out --file t:./out", "same file"), ("app --file t", "TEMPLATE:TARGET"),
                                ("app --to - --reload true", "only prints"), ("app --to out --show-secrets", "--dry-run"),
                                ("app --to out --debounce-max 1", "needs --debounce"), ("app --to out --owner no-such-user", "no user"),
-                               ("app --file t:out --template t", "needs --to")):
+                               ("app --file t:out --template t", "needs --to"), ("app --template t --to ./t", "overwrite a template")):
             self.assertIn(message, self.render(*words.split(), status=128))
         self.assertRegex(self.render("app", "--layers", "prdo", "--to", "out", "--once"), 'no layer "prdo".*prod')
         self.assertIn("repeat --file", self.render("app", "--to", "a", "--to", "b", "--once"))
@@ -225,6 +225,11 @@ class Files(RenderTest):
             self.assertNotIn(secret, masked)
             self.assertIn(secret, shown)
         self.assertNotIn("second-secret", self.render("app", "--to", "c.json", "--once", "--check", 'cat "$1"; false', status=3))
+        for check in (("--check", 'diff a "$1"; diff c.json "$3"'), ("--check-in-place", "cat old; false")):
+            self.tool.file("old", text_of("a") + text_of("c.json"))
+            said = self.render(*words, "--once", *check, status=3)
+            self.assertIn("password <masked secret>", said)
+            self.assertNotRegex(said, "first-secret|Zmlyc3Qtc2VjcmV0")
         self.assertIn("every user can read it", self.render("app", "--file", "private:d", "--once"))
 
 
