@@ -431,6 +431,12 @@ constexpr Story kStories[] = {
     {kScrubSkipsValues, "the scrubber does not read the values in value files", "scrub"},
     {kTimerLeaseRestarts, "a timer lease has no more checkpoints than any other lease",
      "leases: timer restarted"},
+    {kRolloutNotTakenOver, "a new leader does not continue the rollouts that are under way",
+     "config: config-stuck"},
+    {kLateFrameNotCovered, "a late notification is sent before the session's lease covers it",
+     "zookeeper: early-expiry"},
+    {kHungClientRenewed, "notifications keep the session of a hung client alive",
+     "zookeeper: late-expiry"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

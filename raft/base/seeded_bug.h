@@ -255,7 +255,12 @@
   /* Corrupt values. */                 \
   BUG(kRepairNotVerified, 233)          \
   BUG(kScrubSkipsValues, 234)           \
-  BUG(kTimerLeaseRestarts, 235)
+  BUG(kTimerLeaseRestarts, 235)         \
+  /* Rollouts on the leader. */         \
+  BUG(kRolloutNotTakenOver, 236)        \
+  /* Late ZooKeeper notifications. */   \
+  BUG(kLateFrameNotCovered, 237)        \
+  BUG(kHungClientRenewed, 238)
 
 namespace conclave {
 
