@@ -123,6 +123,7 @@ struct ServerConfig {
   Duration zookeeper_reap_interval = Seconds(60);
   int64_t zookeeper_max_frame_bytes = 1'048'575;
   int64_t zookeeper_watch_memory_bytes = 256 << 20;
+  bool zookeeper_specific_error_codes = false;
   std::string zookeeper_require_auth = "auto";  // or true, false
   std::string zookeeper_sasl_users_file;
   std::string zookeeper_super_digest;

@@ -55,6 +55,12 @@ constexpr Flag kZooKeeperFlags[] = {
              "default is at most an eighth of the container's memory limit.",
      .differs = kNotInEtcd,
      .min = 1 << 20},
+    {.name = "zookeeper-specific-error-codes",
+     .group = FlagGroup::kZooKeeper,
+     .target = &ServerConfig::zookeeper_specific_error_codes,
+     .help = "Send QuotaExceeded (-125) and Throttled (-127) instead of SystemError (-1). These "
+             "codes crash or hang clients that are older than ZooKeeper 3.7.",
+     .differs = kNotInEtcd},
     {.name = "zookeeper-require-auth",
      .group = FlagGroup::kZooKeeper,
      .target = &ServerConfig::zookeeper_require_auth,

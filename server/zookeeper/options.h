@@ -26,6 +26,7 @@ struct Options {
   Duration history_kept = Seconds(300);
   size_t frame_bytes_max = (1 << 20) - 1;
   size_t watch_bytes_max = 256 << 20;  // of all connections
+  bool specific_error_codes = false;   // see error_codes.h
 
   RequireAuth require_auth = RequireAuth::kWhileEtcdAuthIsEnabled;
   std::string super_digest = {};                                    // "user:hash"
