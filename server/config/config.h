@@ -126,6 +126,11 @@ struct ServerConfig {
   bool zookeeper_specific_error_codes = false;
   std::string zookeeper_require_auth = "auto";  // or true, false
   std::string zookeeper_sasl_users_file;
+  std::string zookeeper_kerberos_keytab;
+  std::string zookeeper_kerberos_principal;
+  std::string zookeeper_kerberos_auth_to_local = "DEFAULT";
+  bool zookeeper_kerberos_remove_host = false;
+  bool zookeeper_kerberos_remove_realm = false;
   std::string zookeeper_super_digest;
   std::string zookeeper_super_user;
 

@@ -13,6 +13,7 @@ std::shared_ptr<const CallPeer> PeerOf(const Connection& connection) {
     peer->has_certificate = true;
     peer->certificate_name = certificate->common_name;
     peer->certificate_subject = certificate->subject;
+    peer->certificate_java_subject = certificate->java_subject;
   }
   return peer;
 }

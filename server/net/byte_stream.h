@@ -19,7 +19,9 @@ struct PeerCertificate {
   std::string common_name;
   std::vector<std::string> dns_names;
   std::vector<std::string> ip_addresses;
-  std::string subject = {};  // in the form of RFC 2253
+  // Two spellings of the subject in the form of RFC 2253: by OpenSSL and by Java.
+  std::string subject = {};
+  std::string java_subject = {};
 };
 
 class ByteStream {

@@ -45,7 +45,9 @@ struct CallPeer {
   // A certificate that was verified, and its common name, which may be empty.
   bool has_certificate = false;
   std::string certificate_name = {};
-  std::string certificate_subject = {};  // in the form of RFC 2253
+  // Two spellings of the subject in the form of RFC 2253: by OpenSSL and by Java.
+  std::string certificate_subject = {};
+  std::string certificate_java_subject = {};
 };
 
 class Call;
