@@ -67,6 +67,7 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   options.log_watchdog.directory = data_dir.wal();
   options.space.directories = {data_dir.wal(), data_dir.db()};
   options.space.quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0));
+  options.space.delete_memory_bytes = UsableMemory(ReadMemoryLimit()) / 2;
   options.log_keeper.entries_max = static_cast<uint64_t>(config.snapshot_count);
   options.snapshot_source.bytes_per_second =
       static_cast<uint64_t>(config.snapshot_send_bytes_per_second);

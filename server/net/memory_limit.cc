@@ -1,5 +1,7 @@
 #include "server/net/memory_limit.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <fstream>
 #include <sstream>
@@ -79,6 +81,13 @@ std::optional<uint64_t> ReadMemoryLimit(const std::string& root) {
     }
   }
   return lowest < kUnlimitedMemory ? std::optional(lowest) : std::nullopt;
+}
+
+uint64_t UsableMemory(std::optional<uint64_t> limit) {
+  // An unknown size is -1, and so no limit.
+  const auto pages = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES));
+  const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  return std::min(pages, limit.value_or(kUnlimitedMemory) / page_bytes) * page_bytes;
 }
 
 uint64_t BufferBytesWithin(std::optional<uint64_t> limit, uint64_t usual) {

@@ -12,6 +12,9 @@ namespace conclave::server {
 // v2. Returns nullopt if there is none, or if it cannot be read. `root` precedes every path.
 std::optional<uint64_t> ReadMemoryLimit(const std::string& root = "");
 
+// Returns the machine's physical memory, or `limit` if that is lower.
+uint64_t UsableMemory(std::optional<uint64_t> limit);
+
 // Returns the default size of a buffer: `usual`, but at most an eighth of `limit`, down to 8 MiB.
 uint64_t BufferBytesWithin(std::optional<uint64_t> limit, uint64_t usual);
 

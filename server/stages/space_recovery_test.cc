@@ -160,6 +160,26 @@ TEST_F(SpaceRecoveryTest, WithoutTheReserveOnlyDeletesThatFitAreAccepted) {
   EXPECT_FALSE(node().space().CheckDelete(txn).ok());
 }
 
+TEST_F(SpaceRecoveryTest, OnlyDeletesThatFitInMemoryAreAccepted) {
+  options_.space.delete_memory_bytes = 2 << 20;
+  Start(UnderPressure::kNever, 0);
+  PutKeys("long", 1000, 500, 0);
+  PutKeys("short", 3000, 0, 100);
+  const absl::Status rejected = node().space().CheckDelete(DeleteOf("long"));
+  EXPECT_TRUE(absl::IsInvalidArgument(rejected));
+  EXPECT_THAT(rejected.ToString(), testing::ContainsRegex("1000 keys .* at most 3[0-9][0-9] keys"));
+  EXPECT_TRUE(node().space().CheckDelete(DeleteOf("long1")).ok());
+
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_delete_range() = DeleteOf("short");
+  *txn.add_failure()->mutable_request_delete_range() = DeleteOf("short");
+  EXPECT_TRUE(node().space().CheckDelete(txn).ok()) << "only one branch runs";
+  PutKeys("tiny", 3000, 0, 0);
+  *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_delete_range() =
+      DeleteOf("tiny");
+  EXPECT_FALSE(node().space().CheckDelete(txn).ok());
+}
+
 TEST_F(SpaceRecoveryTest, TheSampleFindsAFewHugeKeysAmongManySmallOnes) {
   Start(UnderPressure::kNever, 0, 1);
   const auto estimate = [this] { return kv::EstimateCleanupBytes(*store().ViewAll().engine); };

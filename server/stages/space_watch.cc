@@ -5,6 +5,7 @@
 
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
+#include "server/stages/delete_size.h"
 #include "server/stages/store_space.h"
 
 namespace conclave::server {
@@ -124,12 +125,22 @@ bool SpaceWatch::HasRoomFor(uint64_t bytes) {
   return false;
 }
 
+// A committed delete that exhausts the memory would end every member, and again at each restart.
+template <typename Request>
+absl::Status SpaceWatch::CheckDeletesOf(const Request& request) const {
+  const uint64_t memory = options_.delete_memory_bytes;
+  if (store_space_->HasReserve() && DeleteMemoryMax(*store_) <= memory) return absl::OkStatus();
+  const DeleteSize size = EstimateDelete(*store_, request);
+  const absl::Status on_disk = store_space_->CheckDeletedKeys(size.keys);
+  return on_disk.ok() ? CheckDeleteMemory(size, memory) : on_disk;
+}
+
 absl::Status SpaceWatch::CheckDelete(const etcdserverpb::DeleteRangeRequest& request) const {
-  return store_space_->CheckDelete(request);
+  return CheckDeletesOf(request);
 }
 
 absl::Status SpaceWatch::CheckDelete(const etcdserverpb::TxnRequest& request) const {
-  return store_space_->CheckDelete(request);
+  return CheckDeletesOf(request);
 }
 
 // Between this and the quota nothing is raised and nothing lifted, or the alarm would come and go

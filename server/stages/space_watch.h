@@ -34,7 +34,8 @@ struct SpaceWatchOptions {
   // How long there must have been enough before the alarm ends, or it would come and go each second
   // where somebody else fills the disk.
   Duration calm = Seconds(5);
-  uint64_t quota_bytes = 0;  // of Store::KeptBytes; 0: none
+  uint64_t quota_bytes = 0;                   // of Store::KeptBytes; 0: none
+  uint64_t delete_memory_bytes = UINT64_MAX;  // that one request may take (delete_size.h)
 };
 
 enum class SpaceNews {
@@ -71,11 +72,14 @@ class SpaceWatch {
   // Whether the store may come to keep `bytes` more. If not, and it is nearly full, the alarm is
   // raised. What is under way in the log is not counted: the store may pass its quota by that.
   bool HasRoomFor(uint64_t bytes);
-  // Returns ResourceExhausted if the disk cannot take the rows that this delete would write.
+  // Returns ResourceExhausted if the disk cannot take the rows that this delete would write, and
+  // InvalidArgument if they would take too much memory.
   absl::Status CheckDelete(const etcdserverpb::DeleteRangeRequest& request) const;
   absl::Status CheckDelete(const etcdserverpb::TxnRequest& request) const;
 
  private:
+  template <typename Request>
+  absl::Status CheckDeletesOf(const Request& request) const;
   void LookLater();
   void Look();
   void OnLooked(const std::vector<uint64_t>& free_bytes, uint64_t unflushed);

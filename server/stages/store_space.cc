@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/space_survey.h"
 #include "raft/base/text.h"
@@ -20,31 +19,6 @@ constexpr uint64_t kFreeBytesForReclaim = 32 << 20;
 constexpr Duration kReclaimRetry = Seconds(10);
 // A delete of this size fits into the write buffer, even on a disk without any space.
 constexpr uint64_t kAlwaysDeletableBytes = 1 << 20;
-
-int64_t KeysDeletedBy(const kv::Store& store, const etcdserverpb::DeleteRangeRequest& request) {
-  if (request.range_end().empty()) return 0;
-  etcdserverpb::RangeRequest range;
-  range.set_key(request.key());
-  range.set_range_end(request.range_end());
-  range.set_count_only(true);
-  etcdserverpb::RangeResponse response;
-  // A cache miss omits only some keys of the first and the last bucket.
-  const kv::CachedOnly cached_only;
-  return store.Range(range, &response).ok() ? response.count() : 0;
-}
-
-int64_t KeysDeletedBy(const kv::Store& store, const etcdserverpb::TxnRequest& request) {
-  int64_t most = 0;
-  for (const auto* branch : {&request.success(), &request.failure()}) {
-    int64_t keys = 0;
-    for (const etcdserverpb::RequestOp& op : *branch) {
-      if (op.has_request_delete_range()) keys += KeysDeletedBy(store, op.request_delete_range());
-      if (op.has_request_txn()) keys += KeysDeletedBy(store, op.request_txn());
-    }
-    most = std::max(most, keys);
-  }
-  return most;
-}
 
 }  // namespace
 
@@ -112,15 +86,8 @@ void StoreSpace::SurveyIfNeeded() {
   });
 }
 
-absl::Status StoreSpace::CheckDelete(const etcdserverpb::DeleteRangeRequest& request) const {
-  return cleanup_ <= free_ ? absl::OkStatus() : CheckDeletedKeys(KeysDeletedBy(*store_, request));
-}
-
-absl::Status StoreSpace::CheckDelete(const etcdserverpb::TxnRequest& request) const {
-  return cleanup_ <= free_ ? absl::OkStatus() : CheckDeletedKeys(KeysDeletedBy(*store_, request));
-}
-
 absl::Status StoreSpace::CheckDeletedKeys(int64_t keys) const {
+  if (HasReserve()) return absl::OkStatus();
   const uint64_t bytes_per_key = 1 + survey_.cleanup / std::max<int64_t>(survey_.keys, 1);
   const uint64_t keys_max = 1 + std::max(free_ / 2, kAlwaysDeletableBytes) / bytes_per_key;
   if (std::cmp_less_equal(keys, keys_max)) return absl::OkStatus();

@@ -13,7 +13,6 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "kvstore/engine/engine.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "kvstore/store.h"
 #include "raft/base/executor.h"
 #include "raft/base/time.h"
@@ -66,9 +65,10 @@ class StoreSpace {
   int64_t LowDiskHeadroom() const;
   // Returns true while the reserve is being estimated again.
   bool surveying() const { return surveying_; }
+  // Returns true if the disk has the space to delete all keys at once.
+  bool HasReserve() const { return cleanup_ <= free_; }
   // Returns ResourceExhausted if the reserve is missing and the delete is too large for the disk.
-  absl::Status CheckDelete(const etcdserverpb::DeleteRangeRequest& request) const;
-  absl::Status CheckDelete(const etcdserverpb::TxnRequest& request) const;
+  absl::Status CheckDeletedKeys(int64_t keys) const;
 
   // Has the disk space of the history up to the compacted `revision` freed. Returns true once the
   // headroom includes that space, or if the disk is short and freeing it has failed.
@@ -90,7 +90,6 @@ class StoreSpace {
   void SurveyIfNeeded();
   void MeasureLeftovers();
   void ReclaimIfNeeded();
-  absl::Status CheckDeletedKeys(int64_t keys) const;
 
   const kv::Store* const store_;
   const uint64_t quota_;
