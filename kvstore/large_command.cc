@@ -18,6 +18,9 @@ namespace {
 
 // Copying this many bytes takes about as long as deleting a short key.
 constexpr size_t kBytesPerKey = 1024;
+// A large command first waits for the flush of this many buffered bytes. Otherwise two large
+// deletes in a row would be in memory together.
+constexpr uint64_t kBufferedBytesMax = 16 << 20;
 
 // Lets a store open on a view. That store must not write.
 class ReadOnlyEngine final : public Engine {
@@ -99,7 +102,14 @@ ColdRead MvccStore::StartLarge() const {
   large_->started = true;
   StoreOptions options = options_;
   options.record_cache_bytes = 0;
-  return [large = large_, engine = engine_, view = engine_->NewView(), options] {
+  const bool flushes = engine_->BufferedBytes() > kBufferedBytesMax;
+  return [large = large_, engine = engine_, view = flushes ? nullptr : engine_->NewView(),
+          options]() mutable {
+    if (view == nullptr) {
+      // A view would keep the buffer in memory. Nothing is written until the command has finished.
+      engine->Flush();
+      view = engine->NewView();
+    }
     ReadOnlyEngine frozen(view.get());
     WriteBatch batch = MvccStore(&frozen, options).RunLarge(*large);
     large->write = engine->PrepareWrite(std::move(batch));

@@ -103,6 +103,22 @@ Bytes RandomCommand(RandomRequests& requests, const Store& store) {
   }
 }
 
+TEST(LargeCommand, WaitsForTheFlushOfALargeBuffer) {
+  LevelDbOptions engine = TestEngineOptions();
+  engine.write_buffer_bytes = 64 << 20;
+  for (const size_t megabytes : {1, 20}) {
+    TestStore store(EngineKind::kLevelDb, WithLimit(kLimit), engine);
+    Fill(store, "a", kLimit);
+    ASSERT_TRUE(store.Put("other", std::string(megabytes << 20, 'v')).ok());
+    ASSERT_FALSE(Try(store, DeleteOf("a")).has_value());
+    ASSERT_TRUE(RunDeferred(store, DeleteOf("a")));
+    EXPECT_EQ(store.engine().BufferedBytes() == 0, megabytes == 20);
+    EXPECT_TRUE(Finish(store, DeleteOf("a")).status.ok());
+    store->Commit();
+    EXPECT_EQ(store->Stats().keys, 1);
+  }
+}
+
 TEST(LargeCommand, GivesTheResultsAndHashesOfAnOrdinaryCommand) {
   TestStore ordinary;
   TestStore deferring(EngineKind::kLevelDb, WithLimit(2));

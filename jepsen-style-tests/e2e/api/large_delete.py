@@ -13,6 +13,9 @@ from e2e.support import memory, rpc, settings
 
 KEYS = {"key": b"key", "range_end": b"kez"}
 KEEPALIVE_MAX_S = 0.1
+# As in docs/operations/sizing.md, for keys of 15 bytes. The member's limit on deletes relies on this figure.
+MEMORY_PER_KEY = 300 + 11 * 15
+CACHE_BYTES = 80 * memory.MIB
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -83,6 +86,7 @@ def main(options: argparse.Namespace) -> None:
         wait_for_delete(replica, options.keys)
         done.set()
         print(f"{options.keys} keys deleted in {elapsed:.1f} s, slowest keepalive {renewals.result() * 1000:.0f} ms, {peak}")
+        assert peak.growth < options.keys * MEMORY_PER_KEY + CACHE_BYTES, "the delete took more memory than the member estimates"
         hashes = {stack.enter_context(connect(member)).call("Maintenance.HashKV", revision=revision).hash for member in cluster.members}
         assert len(hashes) == 1, hashes
         assert client.call("Maintenance.Status").raftTerm == lease.header.raft_term, "the leader has changed"
