@@ -49,7 +49,7 @@ class Cluster:
     `faults` can do all that it offers; clients then find the members from `client_port` on, if it is given. With `steady`
     a stall of the machine causes no election, and the cluster is slow to replace a leader that hangs. `tls` may be a function
     that makes the certificates in the cluster's directory. With `zookeeper` each member has a plain-text ZooKeeper listener,
-    which bypasses the relay."""
+    whose clients pass the relay too."""
 
     def __init__(self, binary: Binary, size: int = 1, keep: bool = False, flags: tuple[str, ...] = (),
                  parent: str | None = None, tls: Tls | Callable[[str], Tls] | None = None,
@@ -72,7 +72,7 @@ class Cluster:
         self._client_port = client_port
         self._steady = steady
         self._with_zookeeper = zookeeper
-        self._zookeeper_ports: list[int] = []
+        self._zookeeper_ports: list[int] = []  # those that clients use
         self._zookeeper_tls: ssl.SSLContext | None = None
         self.faults = Faults(self.members, binary, links)
 
@@ -134,12 +134,15 @@ class Cluster:
             member.cluster_flags = flags
 
     def _add_zookeeper_listeners(self) -> None:
-        ports = reserve_ports(self.size)
+        ports = reserve_ports(2 * self.size if self._with_links else self.size)
         self._ports += ports
-        self._zookeeper_ports = [port.number for port in ports]
+        listeners = [port.number for port in ports[:self.size]]
+        self._zookeeper_ports = [port.number for port in ports[-self.size:]]
         scheme = "http" if self._zookeeper_tls is None else "https"
-        for member, port in zip(self.members, self._zookeeper_ports, strict=True):
-            member.cluster_flags = [*member.cluster_flags, f"--listen-zookeeper-urls={scheme}://{HOST}:{port}"]
+        for member, listener, port in zip(self.members, listeners, self._zookeeper_ports, strict=True):
+            member.cluster_flags = [*member.cluster_flags, f"--listen-zookeeper-urls={scheme}://{HOST}:{listener}"]
+            if self._with_links:
+                self.faults.forward_zookeeper(member, port, listener)
 
     def _add_faults(self) -> None:
         self.faults = Faults(self.members, self.binary, self._with_links)
@@ -163,7 +166,7 @@ class Cluster:
 
     @property
     def zookeeper_connect_string(self) -> str:
-        """The addresses of the ZooKeeper listeners, separated by commas. Empty without `zookeeper`."""
+        """The addresses for ZooKeeper clients, separated by commas. Empty without `zookeeper`."""
         return ",".join(f"{HOST}:{port}" for port in self._zookeeper_ports)
 
     @property

@@ -8,11 +8,11 @@ from collections.abc import Callable
 
 from cluster import interceptor
 from cluster.binary import Binary
-from cluster.links import CLIENTS, RELAY, ClientProgram, Links
+from cluster.links import CLIENTS, RELAY, ClientProgram, Impact, Links
 from cluster.member import Member
 from cluster.power_loss import roll_back
 from cluster.preload import LIBRARY, Preload
-from cluster.programs import find_beside
+from cluster.programs import find_beside, find_own
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
 ENDS_WITHIN_S = 0.5  # after an error of its disk
@@ -42,7 +42,7 @@ class Faults:
     def equip(self, directory: str, ports: list[int]) -> None:
         """Puts between and into the members what faults of links, disks and clocks need, before they start. Takes two free ports
         a member."""
-        self._links = Links(find_beside(self._binary.path, RELAY), os.path.join(directory, "links.log"))
+        self._links = Links(find_own(RELAY) or find_beside(self._binary.path, RELAY), os.path.join(directory, "links.log"))
         for member, for_clients, for_member in zip(self._members, ports[::2], ports[1::2], strict=True):
             self._links.stand_before(member, for_clients, for_member)
             if self.why_not("slow_disk") is None:
@@ -52,6 +52,10 @@ class Faults:
                 self._preloads[member.name] = preload
                 if library is None:
                     member.wrapper = interceptor.WRAPPER
+
+    def forward_zookeeper(self, member: Member, port: int, listens_at: int) -> None:
+        """Puts the relay at `port`, in front of the member's ZooKeeper listener. Faults of clients then reach its connections."""
+        self._relay("cut_clients").forward_zookeeper(member.name, (port, listens_at))
 
     def close(self) -> None:
         """To be called when the members have ended."""
@@ -161,6 +165,10 @@ class Faults:
     def lose_program_answers(self, program: ClientProgram, begins: bool = True) -> None:
         """Members execute the program's requests, but each answer is discarded and its connection is then reset."""
         self._change_program("lose_program_answers", program, begins, "gets no answers", "loses_answers")
+
+    def take_impact(self, program: str) -> Impact:
+        """Returns what these three faults have done to the program of this name since the last call."""
+        return self._relay("cut_program").take_impact(program)
 
     def _change_program(self, fault: str, program: ClientProgram, begins: bool, how: str, switch: str) -> None:
         if self._relay(fault).change_program(program, switch, begins):

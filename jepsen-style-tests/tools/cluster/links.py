@@ -1,12 +1,14 @@
 """The links of a cluster: the program conclave-links stands between its members, and between them and their clients."""
 
+import base64
 import collections
+import dataclasses
 import functools
 import json
 import subprocess
 import threading
 from collections.abc import Callable
-from typing import Protocol
+from typing import Any, Protocol
 
 from cluster.member import Member
 
@@ -26,6 +28,16 @@ class ClientProgram(Protocol):
         """The pid of its latest process."""
 
 
+@dataclasses.dataclass(frozen=True)
+class Impact:
+    """What the faults of a program have done to its connections."""
+
+    cut: bool
+    disconnected: bool
+    lost_answers: bool
+    unanswered: bytes  # the first bytes that it sent on connections that lost answers
+
+
 class Links:
     """The running relay. It ends with this process, however that ends. Any thread may change links."""
 
@@ -37,8 +49,8 @@ class Links:
                 ["setpriv", "--pdeathsig", "KILL", "--", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
                 text=True, bufsize=1, start_new_session=True)
 
-    def _tell(self, command: dict[str, object]) -> None:
-        """Returns once the relay has done it; raises OSError when it cannot."""
+    def _tell(self, command: dict[str, object]) -> dict[str, Any]:
+        """Returns the answer once the relay has done it; raises OSError when it cannot."""
         assert self._process.stdin is not None and self._process.stdout is not None
         with self._turn:
             try:
@@ -48,9 +60,10 @@ class Links:
                 answer = ""
         if not answer:
             raise OSError(f"conclave-links exited with status {self._process.wait()}")
-        said = json.loads(answer)
+        said: dict[str, Any] = json.loads(answer)
         if not said["ok"]:
             raise OSError(f"conclave-links: {said['error']}")
+        return said
 
     @property
     def pid(self) -> int:
@@ -59,6 +72,10 @@ class Links:
     def forward(self, member: str, clients: tuple[int, int], peers: tuple[int, int]) -> None:
         """Listens on the first port of each pair, and forwards its connections to the second. Raises OSError."""
         self._tell({"do": "add", "member": member, "clients": clients, "peers": peers})
+
+    def forward_zookeeper(self, member: str, clients: tuple[int, int]) -> None:
+        """Does the same for the member's ZooKeeper port."""
+        self._tell({"do": "add_zookeeper", "member": member, "clients": clients})
 
     def stand_before(self, member: Member, for_clients: int, for_member: int) -> None:
         """Takes two ports: from now on clients reach the member through `for_clients`, and the other members through the port
@@ -87,6 +104,11 @@ class Links:
     def _set_session(self, program: str, session: int) -> None:
         faults = {fault: count > 0 for fault, count in self._program_faults[program].items()}
         self._tell({"do": "program", "name": program, "session": session} | faults)
+
+    def take_impact(self, program: str) -> Impact:
+        """Returns what the program's faults have done since the last call."""
+        said = self._tell({"do": "take_impact", "name": program})
+        return Impact(said["cut"], said["disconnected"], said["lost_answers"], base64.b64decode(said["unanswered"]))
 
     def reset(self, member: str) -> None:
         """Resets the member's present connections."""

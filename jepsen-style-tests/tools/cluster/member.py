@@ -40,7 +40,7 @@ class Member:
         self.cluster_flags: list[str] = []
         self.wrapper: tuple[str, ...] = ()  # a command that runs the program, whichever it is
         self.environment: dict[str, str] = {}  # beside this process's own
-        self.on_start: Callable[[int], None] | None = None  # told the process id at each start
+        self.on_start: Callable[[int], None] | None = None  # told 0 before each start, and then the process id
         self._process: subprocess.Popen | None = None
 
     @property
@@ -86,6 +86,8 @@ class Member:
             *self.cluster_flags,
             *self.binary.log_flags(),
         ]
+        if self.on_start is not None:
+            self.on_start(0)
         # A session of its own: Ctrl-C is for the test, which then ends its members in order.
         with open(self.log_path, "ab") as log:
             self._process = subprocess.Popen(

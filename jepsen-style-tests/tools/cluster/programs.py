@@ -2,17 +2,27 @@
 
 import os
 import shutil
+import sys
 
 _MODULES = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(os.path.dirname(os.path.dirname(_MODULES)), "build", "release", "bin")
 
 
+def _places_beside(program: str) -> tuple[str, ...]:
+    folder = os.path.dirname(os.path.abspath(program))
+    return folder, os.path.join(os.path.dirname(folder), "lib", "conclave")
+
+
+def find_own(name: str) -> str | None:
+    """Returns the file `name` of the running tool's build or installation, if it has one. The server may be of another release."""
+    paths = (os.path.join(place, name) for place in (*_places_beside(os.path.realpath(sys.argv[0])), os.path.dirname(_MODULES)))
+    return next(filter(os.path.isfile, paths), None)
+
+
 def find_beside(program: str, name: str) -> str:
     """The file `name` that belongs to the same build or installation as `program`, or as this module, else that of this
     checkout's release build or the one on PATH; raises FileNotFoundError when there is none."""
-    folder = os.path.dirname(os.path.abspath(program))
-    installed = os.path.join(os.path.dirname(folder), "lib", "conclave")
-    for place in (folder, installed, os.path.dirname(_MODULES), BUILD):
+    for place in (*_places_beside(program), os.path.dirname(_MODULES), BUILD):
         if os.path.isfile(os.path.join(place, name)):
             return os.path.join(place, name)
     found = shutil.which(name)

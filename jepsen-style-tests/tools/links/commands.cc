@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/escaping.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
 #include "raft/base/text.h"
@@ -27,6 +28,19 @@ absl::Status Add(const json& command, Relay* relay) {
   return relay->AddPeerPort(member, peers.first, peers.second).status();
 }
 
+absl::Status AddZooKeeper(const json& command, Relay* relay) {
+  const Ports clients = command.at("clients").get<Ports>();
+  return relay->AddZooKeeperPort(command.at("member"), clients.first, clients.second).status();
+}
+
+void TakeImpact(const json& command, Relay* relay, json* answer) {
+  const ProgramImpact impact = relay->TakeImpact(command.at("name"));
+  (*answer)["cut"] = impact.cut;
+  (*answer)["disconnected"] = impact.disconnected;
+  (*answer)["lost_answers"] = impact.lost_answers;
+  (*answer)["unanswered"] = absl::Base64Escape(impact.unanswered);
+}
+
 absl::Status Change(const json& command, Relay* relay) {
   const std::string from = command.at("from");
   const std::string to = command.at("to");
@@ -44,9 +58,10 @@ absl::Status Change(const json& command, Relay* relay) {
   return absl::OkStatus();
 }
 
-absl::Status Run(const json& command, Relay* relay) {
+absl::Status Run(const json& command, Relay* relay, json* answer) {
   const std::string what = command.at("do");
   if (what == "add") return Add(command, relay);
+  if (what == "add_zookeeper") return AddZooKeeper(command, relay);
   if (what == "link") return Change(command, relay);
   if (what == "process") {
     relay->SetProcess(command.at("member"), command.at("pid"));
@@ -55,6 +70,8 @@ absl::Status Run(const json& command, Relay* relay) {
                       {.cut = command.value("cut", false),
                        .disconnected = command.value("disconnected", false),
                        .loses_answers = command.value("loses_answers", false)});
+  } else if (what == "take_impact") {
+    TakeImpact(command, relay, answer);
   } else if (what == "reset") {
     relay->Reset(command.at("member"));
   } else if (what == "heal") {
@@ -70,7 +87,7 @@ absl::Status Run(const json& command, Relay* relay) {
 std::string Obey(std::string_view line, Relay* relay) {
   json answer = {{"ok", true}};
   try {
-    const absl::Status status = Run(json::parse(line), relay);
+    const absl::Status status = Run(json::parse(line), relay, &answer);
     if (!status.ok()) answer = {{"ok", false}, {"error", MessageOf(status)}};
   } catch (const json::exception& wrong) {
     answer = {{"ok", false}, {"error", wrong.what()}};

@@ -9,11 +9,13 @@ namespace {
 
 constexpr size_t kHandshakeBytesMax = 256 << 10;
 constexpr size_t kFrameHeaderBytes = 9;
+constexpr size_t kZooKeeperLengthBytes = 4;
 constexpr size_t kRecordHeaderBytes = 5;
 constexpr char kHandshakeRecord = 22;
 constexpr char kEncryptedRecord = 23;
-// A record with HTTP/2's SETTINGS is no larger than this. A session ticket is larger.
-constexpr size_t kSettingsRecordBytesMax = 120;
+// A record with HTTP/2's SETTINGS or ZooKeeper's ConnectResponse is no larger than this. A session
+// ticket is larger.
+constexpr size_t kGreetingRecordBytesMax = 120;
 
 size_t BigEndian(std::string_view bytes) {
   size_t number = 0;
@@ -64,9 +66,17 @@ size_t Handshake::OnMemberBytes(std::string_view bytes) {
 }
 
 std::optional<size_t> Handshake::Size() const {
+  const bool is_zookeeper = protocol_ == Protocol::kZooKeeper;
   if (from_client_.starts_with(kHandshakeRecord)) {
-    if (!tls_size_.has_value() || !WaitsForSettings(from_client_)) return tls_size_;
-    return EndOfEncryptedRecord(from_member_, *tls_size_, kSettingsRecordBytesMax);
+    if (!tls_size_.has_value()) return std::nullopt;
+    if (!is_zookeeper && !WaitsForSettings(from_client_)) return tls_size_;
+    return EndOfEncryptedRecord(from_member_, *tls_size_, kGreetingRecordBytesMax);
+  }
+  // ZooKeeper's handshake is the first frame, which creates or resumes the session.
+  if (is_zookeeper) {
+    if (from_member_.size() < kZooKeeperLengthBytes) return std::nullopt;
+    return kZooKeeperLengthBytes +
+           BigEndian(std::string_view(from_member_).substr(0, kZooKeeperLengthBytes));
   }
   // HTTP/1 has no handshake. In HTTP/2 it is the first frame, and the server may speak first.
   if (!from_client_.empty() && !from_client_.starts_with("PRI ")) return 0;

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "raft/base/random.h"
 #include "raft/base/time.h"
@@ -28,6 +29,16 @@ struct ProgramFaults {
   bool loses_answers = false;
 
   friend bool operator==(const ProgramFaults&, const ProgramFaults&) = default;
+};
+
+// What the faults of one client program have done to its connections.
+struct ProgramImpact {
+  static constexpr size_t kUnansweredBytesMax = 256 << 10;
+
+  bool cut = false;           // a connection was silenced
+  bool disconnected = false;  // a connection was reset
+  bool lost_answers = false;  // bytes of a member were discarded
+  std::string unanswered;     // the first bytes that it sent on connections that lost answers
 };
 
 class Link {

@@ -15,6 +15,10 @@ namespace {
 // member gets this long to execute the request before the connection is reset.
 constexpr Duration kResetAfterLoss = Milliseconds(300);
 
+void AppendUnanswered(std::string_view bytes, std::string* to) {
+  to->append(bytes.substr(0, ProgramImpact::kUnansweredBytesMax - to->size()));
+}
+
 }  // namespace
 
 void ResetOnClose(int socket) {
@@ -56,9 +60,11 @@ void Passage::End::OnReady(server::IoEvents events) {
 }
 
 Passage::Passage(server::EventLoop* loop, server::ScopedFd dialling, server::ScopedFd wanted,
-                 LinkPair links, Random* random, absl::AnyInvocable<void()> ended)
+                 LinkPair links, Protocol protocol, Random* random,
+                 absl::AnyInvocable<void()> ended)
     : loop_(loop),
       links_(links),
+      protocol_(protocol),
       ended_(std::move(ended)),
       there_(loop, dialling.get(), wanted.get(), links.there, random,
              [this](std::string_view bytes) { return FilterRequests(bytes); }),
@@ -83,23 +89,36 @@ void Passage::ResetBothOnClose() {
 std::string_view Passage::FilterRequests(std::string_view bytes) {
   has_traffic_ = true;
   if (handshake_.has_value()) handshake_->OnClientBytes(bytes);
+  if (impact_ != nullptr) AppendUnanswered(bytes, &requests_);
   return bytes;
 }
 
 std::string_view Passage::FilterAnswers(std::string_view bytes) {
   has_traffic_ = true;
   // A stream with a gap must never continue.
-  if (reset_at_ != kNever) return {};
+  if (reset_at_ != kNever) {
+    RecordLostAnswer();
+    return {};
+  }
   if (!loses_answers_) return bytes;
   const size_t passed = handshake_.has_value() ? handshake_->OnMemberBytes(bytes) : 0;
   if (passed < bytes.size()) {
     reset_at_ = loop_->Now() + kResetAfterLoss;
     back_.EndWithReset();
+    RecordLostAnswer();
   }
   return bytes.substr(0, passed);
 }
 
-void Passage::OnFaultsChanged(const ProgramFaults& program) {
+void Passage::RecordLostAnswer() {
+  if (impact_ == nullptr) return;
+  impact_->lost_answers = true;
+  AppendUnanswered(std::exchange(requests_, {}), &impact_->unanswered);
+}
+
+void Passage::OnFaultsChanged(const ProgramFaults& program, ProgramImpact* impact) {
+  impact_ = program.loses_answers ? impact : nullptr;
+  if (impact_ == nullptr) requests_.clear();
   there_.SetCut(program.cut);
   back_.SetCut(program.cut);
   cut_ = program.cut || links_.IsCut();
@@ -108,7 +127,7 @@ void Passage::OnFaultsChanged(const ProgramFaults& program) {
     handshake_.reset();
     if (reset_at_ != kNever) reset_at_ = loop_->Now();
   } else if (!has_traffic_) {
-    handshake_.emplace();
+    handshake_.emplace(protocol_);
   }
   if (links_.there->IsWhole()) there_.StopWaiting();
   if (links_.back->IsWhole()) back_.StopWaiting();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
@@ -24,11 +25,12 @@ class Passage {
   // `ended` runs once, when neither direction has anything left to do; it must not destroy the
   // passage.
   Passage(server::EventLoop* loop, server::ScopedFd dialling, server::ScopedFd wanted,
-          LinkPair links, Random* random, absl::AnyInvocable<void()> ended);
+          LinkPair links, Protocol protocol, Random* random, absl::AnyInvocable<void()> ended);
   ~Passage();
 
-  // Applies the present faults of the links, and those of the program that dialled.
-  void OnFaultsChanged(const ProgramFaults& program);
+  // Applies the present faults of the links, and those of the program that dialled. Records the
+  // answers that this program loses in `impact`, which may be null if it has no faults.
+  void OnFaultsChanged(const ProgramFaults& program, ProgramImpact* impact);
   // Makes the destructor reset both sockets.
   void ResetBothOnClose();
 
@@ -55,11 +57,13 @@ class Passage {
 
   std::string_view FilterRequests(std::string_view bytes);
   std::string_view FilterAnswers(std::string_view bytes);
+  void RecordLostAnswer();
   // After anything has happened: watches, waits for, and ends what is to be.
   void Update();
 
   server::EventLoop* const loop_;
   const LinkPair links_;
+  const Protocol protocol_;
   absl::AnyInvocable<void()> ended_;
   Flow there_;
   Flow back_;
@@ -70,6 +74,8 @@ class Passage {
   bool cut_ = false;
   bool has_traffic_ = false;
   bool loses_answers_ = false;
+  ProgramImpact* impact_ = nullptr;     // only while the program loses answers
+  std::string requests_;                // sent meanwhile, and not yet in `impact_`
   std::optional<Handshake> handshake_;  // only if answers are lost from the first byte on
   Instant reset_at_ = kNever;           // set when the first bytes are discarded
 };

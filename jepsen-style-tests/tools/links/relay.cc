@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -50,7 +51,7 @@ class Relay::Connection {
     const uint64_t inode = InodeOfOtherEnd(dialling_.get());
     if (inode == 0) return End();  // it has closed the connection already
     const std::optional<std::string> from = OwnerOf(inode, relay_->processes_);
-    if (!from.has_value() && ++asked_ < kAskedMax) {
+    if (!from.has_value() && relay_->IsMemberStarting() && ++asked_ < kAskedMax) {
       timer_ = relay_->loop_->RunAt(relay_->loop_->Now() + kAskAgainAfter, [this] {
         timer_ = 0;
         FindDialler();
@@ -70,10 +71,13 @@ class Relay::Connection {
   bool has_begun() const { return links_.there != nullptr; }
   bool Involves(const std::string& member) const { return member == member_ || member == from_; }
   bool IsOfUnknownClient() const {
-    return kind_ == PortKind::kForClients && !program_.has_value() && ended_ != nullptr;
+    return kind_ != PortKind::kForPeers && !program_.has_value() && ended_ != nullptr;
   }
   uint64_t InodeOfDialler() const { return InodeOfOtherEnd(dialling_fd_); }
-  void SetProgram(const std::string& name) { program_ = name; }
+  void SetProgram(const std::string& name) {
+    program_ = name;
+    impact_ = &relay_->impacts_[name];
+  }
 
   void Reset() {
     if (timer_ != 0) relay_->loop_->CancelTimer(std::exchange(timer_, 0));
@@ -88,8 +92,12 @@ class Relay::Connection {
   void OnFaultsChanged() {
     if (!has_begun() || ended_ == nullptr) return;
     const ProgramFaults program = FaultsOfProgram();
+    if (impact_ != nullptr) {
+      impact_->cut |= program.cut;
+      impact_->disconnected |= program.disconnected;
+    }
     if (program.disconnected) return Reset();
-    if (passage_.has_value()) return passage_->OnFaultsChanged(program);
+    if (passage_.has_value()) return passage_->OnFaultsChanged(program, impact_);
     if (connector_ != nullptr) return;
     if (links_.IsCut() || program.cut) {
       was_cut_ = true;
@@ -113,9 +121,11 @@ class Relay::Connection {
       ResetOnClose(dialling_.get());
       return End();
     }
-    passage_.emplace(relay_->loop_, std::move(dialling_), *std::move(wanted), links_,
+    const Protocol protocol =
+        kind_ == PortKind::kForZooKeeper ? Protocol::kZooKeeper : Protocol::kHttp;
+    passage_.emplace(relay_->loop_, std::move(dialling_), *std::move(wanted), links_, protocol,
                      &relay_->random_, [this] { End(); });
-    passage_->OnFaultsChanged(FaultsOfProgram());
+    passage_->OnFaultsChanged(FaultsOfProgram(), impact_);
   }
 
   void End() {
@@ -133,6 +143,7 @@ class Relay::Connection {
   TimerId timer_ = 0;
   std::string from_;
   std::optional<std::string> program_;
+  ProgramImpact* impact_ = nullptr;  // set together with `program_`
   LinkPair links_;
   bool was_cut_ = false;
   std::unique_ptr<server::Connector> connector_;
@@ -151,6 +162,11 @@ absl::StatusOr<uint16_t> Relay::AddClientPort(const std::string& member, uint16_
 absl::StatusOr<uint16_t> Relay::AddPeerPort(const std::string& member, uint16_t port,
                                             uint16_t listens_at) {
   return AddPort(PortKind::kForPeers, member, port, listens_at);
+}
+
+absl::StatusOr<uint16_t> Relay::AddZooKeeperPort(const std::string& member, uint16_t port,
+                                                 uint16_t listens_at) {
+  return AddPort(PortKind::kForZooKeeper, member, port, listens_at);
 }
 
 absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member, uint16_t port,
@@ -184,6 +200,11 @@ void Relay::Accept(PortKind kind, const std::string& member, const server::Socke
   });
 }
 
+bool Relay::IsMemberStarting() const {
+  return std::any_of(processes_.begin(), processes_.end(),
+                     [](const auto& process) { return process.second == 0; });
+}
+
 void Relay::FindPrograms(bool of_all) {
   std::map<pid_t, std::string> names;
   std::set<pid_t> sessions;
@@ -212,6 +233,10 @@ void Relay::SetProgram(const std::string& name, pid_t session, const ProgramFaul
   }
   FindPrograms(/*of_all=*/true);
   TellConnections();
+}
+
+ProgramImpact Relay::TakeImpact(const std::string& name) {
+  return std::exchange(impacts_[name], {});
 }
 
 void Relay::Reset(const std::string& member) {

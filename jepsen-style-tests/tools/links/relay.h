@@ -40,7 +40,11 @@ class Relay {
                                          uint16_t listens_at);
   absl::StatusOr<uint16_t> AddPeerPort(const std::string& member, uint16_t port,
                                        uint16_t listens_at);
-  // Who dials a peer port is known by its process.
+  // ZooKeeper's clients share the links and faults of the other clients.
+  absl::StatusOr<uint16_t> AddZooKeeperPort(const std::string& member, uint16_t port,
+                                            uint16_t listens_at);
+  // Who dials a peer port is known by its process. A pid of 0 announces a start: connections of
+  // unknown processes wait until the pid is set. At other times they pass at once, without faults.
   void SetProcess(const std::string& member, pid_t pid) { processes_[member] = pid; }
 
   LinkFaults FaultsOf(const std::string& from, const std::string& to);
@@ -48,6 +52,8 @@ class Relay {
   // Sets the faults of a client program, which consists of all processes of `session`. A session of
   // 0 announces a restart: new client connections wait until the new session is set.
   void SetProgram(const std::string& name, pid_t session, const ProgramFaults& faults);
+  // Returns what the program's faults have done since the last call.
+  ProgramImpact TakeImpact(const std::string& name);
   // Resets the member's present connections, with clients and with peers.
   void Reset(const std::string& member);
   // Makes every link whole, and ends the faults of all programs.
@@ -55,7 +61,7 @@ class Relay {
 
  private:
   class Connection;
-  enum class PortKind { kForClients, kForPeers };
+  enum class PortKind { kForClients, kForZooKeeper, kForPeers };
   struct Program {
     pid_t session = 0;
     ProgramFaults faults;
@@ -66,6 +72,7 @@ class Relay {
   void Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
               server::ScopedFd dialling);
   LinkPair LinksBetween(const std::string& from, const std::string& to);
+  bool IsMemberStarting() const;
   // Finds the programs of the client connections that wait for it, or of all that have none, and
   // lets the waiting ones proceed.
   void FindPrograms(bool of_all);
@@ -76,6 +83,7 @@ class Relay {
   std::map<std::string, pid_t> processes_;
   // Only those with faults, so that connections cost no search while there is none.
   std::map<std::string, Program> programs_;
+  std::map<std::string, ProgramImpact> impacts_;  // never erased, because passages point to them
   bool search_posted_ = false;
   std::map<std::pair<std::string, std::string>, Link> links_;  // from and to
   std::vector<std::unique_ptr<server::Listener>> listeners_;

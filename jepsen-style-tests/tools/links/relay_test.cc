@@ -189,6 +189,21 @@ TEST_F(RelayTest, LinksBelongToWhoDials) {
   EXPECT_FALSE(accepted_.valid()) << "another member's";
 }
 
+TEST_F(RelayTest, AnUnknownPeerWaitsOnlyWhileAMemberStarts) {
+  relay_.SetProcess("m1", ::getppid());
+  Connect();
+  accepted_.Reset();
+  relay_.SetFaults("m2", "m0", {.cut = true});
+  relay_.SetProcess("m2", 0);
+  dialled_ = Dial(peer_port_);
+  EXPECT_FALSE(accepted_.valid());
+  relay_.SetProcess("m2", ::getpid());
+  loop_.Skip(Milliseconds(10));
+  EXPECT_FALSE(accepted_.valid()) << "it has the faults of the member that has started";
+  relay_.Heal();
+  EXPECT_TRUE(loop_.RunUntil([&] { return accepted_.valid(); }));
+}
+
 TEST_F(RelayTest, ResetEndsOnlyThePresentConnectionsOfTheMember) {
   for (const char* member : {"m0", "m1"}) {
     accepted_.Reset();
@@ -250,6 +265,22 @@ TEST(HandshakeTest, OverTlsOnlyGrpcClientsGetTheSettings) {
     }
     EXPECT_EQ(passed, grpc ? greeting.size() : 0u);
   }
+}
+
+TEST(HandshakeTest, ZooKeeperClientsGetTheirSession) {
+  const std::string session = std::string("\0\0\0\7", 4) + "session";
+  Handshake plain(Protocol::kZooKeeper);
+  plain.OnClientBytes(std::string("\0\0\0\7", 4) + "connect");
+  EXPECT_EQ(plain.OnMemberBytes(session.substr(0, 2)), 2u);
+  EXPECT_EQ(plain.OnMemberBytes(session.substr(2) + "answer"), session.size() - 2);
+
+  Handshake tls(Protocol::kZooKeeper);
+  const std::string flight = TlsRecord(22, "hello") + TlsRecord(23, "finished");
+  const std::string greeting = TlsRecord(23, std::string(200, 't')) + TlsRecord(23, session);
+  tls.OnClientBytes(TlsRecord(22, "hello"));
+  EXPECT_EQ(tls.OnMemberBytes(flight), flight.size());
+  tls.OnClientBytes(TlsRecord(23, "finished"));
+  EXPECT_EQ(tls.OnMemberBytes(greeting + TlsRecord(23, "answer")), greeting.size());
 }
 
 TEST_F(RelayTest, ObeysLines) {

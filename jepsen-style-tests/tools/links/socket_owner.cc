@@ -66,10 +66,11 @@ std::string InHexadecimal(const sockaddr_in& address) {
   return fmt::format("{:08X}:{:04X}", address.sin_addr.s_addr, ntohs(address.sin_port));
 }
 
-// For kernels that cannot be asked. The table of all sockets takes milliseconds.
-uint64_t FindInTable(const Ends& ends) {
-  const std::string wanted = InHexadecimal(ends.local) + " " + InHexadecimal(ends.remote);
-  std::ifstream table("/proc/net/tcp");
+// Searches a table of all sockets, whose addresses begin with `prefix`. That takes milliseconds.
+uint64_t FindInTable(const char* path, const std::string& prefix, const Ends& ends) {
+  const std::string wanted =
+      prefix + InHexadecimal(ends.local) + " " + prefix + InHexadecimal(ends.remote);
+  std::ifstream table(path);
   for (std::string line; std::getline(table, line);) {
     if (line.find(wanted) == std::string::npos) continue;
     std::istringstream fields(line);
@@ -80,6 +81,13 @@ uint64_t FindInTable(const Ends& ends) {
     return inode;
   }
   return 0;
+}
+
+// For kernels that cannot be asked. Java's clients dial IPv4 addresses from IPv6 sockets.
+uint64_t FindInTables(const Ends& ends) {
+  const uint64_t inode = FindInTable("/proc/net/tcp", "", ends);
+  if (inode != 0) return inode;
+  return FindInTable("/proc/net/tcp6", fmt::format("{:024X}", htonl(0xffff)), ends);
 }
 
 // Returns the inodes of the sockets that a process has open.
@@ -115,7 +123,7 @@ uint64_t InodeOfOtherEnd(int socket) {
   static std::atomic<bool> can_be_asked = false;
   const uint64_t inode = AskKernel(ends);
   if (inode != 0) can_be_asked = true;
-  return can_be_asked ? inode : FindInTable(ends);
+  return can_be_asked ? inode : FindInTables(ends);
 }
 
 std::optional<std::string> OwnerOf(uint64_t inode, const std::map<std::string, pid_t>& processes) {
