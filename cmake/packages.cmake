@@ -55,7 +55,7 @@ if(TARGET conclave-chaos-clients AND CONCLAVE_PYTHON)
   set(CPACK_DEBIAN_TESTING_PACKAGE_NAME conclave-testing)
   set(CPACK_DEBIAN_TESTING_PACKAGE_SECTION devel)
   set(CPACK_DEBIAN_TESTING_PACKAGE_DEPENDS "openssl, python3, python3-yaml, util-linux")
-  set(CPACK_DEBIAN_TESTING_PACKAGE_RECOMMENDS "conclave-server | etcd-server, conclave-tools")
+  set(CPACK_DEBIAN_TESTING_PACKAGE_RECOMMENDS "conclave-server | etcd-server, conclave-tools, python3-kazoo")
   set(CPACK_COMPONENT_TESTING_DESCRIPTION
 "Raft consensus and coordination service, fault injection
 Conclave is a strongly consistent key-value store with transactions, watches

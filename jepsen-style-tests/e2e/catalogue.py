@@ -72,7 +72,7 @@ for topic in ("duplicate_keys", "random_replies"):
 add("crash_gaps_test", "unit", "e2e.support.gaps_test")
 add("election_checker_test", "unit", "e2e.faults.election.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
-for topic in ("schedule", "nemesis", "judging", "properties", "aim", "run", "trial", "report", "overload", "history"):
+for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
 add("e2e_runner_test", "unit", "e2e.runner_test")
@@ -194,6 +194,8 @@ add("ctl_differential", "e2e full", "e2e.compat.differential.tool_run", CTL, "et
 add("restore_documented", "e2e full", "e2e.api.restore.documented", CTL, "curl openssl")
 add_variant("chaos_verdicts_full", "e2e full load", "chaos_verdicts", arguments="--full")
 add_variant("chaos_security_static", "e2e full load", "chaos_security", environment="E2E_STATIC_CLUSTER=1", arguments="-k limited_user")
+add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_test", f"{CHAOS} conclavectl")
+add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
 add_scenario("chaos_election", "full slow", "election", "conclavectl conclave-candidate", "cc")
 add("chaos_election_wrong_watcher", "e2e full load", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")

@@ -8,6 +8,7 @@ from chaos import aim, catalogue, scenario
 from chaos.evidence import Keys, Write
 from chaos.kinds import KINDS
 from chaos.nemesis_test import Bench
+from chaos.reach import Reach
 from chaos.safety import OneLeader
 from chaos.schedule import Fault, Schedule, draw
 from chaos.service_rounds import service_rounds
@@ -94,7 +95,7 @@ class AimTest(unittest.TestCase):
 
     def test_the_schedule_stands_still_until_the_lease_has_expired(self):
         bench = Bench(Fault("pause-program", 1, 2, ("leading-copy",), past_lease=True), Fault("kill", 5, 1, ("m0",)))
-        bench.nemesis.service = mock.Mock()
+        bench.nemesis.service = mock.Mock(reach=Reach(None))
         bench.nemesis.service.aim.leading_copy.return_value = "worker-1"
         bench.nemesis.service.aim.lease_outlived.return_value = lambda: bench.now_s >= 10.99
         bench.play()
@@ -126,5 +127,5 @@ class RoundsTest(unittest.TestCase):
     def test_only_the_chosen_kinds_are_used(self):
         self.assertEqual({fault.kind for fault in self.drawn("unfenced-write", 1, ["kill", "cut-program"])}, {"kill", "cut-program"})
 
-    def test_the_gallery_has_ten_valid_scenarios(self):
-        self.assertEqual(len([scenario.load(path) for path in catalogue.gallery().values()]), 10)
+    def test_the_gallery_has_twelve_valid_scenarios(self):
+        self.assertEqual(len([scenario.load(path) for path in catalogue.gallery().values()]), 12)

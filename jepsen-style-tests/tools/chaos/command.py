@@ -64,6 +64,7 @@ def parser() -> argparse.ArgumentParser:
                              help="use the cluster of `conclave-cluster --production`, which adds a replica; implies --tls and --auth")
         command.add_argument("--time", help="duration of the run: 90s, 2m, 1h (default: 1m, longer with your programs)")
         command.add_argument("--faults", help="kinds of faults, separated by commas (default: all that the server supports; none: no faults)")
+        command.add_argument("--fa", dest="faults", help=argparse.SUPPRESS)  # an abbreviation that --fail-fast would make ambiguous
         command.add_argument("--seed", type=int, help="seed for the fault schedule and the workloads (default: random)")
         command.add_argument("--scenario", metavar="NAME|FILE", help="one of `conclave-chaos list`, or yours; those in Python have "
                              "options of their own: --scenario NAME --help")
@@ -72,12 +73,17 @@ def parser() -> argparse.ArgumentParser:
     run.add_argument("--flag", dest="flags", action="append", metavar="FLAG",
                      help="pass a flag to every server, as in --flag=--snapshot-count=1000; may be repeated")
     run.add_argument("--env", action="append", metavar="NAME=VALUE", help="set a variable for your programs; may be repeated")
+    run.add_argument("--zookeeper", action="store_true", default=None,
+                     help="serve your programs' ZooKeeper clients at $CONCLAVE_ZOOKEEPER (default: if the scenario uses {zookeeper} or keys below zk/)")
+    run.add_argument("--fail-fast", action="store_true", default=None,
+                     help="stop soon after the first violation by your programs, and skip the remaining --runs")
     run.add_argument("--workload", help="workloads, separated by commas (default: all but zookeeper, or none with your programs)")
     run.add_argument("--rate", type=int, help="operations per second of all clients together (default: 1000)")
     run.add_argument("--schedule", metavar="FILE", help="read the fault schedule from this file or text, instead of generating it")
     security.add_options(run)
     output.add_options(run)
-    run.add_argument("--reduce-time", default="5m", metavar="TIME", help="time to search for a shorter failing schedule (default: 5m; 0: no search)")
+    run.add_argument("--reduce-time", metavar="TIME",
+                     help="time to search for a shorter failing schedule (default: 5m, or 0 with --fail-fast; 0: no search)")
     run.add_argument("--keep", action="store_true", help="keep the members' directory")
     return top
 
@@ -139,8 +145,11 @@ def run_once(settings: Settings, arguments: argparse.Namespace, infix: str) -> d
 
 def run(arguments: argparse.Namespace) -> int:
     settings = Settings(arguments)
+    if arguments.reduce_time is None:
+        arguments.reduce_time = "0" if settings.fail_fast else "5m"
     seconds_of(arguments.reduce_time)  # better refused now than after an hour
-    return output.run_all(arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), arguments, infix))
+    return output.run_all(arguments, settings.seed, lambda seed, infix: run_once(settings.with_seed(seed), arguments, infix),
+                          settings.fail_fast)
 
 
 def print_schedule(arguments: argparse.Namespace) -> int:
@@ -164,7 +173,7 @@ def print_lists(_: argparse.Namespace) -> int:
         print(f"  {name:15} {title_of(path)}")
     print(f"scenarios of services with a classic mistake, which --env FIXED=1 corrects (sources in {GALLERY}):")
     for name, path in gallery().items():
-        print(f"  {name:23} {title_of(path)}")
+        print(f"  {name:26} {title_of(path)}")
     return output.PASSED
 
 

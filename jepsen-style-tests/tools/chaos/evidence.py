@@ -3,6 +3,7 @@
 All times are seconds since the start of the run.
 """
 
+import collections
 import dataclasses
 import re
 from typing import Any, Mapping, Sequence
@@ -55,6 +56,7 @@ class Evidence:
     lives: Mapping[str, Sequence[Life]] = dataclasses.field(default_factory=dict)  # by copy
     leaders: Mapping[str, Mapping[int, str]] = dataclasses.field(default_factory=dict)  # by key, the copy of each known token
     truncated: Sequence[str] = ()  # the copies whose earliest lines were dropped
+    unanswered: Sequence[int] = ()  # the revisions of writes that were seen in requests whose answers were lost
 
     def copies_of(self, program: str) -> list[str]:
         return [name for name in self.lines if re.fullmatch(re.escape(program) + r"(-\d+)?", name)]
@@ -71,9 +73,25 @@ class Evidence:
         return sorted(found, key=lambda one: one[1].revision)
 
     def faults_of(self, kinds: Sequence[str], copies: Sequence[str] | None = None) -> list[Interval]:
-        """Returns when faults of these kinds were in force; with `copies`, only those that hit one of them."""
-        return [(fault["from_s"], fault["to_s"]) for fault in self.faults
-                if fault["kind"] in kinds and fault["to_s"] is not None and (copies is None or set(copies) & set(fault["members"]))]
+        """Returns when faults of these kinds were in force and reached a copy; with `copies`, one of those."""
+        return [(fault["from_s"], fault["to_s"]) for fault in self.faults if fault["kind"] in kinds and fault["to_s"] is not None
+                and any(copies is None or copy in copies for copy in reached_by(fault))]
+
+    def tested_calms(self) -> list[Interval]:
+        """Returns the calms, but not those after a round of faults that all reached nothing."""
+        tested, faults = [], collections.deque(sorted(self.faults, key=lambda fault: float(fault["from_s"])))
+        for calm in self.calms:
+            effects = []
+            while faults and faults[0]["from_s"] <= calm[0]:
+                effects.append(reached_by(faults.popleft()))
+            if not effects or any(effects):
+                tested.append(calm)
+        return tested
+
+    def missed_hint(self, kinds: Sequence[str] | None = None) -> str:
+        """Returns the end of an explanation if faults of these kinds, or of any kind, reached nothing. Otherwise returns ""."""
+        missed = sorted({fault["kind"] for fault in self.faults if (kinds is None or fault["kind"] in kinds) and not reached_by(fault)})
+        return f"; {' and '.join(missed)} had no effect, because the copies were idle or did not use the given addresses" if missed else ""
 
     def to_dict(self) -> dict[str, Any]:
         return {
@@ -81,7 +99,7 @@ class Evidence:
             "writes": {key: [dataclasses.astuple(write) for write in writes] for key, writes in self.writes.items()},
             "recorded": [dataclasses.astuple(keys) for keys in self.recorded],
             "lives": {copy: [dataclasses.astuple(life) for life in lives] for copy, lives in self.lives.items()},
-            "leaders": {key: list(copies.items()) for key, copies in self.leaders.items()},
+            "leaders": {key: list(copies.items()) for key, copies in self.leaders.items()}, "unanswered": self.unanswered,
         }
 
     @staticmethod
@@ -97,7 +115,8 @@ class Evidence:
                 [(float(begin), float(end)) for begin, end in fields["calms"]], {}, list(fields["faults"]),
                 [Keys(*keys) for keys in fields["recorded"]], lines("errors"),
                 {copy: [Life(*life) for life in lives] for copy, lives in fields["lives"].items()},
-                {key: dict(copies) for key, copies in fields["leaders"].items()}, list(fields["truncated"]))
+                {key: dict(copies) for key, copies in fields["leaders"].items()}, list(fields["truncated"]),
+                list(fields.get("unanswered", ())))
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             raise ValueError(f"the record of the service is corrupt: {error!r}") from None
 
@@ -124,6 +143,11 @@ class Outcome:
         if self.misses:
             found |= {"latency": True, "misses": [{"from_s": round(from_s, 3), "to_s": round(to_s, 3)} for from_s, to_s in self.misses]}
         return found
+
+
+def reached_by(fault: Mapping[str, Any]) -> Sequence[str]:
+    """Returns the members or copies that a fault has affected. Only the faults of a program's links can miss their targets."""
+    return list(fault.get("reached", fault["members"]))
 
 
 def overlap_s(first: Interval, second: Interval) -> float:

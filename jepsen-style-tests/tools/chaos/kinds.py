@@ -19,6 +19,11 @@ LEADING_COPY = "leading-copy"  # of the user's programs
 NAMES_MAX = 5  # in the text about a fault
 
 
+def listed(names: Sequence[str]) -> str:
+    """Returns the names for the text about a fault."""
+    return " and ".join(names) if len(names) <= NAMES_MAX else f"{', '.join(names[:NAMES_MAX - 1])} and {len(names) - NAMES_MAX + 1} more"
+
+
 @dataclasses.dataclass(frozen=True)
 class Hit:
     """A fault as it happens: the members it hits and everybody else, and the kit's switches for them; or programs of the
@@ -34,8 +39,7 @@ class Hit:
 
     @property
     def names(self) -> str:
-        names = [target.name for target in self.targets]
-        return " and ".join(names) if len(names) <= NAMES_MAX else f"{', '.join(names[:NAMES_MAX - 1])} and {len(names) - NAMES_MAX + 1} more"
+        return listed([target.name for target in self.targets])
 
 
 Action = Callable[[Hit], None]

@@ -29,7 +29,11 @@ class Lapse:
 
 
 def _long_calms(evidence: Evidence, within: float) -> list[Interval]:
-    return [calm for calm in evidence.calms if calm[1] - calm[0] >= within]
+    return [calm for calm in evidence.tested_calms() if calm[1] - calm[0] >= within]
+
+
+def _no_calm(evidence: Evidence) -> str:
+    return NO_CALM if evidence.tested_calms() or not evidence.calms else "no fault was healed" + evidence.missed_hint()
 
 
 def _dropped_output(evidence: Evidence, copies: Sequence[str], checked: int, unit: str) -> Outcome | None:
@@ -76,10 +80,11 @@ class Recovers:
         lapses = [Lapse(calm[0], at_s, "no write") for calm, at_s in waits]
         if violation := _violation(lapses, evidence, self.within, len(waits), "heals"):
             return violation
-        took = [at_s - calm[0] for calm, at_s in waits if at_s <= calm[1]]
+        tested = evidence.tested_calms()
+        took = [at_s - calm[0] for calm, at_s in waits if at_s <= calm[1] and calm in tested]
         if waits and waits[-1][1] < math.inf and not self.proves_recovery(times_s[-2], waits[-1][0][0]):
             return Outcome("UNKNOWN", "the writes stopped right after the last heal, so they may have been sent before it", len(took), "heals")
-        return Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else NO_CALM, len(took), "heals")
+        return Outcome("PASS" if took else "UNKNOWN", f"{max(took):.2f} s at most" if took else _no_calm(evidence), len(took), "heals")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -101,7 +106,7 @@ class Agrees:
             return dropped
         if len(copies) == 1 and re.compile(self.line).groups:
             return Outcome("UNKNOWN", "there is only one copy, so nothing was compared", checked, "last lines")
-        return Outcome("PASS" if checked else "UNKNOWN", "" if checked else NO_CALM, checked, "last lines")
+        return Outcome("PASS" if checked else "UNKNOWN", "" if checked else _no_calm(evidence), checked, "last lines")
 
     def _answer(self, text: str | None) -> tuple[str, ...] | None:
         match = re.search(self.line, text) if text is not None else None
@@ -175,8 +180,8 @@ class Cache:
         faults = [fault for fault in evidence.faults_of(["disconnect-program"], copies) if fault[0] < last_check_s]
         missed = count_during(sorted(at_s for at_s, _, _ in changes), faults)
         if not missed:
-            missing = f"no key below {self.prefix} changed during a fault disconnect-program of {self.program}"
-            return Outcome("UNKNOWN", missing if last_check_s >= 0 else NO_CALM, len(changes), "changes")
+            missing = f"no key below {self.prefix} changed during a fault disconnect-program of {self.program}" + evidence.missed_hint(["disconnect-program"])
+            return Outcome("UNKNOWN", missing if last_check_s >= 0 else _no_calm(evidence), len(changes), "changes")
         return Outcome("PASS", f"{missed} while a copy was disconnected", len(changes), "changes")
 
     def _parse(self, text: str) -> dict[str, str]:

@@ -7,7 +7,7 @@ from typing import Any, Callable, Protocol, Sequence
 
 from cluster import Binary, FaultRefused, Faults
 
-from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Hit, Kind
+from chaos.kinds import FOLLOWERS, KINDS, LEADER, LEADING_COPY, Hit, Kind, listed
 from chaos.schedule import Fault, Schedule
 from chaos.service import Service
 
@@ -158,6 +158,8 @@ class Nemesis:
         record = {"from_s": round(self._clock(), 3), "to_s": None, "kind": kind.name, "members": hit_names, "text": text}
         self._in_force[number] = _Happening(kind, hit, record)
         self.records.append(record)
+        if self.service is not None:
+            self.service.reach.begin(record)
         with contextlib.suppress(FaultRefused):  # a member ended just now; what was done to others is undone as ever
             kind.begin(hit)
         self._listener.happened(text)
@@ -188,6 +190,9 @@ class Nemesis:
     def _close(self, number: int) -> None:
         happening = self._in_force.pop(number)
         happening.record["to_s"] = round(self._clock(), 3)
+        if self.service is not None and (missed := self.service.reach.end(happening.record)):
+            happening.record["text"] += f", without effect on {listed(missed)}"
+            self._listener.happened(f"{happening.kind.name} had no effect on {listed(missed)}")
         if happening.kind.name in _NEED_RUNNING:
             self._down.difference_update(happening.record["members"])
 

@@ -41,21 +41,24 @@ def write(result: dict[str, Any], arguments: argparse.Namespace, infix: str) -> 
         write_report(result, with_infix(arguments.report, infix))
 
 
-def run_each(arguments: argparse.Namespace, infixes: Sequence[str], once: Callable[[str], dict[str, Any]]) -> int:
-    """Gets the result for each infix from `once`, and lists them in the report unless the infix is "". Returns the exit status."""
+def run_each(arguments: argparse.Namespace, infixes: Sequence[str], once: Callable[[str], dict[str, Any]], fail_fast: bool = False) -> int:
+    """Gets the result for each infix from `once`, and lists them in the report unless the infix is "". With `fail_fast`, a violation
+    is the last result. Returns the exit status."""
     results = []
     for infix in infixes:
         results.append((with_infix(arguments.report or "", infix), once(infix)))
         if arguments.report and infix:
             write_index(results, arguments.report)
+        if fail_fast and results[-1][1]["verdict"] == "FAIL":
+            break
     return STATUS.get(worst([result["verdict"] for _, result in results]), UNDECIDED)
 
 
-def run_all(arguments: argparse.Namespace, first_seed: int, once: Callable[[int, str], dict[str, Any]]) -> int:
+def run_all(arguments: argparse.Namespace, first_seed: int, once: Callable[[int, str], dict[str, Any]], fail_fast: bool = False) -> int:
     """As many runs as the options ask for; `once` gets the seed and the infix, and returns the result. Returns the exit status."""
     if arguments.history is not None:
         history.create(arguments.history)
     for output in [path for path in (arguments.report, arguments.result) if path]:
         open(output, "a", encoding="utf-8").close()  # better refused now than after an hour
     seeds = {"" if arguments.runs == 1 else f"-{seed}": seed for seed in range(first_seed, first_seed + arguments.runs)}
-    return run_each(arguments, list(seeds), lambda infix: once(seeds[infix], infix))
+    return run_each(arguments, list(seeds), lambda infix: once(seeds[infix], infix), fail_fast)

@@ -10,7 +10,7 @@ import threading
 from typing import IO, Callable, Mapping, Sequence
 
 from chaos.evidence import Life, Line
-from chaos.scenario import ProgramSpec
+from chaos.scenario import ZOOKEEPER_PLACE, ZOOKEEPER_VARIABLE, ProgramSpec, ScenarioError
 
 LINES_MAX = 100_000  # kept of each stream of each copy, the latest ones
 CHARACTERS_MAX = 32 << 20  # likewise
@@ -151,9 +151,12 @@ class Programs:
     def __init__(self, specs: Sequence[ProgramSpec], environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
         self.copies: list[Program] = []
         self.restarted = {name for spec in specs if spec.restart for name in spec.names()}
+        zookeeper = environment.get(ZOOKEEPER_VARIABLE) or os.environ.get(ZOOKEEPER_VARIABLE, "")
         for spec in specs:
+            if not zookeeper and spec.mentions(ZOOKEEPER_PLACE):
+                raise ScenarioError(f"program {spec.name}: cannot fill in {{zookeeper}}: the cluster has no {ZOOKEEPER_VARIABLE}")
             for number, name in enumerate(spec.names(), 1):
-                places = {"{endpoints}": environment["CONCLAVE_ENDPOINTS"], "{name}": name, "{number}": str(number)}
+                places = {"{endpoints}": environment["CONCLAVE_ENDPOINTS"], "{zookeeper}": zookeeper, "{name}": name, "{number}": str(number)}
                 own = {variable: _filled(value, places) for variable, value in spec.env.items()}
                 self.copies.append(Program(name, [_filled(word, places) for word in spec.command],
                                            {**environment, "CONCLAVE_PROGRAM": name, "PYTHONUNBUFFERED": "1", **own}, directory, clock))

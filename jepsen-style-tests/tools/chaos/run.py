@@ -10,6 +10,7 @@ from cluster import Binary, Member
 
 from chaos.load import ZOOKEEPER, LOOK_EVERY_S, Load, compared
 from chaos.display import Display
+from chaos.evidence import reached_by
 from chaos.history import History
 from chaos.leaders import LeaderWatch
 from chaos.nemesis import Nemesis
@@ -24,6 +25,8 @@ from chaos.times import text_of
 
 ENDS = "members end only by faults"
 WORST_FIRST = ("FAIL", "INVALID", "UNKNOWN", "PASS")
+CHECK_EVERY_S = 1.0  # with fail_fast
+CHECK_SHARE_MAX = 0.1  # of the time, because each check reads the whole record
 
 
 def rest_after_heal_s(recovery_max_s: float, scenario: Scenario | None) -> float:
@@ -49,6 +52,8 @@ class Plan:
     upgrade_to: Binary | None = None
     flags: tuple[str, ...] = ()  # for every server
     security: Security = Security()
+    zookeeper: bool = False  # for the user's programs
+    fail_fast: bool = False
 
     @property
     def versions(self) -> tuple[Binary, ...]:
@@ -61,7 +66,7 @@ class Plan:
     def target(self) -> contextlib.AbstractContextManager[Target]:
         if self.server is None:
             return running(self.endpoints, self.security)
-        return started(self.server, self.members, self.keep, self.flags, self.security, zookeeper=ZOOKEEPER in self.workloads)
+        return started(self.server, self.members, self.keep, self.flags, self.security, zookeeper=self.zookeeper or ZOOKEEPER in self.workloads)
 
 
 def last_words(member: Member) -> str:
@@ -90,6 +95,8 @@ class Run:
         self._shown = 0  # seconds of the load
         self._second = 0  # the last one that was shown
         self._ended: dict[str, str] = {}  # members that ended by themselves, and their last words
+        self._next_check_s = CHECK_EVERY_S
+        self._stopped_s: float | None = None  # when a violation ended the schedule
 
     def go(self) -> dict[str, Any]:
         """The result, but for the command. Raises what keeps it from being had."""
@@ -108,12 +115,12 @@ class Run:
             self._leaders = stack.enter_context(LeaderWatch(self._target.addresses, self._clock))
             self._service = stack.enter_context(Service(
                 scenario.programs if scenario is not None else (), scenario.properties if scenario is not None else (),
-                list(self._target.addresses.values()), self._target.environment, self._target.directory, self._clock))
+                list(self._target.addresses.values()), self._target.environment, self._target.directory, self._clock, self._target.faults))
             self._nemesis = Nemesis(self._schedule, self._target.faults, self._target.members, self._service.copies,
                                     self._clock, self._leaders.now, self, self._plan.versions)
             self._nemesis.service = self._service
-            while self._clock() < self._nemesis.end_s or self._advances_late():
-                self._until(self._nemesis.end_s)
+            while (self._clock() < self._nemesis.end_s or self._advances_late()) and not self._stops_early():
+                self._until(min(self._nemesis.end_s, self._clock() + CHECK_EVERY_S))
             self._nemesis.heal()
             self._until_calm()
             seconds = self._clock()
@@ -125,12 +132,14 @@ class Run:
         properties = [self._overload.applied(one) for one in properties]
         verdict = worst([one["verdict"] for one in (*verdicts, *properties)])
         judged = {one["workload"] for one in verdicts}
-        # A run cannot pass if a workload has no verdict, or if none of its faults could be injected.
-        self._history.is_conclusive = not (judged < set(self._plan.workloads) or bool(self._schedule.faults) > bool(self._nemesis.records))
+        # A run cannot pass if a workload has no verdict, if none of its faults had an effect, or if it stopped early.
+        self._history.is_conclusive = not (judged < set(self._plan.workloads) or self._stopped_s is not None
+                                           or bool(self._schedule.faults) > any(map(reached_by, self._nemesis.records)))
         if verdict == "PASS" and not self._history.is_conclusive:
             verdict = "INVALID"
+        length = text_of(self._schedule.seconds) + ("" if self._stopped_s is None else f", stopped after {self._stopped_s:.0f} s")
         return {
-            "format": 1, "title": f"{self._plan.title}, {text_of(self._schedule.seconds)}", "began": began.strftime("%Y-%m-%dT%H:%M:%SZ"), "seconds": round(seconds, 3),
+            "format": 1, "title": f"{self._plan.title}, {length}", "began": began.strftime("%Y-%m-%dT%H:%M:%SZ"), "seconds": round(seconds, 3),
             "seed": self._plan.seed, "command": "",
             "server": {"kind": self._plan.server.kind if self._plan.server else "running", "version": version},
             "members": list(self._target.addresses), "verdict": verdict, "clients": self._load.seconds if self._load is not None else [], "leaders": leaders,
@@ -178,6 +187,20 @@ class Run:
         """A stall of the machine must not skip the last faults. Returns whether they make the run longer."""
         self._nemesis.advance()
         return self._clock() < self._nemesis.end_s
+
+    def _stops_early(self) -> bool:
+        """Returns true if the plan asks to stop at the first violation, and there is one."""
+        now = self._clock()
+        if not self._plan.fail_fast or now < self._next_check_s:
+            return False
+        calms = [(healed_s, min(until_s, now)) for healed_s, until_s in self._calms]
+        failed = ENDS if self._ended else self._service.violation(
+            calms, self._nemesis.records, lambda verdict: self._overload.applied(verdict)["verdict"] == "FAIL")
+        self._next_check_s = now + max(CHECK_EVERY_S, (self._clock() - now) / CHECK_SHARE_MAX)
+        if failed is not None:
+            self._stopped_s = now
+            self._display.line(f"stopping early, because this check failed: {failed}")
+        return failed is not None
 
     def _until_calm(self) -> None:
         """Until the last heal can be judged."""

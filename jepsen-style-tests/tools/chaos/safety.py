@@ -9,6 +9,7 @@ from typing import Sequence
 from chaos.evidence import Evidence, Interval, Keys, Line, Outcome, Write, shortened
 
 SILENCING = ("pause-program", "cut-program", "disconnect-program")  # a leader can survive the loss of its lease in these
+LOSING = "lose-program-answers"
 
 
 def number_in(pattern: str, value: str | None) -> int | None:
@@ -39,6 +40,15 @@ def _shown(key: str, write: Write, copy: str | None = None) -> Line:
 def count_during(times_s: Sequence[float], faults: Sequence[Interval]) -> int:
     """Returns how many of the sorted times are within the faults."""
     return sum(bisect.bisect_right(times_s, to_s) - bisect.bisect_left(times_s, from_s) for from_s, to_s in faults)
+
+
+def _count_unanswered(writes: Sequence[Write], evidence: Evidence) -> int:
+    """Returns how many of the writes have certainly lost their answers. The store does not record the writer, so either the request was
+    seen, or the fault hit all copies. Records of earlier releases have no field `reached`, and all their faults count."""
+    of_all = [fault for fault in evidence.faults if "reached" not in fault or set(fault["members"]) >= evidence.lines.keys()]
+    losses = dataclasses.replace(evidence, faults=of_all).faults_of([LOSING])
+    seen = set(evidence.unanswered)
+    return sum(write.revision in seen or any(from_s <= write.at_s <= to_s for from_s, to_s in losses) for write in writes)
 
 
 def _came_back(copy: str, replaced_s: float, last_write_s: float, evidence: Evidence) -> bool:
@@ -74,7 +84,8 @@ class OneLeader:
         missing = _unreadable(self.token, writes)
         if not missing and not deposed:
             missing = (f"{hand_overs} hand-overs, but no leader came back after it was replaced; "
-                       "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy")
+                       "that takes pause-program or cut-program on the leading copy, for longer than its lease, and another copy"
+                       + evidence.missed_hint(SILENCING))
             if hand_overs and not leaders:
                 missing = "the leading copy could not be identified; put {name} into the values of the key, or aim a fault at leading-copy"
         return Outcome("UNKNOWN" if missing else "PASS", missing or f"{hand_overs} hand-overs, {deposed} from a leader that came back",
@@ -99,7 +110,7 @@ class NoLostUpdate:
                                events=[_shown(self.key, last), _shown(self.key, write)])
         missing = _unreadable(self.number, writes)
         if not missing and not any(numbers[0][0].at_s < from_s < numbers[-1][0].at_s for from_s, _ in evidence.faults_of(SILENCING)):
-            missing = "no fault paused, cut off or disconnected a copy between two updates"
+            missing = "no fault paused, cut off or disconnected a copy between two updates" + evidence.missed_hint(SILENCING)
         return Outcome("UNKNOWN" if missing else "PASS", missing, len(numbers), "updates")
 
 
@@ -122,8 +133,13 @@ class AtMostOnce:
                 return Outcome("FAIL", f"request {shortened(match[1])!r} was written twice", len(first), "requests", write.at_s,
                                events=[_shown(*first[match[1]]), _shown(key, write)])
             first[match[1]] = key, write
-        unanswered = count_during(sorted(write.at_s for _, write in first.values()), evidence.faults_of(["lose-program-answers"]))
+        unanswered = _count_unanswered([write for _, write in first.values()], evidence)
         if unanswered:
             return Outcome("PASS", f"{unanswered} were applied while answers were lost", len(first), "requests")
-        missing = "no request was applied during a fault lose-program-answers" if first else f"the pattern {self.id} finds no ID in any value"
+        if not first:
+            missing = f"the pattern {self.id} finds no ID in any value"
+        elif count_during(sorted(write.at_s for _, write in first.values()), evidence.faults_of([LOSING])):
+            missing = f"the requests during {LOSING} may have come from copies that got their answers; aim that fault at all copies of all programs"
+        else:
+            missing = f"no request was applied during a fault {LOSING}{evidence.missed_hint([LOSING])}"
         return Outcome("UNKNOWN", missing, len(first), "requests")

@@ -12,11 +12,14 @@ from typing import Any, Mapping, Sequence
 from cluster.programs import find_beside
 
 from chaos.liveness import Cache
-from chaos.properties import PROPERTIES, Property
+from chaos.properties import PROPERTIES, Property, keys_of
 from chaos.times import seconds_of
 from chaos.yaml_text import parse_yaml
 
 COPIES_MAX = 100
+ZOOKEEPER_VARIABLE = "CONCLAVE_ZOOKEEPER"
+ZOOKEEPER_PLACE = r"(?<!\$)\{zookeeper\}"
+TREE = "zk/"  # the keys of ZooKeeper's nodes
 PATTERNS = {"token": 1, "number": 1, "id": 1, "line": 0}  # settings that are regular expressions, and the groups that they need
 
 
@@ -26,7 +29,7 @@ class ScenarioError(Exception):
 
 @dataclasses.dataclass(frozen=True)
 class ProgramSpec:
-    """`{endpoints}`, `{name}` and `{number}` in the command and in `env` are each copy's own."""
+    """`{endpoints}`, `{zookeeper}`, `{name}` and `{number}` in the command and in `env` are each copy's own."""
 
     name: str
     command: tuple[str, ...]
@@ -36,6 +39,10 @@ class ProgramSpec:
 
     def names(self) -> list[str]:
         return [self.name] if self.copies == 1 else [f"{self.name}-{number}" for number in range(1, self.copies + 1)]
+
+    def mentions(self, pattern: str) -> bool:
+        """Returns true if the regular expression occurs in the command or in a value of `env`."""
+        return any(re.search(pattern, text) for text in (*self.command, *self.env.values()))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,6 +60,12 @@ class Scenario:
         """How long a heal must last for its properties to be judged."""
         return max((wanted.within for wanted in self.properties), default=0.0)
 
+    @property
+    def uses_zookeeper(self) -> bool:
+        """Whether a program asks for the ZooKeeper addresses, or a property names a node."""
+        return (any(spec.mentions(rf"{ZOOKEEPER_PLACE}|\b{ZOOKEEPER_VARIABLE}\b") for spec in self.programs)
+                or any(keys.text.startswith(TREE) for keys in map(keys_of, self.properties) if keys is not None))
+
     def with_env(self, assignments: Sequence[str]) -> "Scenario":
         """Returns the scenario with these variables, each "NAME=VALUE", for all its programs. Raises ScenarioError."""
         for assignment in assignments:
@@ -63,7 +76,7 @@ class Scenario:
 
 
 SETTINGS = ("time", "members", "faults", "workload", "seed", "rate", "schedule", "recovery-max", "flags", "production",
-            "tls", "auth", "user", "grants")
+            "tls", "auth", "user", "grants", "zookeeper", "fail-fast")
 
 
 def _fields(what: str, fields: Any, needed: tuple[str, ...], optional: tuple[str, ...]) -> dict[str, Any]:

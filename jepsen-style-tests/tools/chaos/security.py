@@ -58,8 +58,8 @@ class Security:
     @staticmethod
     def of(setting: Callable[[str, Any], Any], starts_cluster: bool, has_programs: bool) -> "Security":
         """Returns what the options say, which `setting` looks up by name and default. Raises ValueError."""
-        production = _switch(setting, "production")
-        tls, auth = _switch(setting, "tls", production), _switch(setting, "auth", production)
+        production = switch(setting, "production")
+        tls, auth = switch(setting, "tls", production), switch(setting, "auth", production)
         if production and not starts_cluster:
             raise ValueError("--production starts a cluster and --endpoints names one that runs: give one of them")
         if production and not (tls and auth):
@@ -136,7 +136,8 @@ def insist(address: str, method: str, **fields: Any) -> None:
         time.sleep(0.1)
 
 
-def _switch(setting: Callable[[str, Any], Any], name: str, default: bool = False) -> bool:
+def switch(setting: Callable[[str, Any], Any], name: str, default: bool = False) -> bool:
+    """Returns a setting that is true or false. Raises ValueError."""
     value = setting(name, default)
     if not isinstance(value, bool):
         raise ValueError(f"`{name}` is {value!r}: expected true or false")

@@ -1,29 +1,32 @@
 """The user's service beside a cluster: its programs, the record of their writes, and the verdicts on both."""
 
 import contextlib
+import dataclasses
 from typing import Any, Callable, Mapping, Sequence
 
-from cluster import HANG_LIMIT_S
+from cluster import HANG_LIMIT_S, Faults
 
 from chaos import crashes
 from chaos.aim import Aim, Leadership, longest_lease_s
-from chaos.evidence import Evidence
+from chaos.evidence import Evidence, Interval, Keys
 from chaos.liveness import Recovers
 from chaos.programs import Program, Programs
-from chaos.properties import Property, judge_all, keys_of
+from chaos.properties import Command, Property, judge_all, keys_of
+from chaos.reach import Reach
 from chaos.safety import OneLeader
 from chaos.scenario import ProgramSpec
 from chaos.service_summary import summarize
 from chaos.witness import Witness
 
-CATCH_UP_S = 2.0  # before a compaction
+CATCH_UP_S = 2.0  # before a compaction, and before a run stops early
 
 
 class Service:
     """Without programs and properties it does nothing. A context manager: entering starts the programs, leaving kills them."""
 
     def __init__(self, programs: Sequence[ProgramSpec], properties: Sequence[Property], addresses: Sequence[str],
-                 environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
+                 environment: Mapping[str, str], directory: str, clock: Callable[[], float], faults: Faults | None = None):
+        self.reach = Reach(faults)
         self.evidence: Evidence | None = None  # set by `judge`
         self.summary: dict[str, Any] | None = None  # likewise; the field `service` of the result
         self._properties = properties
@@ -69,14 +72,32 @@ class Service:
         """Returns the verdicts as the result has them. `calms` are the times from a heal to the next fault or the end."""
         if not self._properties and not self.copies:
             return []
-        recorded = [keys for keys, revision in self._witness.catch_up(HANG_LIMIT_S).items() if revision is not None]
-        lives = {copy.name: copy.lives for copy in self.copies}
-        self.evidence = Evidence(
-            self._witness.writes(), {copy.name: copy.lines for copy in self.copies}, calms, self._environment, faults, recorded,
-            {copy.name: copy.errors for copy in self.copies}, lives, {one.wanted.key: dict(one.owners) for one in self._leaderships},
-            [copy.name for copy in self.copies if copy.is_truncated])
+        evidence = self._evidence(calms, faults, self._catch_up(HANG_LIMIT_S))
+        self.evidence = dataclasses.replace(evidence, unanswered=self.reach.unanswered(evidence.writes))
         found = judge_all(self._properties, self.evidence)
         exits = crashes.judge_exits(self.evidence, self._programs.restarted, longest_lease_s(self._addresses) or 0.0)
         found.append(exits.to_dict(crashes.NAME))
         self.summary = summarize(self._properties, self.evidence, found)
         return found
+
+    def violation(self, calms: Sequence[Interval], faults: Sequence[Mapping[str, Any]], fails: Callable[[dict[str, Any]], bool]) -> str | None:
+        """Returns the name of a check that has failed so far, while the run goes on. `fails` decides on each verdict. Runs no command."""
+        def first(recorded: Sequence[Keys], lease_s: float) -> str | None:
+            evidence = self._evidence(calms, faults, recorded)
+            found = judge_all([wanted for wanted in self._properties if not isinstance(wanted, Command)], evidence)
+            found.append(crashes.judge_exits(evidence, self._programs.restarted, lease_s, is_final=False).to_dict(crashes.NAME))
+            return next((str(verdict["name"]) for verdict in found if fails(verdict)), None)
+        if first(self._witness.complete(), 0.0) is None:
+            return None
+        # The record may only be behind the store. Asking the store can block, so it is done only now.
+        return first(self._catch_up(CATCH_UP_S), longest_lease_s(self._addresses) or 0.0)
+
+    def _catch_up(self, within_s: float) -> list[Keys]:
+        return [keys for keys, revision in self._witness.catch_up(within_s).items() if revision is not None]
+
+    def _evidence(self, calms: Sequence[Interval], faults: Sequence[Mapping[str, Any]], recorded: Sequence[Keys]) -> Evidence:
+        lives = {copy.name: copy.lives for copy in self.copies}
+        return Evidence(
+            self._witness.writes(), {copy.name: copy.lines for copy in self.copies}, calms, self._environment, faults, recorded,
+            {copy.name: copy.errors for copy in self.copies}, lives, {one.wanted.key: dict(one.owners) for one in self._leaderships},
+            [copy.name for copy in self.copies if copy.is_truncated])

@@ -7,6 +7,7 @@ import copy
 import functools
 import json
 import math
+import os
 import random
 import shlex
 import shutil
@@ -22,9 +23,9 @@ from chaos.load import ZOOKEEPER, workloads_of
 from chaos.kinds import KINDS, LEADING_COPY, Kind
 from chaos.run import Plan, rest_after_heal_s
 from chaos.safety import OneLeader
-from chaos.scenario import Scenario, load
+from chaos.scenario import ZOOKEEPER_VARIABLE, Scenario, load
 from chaos.schedule import LEAD_IN_S, SHORTEST_S, Fault, Schedule, draw
-from chaos.security import Security, command_words
+from chaos.security import Security, command_words, switch
 from chaos.server_flags import server_flags
 from chaos.service_rounds import service_rounds
 from chaos.target import Refused
@@ -79,11 +80,19 @@ class Settings:
         self.recovery_max_s = seconds_of(self._get("recovery-max", "2s"))
         self.rate = int(self._get("rate", 1000))
         self.security = Security.of(self._get, self.server is not None, bool(self.program_names))
+        self.fail_fast = switch(self._get, "fail-fast")
+        self.zookeeper = self._wants_zookeeper()
         self.flags = server_flags(self._get("flags", []))
         for binary in filter(None, (self.server, self.upgrade_to)) if self.security.production else ():
             check_options(binary, self.flags)
         if self.server is None and self.flags:
             raise Refused("cannot pass server flags with --endpoints: that cluster is already running")
+        if self.server is None and switch(self._get, "zookeeper") and not os.environ.get(ZOOKEEPER_VARIABLE):
+            raise Refused(f"cannot add ZooKeeper listeners with --endpoints: that cluster is already running; put its addresses into {ZOOKEEPER_VARIABLE}")
+        if getattr(arguments, "zookeeper", None) and not self.program_names:
+            raise Refused(f"--zookeeper is for your programs, but the run has none: give a --scenario, or --workload {ZOOKEEPER}")
+        if self.fail_fast and not self.program_names and getattr(arguments, "runs", 1) == 1:
+            raise Refused("--fail-fast needs your programs or --runs: the workloads are checked only at the end of a run")
         if not 1 <= self.members <= MEMBERS_MAX:
             raise Refused(f"--members {self.members} (expected 1 to {MEMBERS_MAX})")
         if self.server is None and arguments.server:
@@ -92,6 +101,17 @@ class Settings:
     def _get(self, name: str, default: Any) -> Any:
         given = getattr(self._arguments, name.replace("-", "_"), None)
         return given if given is not None else self.scenario.settings.get(name, default) if self.scenario is not None else default
+
+    def _wants_zookeeper(self) -> bool:
+        """Returns true if the members must serve the ZooKeeper clients of the user's programs. That is not the default, because the tree
+        changes the store for etcd's clients too."""
+        if self.server is None:
+            return False  # the programs inherit CONCLAVE_ZOOKEEPER
+        other = next((binary.kind for binary in (self.server, self.upgrade_to) if binary and binary.kind != "conclave"), None)
+        wanted = switch(self._get, "zookeeper", other is None and self.scenario is not None and self.scenario.uses_zookeeper)
+        if wanted and other is not None:
+            raise Refused(f"ZooKeeper clients need conclave as the server, not {other}")
+        return wanted
 
     def with_seed(self, seed: int) -> "Settings":
         other = copy.copy(self)
@@ -211,7 +231,7 @@ class Settings:
         what = f"{self.scenario.title}: " if self.scenario is not None else ""
         return Plan(what + who, self.server, tuple(endpoints), self.members, clients, tuple(workloads),
                     self.seed, self.rate, self.recovery_max_s, self.scenario, self._arguments.keep, self.upgrade_to,
-                    security=self.security, flags=self.flags)
+                    security=self.security, flags=self.flags, zookeeper=self.zookeeper, fail_fast=self.fail_fast)
 
     def command(self, plan: Plan, schedule: Schedule | None = None) -> str:
         """Repeats the run: by its seed, or with this schedule."""
@@ -222,6 +242,7 @@ class Settings:
         words += ["--upgrade-to", self._arguments.upgrade_to] if self.upgrade_to is not None else []
         words += [f"--flag={flag}" for flag in self.flags]
         words += command_words(self._arguments)
+        words += [f"--{name}" for name in ("zookeeper", "fail-fast") if getattr(self._arguments, name.replace("-", "_"), None)]
         words += ["--scenario", self.scenario.path] if self.scenario is not None else []
         words += [f"--env={assignment}" for assignment in self._env]
         if schedule is not None:

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import ipaddress
 import itertools
+import os
 import tempfile
 import time
 import urllib.parse
@@ -13,6 +14,7 @@ from cluster import Binary, Cluster, Faults, ProductionCluster
 from cluster.guard import VARIABLE, Guard
 from cluster.stale_variables import remove_stale_variables
 
+from chaos.scenario import ZOOKEEPER_VARIABLE
 from chaos.security import ROOT, Security, generate_tls, insist
 from chaos.store import Credentials, NoAnswer, ask, encoded, using
 
@@ -20,7 +22,7 @@ ALARMS_WITHIN_S = 10.0
 NO_ALARM_S = 1.5
 LOGIN_WITHIN_S = 10.0
 NO_SECURITY = Security()
-# The workload does not authenticate, and short runs must see containers removed.
+# The clients of a listener without TLS do not authenticate, and short runs must see containers removed.
 ZOOKEEPER_FLAGS = ("--zookeeper-require-auth=false", "--zookeeper-reap-interval=1s")
 # By a part of the error.
 REMEDIES = {
@@ -79,9 +81,10 @@ def started(binary: Binary, size: int, keep: bool, flags: tuple[str, ...] = (), 
             zookeeper: bool = False) -> Iterator[Target]:
     """Members of our own, all of whose links can be broken; they are gone afterwards."""
     remove_stale_variables()
+    os.environ.pop(ZOOKEEPER_VARIABLE, None)  # it names another cluster, which no fault reaches
     failure: BaseException | None = None
     tls = generate_tls if security.credentials.tls else None
-    flags = (*ZOOKEEPER_FLAGS, *flags) if zookeeper else flags
+    flags = (*ZOOKEEPER_FLAGS, *flags) if zookeeper and not security.production else flags
     flags = security.server_flags(flags)
     cluster = (ProductionCluster(binary, size, keep, flags, links=True, root_password=security.new_root().password) if security.production
                else Cluster(binary, size, keep=keep, flags=flags, tls=tls, links=True, zookeeper=zookeeper))

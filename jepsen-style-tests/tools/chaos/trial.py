@@ -83,9 +83,10 @@ class Trial:
     # ---- Clusters. ----
 
     @contextlib.contextmanager
-    def cluster(self, size: int = 3, flags: tuple[str, ...] = ()) -> Iterator[Cluster]:
-        """Members that serve, and that every fault can hit, until the block ends. Nothing but faults may end them."""
-        with self.watched(Cluster(self.server, size, self.keep, flags, links=True)) as cluster:
+    def cluster(self, size: int = 3, flags: tuple[str, ...] = (), zookeeper: bool = False) -> Iterator[Cluster]:
+        """Members that serve, and that every fault can hit, until the block ends. Nothing but faults may end them. With `zookeeper`
+        they also serve ZooKeeper clients."""
+        with self.watched(Cluster(self.server, size, self.keep, flags, links=True, zookeeper=zookeeper)) as cluster:
             yield cluster
             ended = self._ended()
             self.check(ENDS, not ended, "\n".join(map(last_words, ended)), cluster.size, "members")
@@ -188,7 +189,7 @@ class Trial:
         specs, wanted = parse(dict(programs), list(properties), os.getcwd())
         cluster, nemesis = self._cluster, self._nemesis
         self._calms = []
-        with Service(specs, wanted, cluster.endpoints, cluster.environment, cluster.directory, self.clock) as service:
+        with Service(specs, wanted, cluster.endpoints, cluster.environment, cluster.directory, self.clock, cluster.faults) as service:
             self._service = nemesis.service = service
             self._copies += service.copies
             try:

@@ -117,6 +117,10 @@ class Witness:
         """Returns all writes, by key."""
         return {key: writes for watch in self._watches for key, writes in watch.writes().items()}
 
+    def complete(self) -> list[Keys]:
+        """Returns the keys whose record has no gap, although it may be behind the store."""
+        return [watch.keys for watch in self._watches if watch.is_complete]
+
     def latest(self, key: str, count: int) -> list[Write]:
         """Returns the last writes of a key."""
         return next((watch.writes(last=count).get(key, []) for watch in self._watches if key in watch.keys), [])

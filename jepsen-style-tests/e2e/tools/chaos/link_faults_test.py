@@ -15,7 +15,9 @@ import unittest
 
 from chaos.kinds import KINDS, Hit
 from chaos.programs import Program
+from chaos.reach import is_sent_in
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Member, Pair, Tls, wait_until
+from cluster.links import Impact
 from e2e import REPOSITORY
 from e2e.support.settings import SERVER
 
@@ -93,6 +95,7 @@ class LinkFaultsTest(unittest.TestCase):
     def fault(self, kind: str):
         hit = Hit(self.cluster.faults, self.writers, [], 0, False)
         failed = len(outcomes(self.bystander, "failed"))
+        self.impacts()
         KINDS[kind].begin(hit)
         wait_for_more(self.bystander, "ok")
         yield
@@ -101,6 +104,9 @@ class LinkFaultsTest(unittest.TestCase):
         self.assertEqual(self.cluster.faults.in_force(), [])
         for writer in self.writers:
             wait_for_more(writer, "ok")
+
+    def impacts(self) -> list[Impact]:
+        return [self.cluster.faults.take_impact(writer.name) for writer in self.writers]
 
     def stored(self, program: Program) -> str:
         return base64.b64decode(post(self.member, "range", key=program.name.encode())["kvs"][0]["value"]).decode()
@@ -123,6 +129,7 @@ class LinkFaultsTest(unittest.TestCase):
         failed = [len(outcomes(writer, "failed")) for writer in self.writers]
         with self.fault("cut-program"):
             self.assert_nothing_is_written()
+            self.assertEqual(self.impacts(), [Impact(True, False, False, b"")] * len(self.writers))
         self.assertEqual([len(outcomes(writer, "failed")) for writer in self.writers], failed)
 
     def test_a_disconnect_outlasts_a_restart_and_the_end_of_an_overlapping_one(self) -> None:
@@ -138,10 +145,16 @@ class LinkFaultsTest(unittest.TestCase):
             for writer in self.writers:
                 wait_for_more(writer, "failed")
             self.assertEqual([self.stored(writer).partition("/")[0] for writer in self.writers], before)
+            self.assertEqual(self.impacts(), [Impact(False, True, False, b"")] * len(self.writers))
 
     def test_lost_answers_of_a_program(self) -> None:
         with self.fault("lose-program-answers"):
             self.assert_executed_without_answers()
+            for writer in self.writers:
+                wait_for_more(writer, "failed", 1)
+            for writer, impact in zip(self.writers, self.impacts(), strict=True):
+                self.assertTrue(impact.lost_answers)
+                self.assertEqual(any(is_sent_in(value, impact.unanswered) for value in outcomes(writer, "failed")), not self.with_tls)
 
     def test_lost_answers_of_a_member(self) -> None:
         self.cluster.faults.lose_answers(self.member)

@@ -51,6 +51,28 @@ class ServiceTest(unittest.TestCase):
         _, leader = self.run_gallery_pair(fixed=1)
         self.assertIn("from a leader that came back", leader["explanation"])
 
+    def run_chaos(self, *options):
+        done = subprocess.run([CHAOS, "run", "--members=1", "--result=result.json", *options], cwd=self.folder, capture_output=True, text=True, check=False)
+        self.assertIn(done.returncode, (0, 1, 2), done.stdout + done.stderr)
+        with open(f"{self.folder}/result.json", encoding="utf-8") as file:
+            return json.load(file)
+
+    def test_fail_fast_stops_a_zookeeper_service_that_repeats_a_create(self):
+        # Only the violation ends this run in time.
+        faults = [{"kind": "lose-program-answers", "at_s": at_s, "for_s": 1, "members": ["shop-1", "shop-2"]} for at_s in range(1, HANG_LIMIT_S, 2)]
+        result = self.run_chaos("--scenario=zookeeper-duplicate-create", "--fail-fast", f"--schedule={json.dumps({'faults': faults})}")
+        self.assertEqual(result["verdict"], "FAIL")
+        self.assertIn("was written twice", result["properties"][1]["explanation"])
+        self.assertLess(len(result["faults"]), len(faults))
+
+    def test_a_fault_that_reaches_no_connection_is_no_evidence(self):
+        with open(f"{self.folder}/idle.yaml", "w", encoding="utf-8") as file:
+            yaml.safe_dump({"programs": {"idle": {"command": "sleep 600"}}, "properties": [{"command": {"run": "true"}}]}, file)
+        schedule = {"seconds": 0.3, "faults": [{"kind": "cut-program", "at_s": 0.1, "for_s": 0.1, "members": ["idle"]}]}
+        result = self.run_chaos("--scenario=idle.yaml", f"--schedule={json.dumps(schedule)}")
+        self.assertEqual((result["verdict"], result["faults"][0]["reached"]), ("INVALID", []))
+        self.assertIn("without effect on idle", result["faults"][0]["text"])
+
     def test_exits_and_output_are_recorded(self):
         program = Program("w", ["sh", "-c", "echo out; echo err >&2; sleep 600 & exit 7"], {}, self.folder, time.monotonic)
         program.start()
