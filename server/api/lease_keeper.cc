@@ -1,5 +1,6 @@
 #include "server/api/lease_keeper.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +42,17 @@ LeaseTimeToLiveResponse RemainingTime(kv::Store& store, const LeaseTimeToLiveReq
   return response;
 }
 
+// Returns by how many seconds a renewal can be backdated, so that the lease still lasts `wanted`
+// seconds, and no less than it does now. `wanted` is 0 for the whole TTL.
+int64_t SecondsToBackdate(const kv::Lessor& lessor, int64_t id, int64_t wanted, Instant now) {
+  const auto granted = lessor.GrantedTtl(id);
+  const auto remaining = lessor.Remaining(id, now);  // rounded down
+  if (wanted <= 0 || !granted || !remaining) return 0;
+  const int64_t spare = *granted - std::max(wanted, *remaining + 1);
+  // The lessor cannot compute with a time before the clock's epoch.
+  return std::max<int64_t>(std::min<int64_t>(spare, now.time_since_epoch() / Seconds(1)), 0);
+}
+
 // Adds the lease's keys as of now. Reads a long list on another thread.
 void AddLeaseKeys(Node& node, LeaseTimeToLiveResponse response,
                   LeaseKeeper::Done<LeaseTimeToLiveResponse> done) {
@@ -69,7 +81,7 @@ void AddLeaseKeys(Node& node, LeaseTimeToLiveResponse response,
 LeaseKeeper::LeaseKeeper(Node* node, PeerCalls* peers) : node_(node), peers_(peers) {
   peers_->SetHandler(
       PeerMethod::kLeaseKeepAlive, [this](std::string_view request, PeerCalls::Answer answer) {
-        AnswerPeer<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(request, std::move(answer));
+        AnswerPeer<RenewalRequest, LeaseKeepAliveResponse>(request, std::move(answer));
       });
   peers_->SetHandler(
       PeerMethod::kLeaseTimeToLive, [this](std::string_view request, PeerCalls::Answer answer) {
@@ -89,6 +101,13 @@ Instant LeaseKeeper::Deadline() const {
 
 void LeaseKeeper::KeepAlive(const LeaseKeepAliveRequest& request,
                             Done<LeaseKeepAliveResponse> done) {
+  Extend(request.id(), 0, std::move(done));
+}
+
+void LeaseKeeper::Extend(int64_t id, int64_t seconds, Done<LeaseKeepAliveResponse> done) {
+  RenewalRequest request;
+  request.set_id(id);
+  request.set_remaining_ttl(seconds);
   Ask(PeerMethod::kLeaseKeepAlive, request, Deadline(), std::move(done));
 }
 
@@ -145,7 +164,7 @@ void LeaseKeeper::AnswerPeer(std::string_view bytes, PeerCalls::Answer answer) {
 
 // A lease that has run out but whose revoke is not applied yet gets no answer before it is: then it
 // is certainly gone.
-void LeaseKeeper::AnswerAsLeader(const LeaseKeepAliveRequest& request, Instant deadline,
+void LeaseKeeper::AnswerAsLeader(const RenewalRequest& request, Instant deadline,
                                  Done<LeaseKeepAliveResponse> done) {
   node_->ReadForRenewal(request.id(), [this, alive = alive_, request, deadline,
                                        done = std::move(done)](const absl::Status& status) mutable {
@@ -165,10 +184,11 @@ void LeaseKeeper::AnswerAsLeader(const LeaseKeepAliveRequest& request, Instant d
     LeaseKeepAliveResponse response;
     response.set_id(request.id());
     response.mutable_header()->set_revision(node_->store().revision());
-    absl::StatusOr<int64_t> ttl = lessor.Renew(request.id(), now);
+    const int64_t backdated = SecondsToBackdate(lessor, request.id(), request.remaining_ttl(), now);
+    absl::StatusOr<int64_t> ttl = lessor.Renew(request.id(), now - Seconds(backdated));
     if (!ttl.ok() && ttl.status() != kv::ErrLeaseNotFound()) return done(ttl.status());
     if (!ttl.ok()) SIM_REACHED("lease.renewal_too_late");
-    response.set_ttl(ttl.ok() ? *ttl : 0);
+    response.set_ttl(ttl.ok() ? *ttl - backdated : 0);
     const bool forget = ttl.ok() && lessor.Checkpointed(request.id());
     if (!forget || SEEDED_BUG(kLeaseCheckpointKept)) return done(std::move(response));
     SIM_REACHED("lease.renewal_forgets_checkpoint");

@@ -3,6 +3,7 @@
 // 7). Also answers the other members' questions. On the raft lane.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "absl/functional/any_invocable.h"
@@ -28,18 +29,25 @@ class LeaseKeeper {
   // timeout.
   void KeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
                  Done<etcdserverpb::LeaseKeepAliveResponse> done);
+  // Like KeepAlive, but the lease only has to last `seconds` more. It is never shortened. A leader
+  // of release 0a9ce963 or earlier renews it in full.
+  void Extend(int64_t id, int64_t seconds, Done<etcdserverpb::LeaseKeepAliveResponse> done);
   // OK with TTL -1 if it does not exist.
   void TimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& request,
                   Done<etcdserverpb::LeaseTimeToLiveResponse> done);
 
  private:
+  // Encodes like a LeaseKeepAliveRequest with one more field, which earlier releases ignore.
+  // remaining_TTL is the time to extend the lease to, or 0 for its whole TTL.
+  using RenewalRequest = etcdserverpb::LeaseCheckpoint;
+
   template <typename Request, typename Response>
   void Ask(PeerMethod method, const Request& request, Instant deadline, Done<Response> done);
   template <typename Request, typename Response>
   void AnswerPeer(std::string_view bytes, PeerCalls::Answer answer);
 
   // As the leader; ErrNotPrimaryLessor if this member is not one that may answer.
-  void AnswerAsLeader(const etcdserverpb::LeaseKeepAliveRequest& request, Instant deadline,
+  void AnswerAsLeader(const RenewalRequest& request, Instant deadline,
                       Done<etcdserverpb::LeaseKeepAliveResponse> done);
   void AnswerAsLeader(const etcdserverpb::LeaseTimeToLiveRequest& request, Instant deadline,
                       Done<etcdserverpb::LeaseTimeToLiveResponse> done);

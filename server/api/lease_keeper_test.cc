@@ -67,6 +67,36 @@ TEST(LeaseKeeperTest, ARenewalThroughAFollowerCounts) {
   }
 }
 
+TEST(LeaseKeeperTest, AnExtensionNeitherShortensALeaseNorExceedsItsTtl) {
+  TestApi api(3);
+  api.Grant(10, 60);
+  const auto remaining_after = [&api](int64_t seconds) {
+    api.member(api.follower()).leases().Extend(10, seconds, [](const auto& response) {
+      EXPECT_TRUE(response.ok());
+    });
+    api.Run(Milliseconds(100));
+    const auto remaining = TimeToLive(api, api.leader(), 10);
+    api.Run(Milliseconds(100));
+    return remaining->value()->ttl();
+  };
+  api.Run(Milliseconds(40'500));
+  EXPECT_EQ(remaining_after(5), 19);
+  EXPECT_EQ(remaining_after(40), 39);
+  EXPECT_EQ(remaining_after(5), 39);
+  EXPECT_EQ(remaining_after(1000), 59);
+}
+
+TEST(LeaseKeeperTest, AnExtensionDropsTheCheckpointThatALaterLeaderWouldUse) {
+  TestApi api(3);
+  api.Grant(10, 60);
+  api.Run(Seconds(50));
+  const kv::Lessor& lessor = api.cluster().store(api.follower()).lessor();
+  ASSERT_TRUE(lessor.Checkpointed(10));
+  api.member(api.follower()).leases().Extend(10, 40, [](const auto&) {});
+  api.Run(Milliseconds(300));
+  EXPECT_FALSE(lessor.Checkpointed(10));
+}
+
 TEST(LeaseKeeperTest, AConnectionThatComesBackInTimeIsWaitedFor) {
   TestApi api(3);
   api.Grant(10, 60);
