@@ -44,7 +44,8 @@ constexpr Flag kZooKeeperFlags[] = {
     {.name = "zookeeper-max-frame-bytes",
      .group = FlagGroup::kZooKeeper,
      .target = &ServerConfig::zookeeper_max_frame_bytes,
-     .help = "Size limit of a request, like jute.maxbuffer. At most --max-request-bytes.",
+     .help = "Size limit of a request, like jute.maxbuffer. At most --max-request-bytes, and so at "
+             "most 16 MiB.",
      .differs = kNotInEtcd,
      .min = 1024,
      .max = 32 << 20},
@@ -131,6 +132,13 @@ absl::Status CheckZooKeeperFlags(const ServerConfig& config) {
   if (config.zookeeper_min_session_timeout > config.zookeeper_max_session_timeout) {
     return absl::InvalidArgumentError(
         "--zookeeper-min-session-timeout: expected at most --zookeeper-max-session-timeout");
+  }
+  if (const int64_t ceiling = FindFlag("max-request-bytes")->max;
+      config.zookeeper_max_frame_bytes > ceiling) {
+    return absl::InvalidArgumentError(fmt::format(
+        "--zookeeper-max-frame-bytes: expected at most {}, the largest request that Conclave can "
+        "replicate, not {}",
+        ceiling, config.zookeeper_max_frame_bytes));
   }
   if (config.zookeeper_max_frame_bytes > config.max_request_bytes) {
     return absl::InvalidArgumentError(fmt::format(
