@@ -230,6 +230,7 @@ add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "concla
 add_variant("released_mixed_437198c", "e2e slow full load", "released_mixed", arguments="--previous 437198c")
 add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, "protoc")
 add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
+add("zookeeper_silent_client", "e2e slow full load", "e2e.compat.released.zookeeper_silent_client", SERVER, OLD_SERVER)
 # These two look for helm and Kubernetes' programs themselves, also in build/kubernetes.
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
 add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
@@ -291,6 +292,7 @@ WITH_IO_THREADS = """
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider
     ctl_differential_newest zookeeper_store_full zookeeper_faults_full zookeeper_leader_kills_full zookeeper_differential_debian
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
+    zookeeper_silent_client
     zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
 """
 for test in WITH_IO_THREADS.split():

@@ -34,7 +34,10 @@ void Talk(server::TestApi& api, std::string_view bytes, size_t chunk) {
       .frame_bytes_max = 4096,
       .answer_word = std::bind_front(
           zookeeper::AnswerFourLetterWord,
-          zookeeper::WordContext{.service = &service, .peers = &api.member(0).peers()}),
+          zookeeper::WordContext{
+              .service = &service,
+              .peers = &api.member(0).peers(),
+              .views = std::make_shared<zookeeper::ViewQueue>(service.context().node)}),
       .too_large = [](const server::CallPeer&, uint32_t) {}};
   server::TestLoop loop;
   server::ServerContext context;

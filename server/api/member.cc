@@ -24,10 +24,9 @@ ApiContext WithoutLimits(ApiContext context) {
 }
 
 zookeeper::Context ZooKeeperContextOf(const ApiContext& api, zookeeper::Options options) {
-  const auto renew = [leases = api.lease_keeper](int64_t id, zookeeper::Context::Renewed done) {
-    etcdserverpb::LeaseKeepAliveRequest request;
-    request.set_id(id);
-    leases->KeepAlive(request, [done = std::move(done)](const auto& response) mutable {
+  const auto extend = [leases = api.lease_keeper](int64_t id, int64_t seconds,
+                                                  zookeeper::Context::Renewed done) {
+    leases->Extend(id, seconds, [done = std::move(done)](const auto& response) mutable {
       response.ok() ? done(response->ttl() > 0) : done(response.status());
     });
   };
@@ -36,7 +35,7 @@ zookeeper::Context ZooKeeperContextOf(const ApiContext& api, zookeeper::Options 
           .reply_budget = api.reply_budget,
           .rate_limits = api.rate_limits,
           .audit_log = api.audit_log,
-          .renew = renew,
+          .extend = extend,
           .check_peers = std::bind_front(&PeerFeatures::WhenAllKnowTree, api.peer_features)};
 }
 

@@ -23,6 +23,16 @@ double NumberAfter(const char* path, std::string_view key) {
   return 0;
 }
 
+double ProcessorSeconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
+
+double WallSeconds() {
+  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
+}
+
+constexpr double kKibibyte = 1024;  // the unit of /proc/self/status
+
+}  // namespace
+
 double OpenFiles() {
   std::error_code error;
   std::filesystem::directory_iterator files("/proc/self/fd", error);
@@ -34,15 +44,7 @@ double OpenFiles() {
   return count;
 }
 
-double ProcessorSeconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
-
-double WallSeconds() {
-  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
-}
-
-constexpr double kKibibyte = 1024;  // the unit of /proc/self/status
-
-}  // namespace
+double OpenFilesMax() { return NumberAfter("/proc/self/limits", "Max open files"); }
 
 void AddProcessMetrics(MetricRegistry& registry) {
   registry
@@ -64,7 +66,7 @@ void AddProcessMetrics(MetricRegistry& registry) {
     resident->Set(NumberAfter("/proc/self/status", "VmRSS:") * kKibibyte);
     virtual_bytes->Set(NumberAfter("/proc/self/status", "VmSize:") * kKibibyte);
     const double open = OpenFiles();
-    const double most = NumberAfter("/proc/self/limits", "Max open files");
+    const double most = OpenFilesMax();
     open_files->Set(open);
     used->Set(open);
     files_max->Set(most);

@@ -9,4 +9,8 @@ namespace conclave::server {
 // Adds process_* and etcd's os_fd_*. The process is taken to have started now.
 void AddProcessMetrics(MetricRegistry& registry);
 
+// Return the number of open file descriptors, and its limit. Any thread.
+double OpenFiles();
+double OpenFilesMax();
+
 }  // namespace conclave::server

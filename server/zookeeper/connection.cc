@@ -7,6 +7,7 @@
 #include "raft/base/seeded_bug.h"
 #include "server/limits/limited_methods.h"
 #include "server/zookeeper/audit.h"
+#include "server/zookeeper/error_codes.h"
 
 namespace conclave::server::zookeeper {
 namespace {
@@ -26,7 +27,8 @@ Connection::Connection(const Shared& shared, ConnectionId id, CallRef call)
       stats_(*shared.stats),
       id_(id),
       call_(std::move(call)),
-      credentials_(&context_.options, call_->peer()) {}
+      credentials_(&context_.options, call_->peer()),
+      activity_{.established = context_.Now(), .last_reply = context_.Now()} {}
 
 void Connection::OnFrame(std::string_view frame) {
   if (call_ == nullptr) return;
@@ -36,7 +38,7 @@ void Connection::OnFrame(std::string_view frame) {
   const int32_t xid = in.Int();
   const auto op = static_cast<tree::Op>(in.Int());
   if (!in.ok()) return Close(CloseReason::kProtocol);
-  ++received_;
+  ++activity_.received;
   ++stats_.received;
   ++stats_.outstanding;
   Pending pending{xid, op, std::string(frame.substr(4)), context_.Now()};
@@ -187,21 +189,29 @@ bool Connection::Admit(Pending& pending, Duration& wait) {
 void Connection::Reply(tree::Error error, std::string_view body, int64_t zxid) {
   const Pending& first = queue_.front();
   if (waiting_ != Waiting::kMemory) outbox_->memory().Release();
-  outbox_->Reply(first.xid, zxid, error, body);
-  const Duration latency = context_.Now() - first.received;
+  outbox_->Reply(first.xid, zxid, ReportError(error), body);
+  const Instant now = context_.Now();
+  const Duration latency = now - first.received;
+  activity_.CountReply(first.op, first.xid, zxid, now, latency);
   stats_.latency_sum += latency;
   stats_.latency_min = std::min(stats_.latency_min, latency);
   stats_.latency_max = std::max(stats_.latency_max, latency);
   if (tree::IsWrite(first.op)) ++stats_.writes;
   ++stats_.replies;
   --stats_.outstanding;
-  ++sent_;
   queue_bytes_ -= first.request.size();
   queue_.pop_front();
 }
 
 void Connection::Reply(tree::Error error, std::string_view body) {
   Reply(error, error == tree::Error::kOk ? body : std::string_view(), context_.revision());
+}
+
+tree::Error Connection::ReportError(tree::Error error) {
+  const std::optional<Rejection> rejection = RejectionOf(queue_.front().op, error);
+  if (!rejection) return error;
+  owner_.OnRequestRejected(peer(), *rejection);
+  return context_.options.specific_error_codes ? error : CompatibleCode(error);
 }
 
 void Connection::ReplyAndClose(tree::Error error, CloseReason reason, int64_t zxid) {
@@ -264,7 +274,7 @@ bool Connection::Notify(const tree::NodeEvent& event, const std::string& frame) 
   }
   if (!credentials_.verified() && context_.RequiresAuth()) return false;
   ++stats_.notifications;
-  ++sent_;
+  ++activity_.notifications;
   return outbox_->AddEvent(event.revision, frame);
 }
 

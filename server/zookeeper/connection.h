@@ -28,6 +28,9 @@ namespace conclave::server::zookeeper {
 
 class Connection;
 
+// The metadata of a call that holds the client's TCP port.
+inline constexpr std::string_view kClientPortKey = "client-port";
+
 class ConnectionOwner {
  public:
   virtual ~ConnectionOwner() = default;
@@ -38,6 +41,8 @@ class ConnectionOwner {
   virtual void OnSessionOpened(const Connection& connection) = 0;
   // Logs why a client was rejected, because the protocol cannot tell the client.
   virtual void OnRejected(const CallPeer& peer, const absl::Status& why) = 0;
+  // Counts and logs a request that failed at a limit, because its error code may not say so.
+  virtual void OnRequestRejected(const CallPeer& peer, Rejection why) = 0;
   virtual void OnClosed(const Connection& connection) = 0;
 };
 
@@ -71,8 +76,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const Session& session() const { return session_; }  // its ID is 0 before the handshake is done
   const CallPeer& peer() const { return credentials_.peer(); }
   size_t queued() const { return queue_.size(); }
-  uint64_t received() const { return received_; }
-  uint64_t sent() const { return sent_; }
+  const ConnectionStats& activity() const { return activity_; }
+  // Returns the client's TCP port. The connection must be open.
+  std::string_view port() const { return call_->Metadata(kClientPortKey).value_or("0"); }
 
  private:
   struct Pending {
@@ -104,6 +110,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Reply(tree::Error error, std::string_view body, int64_t zxid);
   // Does the same at the current revision. Leaves out `body` after an error.
   void Reply(tree::Error error, std::string_view body = {});
+  // Reports `error` to the owner if it stands for a limit. Returns the code for the client.
+  tree::Error ReportError(tree::Error error);
   void ReplyAndClose(tree::Error error, CloseReason reason, int64_t zxid);
   void RetryAfter(Duration wait);
   // Runs the first request again when the member has memory for a reply of `bytes`.
@@ -118,6 +126,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Dispatch(Pending& first);
   void Write();
   void OnWritten(size_t count, const kv::ApplyResult& result);
+  void ReplyToWrite(const tree::Reply& reply);
   void Read(Pending& first);
   void ReadElsewhere(const tree::Request& request);
   void RestoreWatches(Pending& first);
@@ -152,8 +161,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool advance_posted_ = false;
   bool renewal_posted_ = false;
   bool reading_paused_ = false;
-  uint64_t received_ = 0;
-  uint64_t sent_ = 0;
+  ConnectionStats activity_;
 };
 
 }  // namespace conclave::server::zookeeper

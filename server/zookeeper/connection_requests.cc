@@ -10,6 +10,7 @@
 #include "raft/base/seeded_bug.h"
 #include "server/zookeeper/audit.h"
 #include "server/zookeeper/connection.h"
+#include "server/zookeeper/error_codes.h"
 #include "server/zookeeper/watch_requests.h"
 
 namespace conclave::server::zookeeper {
@@ -114,10 +115,15 @@ void Connection::OnWritten(size_t count, const kv::ApplyResult& result) {
     const bool lost = result.status == tree::ErrSessionLost();
     return Close(lost ? CloseReason::kSessionEnded : CloseReason::kNoQuorum);
   }
-  for (const tree::Reply& reply : result.tree_replies) {
-    Reply(reply.error, reply.body, reply.revision);
-  }
+  for (const tree::Reply& reply : result.tree_replies) ReplyToWrite(reply);
   Advance();
+}
+
+void Connection::ReplyToWrite(const tree::Reply& reply) {
+  if (ReportError(reply.part_error) != reply.part_error) {
+    return Reply(reply.error, WithCompatibleCodes(reply.body), reply.revision);
+  }
+  Reply(reply.error, reply.body, reply.revision);
 }
 
 void Connection::Read(Pending& first) {
@@ -189,7 +195,7 @@ void Connection::RestoreWatches(Pending& first) {
     outbox_->Send(EncodeNotification(kZxidOfMissedEvents, event.type, event.path));
   }
   stats_.notifications += missed.size();
-  sent_ += missed.size();
+  activity_.notifications += missed.size();
   Reply(error);
 }
 

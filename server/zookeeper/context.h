@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -29,8 +30,8 @@ struct Context {
   ReplyBudget* reply_budget = nullptr;
   RateLimits* rate_limits = nullptr;  // may be null
   AuditLog* audit_log = nullptr;      // may be null
-  // Renews a lease at the leader.
-  std::function<void(int64_t lease, Renewed)> renew;
+  // Makes a lease last at least so many more seconds at the leader. 0 stands for its whole TTL.
+  std::function<void(int64_t lease, int64_t seconds, Renewed)> extend;
   // Checks that all members can apply the tree's commands.
   std::function<void(Checked)> check_peers;
 
@@ -39,6 +40,8 @@ struct Context {
   tree::Tree& nodes() const { return node->store().tree(); }
   int64_t revision() const { return node->store().revision(); }
 
+  // Renews a lease for its whole TTL.
+  void renew(int64_t lease, Renewed done) const { extend(lease, 0, std::move(done)); }
   // Returns true if a client needs a certificate or SASL at present.
   bool RequiresAuth() const {
     return options.require_auth == RequireAuth::kWhileEtcdAuthIsEnabled

@@ -45,6 +45,13 @@ void AddMetrics(MetricRegistry& registry, std::function<Reading()> read) {
             {{"reason", std::string(kCloseReasonNames[i])}},
             [i](const Stats& s) { return s.closed[i]; });
   }
+  for (size_t i = 0; i < kRejectionNames.size(); ++i) {
+    counter("requests_rejected_total",
+            "ZooKeeper requests that failed at a limit, by reason: no_space, rate_limit or "
+            "reply_too_large.",
+            {{"reason", std::string(kRejectionNames[i])}},
+            [i](const Stats& s) { return s.rejected[i]; });
+  }
 }
 
 }  // namespace conclave::server::zookeeper

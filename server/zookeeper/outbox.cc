@@ -44,7 +44,9 @@ bool Outbox::AddEvent(int64_t revision, std::string frame) {
 void Outbox::ReleaseEvents(int64_t up_to_revision) {
   for (; !events_.empty() && events_.front().revision <= up_to_revision; events_.pop_front()) {
     held_bytes_ -= events_.front().frame.size();
+    const bool is_next = held_.empty();
     Send(events_.front().frame);
+    if (SEEDED_BUG(kLateFrameNotCovered) && is_next && renewal_.IsClientActive()) Flush();
   }
 }
 
@@ -63,6 +65,7 @@ void Outbox::Send(std::string_view frame) {
   held_.emplace_back(frame);
   held_bytes_ += frame.size();
   memory_.SetHeld(held_bytes_);
+  renewal_.OnFrameHeld();
 }
 
 void Outbox::Transmit(std::string_view frame) {
@@ -72,7 +75,8 @@ void Outbox::Transmit(std::string_view frame) {
 }
 
 void Outbox::Resume() {
-  if (renewal_.MaySend()) Flush();
+  if (held_.empty()) return;
+  renewal_.MaySend() ? Flush() : renewal_.OnFrameHeld();
 }
 
 void Outbox::Flush() {

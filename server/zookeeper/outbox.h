@@ -20,7 +20,7 @@ std::string EncodeNotification(int64_t zxid, kv::tree::EventType type, std::stri
 class Outbox {
  public:
   // All must outlive the outbox.
-  Outbox(const CallRef& call, const Renewal* renewal, ReplyBudget* budget)
+  Outbox(const CallRef& call, Renewal* renewal, ReplyBudget* budget)
       : call_(*call), renewal_(*renewal), memory_(budget, call) {}
 
   // Keeps a notification until a reply or ReleaseEvents sends it. Revisions must not decrease.
@@ -31,7 +31,7 @@ class Outbox {
   void Reply(int32_t xid, int64_t zxid, kv::tree::Error error, std::string_view body);
   void Send(std::string_view frame);
 
-  // Sends the frames that were held back, if the renewal allows that now.
+  // Sends the frames that were held back, if the renewal allows that now, or else asks for it.
   void Resume();
   // Sends them in any case. The connection must be closed right afterwards.
   void Flush();
@@ -50,7 +50,7 @@ class Outbox {
   void Transmit(std::string_view frame);
 
   Call& call_;
-  const Renewal& renewal_;
+  Renewal& renewal_;
   ReplyAccount memory_;
   std::deque<Event> events_;
   std::deque<std::string> held_;

@@ -55,6 +55,7 @@ absl::StatusOr<Options> OptionsOf(const ServerConfig& config, FileSystem& files)
                   .session_timeout_max = config.zookeeper_max_session_timeout,
                   .reap_interval = config.zookeeper_reap_interval,
                   .frame_bytes_max = static_cast<size_t>(config.zookeeper_max_frame_bytes),
+                  .specific_error_codes = config.zookeeper_specific_error_codes,
                   .super_digest = config.zookeeper_super_digest,
                   .super_user = config.zookeeper_super_user,
                   .random_bytes = SecureRandomBytes,
@@ -82,6 +83,8 @@ absl::StatusOr<std::unique_ptr<Port>> Port::Open(const ServerConfig& config,
   Service* const service = parts.service;
   WordContext words{.service = service,
                     .peers = parts.peers,
+                    .views = std::make_shared<ViewQueue>(service->context().node),
+                    .started = service->context().Now(),
                     .version = std::string(ConclaveVersion()),
                     .data_dir = config.data_dir};
   for (const Url& url : config.listen_zookeeper_urls) {

@@ -1,6 +1,7 @@
 #include "server/zookeeper/renewal.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "raft/base/probe.h"
@@ -11,6 +12,10 @@ namespace {
 
 constexpr Duration kRenewalInterval = Milliseconds(500);
 constexpr int kAttempts = 4;  // within wait_max_
+// A lease lasts this much longer than the timeout (kvstore/apply_tree.cc).
+constexpr Duration kLeaseMargin = Seconds(1);
+// For how long after the start of an extension the connection may send.
+constexpr Duration kExtensionWindow = Seconds(1);
 
 Duration WaitMaxOf(const Context& context, Duration timeout) {
   const Duration elections = 5 * context.node->options().core.election_timeout;
@@ -27,7 +32,8 @@ Renewal::Renewal(const Context* context, int64_t session, Duration timeout, Inst
       wait_max_(WaitMaxOf(*context, timeout)),
       events_(std::move(events)),
       confirmed_(renewed),
-      needed_(renewed) {}
+      needed_(renewed),
+      last_request_(renewed) {}
 
 Renewal::~Renewal() {
   *alive_ = false;
@@ -39,9 +45,21 @@ bool Renewal::MaySend() const {
          SEEDED_BUG(kReplyWithoutRenewal);
 }
 
+bool Renewal::IsClientActive() const {
+  return context_.Now() - last_request_ <= timeout_ || SEEDED_BUG(kHungClientRenewed);
+}
+
 void Renewal::OnRequest() {
-  needed_ = context_.Now() - kRenewalInterval;
+  last_request_ = context_.Now();
+  needed_ = last_request_ - kRenewalInterval;
   if (confirmed_ >= needed_ || timer_ != 0) return;
+  waiting_since_ = context_.Now();
+  Begin();
+}
+
+void Renewal::OnFrameHeld() {
+  if (timer_ != 0 || MaySend() || !IsClientActive()) return;
+  SIM_REACHED("zookeeper.lease_extended");
   waiting_since_ = context_.Now();
   Begin();
 }
@@ -49,13 +67,22 @@ void Renewal::OnRequest() {
 void Renewal::Begin() {
   const Instant now = context_.Now();
   timer_ = context_.executor().RunAt(now + wait_max_ / kAttempts, [this] { OnTimer(); });
+  if (!IsClientActive()) return;
+  Instant begun = now;
+  int64_t seconds = 0;  // the whole TTL
+  if (confirmed_ >= needed_) {
+    begun = std::min(now, now + kExtensionWindow - (timeout_ / 3 + kRenewalInterval));
+    const Instant end = begun + timeout_ + kLeaseMargin;
+    seconds = std::chrono::ceil<std::chrono::seconds>(end - now).count();
+  }
   // The answer is posted, because it may come at once, and the events must not run in OnRequest.
-  context_.renew(session_, [this, alive = alive_, now](const absl::StatusOr<bool>& answer) {
-    if (!*alive || !answer.ok()) return;
-    context_.executor().Post([this, alive, now, exists = *answer] {
-      if (*alive) OnAnswer(now, exists);
-    });
-  });
+  context_.extend(session_, seconds,
+                  [this, alive = alive_, begun](const absl::StatusOr<bool>& answer) {
+                    if (!*alive || !answer.ok()) return;
+                    context_.executor().Post([this, alive, begun, exists = *answer] {
+                      if (*alive) OnAnswer(begun, exists);
+                    });
+                  });
 }
 
 void Renewal::OnAnswer(Instant begun, bool alive) {
@@ -64,7 +91,7 @@ void Renewal::OnAnswer(Instant begun, bool alive) {
   confirmed_ = begun;
   waiting_since_ = context_.Now();
   CancelTimer();
-  if (confirmed_ < needed_) Begin();
+  if (confirmed_ < needed_ && IsClientActive()) Begin();
   std::function(events_.confirmed)();
 }
 

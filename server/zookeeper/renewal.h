@@ -4,6 +4,10 @@
 // it has received nothing for 2T/3. The lease lasts at least T + 1 s from the start of a renewal.
 // So the connection may send only within T/3 + 0.5 s of the start of a confirmed renewal, which
 // leaves half a second for the network.
+//
+// Each request renews the lease, but a client may be silent for longer than that. A frame then
+// waits for an extension, which is a backdated renewal that allows sending for one more second.
+// Only a client that has sent a request within T gets one, so a hung client still expires.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +37,11 @@ class Renewal {
 
   // Renews the lease, unless a renewal of the last half second covers this request.
   void OnRequest();
+  // Extends the lease so that a held frame can be sent, if the client is active.
+  void OnFrameHeld();
   bool MaySend() const;
+  // Returns true if the client's last request is at most one timeout old.
+  bool IsClientActive() const;
 
  private:
   void Begin();
@@ -49,7 +57,8 @@ class Renewal {
   Instant confirmed_;  // the start of the newest confirmed renewal
   Instant needed_;     // a renewal that began at this time or later must be confirmed
   Instant waiting_since_;
-  TimerId timer_ = 0;  // runs while that is not the case
+  Instant last_request_;
+  TimerId timer_ = 0;  // runs while a renewal or an extension is awaited
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -7,6 +7,7 @@
 #include "raft/base/probe.h"
 #include "raft/base/seeded_bug.h"
 #include "raft/base/text.h"
+#include "server/zookeeper/error_codes.h"
 
 namespace conclave::server::zookeeper {
 namespace {
@@ -115,6 +116,15 @@ void Service::OnRejected(const CallPeer& peer, const absl::Status& why) {
   next_warning_ = context_.Now() + kWarningInterval;
   context_.options.warn(
       fmt::format("rejected the ZooKeeper client at {}: {}", peer.address, MessageOf(why)));
+}
+
+void Service::OnRequestRejected(const CallPeer& peer, Rejection why) {
+  ++stats_.rejected[static_cast<size_t>(why)];
+  Instant& next = next_rejection_warnings_.try_emplace(why, Instant::min()).first->second;
+  if (context_.Now() < next) return;
+  next = context_.Now() + kWarningInterval;
+  context_.options.warn(fmt::format("rejected a request of the ZooKeeper client at {}: {}",
+                                    peer.address, ExplanationOf(why)));
 }
 
 void Service::OnClosed(const Connection& connection) {

@@ -52,6 +52,7 @@ class Service : private ConnectionOwner, private tree::Listener {
 
   void EnforceWatchLimit() override;
   void OnSessionOpened(const Connection& connection) override;
+  void OnRequestRejected(const CallPeer& peer, Rejection why) override;
   void OnClosed(const Connection& connection) override;
 
   bool HasWatches() const override { return watches_.watches() > 0; }
@@ -69,6 +70,7 @@ class Service : private ConnectionOwner, private tree::Listener {
   absl::btree_set<ConnectionId> notified_;  // since the last SendNotifications
   ConnectionId last_id_ = 0;
   Instant next_warning_ = Instant::min();
+  std::map<Rejection, Instant> next_rejection_warnings_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

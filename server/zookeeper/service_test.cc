@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
+
 #include "fmt/format.h"
 #include "kvstore/tree/test_requests.h"
 #include "server/api/test_api.h"
@@ -235,18 +238,109 @@ TEST_F(ZooKeeperService, ClientThatDoesNotReadIsPausedAndLosesNothing) {
   EXPECT_EQ(client.call->sent().size(), 1 + kRequests);
 }
 
-TEST_F(ZooKeeperService, NotificationForASilentClientWaitsForARenewal) {
-  Start(1);
-  Client silent(api(), 0, 6000);
-  silent.Send(requests::Read(Op::kExists, "/a", /*watch=*/true));
-  api().Run(Seconds(3));
-  Client writer(api(), 0);
-  writer.Send(requests::Create("/a"));
+// A client with a timeout of 30 s watches /a on a follower, and then sends nothing.
+class ZooKeeperSilentClient : public ZooKeeperService {
+ protected:
+  void SetUp() override {
+    Start(3);
+    follower_ = api().follower();
+    silent_.emplace(api(), follower_);
+    tree::JuteReader granted(silent_->call->sent().front());
+    granted.Skip(8);
+    session_ = granted.Long();
+    api().Run(Seconds(1));
+    silent_->Send(requests::WithNumber(Op::kAddWatch, "/a", 0));
+    api().Run(Milliseconds(100));
+    ASSERT_EQ(silent_->Heard(), "1:0 ");
+  }
+
+  // Creates or deletes /a. Takes 200 ms.
+  void Change() {
+    Client writer(api(), api().leader());
+    exists_ = !exists_;
+    writer.Send(exists_ ? requests::Create("/a") : requests::WithNumber(Op::kDelete, "/a", -1));
+    api().Run(Milliseconds(100));
+    ASSERT_EQ(writer.Heard(), "1:0 ");
+  }
+  bool SessionExists() { return store().lessor().Exists(session_); }
+  void CutOffFollower() {
+    api().member(follower_).peers().set_failure(absl::UnavailableError("cut off"));
+  }
+
+  size_t follower_ = 0;
+  std::optional<Client> silent_;
+  int64_t session_ = 0;
+  bool exists_ = false;
+};
+
+TEST_F(ZooKeeperSilentClient, IsNotifiedAtOnceAndKeepsItsSessionThroughAPartition) {
+  api().Run(Seconds(28));
+  Change();
+  EXPECT_EQ(silent_->Heard(), "/a ");
+  CutOffFollower();
+  api().Run(Milliseconds(20'500));
+  EXPECT_TRUE(SessionExists());
+  api().Run(Seconds(3));  // a whole renewal would last for another 7 s
+  EXPECT_FALSE(SessionExists());
+}
+
+TEST_F(ZooKeeperSilentClient, IsNotNotifiedByAMemberThatCannotExtendItsLease) {
+  api().Run(Seconds(12));
+  CutOffFollower();
+  Change();
+  api().Run(Seconds(6));
+  EXPECT_EQ(silent_->Heard(), "");
+  EXPECT_FALSE(silent_->call->open());
+  EXPECT_TRUE(SessionExists());
+}
+
+TEST_F(ZooKeeperSilentClient, ExpiresAlthoughItsWatchIsBusy) {
+  for (int second = 1; second <= 53; ++second) {
+    api().Run(Milliseconds(800));
+    Change();
+    const std::string heard = silent_->Heard();
+    if (second != 30) {
+      EXPECT_EQ(heard, second < 30 ? "/a " : "") << second;
+    }
+  }
+  EXPECT_FALSE(SessionExists());
+}
+
+TEST_F(ZooKeeperSilentClient, GetsANotificationAfterItsTimeoutOnlyWithItsNextRequest) {
+  api().Run(Seconds(30));
+  Change();
+  EXPECT_EQ(silent_->Heard(), "");
+  silent_->Send(requests::Bare(Op::kPing));
   api().Run(Milliseconds(100));
-  EXPECT_EQ(silent.Heard(), "1:-101 ");
-  silent.Send(requests::Bare(Op::kPing));
-  api().Run(Milliseconds(100));
-  EXPECT_EQ(silent.Heard(), "/a -2:0 ");
+  EXPECT_EQ(silent_->Heard(), "/a -2:0 ");
+}
+
+TEST_F(ZooKeeperService, FullStoreFailsWritesWithACodeThatAllClientsKnow) {
+  for (const bool specific : {false, true}) {
+    Options options = Listening();
+    options.specific_error_codes = specific;
+    const auto log = std::make_shared<std::string>();
+    options.warn = [log](std::string_view line) { *log += fmt::format("{}\n", line); };
+    NodeOptions nodes;
+    nodes.space.quota_bytes = 100'000;
+    Start(1, options, nodes);
+    Client client(api(), 0);
+    const std::string large = requests::Create("/a", std::string(200'000, 'v'));
+    client.Send(large);
+    client.Send(requests::Multi({requests::WithNumber(Op::kCheck, "/", -1), large, large}));
+    api().Run(Milliseconds(100));
+    const int32_t code = specific ? -125 : -1;
+    ASSERT_EQ(client.Heard(), fmt::format("1:{} 2:0 ", code));
+    std::string parts;
+    for (const int32_t part : {0, code, -2})
+      tree::PutFailedPart(parts, static_cast<tree::Error>(part));
+    tree::PutEndOfParts(parts);
+    EXPECT_EQ(client.call->sent().back().substr(16), parts);
+    EXPECT_EQ(api().member(0).zookeeper().Read().stats.rejected,
+              (std::array<uint64_t, 3>{2, 0, 0}));
+    EXPECT_EQ(std::ranges::count(*log, '\n'), 1);
+    EXPECT_NE(log->find("the store is out of space"), std::string::npos) << *log;
+  }
 }
 
 TEST_F(ZooKeeperService, MemberThatCannotRenewClosesTheConnectionWhileTheSessionLives) {

@@ -1,10 +1,13 @@
 #include "server/zookeeper/socket_session.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "kvstore/tree/jute.h"
 #include "server/http2/connection_peer.h"
+#include "server/zookeeper/connection.h"
 
 namespace conclave::server::zookeeper {
 namespace {
@@ -12,17 +15,26 @@ namespace {
 constexpr size_t kLengthBytes = 4;
 // A client that has no session yet cannot make the member hold a large frame, or hold one for long.
 constexpr size_t kHandshakeBytesMax = 1024;
+// It also limits the wait for each part of the answer to a four-letter command.
 constexpr Duration kHandshakeTimeout = Seconds(10);
 constexpr Duration kFlushTimeout = Seconds(5);
+// A shorter answer leaves in one write, because kazoo and many monitoring scripts read only once.
+constexpr size_t kWholeAnswerBytes = 64 << 10;
 
 uint32_t LengthOf(std::string_view frame) {
   return static_cast<uint32_t>(kv::tree::JuteReader(frame).Int());
 }
 
+std::string PortOf(const server::Connection& socket) {
+  const std::optional<SocketAddress> address = socket.remote_address();
+  return std::to_string(address ? address->port() : 0);
+}
+
 // The service may keep the call after the socket is gone.
 class SocketCall final : public Call {
  public:
-  explicit SocketCall(server::Connection* socket) : socket_(socket), peer_(PeerOf(*socket)) {}
+  explicit SocketCall(server::Connection* socket)
+      : socket_(socket), peer_(PeerOf(*socket)), port_(PortOf(*socket)) {}
 
   StreamHandler* handler() const { return handler_.get(); }
   void OnSocketGone() {
@@ -31,7 +43,9 @@ class SocketCall final : public Call {
   }
 
   const CallPeer& peer() const override { return *peer_; }
-  std::optional<std::string_view> Metadata(std::string_view) const override { return std::nullopt; }
+  std::optional<std::string_view> Metadata(std::string_view name) const override {
+    return name == kClientPortKey ? std::optional<std::string_view>(port_) : std::nullopt;
+  }
   Instant deadline() const override { return kNever; }
   bool open() const override { return socket_ != nullptr && !socket_->closing(); }
   void Send(const google::protobuf::MessageLite& message) override {
@@ -70,6 +84,7 @@ class SocketCall final : public Call {
  private:
   server::Connection* socket_;
   const std::shared_ptr<const CallPeer> peer_;
+  const std::string port_;
   std::unique_ptr<StreamHandler> handler_;
 };
 
@@ -78,8 +93,7 @@ class SocketSession final : public ProtocolHandler {
   SocketSession(const SocketContext* context, server::Connection* socket)
       : context_(*context), socket_(*socket), call_(std::make_shared<SocketCall>(socket)) {
     socket_.KeepAlive();
-    handshake_timer_ = socket_.loop()->RunAt(socket_.loop()->Now() + kHandshakeTimeout,
-                                             [this] { call_->Abandon(); });
+    RestartTimer();
   }
   ~SocketSession() override {
     socket_.loop()->CancelTimer(handshake_timer_);
@@ -87,7 +101,7 @@ class SocketSession final : public ProtocolHandler {
   }
 
   void OnBytes(std::string_view bytes) override {
-    while (!partial_.empty() && !bytes.empty() && call_->open()) {
+    while (!partial_.empty() && !bytes.empty() && TakesInput()) {
       const size_t wanted =
           kLengthBytes + (partial_.size() < kLengthBytes ? 0 : LengthOf(partial_));
       const size_t taken = std::min(wanted - partial_.size(), bytes.size());
@@ -96,31 +110,40 @@ class SocketSession final : public ProtocolHandler {
       if (TakeFrame(partial_) != 0) std::string().swap(partial_);
     }
     while (const size_t taken = TakeFrame(bytes)) bytes.remove_prefix(taken);
-    if (call_->open()) partial_ += bytes;
+    if (TakesInput()) partial_ += bytes;
   }
 
   void OnDrained() override {
     if (call_->handler() != nullptr) call_->handler()->OnWritable();
+    ContinueAnswer();
   }
 
   // A client of `nc` ends its output right after a four-letter command.
-  bool OnInputEnd() override { return !call_->open(); }
+  bool OnInputEnd() override { return !TakesInput(); }
 
   void Drain() override { End(); }
 
  private:
+  bool TakesInput() const { return call_->open() && answer_.empty(); }
+
+  void RestartTimer() {
+    socket_.loop()->CancelTimer(handshake_timer_);
+    handshake_timer_ = socket_.loop()->RunAt(socket_.loop()->Now() + kHandshakeTimeout,
+                                             [this] { call_->Abandon(); });
+  }
+
   // Handles the frame at the front of `bytes` and returns its size, or 0 if there is none yet.
   size_t TakeFrame(std::string_view bytes) {
-    if (bytes.size() < kLengthBytes || !call_->open()) return 0;
+    if (bytes.size() < kLengthBytes || !TakesInput()) return 0;
     const uint32_t length = LengthOf(bytes);
     const bool started = call_->handler() != nullptr;
     if (length > (started ? context_.frame_bytes_max : kHandshakeBytesMax)) {
       if (started) {
         context_.too_large(call_->peer(), length);
-      } else if (auto answer = context_.answer_word(bytes.substr(0, kLengthBytes), call_->peer())) {
-        socket_.Write(*answer);
+      } else {
+        answer_ = context_.answer_word(bytes.substr(0, kLengthBytes), call_->peer());
       }
-      End();
+      answer_.empty() ? End() : ContinueAnswer();
       return 0;
     }
     if (bytes.size() < kLengthBytes + length) return 0;
@@ -132,6 +155,26 @@ class SocketSession final : public ProtocolHandler {
     return kLengthBytes + length;
   }
 
+  // Each part is handled in a task of its own, so that other clients get a turn in between.
+  void ContinueAnswer() {
+    if (answer_.empty() || !call_->Writable() || std::exchange(awaits_part_, true)) return;
+    answer_.front()([this, call = call_](AnswerPart part) {
+      if (!call->open()) return;  // this object may be gone
+      socket_.loop()->Post([this, call, part = std::move(part)] {
+        if (call->open()) OnPart(part);
+      });
+    });
+  }
+
+  void OnPart(const AnswerPart& part) {
+    awaits_part_ = false;
+    unsent_ += part.text;
+    if (part.is_last) answer_.pop_front();
+    if (answer_.empty() || unsent_.size() >= kWholeAnswerBytes) socket_.WriteAndClear(unsent_);
+    RestartTimer();
+    answer_.empty() ? End() : ContinueAnswer();
+  }
+
   void End() { call_->Finish(absl::OkStatus()); }
 
   const SocketContext& context_;
@@ -139,6 +182,9 @@ class SocketSession final : public ProtocolHandler {
   const std::shared_ptr<SocketCall> call_;
   TimerId handshake_timer_ = 0;
   std::string partial_;  // the beginning of a frame
+  WordAnswer answer_;    // the sections that are not complete yet
+  std::string unsent_;   // of the answer
+  bool awaits_part_ = false;
 };
 
 }  // namespace

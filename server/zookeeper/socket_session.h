@@ -3,21 +3,20 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
-#include <string>
 #include <string_view>
 
 #include "server/http2/protocol_handler.h"
 #include "server/net/connection.h"
 #include "server/rpc/dispatch.h"
+#include "server/zookeeper/word_answer.h"
 
 namespace conclave::server::zookeeper {
 
-// Returns the answer to a four-letter command, or nullopt if `word` is not one.
-using AnswerWord =
-    std::function<std::optional<std::string>(std::string_view word, const CallPeer&)>;
+// Returns the answer to a four-letter command, which is empty if `word` is not one.
+using AnswerWord = std::function<WordAnswer(std::string_view word, const CallPeer&)>;
 
 struct SocketContext {
   const Method* connect = nullptr;

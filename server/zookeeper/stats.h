@@ -2,11 +2,14 @@
 // Plain values, updated on the main event loop.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
+#include "kvstore/tree/protocol.h"
 #include "raft/base/time.h"
 
 namespace conclave::server::zookeeper {
@@ -23,6 +26,11 @@ enum class CloseReason : uint8_t {
 inline constexpr std::array<std::string_view, 7> kCloseReasonNames = {
     "client", "session_ended", "not_serving", "no_quorum", "protocol", "auth", "limit"};
 
+// The limit at which a request failed.
+enum class Rejection : uint8_t { kNoSpace, kRateLimit, kReplyTooLarge };
+inline constexpr std::array<std::string_view, 3> kRejectionNames = {"no_space", "rate_limit",
+                                                                    "reply_too_large"};
+
 struct Stats {
   uint64_t received = 0;  // requests, without handshakes
   uint64_t replies = 0;
@@ -34,6 +42,35 @@ struct Stats {
   Duration latency_min = Duration::max();
   Duration latency_max{};
   std::array<uint64_t, kCloseReasonNames.size()> closed = {};
+  std::array<uint64_t, kRejectionNames.size()> rejected = {};
+};
+
+// The activity of one connection.
+struct ConnectionStats {
+  Instant established = {};
+  uint64_t received = 0;  // requests, without the handshake
+  uint64_t replies = 0;
+  uint64_t notifications = 0;
+  // Of the last answered request. The xid leaves out pings and other requests with a fixed one.
+  std::optional<kv::tree::Op> last_op = {};
+  int32_t last_xid = 0;
+  int64_t last_zxid = 0;
+  Instant last_reply = {};
+  Duration last_latency{};
+  Duration latency_sum{};
+  Duration latency_min{};
+  Duration latency_max{};
+
+  void CountReply(kv::tree::Op op, int32_t xid, int64_t zxid, Instant now, Duration latency) {
+    last_op = op;
+    if (xid >= 0) last_xid = xid;
+    last_zxid = std::max(last_zxid, zxid);
+    last_reply = now;
+    last_latency = latency;
+    latency_sum += latency;
+    latency_min = replies++ == 0 ? latency : std::min(latency_min, latency);
+    latency_max = std::max(latency_max, latency);
+  }
 };
 
 // The state of this member's listener at one moment.

@@ -3,27 +3,32 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "server/peer/peer_calls.h"
 #include "server/zookeeper/service.h"
+#include "server/zookeeper/view_queue.h"
+#include "server/zookeeper/word_answer.h"
 
 namespace conclave::server::zookeeper {
 
 struct WordContext {
   const Service* service = nullptr;
   const PeerCalls* peers = nullptr;
+  std::shared_ptr<ViewQueue> views = {};
+  Instant started = {};
   std::string version = {};  // Conclave's
   std::string data_dir = {};
   uint16_t port = 0;  // 0 if there is none
   uint16_t secure_port = 0;
 };
 
-// Returns nullopt if `word` is not a command. The list of clients is shown only to a `caller` that
-// could open a session without further authentication.
-std::optional<std::string> AnswerFourLetterWord(const WordContext& context, std::string_view word,
-                                                const CallPeer& caller);
+// Returns an empty answer if `word` is not a command. Clients and sessions are listed only for a
+// `caller` that could open a session without further authentication. `context` must outlive the
+// answer.
+WordAnswer AnswerFourLetterWord(const WordContext& context, std::string_view word,
+                                const CallPeer& caller);
 
 }  // namespace conclave::server::zookeeper

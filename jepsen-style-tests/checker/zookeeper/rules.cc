@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,8 +18,12 @@ namespace conclave::checker::zk {
 namespace {
 
 bool IsOutOfSpace(const Exchange& exchange) {
+  constexpr int32_t kSystemError = -1;  // the default code of a full store
   return IsWrite(*exchange.request) &&
-         std::ranges::count(exchange.reply->results, Error::kQuotaExceeded, &Result::error) > 0;
+         std::ranges::any_of(exchange.reply->results, [](const Result& result) {
+           return result.error == Error::kQuotaExceeded ||
+                  static_cast<int32_t>(result.error) == kSystemError;
+         });
 }
 
 bool ChangedNodes(const Exchange& exchange) {
@@ -40,6 +45,7 @@ class Rules {
     }
     for (const Exchange& exchange : answered_) CheckReply(exchange);
     if (!report_.failed()) CheckSessions();
+    for (const Connection& connection : history_.connections) CheckSilence(connection);
     for (const Connection& connection : history_.connections) {
       if (!report_.failed()) CheckNotifications(connection, replayed_.model, report_);
     }
@@ -179,13 +185,64 @@ class Rules {
     const std::vector<Exchange> exchanges = ExchangesOf(connection);
     const auto unanswered = std::ranges::find(exchanges, nullptr, &Exchange::reply);
     if (unanswered != exchanges.begin()) last = ProofOf(*std::prev(unanswered));
-    if (expired_ns >= last.called_ns + connected_ns) return;
+    if (expired_ns >= last.called_ns + connected_ns) {
+      return CheckNotifiedExpiry(connection, expired_ns, connected_ns);
+    }
     report_.Fail(
         "early-expiry",
         fmt::format("a session with a timeout of {} ms had expired at {} ns, but client {} "
                     "got a reply to this request of {} ns:\n{}",
                     timeout_ms, expired_ns, last.process, last.called_ns, last.text),
         {last});
+  }
+
+  // Returns when the change of a notification was applied, which is the earliest time at which the
+  // notification can have left. Returns nullopt for a reply, or if that time is not known.
+  std::optional<int64_t> ChangedNs(const Frame& frame) const {
+    if (!options_.has_exact_times || frame.xid != kNotificationXid || frame.zxid == kMissedZxid) {
+      return std::nullopt;
+    }
+    const int64_t applied_ns = log_.applied_ns(frame.zxid);
+    return applied_ns <= frame.received_ns ? std::optional(applied_ns) : std::nullopt;
+  }
+
+  void CheckNotifiedExpiry(const Connection& connection, int64_t expired_ns, int64_t connected_ns) {
+    for (const Frame& frame : connection.frames) {
+      const std::optional<int64_t> changed_ns = ChangedNs(frame);
+      if (report_.failed() || !changed_ns || expired_ns >= *changed_ns + connected_ns) continue;
+      report_.Fail(
+          "early-expiry",
+          fmt::format("session {:x} with a timeout of {} ms had expired at {} ns, but "
+                      "client {} was notified of this change of {} ns:\n{}",
+                      connection.session, connection.timeout_ms, expired_ns, connection.process,
+                      *changed_ns, ToString(frame.event, frame.path, frame.zxid)));
+    }
+  }
+
+  // A member renews a session only within T of a request, and may then send for T/3 + 1 s at most.
+  // A request can be delayed without bound, so this counts from the reply to the last one.
+  void CheckSilence(const Connection& connection) {
+    const int64_t timeout_ms = connection.timeout_ms;
+    const int64_t served_ns =
+        (timeout_ms * 4 / 3 + 1001) * (1'000'000 + 2 * options_.clock_drift_ppm);
+    size_t answered = 0;
+    int64_t replied_ns = 0;
+    for (const Frame& frame : connection.frames) {
+      if (frame.xid != kNotificationXid) {
+        ++answered;
+        replied_ns = frame.received_ns;
+      }
+      const std::optional<int64_t> changed_ns = ChangedNs(frame);
+      const bool has_unanswered = answered < connection.requests.size() &&
+                                  connection.requests[answered].sent_ns <= frame.received_ns;
+      if (report_.failed() || !changed_ns || answered == 0 || has_unanswered) continue;
+      if (*changed_ns <= replied_ns + served_ns) continue;
+      report_.Fail("late-expiry",
+                   fmt::format("session {:x} with a timeout of {} ms was silent since {} ns, but "
+                               "client {} was notified of this change of {} ns:\n{}",
+                               connection.session, timeout_ms, replied_ns, connection.process,
+                               *changed_ns, ToString(frame.event, frame.path, frame.zxid)));
+    }
   }
 
   const History& history_;

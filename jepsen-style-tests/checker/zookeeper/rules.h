@@ -16,6 +16,9 @@ struct RulesOptions {
   int64_t clock_drift_ppm = 0;
   // The store was out of space at some time. That is also assumed if a reply says so.
   bool lacked_space = false;
+  // The log has the times at which revisions were applied, and not the later ones at which a
+  // watcher saw them. Only then are the times of notifications checked.
+  bool has_exact_times = false;
   // With fewer acknowledged writes or notifications, the verdict is kInvalid.
   uint64_t writes_min = 5;
   uint64_t notifications_min = 1;
@@ -39,8 +42,9 @@ struct RulesOptions {
 //   skipped-write         an unanswered write took effect, but an earlier one was left out
 //   late-write            a write took effect after its session had ended or moved
 //
-//   early-expiry          a session expired within 2/3 of its timeout of an answered request,
-//                         so its client could still regard itself as connected
+//   early-expiry          a session expired within 2/3 of its timeout of an answered request or of
+//                         a notified change, so its client could still regard itself as connected
+//   late-expiry           a session was still notified long after its client's last request
 //   served-after-end      a reply has a zxid at which its session no longer existed
 //   survived-close        a session or one of its nodes outlived an acknowledged closeSession
 //

@@ -334,6 +334,47 @@ TEST_F(ZooKeeperRulesTest, ASessionOutlastsAnAnsweredRequestByTwoThirdsOfItsTime
   EXPECT_EQ(Anomaly(), "early-expiry");
 }
 
+TEST_F(ZooKeeperRulesTest, ASessionOutlastsANotifiedChangeByTwoThirdsOfItsTimeout) {
+  options_.has_exact_times = true;
+  Call(*b_, Children(true));
+  now_ns_ += 2500 * kMillisecond;
+  CreateChild("x");
+  const int64_t disconnected_ns = revisions_.back().second + 2000 * kMillisecond;
+  Notify(*b_, EventType::kChildrenChanged, "/t", zxid());
+  Store(Ended(kSessionB));
+  revisions_.back().second = disconnected_ns;
+  EXPECT_EQ(Anomaly(), "none");
+  revisions_.back().second = disconnected_ns - 1;
+  EXPECT_EQ(Anomaly(), "early-expiry");
+  options_.has_exact_times = false;
+  EXPECT_EQ(Anomaly(), "none");
+}
+
+TEST_F(ZooKeeperRulesTest, NotificationsEndSoonAfterTheTimeoutOfASilentClient) {
+  options_.has_exact_times = true;
+  Call(*b_, {.op = Op::kAddWatch, .path = "/t", .mode = 1});
+  now_ns_ += 4900 * kMillisecond;
+  CreateChild("x");
+  Notify(*b_, EventType::kCreated, "/t/x", zxid());
+  EXPECT_EQ(Anomaly(), "none");
+  now_ns_ += 200 * kMillisecond;
+  CreateChild("y");
+  Notify(*b_, EventType::kCreated, "/t/y", zxid());
+  EXPECT_EQ(Anomaly(), "late-expiry");
+  Send(*b_, {.op = Op::kPing});
+  EXPECT_EQ(Anomaly(), "late-expiry");
+  b_->requests.back().sent_ns -= 100 * kMillisecond;
+  EXPECT_EQ(Anomaly(), "none");
+}
+
+TEST_F(ZooKeeperRulesTest, AWriteMayFailWithEitherCodeOfAFullStore) {
+  Call(*b_, Create("/t/x", "x"), {.error = Error::kQuotaExceeded});
+  Frame& reply = Call(*b_, Create("/t/y", "y"), {.error = static_cast<Error>(-1)});
+  EXPECT_EQ(Anomaly(), "none");
+  reply.results = {{.error = Error::kBadArguments}};
+  EXPECT_EQ(Anomaly(), "wrong-reply");
+}
+
 TEST_F(ZooKeeperRulesTest, AnEndedSessionIsNotServed) {
   Send(*b_, Children(false));
   Send(*b_, Create("/t/x", "x"));

@@ -145,11 +145,15 @@ class RateLimitTest(AccessTest):
     def test_long_excess_of_writes_is_throttled(self) -> None:
         self.start_limited("ZooKeeper/Write", "3/h")
         wire = self.session()
-        self.assertEqual([reply.err for reply in wire.pipeline([(Op.SET_DATA, set_body("/"))] * 5)], [0] * 3 + [Error.THROTTLED] * 2)
-        self.assertEqual(self.session().call(Op.SET_DATA, set_body("/")).err, Error.THROTTLED)
+        self.assertEqual([reply.err for reply in wire.pipeline([(Op.SET_DATA, set_body("/"))] * 5)], [0] * 3 + [Error.SYSTEM] * 2)
+        self.assertEqual(self.session().call(Op.SET_DATA, set_body("/")).err, Error.SYSTEM)
         self.assertEqual(wire.stat("/").version, 3)
         self.ctl("put", "etcd", "is not limited")
         wire.ok(Op.CLOSE)
+        self.assertEqual(self.member.metric('conclave_zookeeper_requests_rejected_total{reason="rate_limit"}'), 3)
+        self.assertIn("the client exceeds a rate limit", self.log())
+        self.restart("--zookeeper-specific-error-codes")
+        self.assertEqual(self.session().pipeline([(Op.SET_DATA, set_body("/"))] * 4)[-1].err, Error.THROTTLED)
 
     def test_connections_that_share_a_limit_get_a_reply_before_they_would_disconnect(self) -> None:
         self.start_limited("ZooKeeper/Read", "1/s")
@@ -157,12 +161,12 @@ class RateLimitTest(AccessTest):
         for wire in wires:
             wire.send(Op.EXISTS, read_body("/"))
         # Only three requests fit into a third of the timeout. The others must not wait for their turn.
-        self.assertEqual({wire.reply().err for wire in wires}, {0, Error.THROTTLED})
+        self.assertEqual({wire.reply().err for wire in wires}, {0, Error.SYSTEM})
 
     def test_limit_of_reads_spares_pings_and_writes(self) -> None:
         self.start_limited("ZooKeeper/Read", "3/h")
         wire = self.session()
-        self.assertEqual([reply.err for reply in wire.pipeline([(Op.EXISTS, read_body("/"))] * 4)], [0] * 3 + [Error.THROTTLED])
+        self.assertEqual([reply.err for reply in wire.pipeline([(Op.EXISTS, read_body("/"))] * 4)], [0] * 3 + [Error.SYSTEM])
         wire.ok(Op.PING, xid=PING_XID)
         wire.ok(Op.SET_DATA, set_body("/"))
 

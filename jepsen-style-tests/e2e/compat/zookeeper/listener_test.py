@@ -7,9 +7,11 @@ import contextlib
 import random
 import re
 import socket
+import subprocess
 
-from cluster import Member
+from cluster import HANG_LIMIT_S, Member
 from e2e.support.memory import MIB, PeakMemory
+from e2e.support.settings import SERVER
 from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
     PING_XID, Error, Event, Mode, Op, buf, connect, create_body, handshake, i32, i64, multi_body, read_body, read_to_end, set_body, strings)
@@ -38,9 +40,10 @@ class WordsTest(ListenerTest):
         self.assertEqual([self.word(word) for word in ("ruok", "ruok\n", "isro")], ["imok", "imok", "rw"])
         summary = re.fullmatch(f"Zookeeper version: {VERSION}\n{SUMMARY}", self.word("srvr"))
         self.assertEqual(summary.groups(), (str(received + 4), str(sent + 4), "1", f"{wire.zxid:x}", str(SYSTEM_NODES + 1)))
-        client = r" /127\.0\.0\.1:\d+\[1\]\(queued=0,recved=4,sent=4"
+        client = rf" /127\.0\.0\.1:{wire.socket.getsockname()[1]}\[1\]\(queued=0,recved=4,sent=4"
         self.assertRegex(self.word("stat"), rf"^Zookeeper version: {VERSION}\nClients:\n{client}\)\n\n{SUMMARY}$")
-        self.assertRegex(self.word("cons"), rf"^{client},sid={wire.session:#x},to=100000\)\n\n$")
+        self.assertRegex(self.word("cons"), rf"^{client},sid={wire.session:#x},lop=EXIS,est=\d{{13}},to=100000,lcxid={wire.xid:#x},"
+                                            rf"lzxid={wire.zxid:#x},lresp=\d{{13}},llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+\)\n\n$")
         self.assertEqual(self.word("wchs"), "1 connections watching 2 paths\nTotal watches:3\n")
         self.assertRegex(self.word("envi"), f"^Environment:\nzookeeper.version={VERSION}\n")
         self.assertLessEqual({"zk_server_state": "standalone", "zk_znode_count": str(SYSTEM_NODES + 1), "zk_watch_count": "3",
@@ -48,7 +51,62 @@ class WordsTest(ListenerTest):
         self.assertLessEqual({"clientPort": str(self.address[1]), "dataDir": self.member.data_dir, "minSessionTimeout": "3000",
                               "maxSessionTimeout": "100000"}.items(), self.table("conf", "=").items())
         self.assertEqual(self.session(timeout_ms=1).timeout_ms, 3000)
-        self.assertEqual([self.word("dump"), self.word("what")], ["dump is not executed because it is not in the whitelist.\n", ""])
+        self.assertEqual([self.word("wchp"), self.word("what")], ["wchp is not executed because it is not in the whitelist.\n", ""])
+
+    def test_dump_names_the_holders_of_ephemeral_nodes_that_the_caller_may_list(self) -> None:
+        self.start()
+        holder, idle = self.session(), self.session()
+        holder.ok(Op.CREATE, create_body("/private", acl=[(4, "world", "anyone")]))
+        for path in ("/lock", "/private/lock"):
+            holder.ok(Op.CREATE, create_body(path, flags=Mode.EPHEMERAL))
+        sessions = "".join(f"{session:#x}\t60000ms\n" for session in sorted((holder.session, idle.session)))
+        clients = "".join(f"\tip: /127.0.0.1:{wire.socket.getsockname()[1]} sessionId: {wire.session:#x}\n" for wire in (holder, idle))
+        self.assertEqual(self.word("dump\n"), f"SessionTracker dump:\nGlobal Sessions(2):\n{sessions}ephemeral nodes dump:\n"
+                         f"Sessions with Ephemerals (1):\n{holder.session:#x}:\n\t/lock\nNodes hidden by the ACLs of their parents: 1\n"
+                         f"Connections dump:\n{clients}")
+        self.restart("--zookeeper-require-auth=true")
+        self.eventually(lambda: self.word("isro") == "rw", "the member to serve")
+        self.assertEqual(self.word("dump"), "dump is not executed because the caller has no certificate.\n")
+
+    def test_long_lists_are_complete(self) -> None:
+        self.start()
+        wires = [self.session() for _ in range(260)]
+        paths = {wire.session: [f"/{number}-{node:04}-{'x' * 500}" for node in range(700)] for number, wire in enumerate(wires[:3])}
+        for wire in wires[:3]:
+            wire.ok(Op.MULTI, multi_body(*((Op.CREATE, create_body(path, flags=Mode.EPHEMERAL)) for path in paths[wire.session])))
+        with connect(self.address) as connection:
+            connection.sendall(b"dump")
+            connection.shutdown(socket.SHUT_WR)
+            dump = read_to_end(connection).decode()
+        listed = {int(session, 16): lines.split() for session, lines in re.findall(r"^(0x\w+):\n((?:\t/.*\n)+)", dump, re.MULTILINE)}
+        self.assertTrue(listed == paths)
+        sessions = [f"{wire.session:#x}" for wire in wires]
+        self.assertCountEqual(re.findall(r"(0x\w+)\t60000ms", dump), sessions)
+        self.assertEqual(re.findall(r"sessionId: (\w+)", dump), sessions)
+        self.assertEqual(re.findall(r"sid=(\w+)", self.word("cons")), sessions)
+        self.assertEqual(self.table("mntr", "\t")["zk_ephemerals_count"], "2100")
+
+    def test_mntr_measures_the_tree_without_its_history(self) -> None:
+        self.start()
+        wire = self.session()
+        wire.ok(Op.CREATE, create_body("/lock", flags=Mode.EPHEMERAL))
+        wire.pipeline([(Op.SET_DATA, set_body("/lock", bytes(10_000)))] * 50)
+        values = self.table("mntr", "\t")
+        self.assertIn(int(values["zk_approximate_data_size"]), range(10_000, 10_200))
+        self.assertEqual(values["zk_ephemerals_count"], "1")
+        self.assertIn(int(values["zk_open_file_descriptor_count"]), range(3, int(values["zk_max_file_descriptor_count"])))
+        self.eventually(lambda: int(self.table("mntr", "\t")["zk_uptime"]) > int(values["zk_uptime"]), "the uptime to rise")
+        wire.ok(Op.CLOSE)
+        values = self.table("mntr", "\t")
+        self.assertLess(int(values["zk_approximate_data_size"]), 200)
+        self.assertEqual(values["zk_ephemerals_count"], "0")
+
+    def test_short_answer_arrives_in_one_read(self) -> None:
+        self.start()
+        for word, last_line in ((b"mntr", b"zk_ephemerals_count\t0\n"), (b"dump", b"Connections dump:\n")):
+            with connect(self.address) as connection:
+                connection.sendall(word)
+                self.assertIn(last_line, connection.recv(8192))
 
     def test_word_is_answered_after_the_client_has_closed_its_output(self) -> None:
         self.start()
@@ -70,7 +128,7 @@ class WordsTest(ListenerTest):
             member.kill()
         self.eventually(lambda: self.word("isro") == "null", "the member to notice the loss of the quorum")
         self.assertEqual(self.word("ruok"), "imok")
-        for word in ("srvr", "stat", "mntr", "conf", "cons", "wchs"):
+        for word in ("srvr", "stat", "mntr", "conf", "cons", "wchs", "dump"):
             self.assertEqual(self.word(word).splitlines(),
                              ["This ZooKeeper instance is not currently serving requests", "Reason: this member has no leader"])
         self.assertEqual(self.member.metric("conclave_zookeeper_serving"), 0)
@@ -133,6 +191,18 @@ class BadClientsTest(ListenerTest):
             self.assertEqual(self.resume(wire).stat("/").version, version)
             self.assertIn(f"a request of {maximum + 1} bytes exceeds --zookeeper-max-frame-bytes", self.log())
         self.bystander = self.resume(self.bystander)
+
+    def test_frame_limit_above_the_ceiling_is_rejected(self) -> None:
+        done = subprocess.run([SERVER, "--listen-zookeeper-urls=http://127.0.0.1:0", f"--data-dir={self.member.data_dir}",
+                               f"--zookeeper-max-frame-bytes={16 * MIB + 1}"], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+        self.assertIn(f"--zookeeper-max-frame-bytes: expected at most {16 * MIB}, the largest request", done.stderr)
+
+    def test_reply_above_its_limit_is_a_system_error(self) -> None:
+        wire = self.session()
+        wire.ok(Op.CREATE, create_body("/large", bytes(1_000_000)))
+        self.assertEqual(wire.call(Op.MULTI_READ, multi_body(*[(Op.GET_DATA, read_body("/large"))] * 70)).err, Error.SYSTEM)
+        self.assertEqual(self.member.metric('conclave_zookeeper_requests_rejected_total{reason="reply_too_large"}'), 1)
+        self.assertIn("the reply would exceed 64 MiB", self.log())
 
     def test_lengths_beyond_the_frame_are_marshalling_errors(self) -> None:
         wire = self.session()

@@ -103,15 +103,15 @@ class SlowTest(ListenerTest):
         wire = self.session()
         errors = [wire.call(Op.CREATE, create_body(f"/{number}", bytes(20_000))).err for number in range(60)]
         stored = errors.count(0)
-        self.assertEqual(errors, [0] * stored + [Error.QUOTA_EXCEEDED] * (60 - stored))
+        self.assertEqual(errors, [0] * stored + [Error.SYSTEM] * (60 - stored))
         self.assertIn(stored, range(45, 51))
         self.eventually(lambda: "NOSPACE" in self.ctl("alarm", "list"), "the alarm")
 
         late = self.session()
         for op, body in ((Op.CREATE, create_body("/small")), (Op.SET_DATA, set_body("/0")),
                          (Op.SET_ACL, buf("/0") + acls(OPEN_ACL) + i32(-1))):
-            self.assertEqual(late.call(op, body).err, Error.QUOTA_EXCEEDED, op)
-        self.assertEqual(late.ok(Op.MULTI, multi_body((Op.CREATE, create_body("/small")))).part(), (-1, False, Error.QUOTA_EXCEEDED))
+            self.assertEqual(late.call(op, body).err, Error.SYSTEM, op)
+        self.assertEqual(late.ok(Op.MULTI, multi_body((Op.CREATE, create_body("/small")))).part(), (-1, False, Error.SYSTEM))
         self.assertEqual(late.ok(Op.GET_DATA, read_body("/0")).buffer(), bytes(20_000))
         self.assertEqual(late.ok(Op.MULTI, multi_body((Op.DELETE, version_body("/0")))).part(), (Op.DELETE, False, 0))
         for number in range(1, stored):
