@@ -49,6 +49,7 @@ Nemesis::Nemesis(World* world, const NemesisOptions& options, Random random)
 Nemesis::~Nemesis() {
   *alive_ = false;
   world_->SetEventObserver(nullptr);
+  world_->SetIsolationObserver(nullptr);
 }
 
 Duration Nemesis::Between(Duration low, Duration high) {
@@ -72,6 +73,9 @@ void Nemesis::StartMembers(Duration spread, Duration late) {
 }
 
 void Nemesis::Begin() {
+  if (options_.partition && world_->size() > 1) {
+    world_->SetIsolationObserver(std::bind_front(&Nemesis::Isolate, this));
+  }
   if (!enabled_.empty()) UndoAfter(Seconds(1), [this] { Next(); });
 }
 
@@ -202,6 +206,24 @@ void Nemesis::Partition() {
   world_->Note("partition: {}", shape.name);
   for (const auto& [from, to] : shape.cuts) world_->CutLink(from, to);
   UndoAfter(Lasts(), [this] {
+    world_->Note("links are whole again");
+    world_->HealLinks();
+  });
+}
+
+// Accepts one offer at a time, and none after the first healing.
+void Nemesis::Isolate(size_t position, Duration lasts) {
+  const Instant now = world_->scheduler().Now();
+  if (healed_ > 0 || now < isolated_until_) return;
+  isolated_until_ = now + lasts;
+  Count("partition-after-notification");
+  world_->Note("{} is cut off after a notification", world_->member(position).name());
+  for (size_t other = 0; other < world_->size(); ++other) {
+    if (other == position) continue;
+    world_->CutLink(position, other);
+    world_->CutLink(other, position);
+  }
+  UndoAfter(lasts, [this] {
     world_->Note("links are whole again");
     world_->HealLinks();
   });

@@ -55,6 +55,7 @@ class Nemesis {
   void Pause();
   void WallJump();
   void Partition();
+  void Isolate(size_t position, Duration lasts);
   void Clog();
   void Weather();
   void Strand();
@@ -101,6 +102,7 @@ class Nemesis {
   std::set<size_t> fused_;       // to lose power after some more writes
   std::set<size_t> installing_;  // have fetched a snapshot, and their log is not started anew yet
   Instant install_crash_until_;  // who installs a snapshot before that dies
+  Instant isolated_until_;       // the end of the last offered isolation
   std::optional<size_t> kept_full_;
   uint64_t healed_ = 0;  // goes up with each healing: what waits to be undone is void then
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -164,7 +164,17 @@ class World : public StoreObserver, public Site {
     leader_observer_ = std::move(observer);
   }
 
+  // Receives the calls of OfferIsolation; null for nobody.
+  void SetIsolationObserver(std::function<void(size_t position, Duration lasts)> observer) {
+    isolation_observer_ = std::move(observer);
+  }
+
   // ---- What clients do. ----
+
+  // Tells the nemesis that this is a critical moment to cut a member off from the others.
+  void OfferIsolation(size_t position, Duration lasts) {
+    if (isolation_observer_) isolation_observer_(position, lasts);
+  }
 
   // Begins a call of `client` (kFirstClient or above) to a member. `end` always comes, unless the
   // client cancels: at the latest when the call's connection breaks with the process.
@@ -269,6 +279,7 @@ class World : public StoreObserver, public Site {
   std::vector<std::vector<std::weak_ptr<ClientCall>>> calls_;  // open ones, by member
   std::function<void(Member&)> event_observer_;
   std::function<void(Member&)> leader_observer_;
+  std::function<void(size_t, Duration)> isolation_observer_;
   // Of a leader, the write that its disk is at, and since when; by member.
   struct LeaderWrite {
     std::optional<raft::WriteId> write = {};

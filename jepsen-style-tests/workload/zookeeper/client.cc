@@ -31,6 +31,11 @@ void Client::Reconnect(Duration silence) {
   timer_ = site_.After(silence, [this] { Connect(); });
 }
 
+void Client::Hang(Duration duration) {
+  hung_until_ns_ = site_.NowNs() + duration.count();
+  link_->Hang(duration);
+}
+
 void Client::MoveWhileSending(const std::function<Request()>& next) {
   old_link_ = std::move(link_);
   old_link_->SetEvents({.received = [link = old_link_.get(), next, left = kLateRequests](
@@ -49,22 +54,16 @@ void Client::Connect() {
         ToMilliseconds(std::clamp(timeout, options_.timeout_min, options_.timeout_max)))};
   }
   const std::vector<size_t> serving = site_.Serving();
-  const size_t member = serving.empty() ? 0 : serving[random_.Below(serving.size())];
+  member_ = serving.empty() ? 0 : serving[random_.Below(serving.size())];
   Link::Events events{.answered = [this](const Ticket& granted) { OnHandshake(granted); },
                       .received =
                           [this](const Request* request, const Frame& frame) {
                             request != nullptr ? OnReply(*request, frame) : OnNotification(frame);
                             options_.received(request, frame);
                           },
-                      .closed =
-                          [this] {
-                            const uint64_t pause_ms =
-                                random_.Below(kBackOffMs << std::min(failures_++, kDoublingsMax));
-                            timer_ = site_.After(Milliseconds(static_cast<int64_t>(pause_ms)),
-                                                 [this] { Connect(); });
-                          }};
+                      .closed = [this] { ConnectAfterPause(); }};
   link_ = std::make_unique<Link>(&site_, &history_,
-                                 Link::Options{options_.client, member, ticket_, seen_zxid_},
+                                 Link::Options{options_.client, member_, ticket_, seen_zxid_},
                                  std::move(events));
   if (watches_.empty()) return;
   // Java's client also sends this without waiting for the handshake's reply.
@@ -74,6 +73,13 @@ void Client::Connect() {
     restore.parts.push_back({.op = restore.op, .path = path, .mode = kind});
   }
   link_->Send(std::move(restore));
+}
+
+void Client::ConnectAfterPause() {
+  const uint64_t pause_ms = random_.Below(kBackOffMs << std::min(failures_++, kDoublingsMax));
+  const Duration pause = std::max<Duration>(Milliseconds(static_cast<int64_t>(pause_ms)),
+                                            Duration(hung_until_ns_ - site_.NowNs()));
+  timer_ = site_.After(pause, [this] { Connect(); });
 }
 
 void Client::ForgetSession() {

@@ -35,18 +35,24 @@ class Client {
   bool connected() const { return link_ != nullptr && link_->connected(); }
   size_t unanswered() const { return connected() ? link_->unanswered() : 0; }
   bool has_watches() const { return !watches_.empty(); }
+  // Returns the position of the member of the latest connection.
+  size_t member() const { return member_; }
   Duration timeout() const { return Milliseconds(ticket_.timeout_ms); }
 
   // Sends a request, or drops it if the client is not connected. Never retries.
   void Send(Request request);
   // Closes the connection, and sends nothing until it reconnects after `silence`.
   void Reconnect(Duration silence);
+  // Neither pings nor reconnects for `duration`, but keeps the connection open and reads from it.
+  // Requires connected().
+  void Hang(Duration duration);
   // Resumes the session on a new connection at once. The old one stays open and keeps sending
   // requests from `next` for a moment, as if the network had delayed them. Requires connected().
   void MoveWhileSending(const std::function<Request()>& next);
 
  private:
   void Connect();
+  void ConnectAfterPause();
   void ForgetSession();
   void OnHandshake(const Ticket& granted);
   void OnNotification(const Frame& frame);
@@ -61,6 +67,8 @@ class Client {
   std::set<std::pair<int32_t, std::string>> watches_;  // a WatchKind and a path
   std::unique_ptr<Link> link_;
   std::unique_ptr<Link> old_link_;
+  size_t member_ = 0;
+  int64_t hung_until_ns_ = 0;
   uint64_t failures_ = 0;  // connections that closed since the last successful handshake
   EventId timer_ = 0;
 };

@@ -1,4 +1,6 @@
 // Sets up a simulated cluster for the zookeeper workload.
+#include <functional>
+
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "jepsen-style-tests/workload/zookeeper/zookeeper.h"
 #include "kvstore/tree/tree.h"
@@ -25,7 +27,8 @@ std::unique_ptr<Workload> ZooKeeperInWorld(World* world, History* history, Rando
                          .history_kept = Duration::zero()});
   return MakeZooKeeper(world, history, random,
                        {.lacked_space = [world] { return world->lacked_space(); },
-                        .cannot_enable = [world] { return CannotEnableTree(*world); }});
+                        .cannot_enable = [world] { return CannotEnableTree(*world); },
+                        .offer_isolation = std::bind_front(&World::OfferIsolation, world)});
 }
 
 }  // namespace conclave::sim

@@ -47,6 +47,12 @@ void Link::Send(Request request) {
   requests.push_back(std::move(request));
 }
 
+void Link::Hang(Duration duration) {
+  if (closed_) return;
+  site_.Forget(timer_);
+  timer_ = site_.After(duration, [this] { OnTimer(); });
+}
+
 void Link::OnHandshake(std::string_view bytes) {
   const std::optional<Ticket> granted = DecodeHandshake(bytes);
   const bool expired = granted && granted->timeout_ms == 0;

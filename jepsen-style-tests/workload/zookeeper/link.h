@@ -39,6 +39,8 @@ class Link {
 
   // Numbers the request and sends it, unless the link is closed.
   void Send(Request request);
+  // Stops both timers for `duration`. Frames are still received.
+  void Hang(Duration duration);
   // Replaces the receivers of the events. Not from within an event.
   void SetEvents(Events events) { events_ = std::move(events); }
 

@@ -91,6 +91,11 @@ Request RandomRequests::SetRoot() {
   return RequestOf({.op = Op::kSetData, .path = root_, .data = std::to_string(++last_value_)});
 }
 
+std::vector<Request> RandomRequests::Touch(const std::string& path) {
+  return {RequestOf(Create(path, kPersistent)),
+          RequestOf({.op = Op::kSetData, .path = path, .data = std::to_string(++last_value_)})};
+}
+
 Operation RandomRequests::ReadNode() {
   return {.op = Choose(random_, kNodeReads), .path = AnyPath(), .watch = !random_.OneIn(3)};
 }

@@ -18,6 +18,8 @@ class RandomRequests {
   Request Write();
   // Returns a setData that succeeds whenever the root exists.
   Request SetRoot();
+  // Returns a create and a setData, which change the node if its parent exists.
+  std::vector<Request> Touch(const std::string& path);
   // Returns a read, a sync or a request about watches.
   Request Read();
   // Learns the names of sequential nodes, so that later requests hit them.

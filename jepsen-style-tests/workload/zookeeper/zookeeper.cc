@@ -27,6 +27,7 @@ constexpr uint64_t kPipelineMax = 6;
 constexpr size_t kUnansweredMax = 16;
 constexpr int kLockHolders = 3;
 constexpr int kPatientWriters = 4;
+constexpr int kSilentWatchers = 2;
 constexpr Duration kPoll = Milliseconds(100);
 // A client changes its connection or session at random intervals of up to this length.
 constexpr uint64_t kStableMaxMs = 6000;
@@ -63,6 +64,13 @@ class ZooKeeperWorkload : public Workload {
     for (int i = 0; i < kLockHolders; ++i) Spawn(LockHolder(NewSession()));
     for (int i = 0; i < kPatientWriters; ++i) Spawn(PatientWriter(NewSession()));
     Spawn(EtcdClient(NewSession()));
+    // The rules for these clients need exact times.
+    if (!site().is_simulated()) return;
+    for (int i = 0; i < kSilentWatchers; ++i) {
+      Session& watcher = NewSession();
+      Spawn(SilentWatcher(watcher, NewSession(), fmt::format("{}/bell{}", root_, i)));
+    }
+    Spawn(HungWatcher(NewSession()));
   }
   bool Enough() const override {
     return facts_.cannot_enable() || (writes_ >= kWritesMin && notifications_ >= kNotificationsMin);
@@ -70,14 +78,18 @@ class ZooKeeperWorkload : public Workload {
   Co<void> FinalReads(Session& session) override;
   std::vector<checker::Report> Check() override {
     if (facts_.cannot_enable()) return {};
-    return {checker::zk::CheckZooKeeper(
-        frames(), site().events(),
-        {.clock_drift_ppm = site().clock_rate_ppm_max(), .lacked_space = facts_.lacked_space()})};
+    return {checker::zk::CheckZooKeeper(frames(), site().events(),
+                                        {.clock_drift_ppm = site().clock_rate_ppm_max(),
+                                         .lacked_space = facts_.lacked_space(),
+                                         .has_exact_times = site().is_simulated()})};
   }
 
  private:
   checker::zk::History& frames() { return evidence().zookeeper; }
   std::unique_ptr<zk::Client>& NewClient(Session& session, bool patient = false);
+  std::unique_ptr<zk::Client>& NewClient(Session& session, zk::Client::Options options);
+  std::unique_ptr<zk::Client>& NewSilentWatcher(Session& session);
+  std::unique_ptr<zk::Client>& NewHungWatcher(Session& session);
   void OnFrame(const zk::Request* request, const zk::Frame& frame);
 
   Co<void> Application(Session& session);
@@ -85,6 +97,8 @@ class ZooKeeperWorkload : public Workload {
   void Disrupt(zk::Client& client, Random& random);
   Co<void> LockHolder(Session& session);
   Co<void> PatientWriter(Session& session);
+  Co<void> SilentWatcher(Session& session, Session& writer_session, std::string path);
+  Co<void> HungWatcher(Session& session);
   Co<void> EtcdClient(Session& session);
 
   Co<void> AwaitSessionEnds(Session& session);
@@ -103,12 +117,32 @@ class ZooKeeperWorkload : public Workload {
 std::unique_ptr<zk::Client>& ZooKeeperWorkload::NewClient(Session& session, bool patient) {
   // On real servers, a person waits for the last session to expire.
   const Duration longest = Seconds(site().is_simulated() ? 20 : 4);
-  zk::Client::Options options{.client = session.client(),
-                              .timeout_min = patient ? longest : Duration::zero(),
-                              .timeout_max = longest,
-                              .received = std::bind_front(&ZooKeeperWorkload::OnFrame, this)};
+  return NewClient(session, {.timeout_min = patient ? longest : Duration::zero(),
+                             .timeout_max = longest,
+                             .received = std::bind_front(&ZooKeeperWorkload::OnFrame, this)});
+}
+
+std::unique_ptr<zk::Client>& ZooKeeperWorkload::NewClient(Session& session,
+                                                          zk::Client::Options options) {
+  options.client = session.client();
   return clients_[session.client()] = std::make_unique<zk::Client>(
              &site(), &frames(), std::move(options), Random(session.random().Next()));
+}
+
+std::unique_ptr<zk::Client>& ZooKeeperWorkload::NewSilentWatcher(Session& session) {
+  const auto received = [this, id = session.client()](const zk::Request* request,
+                                                      const zk::Frame& frame) {
+    OnFrame(request, frame);
+    const zk::Client& client = *clients_.at(id);
+    if (request == nullptr) facts_.offer_isolation(client.member(), client.timeout());
+  };
+  return NewClient(session,
+                   {.timeout_min = Seconds(6), .timeout_max = Seconds(6), .received = received});
+}
+
+std::unique_ptr<zk::Client>& ZooKeeperWorkload::NewHungWatcher(Session& session) {
+  return NewClient(session, {.timeout_max = Seconds(4),
+                             .received = std::bind_front(&ZooKeeperWorkload::OnFrame, this)});
 }
 
 void ZooKeeperWorkload::OnFrame(const zk::Request* request, const zk::Frame& frame) {
@@ -182,6 +216,47 @@ Co<void> ZooKeeperWorkload::PatientWriter(Session& session) {
   while (loading()) {
     if (client->unanswered() == 0) client->Send(requests_.SetRoot());
     co_await session.SleepUpTo(6 * kPoll);
+  }
+  client.reset();
+}
+
+// Sets one watch and goes silent. The watch fires when the last renewal no longer covers a frame,
+// and the member may be cut off as soon as the notification has arrived.
+Co<void> ZooKeeperWorkload::SilentWatcher(Session& session, Session& writer_session,
+                                          std::string path) {
+  std::unique_ptr<zk::Client>& client = NewSilentWatcher(session);
+  std::unique_ptr<zk::Client>& writer = NewClient(writer_session, /*patient=*/true);
+  zk::Request watch = RequestFor(Op::kExists, path);
+  watch.parts.front().watch = true;
+  while (loading()) {
+    co_await session.SleepUpTo(5 * kPoll);
+    if (!client->connected()) continue;
+    const Duration timeout = client->timeout();
+    client->Send(watch);
+    client->Hang(3 * timeout / 2);
+    co_await session.Sleep(timeout / 2);
+    co_await session.SleepUpTo(timeout / 2);
+    if (!loading()) break;
+    for (zk::Request& request : requests_.Touch(path)) writer->Send(std::move(request));
+    co_await session.Sleep(2 * timeout / 3);
+  }
+  client.reset();
+  writer.reset();
+}
+
+// Watches the whole tree, and then hangs for longer than its session may last.
+Co<void> ZooKeeperWorkload::HungWatcher(Session& session) {
+  std::unique_ptr<zk::Client>& client = NewHungWatcher(session);
+  const zk::Request watch = RequestFor(Op::kAddWatch, root_, /*mode=*/1);
+  while (loading()) {
+    co_await session.SleepUpTo(5 * kPoll);
+    if (!client->connected()) continue;
+    const Duration hang = 2 * client->timeout() + Seconds(2);
+    client->Send(watch);
+    client->Hang(hang);
+    for (Duration left = hang; loading() && left > Duration::zero(); left -= 5 * kPoll) {
+      co_await session.Sleep(5 * kPoll);
+    }
   }
   client.reset();
 }

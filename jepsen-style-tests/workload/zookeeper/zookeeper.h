@@ -3,6 +3,7 @@
 // client reads the same nodes as keys. checker/zookeeper/rules.h checks the history.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <memory>
 
@@ -16,6 +17,8 @@ struct ZooKeeperFacts {
   std::function<bool()> lacked_space = [] { return false; };
   // Returns true if the tree can never be enabled. The workload then gives no verdict.
   std::function<bool()> cannot_enable = [] { return false; };
+  // Suggests to cut a member off from the others now, for so long.
+  std::function<void(size_t member, Duration lasts)> offer_isolation = [](size_t, Duration) {};
 };
 
 // The site must serve calls of zk::kConnectPath.
