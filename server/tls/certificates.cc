@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "raft/base/pem.h"
 #include "raft/base/wildcard_name.h"
+#include "server/tls/java_name.h"
 
 namespace conclave::server {
 
@@ -83,10 +84,11 @@ absl::StatusOr<KeyPtr> ParsePrivateKey(std::string_view pem) {
 PeerCertificate NamesOf(X509* certificate) {
   PeerCertificate names;
   const X509_NAME* const subject = X509_get_subject_name(certificate);
-  // As Java writes it, which leaves characters outside ASCII unescaped.
+  // Stored ACLs contain this spelling, so it must not change.
   const BioPtr printed(BIO_new(BIO_s_mem()));
   X509_NAME_print_ex(printed.get(), subject, 0, XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
   names.subject = ContentOf(printed.get());
+  names.java_subject = JavaNameOf(subject);
   // The last common name is the most specific one, and the one that etcd uses.
   for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
     names.common_name = TextOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
