@@ -18,4 +18,6 @@ find_package(fmt REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(snappy REQUIRED IMPORTED_TARGET snappy)
+# Linked by name. An imported target would add the folder mit-krb5 and the working directory to the server's library path.
+pkg_check_modules(kerberos REQUIRED krb5-gssapi>=1.18 krb5)
 pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)

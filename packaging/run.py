@@ -166,6 +166,7 @@ def way_debian(build: str, folder: str) -> None:
     for name in ("conclave-server", "libconclave0"):
         depends = run("dpkg-deb", "-f", packages[name], "Depends")
         assert "libc6" in depends and "libabsl" in depends, f"{name} depends on {depends}"
+        assert ("libgssapi-krb5" in depends) == (name == "conclave-server"), f"{name} depends on {depends}"
     installed = Installation(f"{folder}/unpacked/usr")
     installed.must_serve(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave", LEADER))
     run(installed.build_with_pkg_config(f"{folder}/pkg-config", "conclave-testing", TESTS), timeout_s=RUN_MAX_S,

@@ -18,6 +18,7 @@ add_subdirectory(metrics)
 add_subdirectory(pages)
 add_subdirectory(stages)
 add_subdirectory(diagnosis)
+add_subdirectory(kerberos)
 add_subdirectory(zookeeper)
 add_subdirectory(api)
 

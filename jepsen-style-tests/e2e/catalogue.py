@@ -241,6 +241,8 @@ add("zookeeper_differential", "e2e full load", f"{ZOOKEEPER}.differential.compar
 add_variant("zookeeper_differential_debian", "e2e full load", "zookeeper_differential", tools="java", arguments="--reference 3.8")
 add("zookeeper_import", "e2e full load", f"{ZOOKEEPER}.importing", f"{CTL} conclave-snapshot", "java", skips=True)
 add_variant("zookeeper_import_3_9", "e2e full load", "zookeeper_import", tools="java mvn", arguments="--release 3.9 --seed 2")
+add("zookeeper_kerberos", "e2e full load", f"{ZOOKEEPER}.kerberos_test", SERVER,
+    "/usr/sbin/krb5kdc /usr/sbin/kadmin.local kinit /usr/share/zookeeper/bin/zkCli.sh", skips=True, io_threads=True)
 # Other projects' suites and programs, on the ZooKeeper listener.
 OUTSIDE = "e2e.compat.zookeeper.programs"
 for suite in ("kazoo", "tooz"):

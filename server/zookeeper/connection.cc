@@ -65,7 +65,8 @@ void Connection::Connect(std::string_view frame) {
   if (!owner_.CheckServing().ok()) return Close(CloseReason::kNotServing);
   const Instant now = context_.Now();
   const Options& options = context_.options;
-  const bool may_authenticate = !options.sasl_users.empty() || !options.super_digest.empty();
+  const bool may_authenticate =
+      !options.sasl_users.empty() || options.kerberos != nullptr || !options.super_digest.empty();
   absl::Status status;
   if (context_.RequiresAuth() && !credentials_.verified() && !may_authenticate) {
     status = absl::UnauthenticatedError(

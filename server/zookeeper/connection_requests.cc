@@ -228,19 +228,22 @@ void Connection::Sync(const Pending& first) {
 }
 
 void Connection::Authenticate(const Pending& first) {
-  tree::JuteReader in = first.Fields();
-  std::string body;
-  const size_t identities = credentials_.identities().size();
-  const Error error =
-      first.op == Op::kAuth ? credentials_.Authenticate(in) : credentials_.ContinueSasl(in, body);
-  if (error != Error::kOk || credentials_.identities().size() > identities) {
-    AuditSession(context_, credentials_, "Auth", session_.id, StatusOf(error), first.received);
-  }
-  if (error == Error::kOk) return Reply(error, body, 0);
-  owner_.OnRejected(peer(), absl::UnauthenticatedError(
-                                "authentication failed: expected the scheme digest, or SASL "
-                                "DIGEST-MD5 with a password from --zookeeper-sasl-users-file"));
-  ReplyAndClose(error, CloseReason::kAuth, 0);
+  waiting_ = Waiting::kOther;
+  auto done = [this, self = shared_from_this(),
+               received = first.received](const AuthResult& result) {
+    if (!EndWait()) return;
+    if (!result.audited.ok() || result.added_identity) {
+      AuditSession(context_, credentials_, "Auth", session_.id, result.audited, received);
+    }
+    if (!result.status.ok()) owner_.OnRejected(peer(), result.status);
+    // A client gives up after AuthFailed, but retries after a lost connection.
+    if (absl::IsUnavailable(result.status)) return Close(CloseReason::kNotServing);
+    result.status.ok() ? Reply(Error::kOk, result.body, 0)
+                       : ReplyAndClose(Error::kAuthFailed, CloseReason::kAuth, 0);
+    Advance();
+  };
+  if (first.op == Op::kAuth) return done(credentials_.Authenticate(first.Fields()));
+  credentials_.ContinueSasl(first.Fields(), &context_.executor(), std::move(done));
 }
 
 void Connection::CloseSession(const Pending& request) {

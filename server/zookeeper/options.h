@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "raft/base/time.h"
+#include "server/kerberos/acceptor.h"
 
 namespace conclave::server::zookeeper {
 
@@ -32,6 +34,7 @@ struct Options {
   std::string super_digest = {};                                    // "user:hash"
   std::string super_user = {};                                      // a SASL name or a subject
   std::map<std::string, std::string, std::less<>> sasl_users = {};  // passwords by name
+  std::shared_ptr<kerberos::Acceptor> kerberos = {};                // may be null
 
   // Returns so many unpredictable bytes. Required if `listening`.
   std::function<std::string(size_t)> random_bytes = {};

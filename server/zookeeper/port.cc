@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "client/documents/text/encoding.h"
 #include "fmt/format.h"
 #include "raft/base/check.h"
 #include "raft/base/text.h"
@@ -13,7 +12,7 @@
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"
 #include "server/zookeeper/metrics.h"
-#include "server/zookeeper/sasl.h"
+#include "server/zookeeper/sasl_setup.h"
 #include "server/zookeeper/service.h"
 #include "server/zookeeper/words.h"
 
@@ -24,15 +23,6 @@ std::string SecureRandomBytes(size_t count) {
   std::string bytes(count, '\0');
   CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), static_cast<int>(count)) == 1);
   return bytes;
-}
-
-absl::StatusOr<SaslUsers> ReadSaslUsers(const std::string& path, FileSystem& files) {
-  absl::StatusOr<std::string> text = ReadFile(files, path);
-  if (text.ok()) text = conclave::config::DecodeUnicode(*text);
-  absl::StatusOr<SaslUsers> users = text.ok() ? ParseJaas(*text) : text.status();
-  if (users.ok()) return users;
-  return absl::InvalidArgumentError(
-      fmt::format("--zookeeper-sasl-users-file: {}: {}", path, MessageOf(users.status())));
 }
 
 ServerContext ContextFor(const SocketContext* sockets, const ServerContext& clients) {
@@ -67,10 +57,7 @@ absl::StatusOr<Options> OptionsOf(const ServerConfig& config, FileSystem& files)
     options.require_auth = RequireAuth::kAlways;
   }
   if (config.zookeeper_require_auth == "false") options.require_auth = RequireAuth::kNever;
-  if (config.zookeeper_sasl_users_file.empty()) return options;
-  absl::StatusOr<SaslUsers> users = ReadSaslUsers(config.zookeeper_sasl_users_file, files);
-  if (!users.ok()) return users.status();
-  options.sasl_users = *std::move(users);
+  if (absl::Status status = SetUpSasl(config, files, options); !status.ok()) return status;
   return options;
 }
 

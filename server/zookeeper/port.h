@@ -17,7 +17,7 @@ namespace conclave::server::zookeeper {
 
 class Service;
 
-// Returns the options that the flags give. Fails if the file of SASL users cannot be used.
+// Returns the options that the flags give. Fails if the JAAS file or the keytab cannot be used.
 absl::StatusOr<Options> OptionsOf(const ServerConfig& config, FileSystem& files);
 
 class Port {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
@@ -71,32 +70,6 @@ std::string Latin1IfPossible(const std::string& utf8) {
   return latin1;
 }
 
-// Splits a JAAS file into words, strings and the signs { } = ;. Returns nullopt if a string or a
-// comment is not closed.
-std::optional<std::vector<std::string>> JaasTokens(std::string_view text) {
-  std::vector<std::string> tokens;
-  while (SkipAny(text, kSpace), !text.empty()) {
-    if (text.starts_with("//")) {
-      TakeUntil(text, "\r\n");
-    } else if (text.starts_with("/*")) {
-      const size_t end = text.find("*/", 2);
-      if (end == text.npos) return std::nullopt;
-      text.remove_prefix(end + 2);
-    } else if (text.front() == '"' || text.front() == '\'') {
-      const std::optional<std::string> value = TakeQuoted(text);
-      if (!value) return std::nullopt;
-      tokens.push_back('"' + *value);  // so that no string is taken for a sign
-    } else {
-      const std::string_view word = TakeUntil(text, " \t\r\n{}=;\"'");
-      tokens.emplace_back(word.empty() ? text.substr(0, 1) : word);
-      if (word.empty()) text.remove_prefix(1);
-    }
-  }
-  return tokens;
-}
-
-std::string Unquoted(const std::string& token) { return token.substr(token.starts_with('"')); }
-
 }  // namespace
 
 std::string DigestChallenge(std::string_view nonce) {
@@ -131,30 +104,6 @@ std::optional<SaslSuccess> VerifyDigestResponse(std::string_view response, std::
     }
   }
   return std::nullopt;
-}
-
-absl::StatusOr<SaslUsers> ParseJaas(std::string_view text) {
-  constexpr std::string_view kUserPrefix = "user_";
-  const std::optional<std::vector<std::string>> tokens = JaasTokens(text);
-  if (!tokens) return absl::InvalidArgumentError("a quotation mark or a comment is not closed");
-  SaslUsers users;
-  bool in_server = false;
-  for (size_t i = 1; i + 1 < tokens->size(); ++i) {
-    const std::string before = Unquoted((*tokens)[i - 1]);
-    const std::string& sign = (*tokens)[i];
-    if (sign == "{" || sign == "}") in_server = sign == "{" && before == "Server";
-    if (!in_server || sign != "=" || !before.starts_with(kUserPrefix)) continue;
-    const std::string& password = (*tokens)[i + 1];
-    if (password == ";" || password == "}" || password.find("${") != password.npos) {
-      return absl::InvalidArgumentError(
-          "a user has no password, or one with a ${...} property: expected the password itself");
-    }
-    users[before.substr(kUserPrefix.size())] = Unquoted(password);
-  }
-  if (!users.empty()) return users;
-  return absl::InvalidArgumentError(
-      "expected a JAAS file with users in its section Server, as in: Server { DigestLoginModule "
-      "required user_NAME=\"PASSWORD\"; }; Kerberos is not supported");
 }
 
 }  // namespace conclave::server::zookeeper

@@ -1,12 +1,11 @@
-// The server's side of SASL DIGEST-MD5 (RFC 2831), without a security layer. Pure functions.
-// Also reads the users from the JAAS file of a ZooKeeper server.
+// The server's side of SASL DIGEST-MD5 (RFC 2831), without a security layer.
+// Pure functions.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "absl/status/statusor.h"
 #include "server/zookeeper/options.h"
 
 namespace conclave::server::zookeeper {
@@ -24,9 +23,5 @@ struct SaslSuccess {
 // Returns nullopt unless `response` answers the challenge with the password of one of `users`.
 std::optional<SaslSuccess> VerifyDigestResponse(std::string_view response, std::string_view nonce,
                                                 const SaslUsers& users);
-
-// Returns the `user_NAME="PASSWORD"` options in the section `Server` of a JAAS file in UTF-8.
-// InvalidArgument says what was expected, and never quotes the file.
-absl::StatusOr<SaslUsers> ParseJaas(std::string_view text);
 
 }  // namespace conclave::server::zookeeper

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_replace.h"
+#include "server/zookeeper/jaas.h"
 
 namespace conclave::server::zookeeper {
 namespace {
@@ -52,7 +53,36 @@ TEST(Jaas, TakesOnlyTheUsersOfTheServerSection) {
       "  /* user_older=\"o\" */ user_ann = \"};\\\"//\"\r\n  user_bob=plain;\r\n};\r\n"
       "Client { a.B required user_me=\"m\"; };");
   ASSERT_TRUE(users.ok()) << users.status();
-  EXPECT_EQ(*users, (SaslUsers{{"ann", "};\"//"}, {"bob", "plain"}}));
+  EXPECT_EQ(users->users, (SaslUsers{{"ann", "};\"//"}, {"bob", "plain"}}));
+  EXPECT_FALSE(users->kerberos);
+}
+
+TEST(Jaas, ReadsEscapesAndCommentsAsJavaDoes) {
+  const auto server = ParseJaas(R"(Server { a.B required user_a="x\ty\\t\q" user_b='\1011\477\351\7'
+      user_c=one// user_old=o
+      user_d=two/* ; */; };)");
+  ASSERT_TRUE(server.ok()) << server.status();
+  EXPECT_EQ(server->users,
+            (SaslUsers{{"a", "x\ty\\tq"}, {"b", "A1'7\u00e9\a"}, {"c", "one"}, {"d", "two"}}));
+}
+
+TEST(Jaas, KeepsTheSlashesOfAPasswordIfJavaWouldRejectTheFile) {
+  for (const std::string password : {"pass//word", "pass/*word", "pass/word"}) {
+    const auto server = ParseJaas("Server { a.B required user_a=" + password + ";\n};");
+    ASSERT_TRUE(server.ok()) << server.status();
+    EXPECT_EQ(server->users, (SaslUsers{{"a", password}}));
+  }
+}
+
+TEST(Jaas, TakesTheKeytabAndThePrincipalOfTheServerSection) {
+  const auto server = ParseJaas(R"(
+      Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true
+               keyTab="FILE:/keys/zk.keytab" storeKey=true principal="zookeeper/a@REALM";
+               other.Module optional principal="other"; };
+      Client { com.sun.security.auth.module.Krb5LoginModule required keyTab="/keys/client"; };)");
+  ASSERT_TRUE(server.ok() && server->kerberos) << server.status();
+  EXPECT_EQ(server->kerberos->keytab, "/keys/zk.keytab");
+  EXPECT_EQ(server->kerberos->principal, "zookeeper/a@REALM");
 }
 
 TEST(Jaas, RejectsAFileWithoutUsableUsersAndDoesNotQuoteIt) {

@@ -5,18 +5,30 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import ssl
+import subprocess
 import tempfile
 import time
+import unittest.mock
 
 from cluster import Authority, Pair, Tls
+from cluster.member import MemberFailed
 from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import (
     OPEN_ACL, PING_XID, Error, Mode, Op, Wire, acls, buf, create_body, digest, four_letters, i32, multi_body, read_body, set_body,
     version_body)
 
 JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="ann-secret" user_boss="boss-secret"; };'
+# Subjects, as release 0a9ce963 and as ZooKeeper 3.9.4 spell them.
+SPELLINGS = {
+    "/O=Ex/CN=app/emailAddress=ops@example.com":
+        ("emailAddress=ops@example.com,CN=app,O=Ex", "1.2.840.113549.1.9.1=#160f6f7073406578616d706c652e636f6d,CN=app,O=Ex"),
+    "/street=Main/O=Ex/CN=app": ("CN=app,O=Ex,street=Main", "CN=app,O=Ex,STREET=Main"),
+    "/serialNumber=12/postalCode=1/CN=app": ("CN=app,postalCode=1,serialNumber=12", "CN=app,2.5.4.17=#0c0131,2.5.4.5=#13023132"),
+    "/OU=env=prod/CN=a": ("CN=a,OU=env=prod", "CN=a,OU=env\\=prod"),
+}
 ONLY_NOBODY = ((31, "digest", digest("nobody", "unknown")),)
 
 
@@ -71,6 +83,37 @@ class TlsTest(AccessTest):
         readers = (ann, namesake, self.session_of("boss/O=elsewhere"), self.session_of("boss"))
         self.assertEqual([wire.call(Op.GET_DATA, read_body("/a")).err for wire in readers], [0, Error.NO_AUTH, Error.NO_AUTH, 0])
 
+    def session_with_subject(self, subject: str) -> Wire:
+        pair = Pair(f"{self.folder}/subject.crt", f"{self.folder}/subject.key")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", subject,
+                        "-CA", self.authority.cert, "-CAkey", f"{self.authority.directory}/ca.key", "-addext", "basicConstraints=CA:FALSE",
+                        "-out", pair.cert, "-keyout", pair.key], check=True, capture_output=True)
+        return self.enterContext(Wire(self.address, self.context(pair)))
+
+    def test_x509_acls_of_zookeeper_and_of_earlier_releases_admit_their_owner(self) -> None:
+        self.start(tls=self.tls)
+        other = self.session()
+        for number, (subject, spellings) in enumerate(SPELLINGS.items()):
+            owner = self.session_with_subject(subject)
+            for spelling in spellings:
+                node = other.ok(Op.CREATE, create_body("/a", flags=Mode.SEQUENTIAL, acl=[(31, "x509", spelling)])).string()
+                for op, body in ((Op.GET_DATA, read_body(node)), (Op.SET_DATA, set_body(node))):
+                    self.assertEqual([wire.call(op, body).err for wire in (owner, other)], [0, Error.NO_AUTH], spelling)
+            # An older member knows only the first spelling, and ZooKeeper only the second.
+            owner.ok(Op.CREATE, create_body(f"/{number}", acl=[(31, "auth", "")]))
+            self.assertEqual(owner.ok(Op.GET_ACL, buf(f"/{number}")).acls(), [(31, "x509", spelling) for spelling in spellings])
+            reply = owner.ok(Op.WHO_AM_I)
+            self.assertEqual([(reply.string(), reply.string()) for _ in range(reply.i32())][1:], [("x509", name) for name in spellings])
+
+    def test_super_user_may_have_either_spelling(self) -> None:
+        subject = "/street=Main/O=Ex/CN=app"
+        self.start(f"--zookeeper-super-user={SPELLINGS[subject][0]}", tls=self.tls)
+        self.session().ok(Op.CREATE, create_body("/a", acl=ONLY_NOBODY))
+        self.session_with_subject(subject).ok(Op.GET_DATA, read_body("/a"))
+        self.restart(f"--zookeeper-super-user={SPELLINGS[subject][1]}")
+        self.assertEqual(self.session().call(Op.GET_DATA, read_body("/a")).err, Error.NO_AUTH)
+        self.session_with_subject(subject).ok(Op.GET_DATA, read_body("/a"))
+
     def test_certificate_satisfies_required_authentication(self) -> None:
         self.start("--zookeeper-require-auth=true", tls=self.tls)
         self.session().ok(Op.CREATE, create_body("/a"))
@@ -89,6 +132,34 @@ class AuthenticationTest(AccessTest):
                 method(wire, user, password)
                 replies = wire.pipeline([(Op.GET_DATA, read_body("/a")), (Op.SET_DATA, set_body("/a"))])
                 self.assertEqual([reply.err for reply in replies], [error, error])
+
+    def test_sasl_user_super_has_no_rights_without_the_flag_and_the_log_says_so(self) -> None:
+        def error_of_super() -> int:
+            wire = self.session()
+            wire.digest_md5("super", "boss-secret")
+            return wire.call(Op.GET_DATA, read_body("/a")).err
+        self.start(f"--zookeeper-sasl-users-file={self.file(JAAS.replace('user_boss', 'user_super'))}")
+        self.session().ok(Op.CREATE, create_body("/a", acl=[(31, "sasl", "ann")]))
+        self.assertEqual(error_of_super(), Error.NO_AUTH)
+        self.restart("--zookeeper-super-user=super")
+        self.assertEqual(error_of_super(), 0)
+        self.assertEqual(self.log().count("set --zookeeper-super-user super"), 1)
+
+    def test_digest_md5_ignores_an_initial_response(self) -> None:
+        self.start(self.sasl_flag())
+        wire = self.session()
+        self.assertIn("nonce=", wire.ok(Op.SASL, buf('username="ann",nonce="earlier",nc=00000002')).string())
+        self.assertEqual(self.session().call(Op.SASL, buf(b"\x60 begins a token of GSSAPI")).err, Error.AUTH_FAILED)
+        self.assertIn("the client uses Kerberos; set --zookeeper-kerberos-keytab", self.log())
+
+    def test_missing_keytab_stops_a_member_unless_the_jaas_file_also_has_users(self) -> None:
+        module = f'com.sun.security.auth.module.Krb5LoginModule required keyTab="{self.file("")}.missing";'
+        self.enterContext(unittest.mock.patch.dict(os.environ, KRB5_CONFIG=os.devnull))
+        with self.assertRaisesRegex(MemberFailed, r"cannot read the keytab \S+\.missing"):
+            self.start(f"--zookeeper-sasl-users-file={self.file(f'Server {{ {module} }};')}")
+        self.start(f"--zookeeper-sasl-users-file={self.file(JAAS.replace('{', '{' + module))}")
+        self.assertEqual(self.session().digest_md5("ann", "ann-secret")[0].err, 0)
+        self.assertIn("Kerberos is disabled", self.log())
 
     def test_etcd_authentication_locks_out_anonymous_clients(self) -> None:
         self.start("--bcrypt-cost=4")
