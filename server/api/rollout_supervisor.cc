@@ -9,6 +9,7 @@
 
 #include "client/documents/store/controller.h"
 #include "kvstore/engine/cached_only.h"
+#include "raft/base/seeded_bug.h"
 #include "server/api/rollout_backend.h"
 #include "server/api/rollout_handover.h"
 #include "server/api/rollout_run.h"
@@ -26,6 +27,7 @@ class RolloutSupervisor final : public NodeObserver {
       : context_(context), member_(context, kv::Principal::Member()), look_(context.node->lane()) {}
 
   void OnRoleChange(const raft::RoleChange&) override {
+    if (SEEDED_BUG(kRolloutNotTakenOver)) ignored_until_ = context_.node->store().revision();
     if (context_.node->leading()) return LookSoon();
     look_.Cancel();
     supervise_.reset();
@@ -60,6 +62,7 @@ class RolloutSupervisor final : public NodeObserver {
   void Reconcile(const Listing& records, Runs& runs) const {
     Runs kept;
     for (const KeyValue& pair : records.pairs) {
+      if (SEEDED_BUG(kRolloutNotTakenOver) && pair.mod_revision <= ignored_until_) continue;
       const std::pair id(pair.key, pair.mod_revision);
       if (auto running = runs.extract(id)) {
         kept.insert(std::move(running));
@@ -99,6 +102,7 @@ class RolloutSupervisor final : public NodeObserver {
   RolloutBackend member_;
   core::Timer look_;
   bool missed_write_ = false;
+  int64_t ignored_until_ = 0;          // a revision; only the mutant uses it
   std::optional<Co<void>> supervise_;  // last, because it refers to the others
 };
 

@@ -79,6 +79,13 @@ TEST_F(ClusterRolloutTest, APairKeepsOneInstanceOutUntilTheEndAcrossLeaders) {
   EXPECT_EQ(Controller(), "");
 }
 
+TEST_F(ClusterRolloutTest, TheCheckerFindsANewLeaderThatDoesNotTakeOver) {
+  const WithSeededBug bug(SeededBug::kRolloutNotTakenOver);
+  HandOver(2);
+  ReplaceLeader();
+  EXPECT_EQ(AnomalyAtRest(), "config-stuck");
+}
+
 TEST_F(ClusterRolloutTest, ANewLeaderCountsAnInstanceThatVanished) {
   HandOver(2);
   process(Canary() == 0 ? "lb1" : "lb2").Kill();
