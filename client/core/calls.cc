@@ -4,6 +4,7 @@
 
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
+#include "client/core/rate_limit_wait.h"
 #include "client/core/unary_call.h"
 #include "client/proto/features.pb.h"
 #include "client/proto/rpc.pb.h"
@@ -101,15 +102,22 @@ std::vector<std::pair<std::string, std::string>> Calls::Metadata(
   return metadata;
 }
 
+Co<void> Calls::PauseForRateLimit(absl::Status rejection, Duration pause) {
+  on_rate_limit_(rejection);
+  Signal never(&lane());
+  co_await never.Wait(pause);
+}
+
 Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
   if (closed_) co_return ClosedError();
   const Instant begun = lane().Now();
-  const Instant deadline = After(begun, spec.timeout);
+  Instant deadline = After(begun, spec.timeout);
+  Duration pauses_left = spec.timeout;
   UnaryCall::Progress progress;
   if (spec.has_identity) progress.request_id = NextRequestId();
   CountIfAbandoned abandoned(spec.writes() ? &abandoned_writes_ : nullptr, &progress);
   absl::StatusOr<std::string> answer = std::string();
-  for (int sign_ins = 0; sign_ins < kSignInsMax; ++sign_ins) {
+  for (int sign_ins = 0; sign_ins < kSignInsMax;) {
     std::string token;
     if (!spec.anonymous && sign_in_.token().has_value()) {
       token = *sign_in_.token();  // saves two coroutines in nearly every call
@@ -124,7 +132,18 @@ Co<absl::StatusOr<Reply>> Calls::Call(CallSpec spec) {
     UnaryCall call(this, &spec, token, deadline, &progress);
     absl::StatusOr<std::string> result = co_await call.Run();
     answer = std::move(result);
-    if (answer.ok() || !IsTokenEnded(answer.status())) break;
+    if (answer.ok()) break;
+    if (on_rate_limit_ && IsRateLimited(answer.status())) {
+      const Duration pause = RateLimitPause(answer.status());
+      if (pause > pauses_left) break;
+      pauses_left -= pause;
+      deadline = After(deadline, pause);
+      Co<void> wait = PauseForRateLimit(answer.status(), pause);
+      co_await wait;
+      continue;
+    }
+    if (!IsTokenEnded(answer.status())) break;
+    ++sign_ins;
     // A user with a certificate has no token, but its request can also race with a change of roles.
     const bool raced = token.empty() && Says(answer.status(), "revision of auth store is old");
     if (!sign_in_.Renew(token) && !raced) break;

@@ -40,6 +40,10 @@ class Calls {
   absl::Status Discard(std::unique_ptr<Stream> stream, const absl::Status& failure);
   // Ends all streams and makes later calls fail.
   void Close();
+  // See rate_limit_wait.h.
+  void WaitForRateLimits(std::function<void(const absl::Status&)> on_wait) {
+    on_rate_limit_ = std::move(on_wait);
+  }
 
   // Returns the error of a request whose time limit passed before it could be sent.
   absl::Status NotSentError() const;
@@ -72,12 +76,14 @@ class Calls {
   Co<absl::StatusOr<std::string>> Token(Instant deadline);
   Co<absl::StatusOr<std::string>> Authenticate();
   std::string NextRequestId();
+  Co<void> PauseForRateLimit(absl::Status rejection, Duration pause);
 
   Environment* const environment_;
   const std::string user_, password_;
   const bool has_credentials_;
   const std::function<void(const CallRecord&)> observer_;
-  const std::string request_ids_;  // what all begin with
+  std::function<void(const absl::Status&)> on_rate_limit_;  // null: calls return the error
+  const std::string request_ids_;                           // what all begin with
   uint64_t requests_ = 0;
   uint64_t abandoned_writes_ = 0;
   bool closed_ = false;

@@ -1,8 +1,11 @@
 #include "client/ctl/tool.h"
 
 #include <cstdio>
+#include <memory>
+#include <utility>
 
 #include "absl/strings/str_replace.h"
+#include "client/core/rate_limit_wait.h"
 #include "client/core/runtime.h"
 #include "client/ctl/errors/error_text.h"
 #include "client/ctl/terminal_text.h"
@@ -13,6 +16,16 @@ void PrintNotice(std::string_view text) { std::fputs((Visible(text) + "\n").c_st
 
 const core::KeyNamespace& NamespaceOf(const Client& client) {
   return client.runtime()->core()->key_namespace();
+}
+
+void Tool::OpenClient() {
+  client_.emplace(ClientOf({}));
+  if (!waits_for_rate_limits_) return;
+  const auto warned = std::make_shared<bool>(false);
+  core::WaitForRateLimits(*client_, [warned](const absl::Status& rejection) {
+    if (std::exchange(*warned, true)) return;
+    Warn("continuing more slowly after this response: " + std::string(rejection.message()));
+  });
 }
 
 std::string Tool::TextOf(const absl::Status& status) { return ExplainError(status).cause; }

@@ -32,9 +32,11 @@ class Tool {
 
   // Connects on the first call of anything.
   const Client& client() {
-    if (!client_) client_.emplace(ClientOf({}));
+    if (!client_) OpenClient();
     return *client_;
   }
+  // Makes the calls of client() wait for a rate limit, with one warning. Call it before client().
+  void WaitForRateLimits() { waits_for_rate_limits_ = true; }
   // One that asks no other member.
   Client ClientOf(const std::string& endpoint) {
     return {ClientOptionsFor(endpoint), Namespace(options_.key_namespace)};
@@ -91,6 +93,7 @@ class Tool {
                          std::string_view around = "{}") const;
 
  private:
+  void OpenClient();
   ClientOptions ClientOptionsFor(const std::string& endpoint) {
     if (!client_options_) client_options_ = ClientOptionsOf(options_);  // may ask for a password
     ClientOptions options = *client_options_;
@@ -104,6 +107,7 @@ class Tool {
   std::optional<Client> client_;
   std::unique_ptr<Printer> printer_;
   bool values_only_ = false;
+  bool waits_for_rate_limits_ = false;
 };
 
 }  // namespace conclave::ctl

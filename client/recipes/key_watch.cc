@@ -29,16 +29,20 @@ KeyWatch::KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, 
       received_(&core->lane()),
       run_(Run()) {
   for (const Keys& range : keys) {
-    wire::WatchCreateRequest create;
+    wire::WatchCreateRequest& create = requests_.emplace_back();
     create.set_key(range.first());
     create.set_range_end(range.end());
     create.set_start_revision(revision + 1);
     create.set_prev_kv(previous);
     if (ends_) create.add_filters(wire::WatchCreateRequest::NOPUT);
-    subscriptions_.push_back(std::make_unique<SharedWatchStream::Subscription>(
-        core->watches(), std::move(create), &received_));
+    subscriptions_.push_back(Subscribe(create));
   }
   run_.Start();
+}
+
+std::unique_ptr<SharedWatchStream::Subscription> KeyWatch::Subscribe(
+    const wire::WatchCreateRequest& request) {
+  return std::make_unique<SharedWatchStream::Subscription>(core_->watches(), request, &received_);
 }
 
 absl::Status KeyWatch::Drain(SharedWatchStream::Subscription& subscription) {
@@ -57,10 +61,28 @@ absl::Status KeyWatch::Drain(SharedWatchStream::Subscription& subscription) {
 }
 
 Co<void> KeyWatch::Run() {
+  // A rate limit may never admit all ranges at once, so the accepted ones stay while the others are
+  // retried. The retries are limited, because the owner reads nothing new until the watch is over.
+  constexpr size_t kRetriesPerRange = 4;
+  size_t retries = requests_.size() > 1 ? kRetriesPerRange * requests_.size() : 0;
+  Instant retry_at = kNever;
   absl::Status status;
   while (status.ok() && !over_) {
-    co_await received_.Wait();
-    for (const auto& subscription : subscriptions_) status.Update(Drain(*subscription));
+    co_await received_.WaitUntil(retry_at);
+    const Instant now = core_->lane().Now();
+    const bool is_due = now >= retry_at;
+    if (is_due) retry_at = kNever;
+    for (size_t i = 0; i < subscriptions_.size(); ++i) {
+      const absl::Status ended = Drain(*subscriptions_[i]);
+      if (retries == 0 || !IsRateLimited(ended)) {
+        status.Update(ended);
+      } else if (is_due) {
+        subscriptions_[i] = Subscribe(requests_[i]);
+      } else {
+        retry_at = std::min(retry_at, After(now, PauseAfter(ended)));
+      }
+    }
+    if (is_due) --retries;
   }
   subscriptions_.clear();
   if (!over_) co_await core_->Sleep(PauseAfter(status));

@@ -37,6 +37,8 @@ class KeyWatch {
   KeyWatch(Core* core, const std::vector<Keys>& keys, int64_t revision, Signal* changed, Ends ends,
            bool previous);
 
+  std::unique_ptr<SharedWatchStream::Subscription> Subscribe(
+      const wire::WatchCreateRequest& request);
   Co<void> Run();
   // Reads the subscription's queue. Returns an error if the watch is of no more use.
   absl::Status Drain(SharedWatchStream::Subscription& subscription);
@@ -49,7 +51,8 @@ class KeyWatch {
   int64_t newest_;
   bool over_ = false;
   Signal received_;
-  std::vector<std::unique_ptr<SharedWatchStream::Subscription>> subscriptions_;
+  std::vector<wire::WatchCreateRequest> requests_;
+  std::vector<std::unique_ptr<SharedWatchStream::Subscription>> subscriptions_;  // one for each
   Co<void> run_;
 };
 

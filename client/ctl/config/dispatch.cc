@@ -39,6 +39,7 @@ void WarnOfDroppedFlags(const CLI::App& app) {
 
 int RunConfigCommand(const CLI::App& app, Command& command, Tool& tool, const Words& words) {
   WarnOfDroppedFlags(app);
+  tool.WaitForRateLimits();
   if (tool.options().hex) Warn("--hex has no effect on `config` commands");
   try {
     return command.Run(tool, words);
