@@ -2,6 +2,7 @@
 // service that reads it. It replaces ConfigRequest::accept.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -12,13 +13,16 @@
 
 namespace conclave::config {
 
-// The reader calls these functions one at a time, never on the I/O thread, so they may block. It
-// retries a failed Accept or Activate with backoff. Cancelled means that the process is about to
-// exit, and is not reported to the store.
+// The reader calls these functions one at a time. Except for OnOpen they do not run on the I/O
+// thread, so they may block. It retries a failed Accept or Activate with backoff. Cancelled means
+// that the process is about to exit, and is not reported to the store.
 class Consumer {
  public:
   virtual ~Consumer() = default;
 
+  // Called first, on the I/O thread. `set_note` sets the reason in `applied` reports, for a problem
+  // that no version has caused. Any thread may call it while the reader is open.
+  virtual void OnOpen(std::function<void(std::string note)> set_note) = 0;
   // Returns the reader's next value for valid texts, or the reason to report them as `rejected`.
   virtual absl::StatusOr<std::shared_ptr<const void>> Accept(const Texts& texts,
                                                              const nlohmann::json& value) = 0;

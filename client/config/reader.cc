@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -214,8 +215,18 @@ void Reader::State::ReportOutcome() {
   if (!rejection.empty()) return Report(judged->version, "rejected", rejection);
   if (failing.has_value()) return Report(judged->version, "failing", failing->reason);
   if (consumer != nullptr && activation.value != Value()) return Report(judged->version, "trying");
-  if (activation.status.ok()) return Report(judged->version, "applied");
+  if (activation.status.ok()) return Report(judged->version, "applied", note);
   Report(judged->version, "failing", std::string(activation.status.message()));
+}
+
+void Reader::State::SetNote(const std::weak_ptr<State>& weak, std::string note) {
+  const std::shared_ptr<State> state = weak.lock();
+  if (state == nullptr) return;
+  state->core.Post([state, note = std::move(note)] {
+    if (state->left) return;
+    state->note = note;
+    state->ReportOutcome();
+  });
 }
 
 void Reader::State::SetReadError(const absl::Status& error) {
@@ -373,6 +384,9 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
       std::make_shared<State>(core, std::move(request), std::move(consumer), presence);
   state->run_aside = core::AsideFor(pending);
   state->reporter = state->MakeReporter();
+  if (state->consumer != nullptr) {
+    state->consumer->OnOpen(std::bind_front(&State::SetNote, std::weak_ptr<State>(state)));
+  }
   // From here on, whoever gives up ends what runs.
   std::shared_ptr<Reader> reader(new Reader(state));
   Co<absl::Status> open = core::Aside<absl::Status>(

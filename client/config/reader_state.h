@@ -84,6 +84,7 @@ struct Reader::State {
   std::optional<Texts> judged;
   std::string rejection;       // of `judged`; empty: it is used
   std::string told_rejection;  // the last one that the consumer got
+  std::string note;            // from the consumer, for `applied` reports
   bool trying = false;         // other texts than `judged` are being tried
   std::optional<Instant> trial_ends;
   struct Failing {
@@ -109,6 +110,8 @@ struct Reader::State {
   bool IsInUse(const Failing& report) const;
   // Reports what became of `judged`.
   void ReportOutcome();
+  // Any thread. Does nothing once the reader has left.
+  static void SetNote(const std::weak_ptr<State>& weak, std::string note);
   // A consumer can reject texts for a cause that passes, such as a full disk.
   bool MayAcceptLater() const { return consumer != nullptr && judged && !rejection.empty(); }
   std::unique_ptr<Reporter> MakeReporter();

@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 
 #include <array>
+#include <functional>
 #include <mutex>
 #include <utility>
 
@@ -60,6 +61,14 @@ class ReadingCommand::Adapter : public config::Consumer {
   Adapter(ReadingCommand* command, const Signals* signals, bool once)
       : command_(command), signals_(signals), once_(once) {}
 
+  void OnOpen(std::function<void(std::string)> set_note) override {
+    set_note_ = std::move(set_note);
+  }
+  // Only for the thread of Follow, once the reader is open.
+  void SetNote(const std::string& note) {
+    if (std::exchange(note_, note) != note) set_note_(note);
+  }
+
   absl::StatusOr<std::shared_ptr<const void>> Accept(const config::Texts& texts,
                                                      const nlohmann::json& value) override {
     const std::lock_guard lock(mutex_);
@@ -88,10 +97,7 @@ class ReadingCommand::Adapter : public config::Consumer {
 
   void OnReadError(const absl::Status& error, bool was_read) override {
     const std::lock_guard lock(mutex_);
-    // Before the first read these are mistakes in the command line. Later ones may be repaired.
-    const bool is_mistake = absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error) ||
-                            absl::IsUnauthenticated(error);
-    if (is_mistake && !was_read) Fail(Failure(kError, Tool::TextOf(error)));
+    if (IsMistakeAtStart(error) && !was_read) Fail(Failure(kError, Tool::TextOf(error)));
   }
 
   // Returns a descriptor that is readable after a failure that ends the command.
@@ -115,6 +121,8 @@ class ReadingCommand::Adapter : public config::Consumer {
   const Signals* const signals_;
   const bool once_;
   std::optional<Failure> failure_;
+  std::function<void(std::string)> set_note_;
+  std::string note_;
   const Descriptor failed_{eventfd(0, EFD_CLOEXEC)};
 };
 
@@ -128,10 +136,14 @@ void ReadingCommand::AddFlags(Flags& flags) {
                 "time limit of each command; 0: none; default: 30s for render, none for watch");
 }
 
-int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const Signals& signals) {
+const std::optional<std::chrono::nanoseconds>& ReadingCommand::exec_timeout() const {
   if (exec_timeout_ && exec_timeout_->count() < 0) {
     throw Failure(kBadArguments, "--exec-timeout must not be negative");
   }
+  return exec_timeout_;
+}
+
+int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const Signals& signals) {
   const bool once = mode == Mode::kOnce;
   auto timeout = std::chrono::ceil<std::chrono::milliseconds>(tool.options().command_timeout);
   if (!once && timeout > kWaitBeforeCache) timeout = kWaitBeforeCache;
@@ -174,6 +186,7 @@ int ReadingCommand::Follow(Tool& tool, const std::string& name, Mode mode, const
     if (std::exchange(warned, trouble) != trouble && !trouble.empty())
       WarnLines(PlainTrouble(trouble));
     const Pause pause = Maintain();
+    adapter->SetNote(pause.note);
     events[2] = {pause.until_readable, POLLIN, 0};
     poll(events.data(), events.size(), static_cast<int>(pause.longest.count()));
     if (events[0].revents != 0 || events[1].revents != 0) break;

@@ -41,6 +41,7 @@ class ReadingCommand : public Command {
   struct Pause {
     std::chrono::milliseconds longest{1000};
     int until_readable = -1;  // a descriptor that ends the pause
+    std::string note = {};    // a problem of that work, which `config status` shows
   };
   // Does the command's other work, and returns the pause before the next call. It runs on the
   // thread that called Follow, concurrently with Prepare and Apply, and never with kOnce.
@@ -48,7 +49,8 @@ class ReadingCommand : public Command {
 
   // Returns true if --instance or --labels is given.
   bool HasIdentity() const { return !instance_.empty() || !labels_.empty(); }
-  const std::optional<std::chrono::nanoseconds>& exec_timeout() const { return exec_timeout_; }
+  // Returns --exec-timeout. Throws Failure if it is negative.
+  const std::optional<std::chrono::nanoseconds>& exec_timeout() const;
   const std::string& layers() const { return layers_; }
   bool HasCache() const { return !cache_dir_.empty(); }
   void DisableCache() { cache_dir_.clear(); }

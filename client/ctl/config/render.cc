@@ -57,10 +57,6 @@ class Render : public ReadingCommand {
  private:
   using Action = RenderPlan::Action;
 
-  bool HasCommand() const {
-    return !plan_.check.empty() || !plan_.check_in_place.empty() || !plan_.reload.empty();
-  }
-
   void CheckFlags() const {
     if (plan_.configuration.empty() && (HasIdentity() || HasCache() || !layers().empty())) {
       throw Failure(kBadArguments,
@@ -73,17 +69,14 @@ class Render : public ReadingCommand {
           fmt::format("{} takes no part in rollouts, so it takes no --instance or --labels",
                       plan_.action == Action::kOnce ? "--once" : "--to -"));
     }
-    if (exec_timeout() && !HasCommand()) {
+    if (exec_timeout() && !plan_.HasCommand()) {
       throw Failure(kBadArguments, "--exec-timeout needs --check or --reload");
-    }
-    if (exec_timeout() && exec_timeout()->count() < 0) {
-      throw Failure(kBadArguments, "--exec-timeout must not be negative");
     }
   }
 
   // A dry run takes the command line of the real one, and says which parts it leaves out.
   void PrepareDryRun() {
-    if (HasCommand()) PrintNotice("--dry-run runs no check and no reload");
+    if (plan_.HasCommand()) PrintNotice("--dry-run runs no check and no reload");
     if (HasCache()) PrintNotice("--dry-run does not use --cache-dir");
     if (HasIdentity()) {
       PrintNotice("--dry-run shows the version in force, whatever --instance and --labels are");
@@ -112,12 +105,12 @@ class Render : public ReadingCommand {
       throw Failure(IsInterrupted(signals) ? kInterrupted : status, std::string(error.message()));
     };
     absl::StatusOr<SourceValues> sources = ReadSources(*client_, plan_.sources, signals);
-    if (sources.ok()) writer_->SetSources(*sources);
+    // With a configuration this writes nothing, because no version is accepted yet.
+    const absl::Status written = sources.ok() ? writer_->Refresh(*sources) : absl::OkStatus();
     if (sources.ok() && !plan_.configuration.empty()) {
       Follow(tool, plan_.configuration, Mode::kOnce, signals);
       return;
     }
-    const absl::Status written = writer_->Refresh();
     if (const absl::Status reloaded = writer_->Reload(""); !reloaded.ok()) fail(kError, reloaded);
     if (!written.ok()) fail(kInvalidInput, written);
     if (sources.ok()) return;
@@ -196,7 +189,7 @@ class Render : public ReadingCommand {
 
   Pause Maintain() override {
     const std::chrono::milliseconds longest = refresher_->Step();
-    return {.longest = longest, .until_readable = refresher_->fd()};
+    return {.longest = longest, .until_readable = refresher_->fd(), .note = refresher_->errors()};
   }
 
   RenderFlags flags_;

@@ -92,8 +92,9 @@ Overview ReadOverview(const Client& client, const std::string& name) {
   for (const KeyValue& pair : reports->pairs) {
     overview.instances.push_back(config::ReportOf(name, pair));
   }
-  std::ranges::stable_partition(overview.instances,
-                                [](const InstanceReport& each) { return each.state != "applied"; });
+  std::ranges::stable_partition(overview.instances, [](const InstanceReport& each) {
+    return each.state != "applied" || !each.reason.empty();
+  });
   if (overview.details.stage.has_value()) AddRollout(client, *reports, overview);
   AddLayers(overview);
   return overview;

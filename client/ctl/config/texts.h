@@ -59,6 +59,13 @@ bool WantsJson(const Tool& tool);
 // The store's error, and what to do about it.
 [[noreturn]] void FailConfig(const absl::Status& status);
 
+// Returns true for an error that, in a command's first read, means a mistake in the command line.
+// In a later read its cause may be repaired.
+inline bool IsMistakeAtStart(const absl::Status& error) {
+  return absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error) ||
+         absl::IsUnauthenticated(error);
+}
+
 // Returns what the store holds of a configuration, which must exist.
 ConfigDetails ReadConfig(const ConfigStore& store, const std::string& name);
 

@@ -21,7 +21,7 @@ class Watch : public ReadingCommand {
                     "config watch takes a name, optionally followed by -- and a command");
     }
     command_ = words.after;
-    if (command_.empty() && exec_timeout()) {
+    if (exec_timeout() && command_.empty()) {
       throw Failure(kBadArguments, "--exec-timeout needs a command after --");
     }
     if (const std::string& format = tool.options().format; format != "simple" && format != "json") {

@@ -24,7 +24,7 @@ FileWriter::FileWriter(const RenderPlan& plan, std::chrono::nanoseconds exec_tim
                        const Signals& signals)
     : plan_(plan), exec_timeout_(exec_timeout), signals_(signals) {
   using Action = RenderPlan::Action;
-  if (plan.sources.empty()) sources_.emplace();
+  if (plan.sources.empty()) sources_ = std::make_shared<const SourceValues>();
   if (plan.action == Action::kDryRun || plan.action == Action::kPrint) return;
   std::vector<TargetFile::Options> targets;
   targets.reserve(plan.outputs.size());
@@ -62,10 +62,11 @@ absl::Status FileWriter::Shell(const std::string& name, const std::string& scrip
   return {status.code(), absl::StrReplaceAll(message, masks)};
 }
 
-absl::Status FileWriter::Write(const RenderedVersion* version, bool report_unchanged) {
+absl::Status FileWriter::Write(const RenderedVersion* version, const Sources& sources,
+                               bool report_unchanged) {
   std::vector<std::string> warnings;
   absl::StatusOr<std::vector<RenderedFile>> rendered =
-      RenderOutputs(plan_, version, sources_->by_name, warnings);
+      RenderOutputs(plan_, version, sources->by_name, warnings);
   for (const std::string& warning : warnings) NotifyOnce("Warning: " + warning);
   if (!rendered.ok()) return rendered.status();
   if (!files_) {
@@ -84,12 +85,12 @@ absl::Status FileWriter::Write(const RenderedVersion* version, bool report_uncha
   const absl::StatusOr<std::vector<bool>> replaced = files_->Replace(
       contents, {.before = check(plan_.check), .in_place = check(plan_.check_in_place)});
   if (!replaced.ok()) return replaced.status();
-  has_written_ = true;
+  written_sources_ = sources;
 
   std::vector<std::string> inputs;
   if (version != nullptr) inputs.push_back(VersionLabel(version->texts));
   if (!plan_.sources.empty()) {
-    inputs.push_back(fmt::format("the sources at revision {}", sources_->revision));
+    inputs.push_back(fmt::format("the sources at revision {}", sources->revision));
   }
   const std::string what = absl::StrJoin(inputs, " and ");
   for (std::size_t i = 0; i < replaced->size(); ++i) {
@@ -102,24 +103,32 @@ absl::Status FileWriter::Write(const RenderedVersion* version, bool report_uncha
   return absl::OkStatus();
 }
 
-void FileWriter::SetSources(SourceValues sources) {
-  const std::lock_guard lock(mutex_);
-  sources_ = std::move(sources);
-}
-
 absl::StatusOr<std::string> FileWriter::Accept(const config::Texts& texts,
                                                const nlohmann::json& value) {
   const std::lock_guard lock(mutex_);
   RenderedVersion version{.texts = texts, .value = value, .secrets = config::Secrets(texts.schema)};
-  if (absl::Status status = Write(&version, /*report_unchanged=*/true); !status.ok()) return status;
+  // A version may repair the rendering of rejected sources, but it must not be blamed for them.
+  absl::Status status = Write(&version, sources_, /*report_unchanged=*/true);
+  if (status.ok()) rejects_sources_ = false;
+  if (rejects_sources_ && !absl::IsCancelled(status)) {
+    status = Write(&version, written_sources_, /*report_unchanged=*/true);
+  }
+  if (!status.ok()) return status;
   accepted_ = std::move(version);
   return VersionLabel(texts);
 }
 
-absl::Status FileWriter::Refresh() {
+absl::Status FileWriter::Refresh(std::optional<SourceValues> sources) {
   const std::lock_guard lock(mutex_);
+  if (sources) sources_ = std::make_shared<const SourceValues>(*std::move(sources));
   if (!sources_ || (!accepted_ && !plan_.configuration.empty())) return absl::OkStatus();
-  return Write(accepted_ ? &*accepted_ : nullptr, /*report_unchanged=*/!has_written_);
+  const RenderedVersion* const version = accepted_ ? &*accepted_ : nullptr;
+  absl::Status status = Write(version, sources_, /*report_unchanged=*/!written_sources_);
+  rejects_sources_ = !status.ok() && written_sources_ && written_sources_ != sources_;
+  if (rejects_sources_ && files_->IsOneMissing()) {
+    status.Update(Write(version, written_sources_, /*report_unchanged=*/false));
+  }
+  return status;
 }
 
 absl::Status FileWriter::Reload(const std::string& what) {
@@ -134,9 +143,14 @@ absl::Status FileWriter::Reload(const std::string& what) {
   return status;
 }
 
+bool FileWriter::RejectsSources() {
+  const std::lock_guard lock(mutex_);
+  return rejects_sources_;
+}
+
 bool FileWriter::IsOneDeleted() {
   const std::lock_guard lock(mutex_);
-  return has_written_ && files_->IsOneMissing();
+  return written_sources_ && files_->IsOneMissing();
 }
 
 std::vector<RenderedFile> FileWriter::TakeRendered() {

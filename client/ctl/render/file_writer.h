@@ -1,9 +1,10 @@
 // Renders the files of a plan, checks them and reloads their service. It keeps the last accepted
-// version and the last sources, so that either can change alone. Any thread; calls run one at a
-// time, and block while a check or the reload runs.
+// version and the last accepted sources, so that either can change while the other is rejected. Any
+// thread; calls run one at a time, and block while a check or the reload runs.
 #pragma once
 
 #include <chrono>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -22,23 +23,26 @@ class FileWriter {
   // Locks the files, unless the plan only prints. Throws Failure. The arguments must outlive it.
   FileWriter(const RenderPlan& plan, std::chrono::nanoseconds exec_timeout, const Signals& signals);
 
-  // Sets the sources for the following calls.
-  void SetSources(SourceValues sources);
   // Writes the files for a version, and returns its description. The sources must be set. After an
   // error the files and the accepted version are unchanged.
   absl::StatusOr<std::string> Accept(const config::Texts& texts, const nlohmann::json& value);
-  // Writes the files for the accepted version and the sources. Does nothing while one is lacking.
-  absl::Status Refresh();
+  // Sets the sources, if they are given, and writes the files for them and the accepted version.
+  // Writes nothing while one of the two is lacking.
+  absl::Status Refresh(std::optional<SourceValues> sources);
   // Runs the reload if one is pending. `what` is for the notice, and may be empty.
   absl::Status Reload(const std::string& what);
 
+  // Returns true if the files have earlier sources, because the latest ones have failed.
+  bool RejectsSources();
   // Returns true if a file that was written has been deleted.
   bool IsOneDeleted();
   // Returns the last content, if the plan only prints.
   std::vector<RenderedFile> TakeRendered();
 
  private:
-  absl::Status Write(const RenderedVersion* version, bool report_unchanged);
+  using Sources = std::shared_ptr<const SourceValues>;
+
+  absl::Status Write(const RenderedVersion* version, const Sources& sources, bool report_unchanged);
   absl::Status Shell(const std::string& name, const std::string& script,
                      const std::vector<std::string>& paths, const RenderedVersion* version) const;
   void NotifyOnce(const std::string& line);
@@ -49,11 +53,12 @@ class FileWriter {
   std::mutex mutex_;
   std::set<std::string> notified_;
   std::optional<FileSet> files_;
-  std::optional<SourceValues> sources_;
+  Sources sources_;          // the latest
+  Sources written_sources_;  // null until the files are written
+  bool rejects_sources_ = false;
   std::optional<RenderedVersion> accepted_;
   std::vector<RenderedFile> rendered_;
   std::set<std::string> old_secrets_;  // of the files before the last write
-  bool has_written_ = false;
 };
 
 }  // namespace conclave::ctl

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_join.h"
+#include "client/ctl/config/texts.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/tool.h"
@@ -55,35 +58,40 @@ void Refresher::TakeEvents() {
   if (!due_) RetryLater();
 }
 
-absl::Status Refresher::Read() {
+absl::StatusOr<SourceValues> Refresher::Read() {
   if (!watch_) watch_.emplace(client_, plan_.sources);
-  absl::StatusOr<SourceValues> values = ReadSources(client_, plan_.sources, signals_);
-  const absl::Status error = values.status();
-  const bool is_mistake = absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error) ||
-                          absl::IsUnauthenticated(error);
-  if (is_mistake && !has_sources_) throw Failure(kError, std::string(error.message()));
-  if (!error.ok()) return error;
-  writer_.SetSources(*std::move(values));
-  has_sources_ = true;
-  is_stale_ = false;
-  return absl::OkStatus();
+  absl::StatusOr<SourceValues> values = watch_->Read(signals_);
+  if (IsMistakeAtStart(values.status()) && !has_sources_) {
+    throw Failure(kError, std::string(values.status().message()));
+  }
+  has_sources_ = has_sources_ || values.ok();
+  is_stale_ = !values.ok();
+  return values;
 }
 
 void Refresher::Update() {
   debounce_.Reset();
-  const absl::Status read = is_stale_ ? Read() : absl::OkStatus();
-  // A deleted file and a pending reload do not wait for the sources.
-  const absl::Status written = writer_.Refresh();
-  const absl::Status reloaded = writer_.Reload("");
-  if (IsInterrupted(signals_)) return;
-  std::string errors;
+  std::vector<std::string> errors;
   const auto add = [&errors](const absl::Status& status, const std::string& start) {
-    if (!status.ok()) errors += "Warning: " + start + std::string(status.message()) + "\n";
+    if (!status.ok()) errors.push_back(start + std::string(status.message()));
   };
-  add(read, "");
-  add(written, "keeping the old files: ");
-  add(reloaded, "");
-  if (std::exchange(last_errors_, errors) != errors) WriteError(VisibleLines(errors));
+  std::optional<SourceValues> sources;
+  if (is_stale_) {
+    absl::StatusOr<SourceValues> read = Read();
+    add(read.status(), "");
+    if (read.ok()) sources = *std::move(read);
+  }
+  // A deleted file and a pending reload do not wait for the sources.
+  const absl::Status written = writer_.Refresh(std::move(sources));
+  sources_rejected_ = !written.ok() && writer_.RejectsSources();
+  add(written, sources_rejected_ ? "keeping the old files, because the latest sources fail: "
+                                 : "keeping the old files: ");
+  add(writer_.Reload(""), "");
+  if (IsInterrupted(signals_)) return;
+  const std::string joined = absl::StrJoin(errors, "\n");
+  if (std::exchange(errors_, joined) != joined) {
+    for (const std::string& error : errors) WriteError(VisibleLines("Warning: " + error + "\n"));
+  }
   if (!errors.empty()) return RetryLater();
   due_.reset();
   retry_pause_ = kRefreshRetryFirst;
@@ -91,6 +99,8 @@ void Refresher::Update() {
 
 std::chrono::milliseconds Refresher::Step() {
   if (watch_) TakeEvents();
+  // A new version may have repaired the error.
+  if (sources_rejected_ && !writer_.RejectsSources()) due_ = SteadyNow();
   if (!due_ && writer_.IsOneDeleted()) {
     Warn("a rendered file was deleted; writing it again");
     due_ = SteadyNow();

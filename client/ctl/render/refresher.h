@@ -25,10 +25,12 @@ class Refresher {
   int fd() const { return watch_ ? watch_->fd() : -1; }
   // Returns true once the writer has the sources.
   bool has_sources() const { return has_sources_; }
+  // Returns what has failed in the last attempt, or an empty string.
+  const std::string& errors() const { return errors_; }
 
  private:
   void TakeEvents();
-  absl::Status Read();
+  absl::StatusOr<SourceValues> Read();
   void Update();
   void RetryLater();
 
@@ -43,7 +45,8 @@ class Refresher {
   bool has_sources_;
   bool is_stale_;  // the sources must be read
   bool is_unreachable_ = false;
-  std::string last_errors_;
+  bool sources_rejected_ = false;  // by the last attempt
+  std::string errors_;
 };
 
 }  // namespace conclave::ctl

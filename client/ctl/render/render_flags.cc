@@ -204,9 +204,7 @@ void RenderFlags::SetAction(RenderPlan& plan) const {
     RejectRenderFlag("--show-secrets needs --dry-run; the files always get the real values");
   }
   if (std::ranges::count(plan.outputs, std::string("-"), &RenderOutput::path) == 0) return;
-  const bool has_command =
-      !plan.check.empty() || !plan.check_in_place.empty() || !plan.reload.empty();
-  if (plan.outputs.size() > 1 || has_command || dry_run_ || !owner_.empty() ||
+  if (plan.outputs.size() > 1 || plan.HasCommand() || dry_run_ || !owner_.empty() ||
       plan.outputs.front().attributes.mode) {
     RejectRenderFlag(
         "--to - only prints the content, so it takes no other file, check, --reload, --mode, "

@@ -23,6 +23,8 @@ struct RenderOutput {
 struct RenderPlan {
   enum class Action { kFollow, kOnce, kDryRun, kPrint };
 
+  bool HasCommand() const { return !check.empty() || !check_in_place.empty() || !reload.empty(); }
+
   Action action = Action::kFollow;
   std::string configuration = {};  // empty if only sources are rendered
   std::vector<RenderSource> sources = {};

@@ -4,6 +4,7 @@
 #include <sys/eventfd.h>
 
 #include <chrono>
+#include <map>
 #include <mutex>
 #include <utility>
 
@@ -24,6 +25,38 @@ constexpr std::chrono::milliseconds kSourceSignalPoll{50};
 std::string PrefixOfSource(const RenderSource& source) {
   return source.kind == SourceKind::kPrefix ? source.place : source.place + "/";
 }
+
+json NoPairs(const RenderSource& source) {
+  return source.kind == SourceKind::kGroup ? json::array() : json::object();
+}
+
+// `name` is the key without the source's prefix.
+void AddSourcePair(json& pairs, const std::string& name, std::string value) {
+  if (pairs.is_array()) {
+    pairs.push_back(json{{"id", name}, {"value", std::move(value)}});
+  } else {
+    pairs[name] = std::move(value);
+  }
+}
+
+// The keys of one source, according to its watch.
+struct WatchedPairs {
+  void Apply(const Changes& changes) {
+    if (changes.reset) *this = {};
+    for (const Event& event : changes.events) {
+      const KeyValue& pair = event.pair;
+      if (const auto old = values.extract(pair.key)) bytes -= pair.key.size() + old.mapped().size();
+      if (event.deleted) continue;
+      values.emplace(pair.key, pair.value);
+      bytes += pair.key.size() + pair.value.size();
+    }
+    revision = changes.revision;
+  }
+
+  std::map<std::string, std::string> values = {};
+  std::size_t bytes = 0;
+  std::int64_t revision = 0;  // 0 before the first result
+};
 
 // Needs no callback thread, which may be busy with a check, and leaves a signal pending.
 template <typename T>
@@ -60,7 +93,7 @@ class SourceReader {
 
   absl::StatusOr<json> ReadPairs(const RenderSource& source) {
     const std::string prefix = PrefixOfSource(source);
-    json pairs = source.kind == SourceKind::kGroup ? json::array() : json::object();
+    json pairs = NoPairs(source);
     Pager pager = client_.ListPages(Keys::Prefix(prefix), {.revision = revision_});
     while (true) {
       absl::StatusOr<std::optional<Listing>> page = WaitUnlessInterrupted(pager.Next(), signals_);
@@ -72,12 +105,7 @@ class SourceReader {
         if (bytes_ > kSourceBytesMax) {
           return absl::InvalidArgumentError("the sources exceed 64 MiB; choose a longer prefix");
         }
-        const std::string name = pair.key.substr(prefix.size());
-        if (pairs.is_array()) {
-          pairs.push_back(json{{"id", name}, {"value", std::move(pair.value)}});
-        } else {
-          pairs[name] = std::move(pair.value);
-        }
+        AddSourcePair(pairs, pair.key.substr(prefix.size()), std::move(pair.value));
       }
     }
   }
@@ -112,15 +140,25 @@ struct SourceWatch::Shared {
   const Descriptor wake{eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::mutex mutex;
   Events events;
+  std::optional<WatchedPairs> pairs;  // unset if the sources must be read from the store
 };
 
 SourceWatch::SourceWatch(const Client& client, const std::vector<RenderSource>& sources)
-    : shared_(std::make_shared<Shared>()), connection_(client.ObserveConnection()) {
+    : client_(client),
+      sources_(sources),
+      shared_(std::make_shared<Shared>()),
+      connection_(client.ObserveConnection()) {
+  if (sources.size() == 1 && sources.front().kind != SourceKind::kLeader) shared_->pairs.emplace();
   for (const RenderSource& source : sources) {
     watchers_.push_back(client.Watch(Keys::Prefix(PrefixOfSource(source))));
     watchers_.back().Each([shared = shared_](const absl::StatusOr<Changes>& changes) {
       const std::lock_guard lock(shared->mutex);
       (changes.ok() ? shared->events.changed : shared->events.ended) = true;
+      if (changes.ok() && shared->pairs) shared->pairs->Apply(*changes);
+      // A read reports both errors.
+      if (!changes.ok() || (shared->pairs && shared->pairs->bytes > kSourceBytesMax)) {
+        shared->pairs.reset();
+      }
       eventfd_write(shared->wake.get(), 1);
     });
   }
@@ -139,6 +177,27 @@ SourceWatch::Events SourceWatch::Take() {
   eventfd_t count = 0;
   eventfd_read(shared_->wake.get(), &count);
   return std::exchange(shared_->events, {});
+}
+
+std::optional<SourceValues> SourceWatch::ValuesOfEvents() const {
+  const std::lock_guard lock(shared_->mutex);
+  const std::optional<WatchedPairs>& watched = shared_->pairs;
+  if (!watched || watched->revision == 0 || watched->revision < read_revision_) return std::nullopt;
+  const RenderSource& source = sources_.front();
+  const std::size_t prefix_size = PrefixOfSource(source).size();
+  SourceValues values{.revision = watched->revision};
+  json& pairs = values.by_name[source.name] = NoPairs(source);
+  for (const auto& [key, value] : watched->values) {
+    AddSourcePair(pairs, key.substr(prefix_size), value);
+  }
+  return values;
+}
+
+absl::StatusOr<SourceValues> SourceWatch::Read(const Signals& signals) {
+  if (std::optional<SourceValues> values = ValuesOfEvents()) return *std::move(values);
+  absl::StatusOr<SourceValues> values = ReadSources(client_, sources_, signals);
+  if (values.ok()) read_revision_ = values->revision;
+  return values;
 }
 
 }  // namespace conclave::ctl

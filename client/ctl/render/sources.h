@@ -1,6 +1,5 @@
-// The key prefixes, groups and elections that `config render` reads. Watches report that something
-// has changed, and then all sources are read again at one revision. A source that cannot be read is
-// an error, never an empty value. One thread.
+// The key prefixes, groups and elections that `config render` reads. All sources have the values of one
+// revision. A source that cannot be read is an error, never an empty value. One thread.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +34,8 @@ absl::StatusOr<SourceValues> ReadSources(const Client& client,
                                          const std::vector<RenderSource>& sources,
                                          const Signals& signals);
 
-// Reports changes of the sources through a descriptor.
+// Reports changes of the sources through a descriptor. A single prefix or group is kept up to date
+// from its events. Several sources are read again, because their watches advance separately.
 class SourceWatch {
  public:
   struct Events {
@@ -45,17 +45,26 @@ class SourceWatch {
     std::optional<absl::Status> connection = {};
   };
 
+  // The arguments must outlive it.
   SourceWatch(const Client& client, const std::vector<RenderSource>& sources);
 
   // Returns a descriptor that is readable while there are events.
   int fd() const;
   // Returns the events since the last call. Does not block.
   Events Take();
+  // Returns values that include the reported changes. Blocks and fails as ReadSources does.
+  absl::StatusOr<SourceValues> Read(const Signals& signals);
 
  private:
   struct Shared;
 
+  // Returns the values from the events, unless they are not kept or are older than the last read.
+  std::optional<SourceValues> ValuesOfEvents() const;
+
+  const Client& client_;
+  const std::vector<RenderSource>& sources_;
   const std::shared_ptr<Shared> shared_;
+  std::int64_t read_revision_ = 0;
   std::vector<Watcher> watchers_;
   ConnectionObserver connection_;
 };

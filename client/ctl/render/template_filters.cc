@@ -11,6 +11,8 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "client/documents/text/document.h"
+#include "client/documents/text/encoding.h"
+#include "client/documents/text/fault.h"
 #include "client/documents/text/format.h"
 
 namespace conclave::ctl {
@@ -148,6 +150,30 @@ Filtered NestKeys(const json& value, const std::string& /*argument*/) {
   return tree;
 }
 
+bool IsUtf8Text(std::string_view text) {
+  while (!text.empty()) {
+    if (config::TakeCharacter(text) == config::kNoCharacter) return false;
+  }
+  return true;
+}
+
+// Returns the dotted name of the first key or string that is not UTF-8. It is empty for `value`
+// itself. The members of a group are named by their IDs.
+std::optional<std::string> FindInvalidText(const json& value) {
+  if (value.is_string() && !IsUtf8Text(value.get_ref<const std::string&>())) return "";
+  if (!value.is_structured()) return std::nullopt;
+  for (const auto& item : value.items()) {
+    if (!IsUtf8Text(item.key())) return item.key();
+    const json& part = item.value();
+    const std::optional<std::string> inner = FindInvalidText(part);
+    if (!inner) continue;
+    const bool has_id = value.is_array() && part.contains("id") && part["id"].is_string();
+    const std::string name = has_id ? part["id"].get<std::string>() : item.key();
+    return inner->empty() ? name : name + "." + *inner;
+  }
+  return std::nullopt;
+}
+
 constexpr TemplateFilter kTemplateFilters[] = {{"base64", false, OnText<EncodeAsBase64>},
                                                {"default", true, nullptr},
                                                {"fromjson", false, OnText<ParseJsonText>},
@@ -183,7 +209,11 @@ absl::StatusOr<std::string> JsonOfTemplateValue(const nlohmann::json& value) {
   try {
     return value.dump();
   } catch (const nlohmann::json::type_error&) {
-    return absl::InvalidArgumentError("cannot write a string that is not UTF-8 as JSON");
+    const std::string name = FindInvalidText(value).value_or("");
+    return absl::InvalidArgumentError(
+        fmt::format("cannot write {} as JSON, because it is not UTF-8; a template can write it "
+                    "with the filter base64",
+                    name.empty() ? "the string" : "the key " + config::Escaped(name)));
   }
 }
 

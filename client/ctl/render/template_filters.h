@@ -27,7 +27,7 @@ absl::StatusOr<const TemplateFilter*> FindTemplateFilter(std::string_view name);
 // Returns the text of a string, number or boolean, and nothing for other values.
 std::optional<std::string> TextOfScalar(const nlohmann::json& value);
 
-// Returns the value as JSON, or InvalidArgument if one of its strings is not UTF-8.
+// Returns the value as JSON, or InvalidArgument with the key of a string that is not UTF-8.
 absl::StatusOr<std::string> JsonOfTemplateValue(const nlohmann::json& value);
 
 // Returns true for "true", "yes", "on" and "1", and false for "false", "no", "off" and "0", in any

@@ -6,6 +6,7 @@ import http.server
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -88,6 +89,51 @@ class Sources(RenderTest):
         render.expect("also the name of a source")
         self.tool.run("put", "k/a", "")
         self.wait_text("1 1", "seen")
+
+    def instance(self):
+        [instance] = json.loads(self.tool.run("config", "status", "app", "-w", "json"))["instances"]
+        return instance["version"], instance["state"], instance["reason"]
+
+    def test_a_rejected_source_is_reported_and_not_blamed_on_a_version(self):
+        self.publish({"n": 1})
+        self.tool.run("put", "web/a", "good")
+        self.tool.file("t", "{{n}}{{#if not hide}}{{#web}} {{value}}{{/web}}{{/if}}")
+        self.start("config", "render", "app", "--group", "web", "--file", "t:out", "--check", '! grep BAD "$1"', NO_LIMIT)
+        self.wait_text("1 good")
+        self.tool.run("put", "web/b", "BAD")
+        self.assertRegex(wait_until(lambda: self.instance()[2], HANG_LIMIT_S, "a reason"), r"(?s)the latest sources fail: .*1 good BAD")
+
+        self.publish({"n": 2}, "--stages", "50", "--bake", "0s")
+        self.assertEqual(text_of("out"), "2 good")
+        wait_until(lambda: re.search(r" 2 +applied .*the latest sources fail", self.tool.run("config", "status", "app")), HANG_LIMIT_S, "the report")
+        os.unlink("out")
+        self.wait_text("2 good")
+        said = self.tool.run("config", "publish", self.tool.file("app.json", {"n": "BAD"}), "--stages", "50", "--bake", "0s", status=1)
+        self.assertIn("abandoned", said)
+
+        self.publish({"n": 4, "hide": True})  # this version passes with the latest sources
+        wait_until(lambda: self.instance() == (4, "applied", ""), HANG_LIMIT_S, "the reason to go")
+        self.assertEqual(text_of("out"), "4")
+
+    def test_a_change_of_a_single_source_needs_no_read(self):
+        self.tool.run("put", "ns/web/b", "2")
+        self.tool.run("put", "ns/web/c", "5")
+        self.tool.file("t", "{{#web}}{{id}}={{value}} {{/web}}")
+        self.start("--namespace", "ns/", "config", "render", "--group", "web", "--file", "t:out")
+        member = self.cluster.members[0]
+        wait_until(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 1, HANG_LIMIT_S, "the watch")
+        self.wait_text("b=2 c=5 ")
+        ranges = member.metric("etcd_mvcc_range_total")
+        for command, text in (("put ns/web/a 1", "a=1 b=2 c=5 "), ("put ns/web/b 0", "a=1 b=0 c=5 "), ("del ns/web/b ns/web/d", "a=1 ")):
+            self.tool.run(*command.split())
+            self.wait_text(text)
+        self.assertEqual(member.metric("etcd_mvcc_range_total"), ranges)
+
+    def test_names_the_key_that_json_cannot_hold(self):
+        self.tool.run("put", "k/a", "café")
+        self.tool.run("put", "k/bin", os.fsdecode(b"caf\xe9"))
+        self.assertIn("the key k.bin as JSON", self.render("--prefix", "k/", "--to", "-", status=3))
+        self.assertIn("the key k.bin.value as JSON", self.render("--group", "k", "--to", "-", status=3))
 
     def test_a_source_that_cannot_be_read_is_not_empty(self):
         for command in ("put k/a 1", "user add root:root", "user grant-role root root", "user add web:web", "role add web",
