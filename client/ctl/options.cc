@@ -180,7 +180,8 @@ CLI::Option* Flags::WholeSeconds(const std::string& name, std::int64_t& value,
       ->type_name("DURATION");
 }
 
-Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments) {
+Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments,
+                 std::optional<std::size_t> secret_word) {
   Words words;
   // CLI11 takes them from the end.
   std::vector<std::string> reversed;
@@ -215,9 +216,15 @@ Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments) {
     throw Failure(kError, error.what(), advice);
   }
   words.before = app.remaining();
-  for (const std::string& word : words.before) {
+  for (std::size_t position = 0; position < words.before.size(); ++position) {
+    const std::string& word = words.before[position];
     if (word.size() < 2 || word[0] != '-') continue;
     const std::string flag = word.substr(0, word.find('='));
+    if (position == secret_word) {
+      throw Failure(kError,
+                    "unknown flag in place of the value; put -- before a value that begins with -" +
+                        SuggestFlag(app, flag));
+    }
     const std::string text = word[1] == '-'
                                  ? "unknown flag: " + flag
                                  : fmt::format("unknown shorthand flag: '{}' in {}", word[1], word);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -82,8 +83,10 @@ class Flags {
 };
 
 // Sets what the app's flags are bound to and returns the rest. Throws Failure for a flag that is
-// not known or cannot be read, and CLI::CallForHelp.
-Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments);
+// not known or cannot be read, and CLI::CallForHelp. The error does not quote the word at the
+// position `secret_word` of the rest.
+Words ParseFlags(CLI::App& app, const std::vector<std::string>& arguments,
+                 std::optional<std::size_t> secret_word = std::nullopt);
 
 void AddGlobalFlags(CLI::App& app, GlobalOptions& options);
 // Names each ETCDCTL_* variable that is no flag, as etcdctl does, and ETCDCTL_CERTS_DIR if another

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 
 #include <CLI/CLI.hpp>
 #include "client/ctl/backup_flags.h"
@@ -122,7 +123,9 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
   }
   AddGlobalFlags(app, options);
   try {
-    const Words words = ParseFlags(app, chosen.arguments);
+    std::optional<std::size_t> secret_word;
+    if (chosen.command->name == "config set") secret_word = 2;
+    const Words words = ParseFlags(app, chosen.arguments, secret_word);
     WarnOfIgnoredVariables(app);
     if (GroupOf(chosen.command->name) == "backup") StartBackupProgram(chosen);
     if (!IsOffline(chosen.command->name)) UseContext(app, options);

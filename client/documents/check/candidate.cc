@@ -176,7 +176,8 @@ bool IsNew(const Candidate& candidate, const std::string& document) {
   return stored == candidate.stored.end() || stored->second != candidate.documents.at(document);
 }
 
-// Returns an error if a text was copied from masked output, which would replace a secret.
+// Returns an error if a text was copied from masked output, which would replace a secret. The copy
+// may be for another name, whose schema marks no secrets.
 std::optional<Fault> FindSavedMask(const Candidate& candidate) {
   for (const auto& [document, text] : candidate.documents) {
     const std::size_t at = text.find(kSecretMaskStart);
@@ -184,9 +185,13 @@ std::optional<Fault> FindSavedMask(const Candidate& candidate) {
     const bool known = stored != candidate.stored.end() &&
                        stored->second.find(kSecretMaskStart) != std::string::npos;
     if (at == std::string::npos || known) continue;
-    if (Secrets(candidate.schema).empty()) break;
+    const bool has_secrets = !Secrets(candidate.schema).empty();
+    if (!has_secrets && candidate.show_secrets) break;
     const absl::Status error = FaultAt(
-        text, at, "this is the mask of a secret, not its value; `config get` prints the real text");
+        text, at,
+        fmt::format(
+            "this is the mask of a secret, not its value; `config get` prints the real text{}",
+            has_secrets ? "" : ", and --show-secrets accepts this one"));
     return Fault{.document = document, .message = std::string(error.message())};
   }
   return std::nullopt;

@@ -47,6 +47,25 @@ TEST(CandidateTest, RejectsACopiedMask) {
   EXPECT_THAT(CheckCandidate(candidate).faults, IsEmpty());
 }
 
+TEST(CandidateTest, RejectsACopiedMaskWithoutASchemaUnlessItIsMeant) {
+  Candidate candidate{.name = "copy", .documents = {{"copy", R"({"pin": "<masked secret>"})"}}};
+  EXPECT_THAT(TextOf(CheckCandidate(candidate).faults),
+              AllOf(HasSubstr("this is the mask of a secret"), HasSubstr("--show-secrets")));
+  candidate.show_secrets = true;
+  EXPECT_THAT(CheckCandidate(candidate).faults, IsEmpty());
+  candidate.schema = kSecretPin;
+  EXPECT_THAT(TextOf(CheckCandidate(candidate).faults), HasSubstr("this is the mask of a secret"));
+}
+
+TEST(CandidateTest, MasksOnlyTheQuotationsInAYamlError) {
+  const Candidate candidate{.name = "app",
+                            .documents = {{"app", "pin: !a4711 'b\" 4711\\'\n"}},
+                            .format = "yaml",
+                            .schema = kSecretPin};
+  EXPECT_EQ(TextOf(CheckCandidate(candidate).faults),
+            "app: line 1, column 6: <masked secret> does not match the tag <masked secret>");
+}
+
 TEST(CandidateTest, RejectsAnEmptyYamlLayer) {
   EXPECT_THAT(TextOf(CheckYamlLayer("---\n# nothing yet\n").faults),
               AllOf(StartsWith("app.yaml@eu:"), HasSubstr("write {}")));

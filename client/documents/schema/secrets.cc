@@ -155,6 +155,13 @@ std::size_t FirstQuotation(std::string_view message) {
   return std::string_view::npos;
 }
 
+// Returns the end of the result of Quoted that begins at `begin`.
+std::size_t EndOfQuoted(std::string_view message, std::size_t begin) {
+  std::size_t at = begin + 1;
+  while (at < message.size() && message[at] != '"') at += message[at] == '\\' ? 2 : 1;
+  return std::min(at + 1, message.size());
+}
+
 }  // namespace
 
 Secrets::Secrets(const Schema& schema) {
@@ -278,6 +285,12 @@ std::string Secrets::MaskSyntaxError(std::string_view message) const {
     end = message.size();
   }
   if (begin == std::string_view::npos) return std::string(message);
+  // The YAML reader puts a value before the reason, and escapes the quotes in it.
+  const bool follows_position = message.find(": ", message.find(", column ")) == begin - 2;
+  if (begin >= 2 && follows_position && message[begin] == '"') {
+    return fmt::format("{}{}{}", message.substr(0, begin), kSecretMask,
+                       MaskSyntaxError(message.substr(EndOfQuoted(message, begin))));
+  }
   return fmt::format("{}{}{}", message.substr(0, begin), kSecretMask, message.substr(end));
 }
 

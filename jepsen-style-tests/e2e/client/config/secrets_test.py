@@ -79,12 +79,16 @@ def errors_are_masked(tool):
     assert MASK in masked(tool, "set", "app", "/password", "x4711", status=3)
     assert MASK in masked(tool, "set", "app", "/password", "x4711", "--type", "number", status=3)
     assert MASK in masked(tool, "set", "app", "/password/a", "1", status=3)
+    for word in ("-x4711", "--x4711", "-4711"):
+        assert "put -- before a value" in masked(tool, "set", "app", "/password", word, status=1)
     assert "x4711" in tool.run("config", "set", "app", "/password", "x4711", "--show-secrets", status=3)
 
 
 def no_mask_is_saved(tool):
     said = masked(tool, "publish", tool.file("app.properties", f"password = hunter{MASK}\n"), status=3)
     assert "this is the mask of a secret" in said, said
+    said = masked(tool, "publish", tool.file("copy.yaml", f'password: "{MASK}"\n'), status=3)
+    assert "this is the mask of a secret" in said, "the name has no schema"
     editor = "sed -i 's/\"port\": 2/\"port\": 3/'"
     assert MASK in masked(tool, "edit", "app", VISUAL=editor, status=1), "the diff is shown, and nobody confirms it"
     masked(tool, "edit", "app", "--yes", VISUAL=editor)
