@@ -70,10 +70,7 @@ class ConfigList : public Command {
       PrintJson(list);
     } else {
       PrintLines(TableOf(rows));
-      if (list.empty() && !prefix.empty()) {
-        Warn(fmt::format("no name starts with \"{}\"{}", prefix,
-                         NameSuggestion(tool.client(), prefix)));
-      }
+      if (list.empty() && !prefix.empty()) WarnOfUnusedPrefix(tool.client(), prefix);
     }
     return kDone;
   }

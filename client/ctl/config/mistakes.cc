@@ -115,7 +115,7 @@ void WarnOfLayers(const Client& client, const ConfigResult& result, bool forced)
       Warn(fmt::format("{}@{} is a new layer; do you mean \"{}\"?", name, layer, similar));
     } else if (use.instances > 0 && use.complete && !forced) {
       Warn(fmt::format("no running instance uses the new layer {}@{} (layers in use: {})", name,
-                       layer, use.layers.empty() ? "none" : config::ShortList(use.layers)));
+                       layer, config::ShortList(use.layers)));
     }
   }
 }

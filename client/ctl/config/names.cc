@@ -6,7 +6,9 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
 #include "client/ctl/failure.h"
+#include "client/ctl/tool.h"
 #include "client/documents/keys.h"
 #include "client/documents/schema/similar.h"
 #include "client/documents/text/format.h"
@@ -29,6 +31,26 @@ std::string WithoutDigits(std::string name) {
 
 bool IsInFolder(const std::string& path, const std::string& name) {
   return path.ends_with("/" + name);
+}
+
+// Compares only the parts of the paths that differ. A shared folder would make short names, such as
+// t/a and t/s, long enough to count as similar.
+bool IsTypoOf(const std::string& name, const std::string& other) {
+  const std::vector<std::string> parts = absl::StrSplit(name, '/');
+  const std::vector<std::string> other_parts = absl::StrSplit(other, '/');
+  if (parts.size() != other_parts.size()) return !config::SuggestionFor(name, {other}).empty();
+  std::string differing;
+  std::string other_differing;
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    if (parts[i] == other_parts[i]) continue;
+    differing += parts[i];
+    other_differing += other_parts[i];
+  }
+  return !config::SuggestionFor(differing, {other_differing}).empty();
+}
+
+std::string AsSuggestion(const std::string& similar) {
+  return similar.empty() ? "" : fmt::format("; do you mean \"{}\"?", similar);
 }
 
 }  // namespace
@@ -65,14 +87,29 @@ std::string SimilarName(const std::string& name, const std::set<std::string>& na
     if (other == stem) return each;
     if (in_folder.empty() && (IsInFolder(other, stem) || IsInFolder(stem, other))) in_folder = each;
     if (!misspelt.empty() || WithoutDigits(each) == letters) continue;
-    if (!config::SuggestionFor(stem, {other}).empty()) misspelt = each;
+    if (IsTypoOf(stem, other)) misspelt = each;
   }
   return in_folder.empty() ? misspelt : in_folder;
 }
 
 std::string NameSuggestion(const Client& client, const std::string& name) {
-  const std::string similar = SimilarName(name, NamesToSuggest(client, name));
-  return similar.empty() ? "" : fmt::format("; do you mean \"{}\"?", similar);
+  return AsSuggestion(SimilarName(name, NamesToSuggest(client, name)));
+}
+
+void WarnOfUnusedPrefix(const Client& client, const std::string& prefix) {
+  const Keys keys = Keys::Prefix(config::DocumentKey(prefix));
+  const auto listing = client.List(keys, {.limit = 1, .keys_only = true}).Wait();
+  if (!listing.ok() || !listing->pairs.empty()) return;
+  std::set<std::string> known;
+  for (const std::string& name : NamesToSuggest(client, prefix)) {
+    known.insert(name);
+    for (std::size_t slash = name.find('/'); slash != std::string::npos;
+         slash = name.find('/', slash + 1)) {
+      known.insert(name.substr(0, prefix.ends_with('/') ? slash + 1 : slash));
+    }
+  }
+  Warn(fmt::format("no name starts with \"{}\"{}", prefix,
+                   AsSuggestion(SimilarName(prefix, known))));
 }
 
 bool SaysNotStored(const std::string& message, const std::string& name) {

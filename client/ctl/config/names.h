@@ -20,6 +20,9 @@ std::string SimilarName(const std::string& name, const std::set<std::string>& na
 // Returns `; do you mean "NAME"?`, or an empty string if no stored name is similar.
 std::string NameSuggestion(const Client& client, const std::string& name);
 
+// Warns, with a suggestion, if no stored name starts with `prefix`. Errors are ignored.
+void WarnOfUnusedPrefix(const Client& client, const std::string& prefix);
+
 // Returns true for a reader's message that the document `name` does not exist.
 bool SaysNotStored(const std::string& message, const std::string& name);
 

@@ -16,6 +16,7 @@
 #include "client/core/outcome.h"
 #include "client/ctl/await_tls_files.h"
 #include "client/ctl/config/commands.h"
+#include "client/ctl/config/names.h"
 #include "client/ctl/config/texts.h"
 #include "client/ctl/guard/signals.h"
 #include "client/ctl/terminal_text.h"
@@ -175,6 +176,7 @@ class ConductAll : public Command {
     const ConfigStore store(tool.client());
     Watcher watcher = tool.client().Watch(Keys::Prefix(key));
     bool single = words.empty();
+    bool prefix_checked = words.empty() || words[0].empty();
     while (true) {
       std::optional<int> signal;
       const auto changes = WaitOrSignal(watcher.Next(), signals, signal);
@@ -185,6 +187,8 @@ class ConductAll : public Command {
         continue;
       }
       if (!changes.ok()) FailConfig(changes.status());
+      // This comes after the first response, so that it does not wait for a server.
+      if (!std::exchange(prefix_checked, true)) WarnOfUnusedPrefix(tool.client(), words[0]);
       for (const Event& event : changes->events) {
         if (!event.deleted) Begin(store, event.pair, wants_json);
       }

@@ -226,6 +226,21 @@ class WarningsTest(commands_test.StoreTest):
         self.publish("shard1.json", {})
         self.assertNotIn("Warning", self.publish("shard2.json", {}))
 
+    def test_a_shared_folder_does_not_make_names_similar(self):
+        file = self.file("a.json", {})
+        for name in ("team/a", "team/s", "team/checkout", "shop/checkout"):
+            self.assertNotIn("Warning", self.config("publish", f"{name}={file}"))
+        for name in ("team/chekout", "taem/checkout"):
+            self.assertIn('do you mean "team/checkout"', self.config("publish", f"{name}={file}", "--dry-run"))
+
+    def test_conduct_warns_about_a_prefix_without_names(self):
+        self.config("publish", "team/app=" + self.file("a.json", {}))
+        with self.tool.start("config", "conduct", "taem/") as conduct:
+            try:
+                read_until(conduct, 'Warning: no name starts with "taem/"; do you mean "team/"')
+            finally:
+                conduct.kill()
+
     def test_warns_when_a_text_loses_its_content(self):
         for name, text, empty in (("a.env", "A=1", ""), ("b.toml", "a = 1", "# none"), ("c.conf", "a", "\n"), ("d.json", '{"a": 1}', "{}")):
             self.publish(name, text)
