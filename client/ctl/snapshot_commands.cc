@@ -111,6 +111,8 @@ class SnapshotImportZookeeper : public Command {
     flags.Text("--log-dir", log_directory_, "ZooKeeper's dataLogDir, if it has one");
     flags.Switch("--allow-data-loss", allow_data_loss_,
                  "import what is readable even if transactions are missing");
+    flags.Number("--quota-backend-bytes", quota_bytes_,
+                 "the new cluster's quota, to warn if the data exceeds it; default: 2 GiB");
   }
 
   int Run(Tool&, const Words& words) override {
@@ -122,6 +124,8 @@ class SnapshotImportZookeeper : public Command {
     std::vector<std::string> arguments = {"import-zookeeper", all[0], "--output=" + output_};
     if (!log_directory_.empty()) arguments.push_back("--log-dir=" + log_directory_);
     if (allow_data_loss_) arguments.emplace_back("--allow-data-loss");
+    if (quota_bytes_ != 0)
+      arguments.push_back(fmt::format("--quota-backend-bytes={}", quota_bytes_));
     ExecuteSibling(kProgram, arguments);
   }
 
@@ -129,6 +133,48 @@ class SnapshotImportZookeeper : public Command {
   std::string output_;
   std::string log_directory_;
   bool allow_data_loss_ = false;
+  std::int64_t quota_bytes_ = 0;
+};
+
+class SnapshotExportZookeeper : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    flags.Text("--output", output_, "ZooKeeper's dataDir, in which version-2 is created");
+  }
+
+  int Run(Tool&, const Words& words) override {
+    if (words.All().size() != 1 || output_.empty()) {
+      throw Failure(kBadArguments, "snapshot export-zookeeper requires one file and --output",
+                    "conclavectl snapshot export-zookeeper backup.db --output zookeeper-data");
+    }
+    ExecuteSibling(kProgram,
+                   {"export-zookeeper", FileOf(words, "export-zookeeper"), "--output=" + output_});
+  }
+
+ private:
+  std::string output_;
+};
+
+class SnapshotConvertZooCfg : public Command {
+ public:
+  void AddFlags(Flags& flags) override {
+    flags.Text("--myid", myid_, "ID of the server to convert; default: the file myid in dataDir");
+    flags.Text("--advertise-host", host_, "host of that server, if its line has 0.0.0.0");
+  }
+
+  int Run(Tool&, const Words& words) override {
+    const std::vector<std::string> all = words.All();
+    if (all.size() != 1) {
+      throw Failure(kBadArguments, "snapshot convert-zoo-cfg requires one file",
+                    "conclavectl snapshot convert-zoo-cfg /etc/zookeeper/conf/zoo.cfg");
+    }
+    ExecuteSibling(kProgram,
+                   {"convert-zoo-cfg", all[0], "--myid=" + myid_, "--advertise-host=" + host_});
+  }
+
+ private:
+  std::string myid_;
+  std::string host_;
 };
 
 class SnapshotSalvage : public Command {
@@ -156,15 +202,21 @@ class SnapshotSalvage : public Command {
 }  // namespace
 
 std::vector<CommandEntry> SnapshotCommands() {
-  return {{"snapshot status", "<filename>",
-           "Verifies a snapshot file and prints its size and revision", Make<SnapshotStatus>},
-          {"snapshot restore", "<filename>", "Creates a member's data directory from a snapshot",
-           Make<SnapshotRestore>},
-          {"snapshot salvage", "<data-dir>",
-           "Saves the readable data of a corrupt member as a snapshot file", Make<SnapshotSalvage>},
-          {"snapshot import-zookeeper", "<dataDir>",
-           "Converts a stopped ZooKeeper server's data to a snapshot file",
-           Make<SnapshotImportZookeeper>}};
+  return {
+      {"snapshot status", "<filename>", "Verifies a snapshot file and prints its size and revision",
+       Make<SnapshotStatus>},
+      {"snapshot restore", "<filename>", "Creates a member's data directory from a snapshot",
+       Make<SnapshotRestore>},
+      {"snapshot salvage", "<data-dir>",
+       "Saves the readable data of a corrupt member as a snapshot file", Make<SnapshotSalvage>},
+      {"snapshot import-zookeeper", "<dataDir>",
+       "Converts a stopped ZooKeeper server's data to a snapshot file",
+       Make<SnapshotImportZookeeper>},
+      {"snapshot export-zookeeper", "<filename>",
+       "Converts a snapshot file to data that ZooKeeper starts from",
+       Make<SnapshotExportZookeeper>},
+      {"snapshot convert-zoo-cfg", "<zoo.cfg>",
+       "Prints the server's settings for a ZooKeeper configuration", Make<SnapshotConvertZooCfg>}};
 }
 
 }  // namespace conclave::ctl

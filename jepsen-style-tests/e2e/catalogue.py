@@ -157,6 +157,7 @@ add("differential_random_users", "e2e ci", "e2e.compat.differential.random_users
     arguments="--seed 1 --requests 2500")
 add("zookeeper_listener", "e2e ci", f"{ZOOKEEPER}.listener_test", SERVER)
 add("zookeeper_copies", "e2e ci", f"{ZOOKEEPER}.copies_test", f"{CTL} conclave-backup conclave-snapshot", "protoc")
+add("zookeeper_moving", "e2e ci", f"{ZOOKEEPER}.moving_test", f"{CTL} conclave-backup conclave-snapshot")
 add("zookeeper_access", "e2e ci", f"{ZOOKEEPER}.access_test", CTL, "openssl")
 add("zookeeper_store", "e2e ci", f"{ZOOKEEPER}.store_test", CTL, "protoc", arguments="-k SharingTest")
 add("zookeeper_faults", "e2e ci", f"{ZOOKEEPER}.faults_test", "conclave conclave-links libconclave_faults.so",
@@ -246,6 +247,9 @@ add("zookeeper_import", "e2e full load", f"{ZOOKEEPER}.importing", f"{CTL} concl
 add_variant("zookeeper_import_3_9", "e2e full load", "zookeeper_import", tools="java mvn", arguments="--release 3.9 --seed 2")
 add("zookeeper_kerberos", "e2e full load", f"{ZOOKEEPER}.kerberos_test", SERVER,
     "/usr/sbin/krb5kdc /usr/sbin/kadmin.local kinit /usr/share/zookeeper/bin/zkCli.sh", skips=True, io_threads=True)
+add("zookeeper_export", "e2e full load", f"{ZOOKEEPER}.round_trip", f"{CTL} conclave-snapshot", "java", arguments="--ensemble", skips=True)
+add_variant("zookeeper_export_3_9", "e2e full load", "zookeeper_export", tools="java mvn", arguments="--ensemble --release 3.9 --seed 2")
+add_variant("zookeeper_export_million", "e2e slow full load", "zookeeper_export", arguments="--nodes 1000000")
 # Other projects' suites and programs, on the ZooKeeper listener.
 OUTSIDE = "e2e.compat.zookeeper.programs"
 for suite in ("kazoo", "tooz"):

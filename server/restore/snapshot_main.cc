@@ -4,7 +4,11 @@
 //   conclave-snapshot status FILE [--skip-hash-check]  prints what the file holds, as JSON
 //   conclave-snapshot restore FILE [--FLAG=X]...       makes the data directory of a new member
 //   conclave-snapshot import-zookeeper DIR --output FILE [--log-dir DIR] [--allow-data-loss]
-//                                                      converts ZooKeeper's files to a snapshot
+//                     [--quota-backend-bytes N]        converts ZooKeeper's files to a snapshot
+//   conclave-snapshot export-zookeeper FILE --output DIR
+//                                                      converts a snapshot to ZooKeeper's files
+//   conclave-snapshot convert-zoo-cfg FILE [--myid N] [--advertise-host HOST]
+//                                                      prints the server's settings for a zoo.cfg
 //   conclave-snapshot salvage DIR --output FILE [--wal-dir DIR]
 //                                                      saves what is readable of a corrupt member
 //
@@ -12,11 +16,18 @@
 // Errors are one line on standard error. Exit status: 0 done, 1 failed, 128 wrong arguments.
 #include <fmt/format.h>
 
+#include <cerrno>
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
+#include <limits>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -25,11 +36,15 @@
 #include "raft/base/posix_file_system.h"
 #include "raft/base/text.h"
 #include "server/config/command_line.h"
+#include "server/config/validate.h"
 #include "server/net/descriptors.h"
 #include "server/restore/restore_member.h"
 #include "server/restore/salvage.h"
 #include "server/restore/snapshot_image.h"
+#include "server/restore/zookeeper/export.h"
 #include "server/restore/zookeeper/import.h"
+#include "server/restore/zookeeper/zoo_cfg.h"
+#include "server/restore/zookeeper/zoo_cfg_conversion.h"
 
 namespace conclave::server {
 namespace {
@@ -124,26 +139,47 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
   return 0;
 }
 
-absl::StatusOr<zkimport::ImportOptions> ParseImport(const std::vector<std::string>& arguments) {
-  const absl::Status usage = absl::InvalidArgumentError(
-      "expected `import-zookeeper DATA_DIR --output FILE [--log-dir DIR] [--allow-data-loss]`");
-  zkimport::ImportOptions options;
+// Stores the only operand, and the values of `flags` and `switches`. Returns false if there is
+// another argument or no operand.
+bool TakeArguments(const std::vector<std::string>& arguments, std::string& operand,
+                   const std::map<std::string, std::string*>& flags,
+                   const std::map<std::string, bool*>& switches = {}) {
   for (size_t i = 0; i < arguments.size(); ++i) {
     const std::string& argument = arguments[i];
     const std::string name = argument.substr(0, argument.find('='));
-    if (name == "--output" || name == "--log-dir") {
-      std::string& value = name == "--output" ? options.output : options.log_directory;
-      if (name == argument && i + 1 == arguments.size()) return usage;
-      value = name == argument ? arguments[++i] : argument.substr(name.size() + 1);
-    } else if (argument == "--allow-data-loss") {
-      options.allow_data_loss = true;
-    } else if (!argument.starts_with('-') && options.data_directory.empty()) {
-      options.data_directory = argument;
+    if (flags.contains(name)) {
+      if (name == argument && i + 1 == arguments.size()) return false;
+      *flags.at(name) = name == argument ? arguments[++i] : argument.substr(name.size() + 1);
+    } else if (switches.contains(argument)) {
+      *switches.at(argument) = true;
+    } else if ((argument == "-" || !argument.starts_with('-')) && operand.empty()) {
+      operand = argument;
     } else {
-      return usage;
+      return false;
     }
   }
-  if (options.data_directory.empty() || options.output.empty()) return usage;
+  return !operand.empty();
+}
+
+void PrintWarning(const std::string& line) { fmt::print(stderr, "Warning: {}\n", line); }
+
+absl::StatusOr<zkimport::ImportOptions> ParseImport(const std::vector<std::string>& arguments) {
+  zkimport::ImportOptions options;
+  std::string quota = "0";
+  if (!TakeArguments(arguments, options.data_directory,
+                     {{"--output", &options.output},
+                      {"--log-dir", &options.log_directory},
+                      {"--quota-backend-bytes", &quota}},
+                     {{"--allow-data-loss", &options.allow_data_loss}}) ||
+      options.output.empty()) {
+    return absl::InvalidArgumentError(
+        "expected `import-zookeeper DATA_DIR --output FILE [--log-dir DIR] [--allow-data-loss] "
+        "[--quota-backend-bytes N]`");
+  }
+  const absl::StatusOr<ParseOutcome> cluster =
+      ParseCommandLine({"--quota-backend-bytes=" + quota}, {}, nullptr);
+  if (!cluster.ok()) return cluster.status();
+  options.quota_bytes = QuotaBytesOf(cluster->config);
   if (options.output == "-" || options.output.ends_with(".gz")) {
     return absl::InvalidArgumentError(
         "--output: the import writes an uncompressed file; name one without .gz");
@@ -154,7 +190,7 @@ absl::StatusOr<zkimport::ImportOptions> ParseImport(const std::vector<std::strin
 int ImportZooKeeper(const std::vector<std::string>& arguments) {
   absl::StatusOr<zkimport::ImportOptions> options = ParseImport(arguments);
   if (!options.ok()) return Fail(options.status(), kWrongArguments);
-  options->warn = [](const std::string& line) { fmt::print(stderr, "Warning: {}\n", line); };
+  options->warn = PrintWarning;
   PosixFileSystem fs;
   const absl::StatusOr<zkimport::ImportResult> result = zkimport::Import(fs, *options);
   if (!result.ok()) return Fail(result.status());
@@ -163,27 +199,88 @@ int ImportZooKeeper(const std::vector<std::string>& arguments) {
              result->last_zxid);
   fmt::print("Wrote {}: {} nodes, revision {}; left out {} ephemeral nodes and all sessions\n",
              options->output, result->nodes, result->revision, result->ephemerals);
+  fmt::print("The tree takes {} bytes of the quota\n", result->store_bytes);
+  return 0;
+}
+
+int ExportZooKeeper(const std::vector<std::string>& arguments) {
+  std::string path;
+  zkexport::ExportOptions options{.output = "", .warn = PrintWarning};
+  if (!TakeArguments(arguments, path, {{"--output", &options.output}}) || options.output.empty() ||
+      options.output == "-") {
+    return Fail(absl::InvalidArgumentError("expected `export-zookeeper FILE --output DIR`"),
+                kWrongArguments);
+  }
+  std::error_code ignored;  // opening reports it
+  if (path.find("://") != std::string::npos || std::filesystem::is_directory(path, ignored)) {
+    return Fail(absl::InvalidArgumentError(fmt::format(
+        "{} is not a snapshot file; create one with `conclavectl snapshot save FILE`, or from a "
+        "backup with `conclavectl backup restore URL --output FILE`",
+        path)));
+  }
+  PosixFileSystem fs;
+  absl::StatusOr<SnapshotImage> image =
+      OpenSnapshotImage(fs, path, DigestCheck::kRequired, TemporaryDirectory(fs));
+  if (!image.ok()) return Fail(image.status());
+  const absl::StatusOr<zkexport::ExportResult> result =
+      zkexport::Export(fs, image->reader, options);
+  if (!result.ok()) return Fail(result.status());
+  fmt::print("Wrote {}: {} nodes of revision {}; left out {} ephemeral nodes and all sessions\n",
+             result->snapshot, result->nodes, result->revision, result->ephemerals);
+  fmt::print("Copy {} to every ZooKeeper server. They continue after zxid {:#x}\n",
+             DirectoryOf(result->snapshot), result->zxid);
+  return 0;
+}
+
+// Also reads pipes, and standard input as "-".
+absl::StatusOr<std::string> ReadSettingsFile(const std::string& path) {
+  constexpr size_t kBytesMax = 1 << 20;
+  const auto close_file = [](std::FILE* opened) { static_cast<void>(std::fclose(opened)); };
+  const std::unique_ptr<std::FILE, decltype(close_file)> file(
+      path == "-" ? stdin : std::fopen(path.c_str(), "rbe"), close_file);
+  std::string bytes(kBytesMax + 1, '\0');
+  if (file != nullptr) bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file.get()));
+  const int error = errno;
+  if (file == nullptr || std::ferror(file.get()) != 0) {
+    return absl::Status(
+        error == ENOENT ? absl::StatusCode::kNotFound : absl::StatusCode::kFailedPrecondition,
+        fmt::format("cannot read {}: {}", path, std::system_category().message(error)));
+  }
+  if (bytes.size() <= kBytesMax) return bytes;
+  return absl::InvalidArgumentError(
+      fmt::format("cannot read {}: it is larger than 1 MiB, so it is not a zoo.cfg", path));
+}
+
+int PrintSettingsOfZooCfg(const std::vector<std::string>& arguments) {
+  zoocfg::ConversionOptions options;
+  std::string myid;
+  const bool valid = TakeArguments(
+      arguments, options.path, {{"--myid", &myid}, {"--advertise-host", &options.advertise_host}});
+  options.myid = zoocfg::ParseInteger(myid, 0, std::numeric_limits<int64_t>::max());
+  if (!valid || (!myid.empty() && !options.myid)) {
+    return Fail(absl::InvalidArgumentError(
+                    "expected `convert-zoo-cfg FILE [--myid NUMBER] [--advertise-host HOST]`"),
+                kWrongArguments);
+  }
+  const absl::StatusOr<zoocfg::Conversion> result =
+      zoocfg::ConvertZooCfg(options, ReadSettingsFile);
+  if (!result.ok()) return Fail(result.status());
+  fmt::print("{}", result->yaml);
+  if (std::fflush(stdout) != 0) {
+    return Fail(absl::UnavailableError(
+        fmt::format("cannot write the settings: {}", std::system_category().message(errno))));
+  }
+  for (const std::string& note : result->notes) fmt::print(stderr, "{}\n", note);
   return 0;
 }
 
 absl::StatusOr<SalvageOptions> ParseSalvage(const std::vector<std::string>& arguments) {
-  const absl::Status usage =
-      absl::InvalidArgumentError("expected `salvage DATA_DIR --output FILE [--wal-dir DIR]`");
   SalvageOptions options;
-  for (size_t i = 0; i < arguments.size(); ++i) {
-    const std::string& argument = arguments[i];
-    const std::string name = argument.substr(0, argument.find('='));
-    if (name == "--output" || name == "--wal-dir") {
-      std::string& value = name == "--output" ? options.output : options.wal_directory;
-      if (name == argument && i + 1 == arguments.size()) return usage;
-      value = name == argument ? arguments[++i] : argument.substr(name.size() + 1);
-    } else if (!argument.starts_with('-') && options.data_directory.empty()) {
-      options.data_directory = argument;
-    } else {
-      return usage;
-    }
+  if (!TakeArguments(arguments, options.data_directory,
+                     {{"--output", &options.output}, {"--wal-dir", &options.wal_directory}}) ||
+      options.output.empty()) {
+    return absl::InvalidArgumentError("expected `salvage DATA_DIR --output FILE [--wal-dir DIR]`");
   }
-  if (options.data_directory.empty() || options.output.empty()) return usage;
   if (options.output == "-" || options.output.ends_with(".gz")) {
     return absl::InvalidArgumentError(
         "--output: the salvage writes an uncompressed file; name one without .gz");
@@ -222,12 +319,19 @@ int Main(const std::vector<std::string>& arguments) {
   if (!arguments.empty() && arguments[0] == "import-zookeeper") {
     return ImportZooKeeper({arguments.begin() + 1, arguments.end()});
   }
+  if (!arguments.empty() && arguments[0] == "export-zookeeper") {
+    return ExportZooKeeper({arguments.begin() + 1, arguments.end()});
+  }
+  if (!arguments.empty() && arguments[0] == "convert-zoo-cfg") {
+    return PrintSettingsOfZooCfg({arguments.begin() + 1, arguments.end()});
+  }
   if (!arguments.empty() && arguments[0] == "salvage") {
     return SalvageMember({arguments.begin() + 1, arguments.end()});
   }
   return Fail(absl::InvalidArgumentError(
-                  "expected `status FILE`, `restore FILE`, `salvage DATA_DIR` or `import-zookeeper "
-                  "DATA_DIR`; see conclavectl snapshot --help"),
+                  "expected `status FILE`, `restore FILE`, `salvage DATA_DIR`, `import-zookeeper "
+                  "DATA_DIR`, `export-zookeeper FILE` or `convert-zoo-cfg FILE`; see conclavectl "
+                  "snapshot --help"),
               kWrongArguments);
 }
 

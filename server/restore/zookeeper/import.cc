@@ -2,156 +2,165 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <array>
 #include <memory>
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/escaping.h"
+#include "absl/functional/function_ref.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/restore_store.h"
+#include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/proto/kv.pb.h"
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/layout.h"
-#include "raft/base/text.h"
 #include "server/restore/snapshot_writer.h"
+#include "server/restore/zookeeper/acl_report.h"
+#include "server/restore/zookeeper/file_format.h"
 #include "server/restore/zookeeper/recovery.h"
+#include "server/restore/zookeeper/tally.h"
+#include "server/restore/zookeeper/tree_order.h"
 
 namespace conclave::server::zkimport {
 namespace {
 
 namespace tree = kv::tree;
 
-// The default of --zookeeper-max-frame-bytes, and of ZooKeeper's jute.maxbuffer.
-constexpr size_t kDefaultFrameBytes = 0xfffff;
-
-// Counts the nodes that have one problem.
-struct Tally {
-  uint64_t count = 0;
-  std::string first;
-
-  void Add(std::string_view path) {
-    if (count++ == 0) first = absl::Utf8SafeCHexEscape(ToAbsl(path.substr(0, 200)));
-  }
-  std::string Text() const { return fmt::format("{} node(s), such as \"{}\",", count, first); }
-};
-
-void ResetSystemNodes(SourceTree::Nodes& nodes) {
-  // Clients would connect to the old servers that this node lists.
-  nodes.erase("/zookeeper/config");
-  for (const std::string_view path : tree::kSystemPaths) {
-    const SourceNode fresh{.record = tree::NewSystemNode(path)};
-    tree::NodeRecord& record = nodes.try_emplace(std::string(path), fresh).first->second.record;
-    record.kind = tree::NodeKind::kPersistent;
-    record.owner = 0;
-    record.children = 0;
-  }
-}
-
-// Deletes the ephemeral nodes at `zxid`, as the end of their sessions would, and counts children.
-absl::Status Prune(SourceTree::Nodes& nodes, int64_t zxid, const ImportOptions& options,
-                   ImportResult& result) {
+struct Findings {
+  uint64_t nodes = 0;
+  uint64_t ephemerals = 0;
+  uint64_t store_bytes = 0;
   Tally invalid;
   Tally without_acl;
-  for (auto next = nodes.begin(); next != nodes.end();) {
-    const auto entry = next++;
-    auto& [path, node] = *entry;
-    const auto parent = tree::IsValidPath(path) ? nodes.find(tree::ParentOf(path)) : nodes.end();
-    if (parent == nodes.end()) {
-      invalid.Add(path);
-      nodes.erase(entry);
-    } else if (node.record.kind == tree::NodeKind::kEphemeral) {
-      ++result.ephemerals;
-      parent->second.record.pzxid = zxid;
-      nodes.erase(entry);
-    } else {
-      if (parent != entry) ++parent->second.record.children;
-      if (!node.lacks_acl) continue;
-      without_acl.Add(path);
-      node.record.acl = tree::StoreAcl({{0, "world", "anyone"}});
-    }
-  }
-  result.nodes = nodes.size();
-  if (invalid.count > 0) {
-    absl::Status status = ReportLoss(
-        options, invalid.Text() + " have no parent or an invalid path, and cannot be imported");
-    if (!status.ok()) return status;
-  }
-  if (without_acl.count == 0) return absl::OkStatus();
-  return ReportLoss(
-      options, without_acl.Text() + " have lost their ACL, so only a super user could access them");
-}
-
-bool HasUnknownScheme(std::string_view stored_acl) {
-  constexpr std::array<std::string_view, 5> kSchemes = {"world", "ip", "digest", "x509", "sasl"};
-  tree::JuteReader in(stored_acl);
-  return std::ranges::any_of(tree::ReadAcl(in), [&](const tree::AclEntry& entry) {
-    return std::ranges::count(kSchemes, entry.scheme) == 0;
-  });
-}
-
-void WarnOfDifferences(const SourceTree::Nodes& nodes, const ImportOptions& options) {
-  Tally schemes;
   Tally large;
   Tally quotas;
-  for (const auto& [path, node] : nodes) {
-    if (HasUnknownScheme(node.record.acl)) schemes.Add(path);
-    if (node.data.size() > kDefaultFrameBytes) large.Add(path);
+  AclReport acls{AclReport::Destination::kConclave};
+};
+
+// One pass over the tree. It deletes the ephemeral nodes at `revision`, as the end of their
+// sessions would, counts children, and visits the keys as records that are written at `revision`.
+class KeyPass {
+ public:
+  using Visit = absl::FunctionRef<absl::Status(const mvccpb::KeyValue& record)>;
+
+  KeyPass(int64_t revision, Findings* findings) : revision_(revision), findings_(*findings) {
+    record_.set_create_revision(revision);
+    record_.set_mod_revision(revision);
+    record_.set_version(1);
+  }
+
+  absl::Status Run(SourceTree& source, Visit visit) {
+    // A node's record comes after its descendants, when its children are counted.
+    const auto leave = [&](std::string_view path, const tree::NodeRecord& node) {
+      absl::Status status = Put(tree::RecordKey(path), tree::EncodeNode(node), visit);
+      return status.ok() && node.has_reap_key() ? Put(tree::ReapKey(path), "", visit) : status;
+    };
+    absl::Status status = Put(tree::kTreeFormatKey, tree::kTreeFormat, visit);
+    if (!status.ok()) return status;
+    status = source.EachNode([&](const std::string& path, SourceNode& node) {
+      if (!tree::IsValidPath(path)) {
+        findings_.invalid.Add(path);
+        return absl::OkStatus();
+      }
+      const absl::Status left = ancestors_.MoveTo(path, leave);
+      return left.ok() ? Enter(path, node, visit) : left;
+    });
+    return status.ok() ? ancestors_.MoveTo("", leave) : status;
+  }
+
+ private:
+  absl::Status Enter(const std::string& path, SourceNode& node, Visit visit) {
+    if (path != "/") {
+      tree::NodeRecord* const parent = ancestors_.Parent(path);
+      if (parent == nullptr) {
+        findings_.invalid.Add(path);
+        return absl::OkStatus();
+      }
+      if (node.record.kind == tree::NodeKind::kEphemeral) {
+        ++findings_.ephemerals;
+        parent->pzxid = revision_;
+        return absl::OkStatus();
+      }
+      ++parent->children;
+    }
+    Inspect(path, node);
+    if (node.lacks_acl) node.record.acl = tree::StoreAcl({{0, "world", "anyone"}});
+    node.record.children = 0;
+    const bool has_data = node.record.has_data_key();
+    ancestors_.Enter(path, std::move(node.record));
+    return has_data ? Put(tree::DataKey(path), node.data, visit) : absl::OkStatus();
+  }
+
+  void Inspect(const std::string& path, const SourceNode& node) {
+    ++findings_.nodes;
+    findings_.acls.Add(path, node.record.acl);
+    if (node.lacks_acl) findings_.without_acl.Add(path);
+    if (node.data.size() > zkfile::kDefaultFrameBytes) findings_.large.Add(path);
     if (path.starts_with("/zookeeper/quota/") && path.ends_with("/zookeeper_limits")) {
-      quotas.Add(path);
+      findings_.quotas.Add(path);
     }
   }
+
+  absl::Status Put(std::string_view key, std::string_view value, Visit visit) {
+    findings_.store_bytes += kv::BytesOfEvent(key, value.size());
+    record_.mutable_key()->assign(key);
+    record_.mutable_value()->assign(value);
+    return visit(record_);
+  }
+
+  const int64_t revision_;
+  Findings& findings_;
+  Ancestors<tree::NodeRecord> ancestors_;
+  mvccpb::KeyValue record_;
+};
+
+absl::Status ReportLosses(const Findings& findings, const ImportOptions& options) {
+  if (findings.invalid.count > 0) {
+    absl::Status status =
+        ReportLoss(options, findings.invalid.Text() +
+                                " have no parent or an invalid path, and cannot be imported");
+    if (!status.ok()) return status;
+  }
+  if (findings.without_acl.count == 0) return absl::OkStatus();
+  return ReportLoss(options, findings.without_acl.Text() +
+                                 " have lost their ACL, so only a super user could access them");
+}
+
+// Writes need free space for their history, so a nearly full store is a problem too.
+void WarnOfQuota(uint64_t bytes, const ImportOptions& options) {
+  const auto quota = static_cast<uint64_t>(options.quota_bytes);
+  if (options.quota_bytes < 0 || bytes <= quota - quota / 5) return;
+  options.warn(fmt::format(
+      "the tree needs {} bytes and {} the quota of {} bytes, so the cluster would {}reject "
+      "writes; start every member with --quota-backend-bytes {} or more",
+      bytes, bytes > quota ? "exceeds" : "nearly fills", quota, bytes > quota ? "" : "soon ",
+      2 * bytes));
+}
+
+void WarnOfDifferences(const Findings& findings, const ImportOptions& options) {
   const auto warn = [&options](const Tally& tally, std::string_view text) {
     if (tally.count > 0) options.warn(fmt::format("{} {}", tally.Text(), text));
   };
-  warn(schemes, "have an ACL entry of a custom scheme, which matches no client");
-  warn(large, "hold 1 MiB or more; raise --zookeeper-max-frame-bytes to write such data");
-  warn(quotas, "define a quota, which is neither enforced nor updated");
+  findings.acls.Warn(options.warn);
+  warn(findings.large, "hold 1 MiB or more; raise --zookeeper-max-frame-bytes to write such data");
+  warn(findings.quotas, "define a quota, which is neither enforced nor updated");
+  WarnOfQuota(findings.store_bytes, options);
 }
 
-// Visits the keys of the tree as records of a snapshot, which are all written at `revision`.
-using VisitKey = absl::FunctionRef<absl::Status(const mvccpb::KeyValue& record)>;
-absl::Status EachKey(const SourceTree::Nodes& nodes, int64_t revision, VisitKey visit) {
-  mvccpb::KeyValue record;
-  record.set_create_revision(revision);
-  record.set_mod_revision(revision);
-  record.set_version(1);
-  absl::Status status;
-  const auto put = [&](std::string_view key, std::string_view value) {
-    record.mutable_key()->assign(key);
-    record.mutable_value()->assign(value);
-    if (status.ok()) status = visit(record);
-  };
-  put(tree::kTreeFormatKey, tree::kTreeFormat);
-  for (const auto& [path, node] : nodes) {
-    put(tree::RecordKey(path), tree::EncodeNode(node.record));
-    if (node.record.has_data_key()) put(tree::DataKey(path), node.data);
-    if (node.record.has_reap_key()) put(tree::ReapKey(path), "");
-    if (!status.ok()) break;
-  }
-  return status;
-}
-
-// The snapshot is compacted after `revision`, so no watch gets the whole tree as one event list.
-absl::Status WriteSnapshot(const SourceTree::Nodes& nodes, int64_t revision, File& file) {
-  SnapshotOutline outline;
-  outline.revision = revision + 1;
-  EachKey(nodes, revision, [&outline](const mvccpb::KeyValue& record) {
-    outline.record_bytes += kv::kBoltElementBytes + kv::kRevisionKeyBytes + record.ByteSizeLong();
-    return absl::OkStatus();
-  }).IgnoreError();
+absl::Status WriteSnapshot(SourceTree& source, int64_t revision, const SnapshotOutline& outline,
+                           File& file) {
   uint64_t size = 0;
   const auto append = [&](std::string_view bytes) {
     return file.WriteAt(std::exchange(size, size + bytes.size()), bytes);
   };
   SnapshotWriter writer(outline, append);
   int64_t sub = 0;
-  absl::Status status = EachKey(nodes, revision, [&](const mvccpb::KeyValue& record) {
-    std::string key;
-    kv::AppendRevisionKey({.revision = {revision, sub++}}, key);
-    return writer.Add(key, record.SerializeAsString());
-  });
+  Findings ignored;
+  absl::Status status =
+      KeyPass(revision, &ignored).Run(source, [&](const mvccpb::KeyValue& record) {
+        std::string key;
+        kv::AppendRevisionKey({.revision = {revision, sub++}}, key);
+        return writer.Add(key, record.SerializeAsString());
+      });
   if (status.ok()) status = writer.Finish();
   return status.ok() ? file.Sync() : status;
 }
@@ -165,13 +174,27 @@ absl::StatusOr<ImportResult> ImportInto(FileSystem& fs, const ImportOptions& opt
   }
   // A client may have seen any zxid of the last epoch, and rejects a server that is behind it.
   const int64_t revision = (recovered->epoch + 1) << 32;
+  SourceTree& source = recovered->tree;
+  source.ResetSystemNodes();
+  // The snapshot is compacted after `revision`, so no watch gets the whole tree as one event list.
+  SnapshotOutline outline;
+  outline.revision = revision + 1;
+  Findings findings;
+  absl::Status status =
+      KeyPass(revision, &findings).Run(source, [&outline](const mvccpb::KeyValue& record) {
+        outline.record_bytes +=
+            kv::kBoltElementBytes + kv::kRevisionKeyBytes + record.ByteSizeLong();
+        return absl::OkStatus();
+      });
+  if (status.ok()) status = ReportLosses(findings, options);
+  if (!status.ok()) return status;
+  WarnOfDifferences(findings, options);
+  if (status = WriteSnapshot(source, revision, outline, file); !status.ok()) return status;
   ImportResult result = recovered->result;
-  result.revision = revision + 1;
-  SourceTree::Nodes nodes = recovered->tree.TakeNodes();
-  ResetSystemNodes(nodes);
-  if (absl::Status status = Prune(nodes, revision, options, result); !status.ok()) return status;
-  WarnOfDifferences(nodes, options);
-  if (absl::Status status = WriteSnapshot(nodes, revision, file); !status.ok()) return status;
+  result.revision = outline.revision;
+  result.nodes = findings.nodes;
+  result.ephemerals = findings.ephemerals;
+  result.store_bytes = findings.store_bytes;
   return result;
 }
 

@@ -10,14 +10,11 @@
 #include <map>
 #include <memory>
 
-#include "kvstore/backup/restore_store.h"
-#include "kvstore/engine/memory_engine.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/records.h"
 #include "raft/base/memory_file_system.h"
 #include "raft/base/random.h"
-#include "raft/base/text.h"
-#include "server/restore/digest.h"
+#include "server/restore/zookeeper/test_directory.h"
 #include "server/restore/zookeeper/test_files.h"
 
 namespace conclave::server::zkimport {
@@ -32,7 +29,9 @@ using ::testing::IsEmpty;
 
 constexpr int64_t kEpoch = int64_t{1} << 32;
 
-Acl PrivateAcl() { return {{31, "digest", "ann:hash"}, {1, "ip", "10.0.0.0/8"}}; }
+Acl PrivateAcl() {
+  return {{31, "digest", "ann:AAAAAAAAAAAAAAAAAAAAAAAAAAA="}, {1, "ip", "10.0.0.0/8"}};
+}
 
 std::string Gzip(std::string bytes) {
   z_stream stream = {};
@@ -58,71 +57,6 @@ std::string Snappy(const std::string& bytes) {
   }
   return out;
 }
-
-// ZooKeeper's directory, and the keys that an import and a restore make of it.
-class Directory {
- public:
-  Directory() { EXPECT_TRUE(fs.CreateDirectory("/zk/version-2").ok()); }
-
-  void Add(const std::string& name, std::string_view bytes) {
-    EXPECT_TRUE(ReplaceFile(fs, "/zk/version-2/" + name, bytes).ok());
-  }
-
-  // Returns the error's message, or "" after a successful import and restore.
-  std::string Run() {
-    warnings.clear();
-    keys.clear();
-    fs.Remove("/out").IgnoreError();
-    options.warn = [this](const std::string& line) { warnings.push_back(line); };
-    const absl::StatusOr<ImportResult> imported = Import(fs, options);
-    EXPECT_EQ(fs.Exists("/out"), imported.ok());
-    EXPECT_FALSE(fs.Exists("/out.part"));
-    if (!imported.ok()) return std::string(MessageOf(imported.status()));
-    result = *imported;
-    Restore();
-    return "";
-  }
-
-  std::string RunWithLoss() {
-    options.allow_data_loss = true;
-    std::string error = Run();
-    options.allow_data_loss = false;
-    return error;
-  }
-
-  bool Has(std::string_view path) const { return keys.contains(kv::tree::RecordKey(path)); }
-  NodeRecord Node(std::string_view path) const {
-    return kv::tree::DecodeNode(keys.at(kv::tree::RecordKey(path))).value();
-  }
-  std::string Data(std::string_view path) const { return keys.at(kv::tree::DataKey(path)); }
-
-  MemoryFileSystem fs;
-  ImportOptions options{.data_directory = "/zk", .output = "/out"};
-  std::vector<std::string> warnings;
-  ImportResult result;
-  std::map<std::string, std::string> keys;
-
- private:
-  void Restore() {
-    const std::string bytes = *ReadFile(fs, "/out");
-    const size_t size = bytes.size() - Digest::kBytes;
-    EXPECT_EQ(Digest().Add(bytes.substr(0, size)).Finish(), bytes.substr(size));
-    const std::unique_ptr<File> file = *fs.Open("/out", OpenMode::kReadOnly);
-    absl::StatusOr<kv::BoltReader> reader = kv::BoltReader::Open(file.get(), size);
-    ASSERT_TRUE(reader.ok()) << reader.status();
-    kv::MemoryEngine engine;
-    const absl::StatusOr<kv::RestoredStore> restored = kv::RestoreStore(*reader, {}, &engine);
-    ASSERT_TRUE(restored.ok()) << restored.status();
-    EXPECT_TRUE(restored->has_tree) << ::testing::PrintToString(restored->notes);
-    EXPECT_EQ(restored->revision, result.revision);
-    etcdserverpb::RangeRequest all;
-    all.set_key(std::string(1, '\0'));
-    all.set_range_end(std::string(1, '\0'));
-    etcdserverpb::RangeResponse response;
-    ASSERT_TRUE((*kv::Store::Open(&engine, {}, {}))->Range(all, &response).ok());
-    for (const mvccpb::KeyValue& pair : response.kvs()) keys[pair.key()] = pair.value();
-  }
-};
 
 // Returns creates of /nFIRST to /nLAST, for a log in which each has its number as its zxid.
 std::vector<Txn> Creates(int first, int last) {
@@ -294,6 +228,7 @@ TEST(ZooKeeperImportTest, FuzzySnapshotGivesTheFinalState) {
     ASSERT_EQ(exact.Run(), "");
     ASSERT_EQ(exact.result.transactions, 0);
     Directory fuzzy;
+    fuzzy.options.sort_memory_bytes = seed * 20;
     fuzzy.Add("snapshot.40", history.SnapshotFrom(0x40, 15));
     fuzzy.Add("log.1", Log(1, history.transactions));
     ASSERT_EQ(fuzzy.Run(), "");
@@ -509,9 +444,82 @@ TEST(ZooKeeperImportTest, WarnsOfNodesThatBehaveDifferently) {
                  Create("/large", 2, std::string(1 << 20, 'x')), Create("/zookeeper/quota/a", 1),
                  Create("/zookeeper/quota/a/zookeeper_limits", 1)}));
   ASSERT_EQ(zk.Run(), "");
-  EXPECT_THAT(zk.warnings, ElementsAre(HasSubstr("\"/custom\", have an ACL entry of a custom"),
+  EXPECT_THAT(zk.warnings, ElementsAre(HasSubstr("\"/custom\", have the ACL entry \"key:7\""),
                                        HasSubstr("\"/large\", hold 1 MiB"),
                                        HasSubstr("zookeeper_limits\", define a quota")));
+}
+
+TEST(ZooKeeperImportTest, NamesEveryAclEntryThatNoClientCanMatch) {
+  const std::string sha256 = "app:" + std::string(43, 'A') + "=";
+  Directory zk;
+  zk.Add("snapshot.0", SnapshotAfter(0));
+  zk.Add("log.1",
+         Log(1, {Create("/a", 1, "", {{1, "digest", sha256}, {2, "digest", sha256}}),
+                 Create("/b", 2, "", {{31, "digest", sha256}, {1, "digest", "bob:secret"}}),
+                 Create("/c", 3, "", {{31, "sasl", "hbase/h@R"}, {1, "ip", "10.0.0.0/99"}}),
+                 Create("/d", 4, "", {{31, "x509", "CN=a, O=b"}, {1, "sasl", "kafka\x1b"}}),
+                 Create("/fine", 5, "",
+                        {{31, "x509", "1.2.840.113549.1.9.1=#1601,CN=a\\, b,STREET=c"},
+                         {1, "world", "anyone"}}),
+                 Create("/private", 6, "", PrivateAcl())}));
+  ASSERT_EQ(zk.Run(), "");
+  using ::testing::ContainsRegex;
+  EXPECT_THAT(zk.warnings,
+              ElementsAre(ContainsRegex("^2 node.*\"/a\".*\"digest:app\", .*only SHA-1"),
+                          ContainsRegex("^1 node.*\"/b\".*\"digest:bob\", .*not a SHA-1"),
+                          ContainsRegex("\"/c\".*\"ip:10.0.0.0/99\""),
+                          ContainsRegex("\"sasl:hbase/h@R\".*--zookeeper-kerberos-keytab"),
+                          HasSubstr("\"sasl:kafka\\x1b\""), HasSubstr("\"x509:CN=a, O=b\"")));
+}
+
+TEST(ZooKeeperImportTest, WarnsIfTheTreeNearlyFillsOrExceedsTheQuota) {
+  Directory zk;
+  zk.Add("snapshot.0", SnapshotAfter(0));
+  zk.Add("log.1", Log(1, {Create("/a", 1, std::string(90'000, 'x'))}));
+  zk.options.quota_bytes = 120'000;
+  ASSERT_EQ(zk.Run(), "");
+  EXPECT_THAT(zk.warnings, IsEmpty());
+  zk.options.quota_bytes = static_cast<int64_t>(zk.result.store_bytes);
+  ASSERT_EQ(zk.Run(), "");
+  EXPECT_THAT(zk.warnings, ElementsAre(HasSubstr("nearly fills the quota")));
+  --zk.options.quota_bytes;
+  ASSERT_EQ(zk.Run(), "");
+  EXPECT_THAT(zk.warnings, ElementsAre(HasSubstr("exceeds the quota")));
+}
+
+TEST(ZooKeeperImportTest, EphemeralsOfServer255AreNotTakenForTtlNodes) {
+  constexpr auto kListed = static_cast<int64_t>(0xff00'0019'0000'0000);
+  constexpr int64_t kClosedMeanwhile = kListed + 1;
+  Directory zk;
+  zk.Add("snapshot.1", Snapshot({{.path = ""},
+                                 {.path = "/lock", .owner = kListed},
+                                 {.path = "/released", .owner = kClosedMeanwhile},
+                                 {.path = "/ttl", .owner = kListed + 2}},
+                                {}, kListed));
+  zk.Add("log.2", Log(2, {{.type = -11, .session = kClosedMeanwhile}}));
+  ASSERT_EQ(zk.Run(), "");
+  EXPECT_FALSE(zk.Has("/lock"));
+  EXPECT_FALSE(zk.Has("/released"));
+  EXPECT_EQ(zk.Node("/ttl").kind, NodeKind::kTtl);
+}
+
+TEST(ZooKeeperImportTest, CorruptLengthIsRejectedWithoutReadingTheRestOfTheFile) {
+  const auto with_length = [](std::string bytes, size_t at) {
+    return bytes.replace(at, 4, "\x7f\xff\xff\xf0") + std::string(4 << 20, 'x');
+  };
+  const std::string snapshot = Snapshot({{.path = ""}, {.path = "/a", .data = "data"}});
+  Directory zk;
+  zk.Add("snapshot.1", with_length(snapshot, snapshot.find("data") - 4));
+  zk.Add("log.1", with_length(Log(1, Creates(1, 1)), Log(1, {}).size() + 8));
+  int reads = 0;
+  zk.fs.SetFault([&reads](MemoryFileSystem::Operation operation, const std::string&) {
+    reads += operation == MemoryFileSystem::Operation::kRead ? 1 : 0;
+    return absl::OkStatus();
+  });
+  EXPECT_THAT(zk.Run(), HasSubstr("log.1 is corrupt at byte 16"));
+  EXPECT_THAT(zk.warnings.at(0), HasSubstr("it is corrupt, or has a field above 64 MiB"));
+  EXPECT_GT(reads, 0);
+  EXPECT_LT(reads, 10);
 }
 
 TEST(ZooKeeperImportTest, FullDiskLeavesNoOutput) {
@@ -521,6 +529,8 @@ TEST(ZooKeeperImportTest, FullDiskLeavesNoOutput) {
     return operation == MemoryFileSystem::Operation::kWrite ? absl::ResourceExhaustedError("full")
                                                             : absl::OkStatus();
   });
+  EXPECT_THAT(zk.Run(), HasSubstr("full"));
+  zk.options.sort_memory_bytes = 1;
   EXPECT_THAT(zk.Run(), HasSubstr("full"));
 }
 

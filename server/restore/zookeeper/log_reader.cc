@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kvstore/tree/jute.h"
+#include "server/restore/zookeeper/file_format.h"
 #include "server/restore/zookeeper/file_stream.h"
 
 namespace conclave::server::zkimport {
@@ -63,8 +64,8 @@ absl::StatusOr<LogEnd> ReadEntries(FileStream& stream, VisitTransaction visit) {
     kv::tree::JuteReader head(head_bytes);
     const int64_t checksum = head.Long();
     const int32_t length = head.Int();
-    if (length < 0) return LogEnd{kCorrupt, offset};
     const auto size = static_cast<size_t>(length);
+    if (length < 0 || size > zkfile::kFieldBytesMax) return LogEnd{kCorrupt, offset};
     const std::string_view entry = stream.Read(size + 1);
     // A log ends with zeros even if a large write is torn, so this is an interrupted copy.
     if (entry.size() <= size && !EndsWithPadding(entry)) return LogEnd{kCorrupt, offset};

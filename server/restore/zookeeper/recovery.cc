@@ -69,9 +69,9 @@ class Recovery {
       : fs_(fs),
         options_(options),
         data_directory_(VersionDirectory(fs, options.data_directory)),
-        log_directory_(options.log_directory.empty()
-                           ? data_directory_
-                           : VersionDirectory(fs, options.log_directory)) {}
+        log_directory_(options.log_directory.empty() ? data_directory_
+                                                     : VersionDirectory(fs, options.log_directory)),
+        state_{.tree = NewTree()} {}
 
   absl::StatusOr<Recovered> Run() {
     const auto snapshots = ListFiles(fs_, data_directory_, "snapshot.");
@@ -95,19 +95,24 @@ class Recovery {
   }
 
  private:
+  SourceTree NewTree() const {
+    return SourceTree(ExternalSorter(fs_, options_.output + ".sort", options_.sort_memory_bytes));
+  }
+
   absl::Status LoadSnapshot(const std::vector<SourceFile>& snapshots) {
     for (auto file = snapshots.rbegin(); file != snapshots.rend(); ++file) {
       known_.insert(file->zxid);
-      absl::StatusOr<SourceSnapshot> snapshot = ReadSnapshot(fs_, file->path);
-      if (absl::IsDataLoss(snapshot.status())) {
-        options_.warn(fmt::format("skipping {}: {}", file->path, MessageOf(snapshot.status())));
+      SourceTree loaded = NewTree();
+      const absl::StatusOr<int64_t> newest = ReadSnapshot(fs_, file->path, loaded);
+      if (absl::IsDataLoss(newest.status())) {
+        options_.warn(fmt::format("skipping {}: {}", file->path, MessageOf(newest.status())));
         continue;
       }
-      if (!snapshot.ok()) return snapshot.status();
-      state_.tree = std::move(snapshot->tree);
+      if (!newest.ok()) return newest.status();
+      state_.tree = std::move(loaded);
       state_.result.snapshot = file->path;
       zxid_ = file->zxid;
-      known_.insert(snapshot->newest_zxid);
+      known_.insert(*newest);
       break;
     }
     return absl::OkStatus();

@@ -13,8 +13,8 @@ namespace conclave::server::zkimport {
 
 struct Recovered {
   SourceTree tree;
-  ImportResult result;  // with the snapshot, the transactions and the last zxid
-  int64_t epoch = 0;    // the highest that the files show: the upper half of a zxid
+  ImportResult result = {};  // with the snapshot, the transactions and the last zxid
+  int64_t epoch = 0;         // the highest that the files show: the upper half of a zxid
 };
 
 // Fails with the errors of Import that concern the input.

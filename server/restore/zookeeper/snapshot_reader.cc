@@ -1,7 +1,6 @@
 #include "server/restore/zookeeper/snapshot_reader.h"
 
 #include <algorithm>
-#include <limits>
 #include <map>
 #include <optional>
 #include <string_view>
@@ -9,58 +8,55 @@
 
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/jute.h"
+#include "server/restore/zookeeper/file_format.h"
 #include "server/restore/zookeeper/file_stream.h"
 
 namespace conclave::server::zkimport {
 namespace {
 
 using kv::tree::JuteReader;
-using kv::tree::NodeKind;
-
-constexpr int64_t kOpenAclKey = -1;
-constexpr int64_t kContainerOwner = std::numeric_limits<int64_t>::min();
-// The owner of a TTL node has this prefix, and then 40 bits of milliseconds.
-constexpr uint64_t kTtlOwnerPrefix = 0xff0000;
-constexpr int kTtlBits = 40;
-
-void SetOwner(int64_t owner, kv::tree::NodeRecord& record) {
-  if (owner == kContainerOwner) {
-    record.kind = NodeKind::kContainer;
-  } else if (static_cast<uint64_t>(owner) >> kTtlBits == kTtlOwnerPrefix) {
-    record.kind = NodeKind::kTtl;
-    record.ttl_ms = owner & ((int64_t{1} << kTtlBits) - 1);
-  } else if (owner != 0) {
-    record.kind = NodeKind::kEphemeral;
-    record.owner = owner;
-  }
-}
 
 class SnapshotReader {
  public:
-  SnapshotReader(FileSystem& fs, const std::string& path) : stream_(fs, path) {}
+  SnapshotReader(FileSystem& fs, const std::string& path, SourceTree* source)
+      : stream_(fs, path), tree_(*source) {}
 
-  absl::StatusOr<SourceSnapshot> Run() {
-    if (Take(4) != "ZKSN" && complete_) return absl::DataLossError("it is not a snapshot");
-    if (Int() != 2 && complete_) return absl::DataLossError("its format version is not 2");
+  absl::StatusOr<int64_t> Run() {
+    if (Take(4) != zkfile::kSnapshotMagic && complete_) {
+      return absl::DataLossError("it is not a snapshot");
+    }
+    if (Int() != zkfile::kSnapshotVersion && complete_) {
+      return absl::DataLossError("its format version is not 2");
+    }
     Long();  // the database's ID
-    for (int32_t sessions = Int(); sessions > 0 && complete_; --sessions) Take(12);
+    for (int32_t sessions = Int(); sessions > 0 && complete_; --sessions) {
+      tree_.AddSession(Long());
+      Int();  // the timeout
+    }
     ReadAcls();
     while (ReadNode()) continue;
     if (!ReadSeal()) {
       if (!stream_.status().ok()) return stream_.status();
+      if (too_long_) return absl::DataLossError("it is corrupt, or has a field above 64 MiB");
       return absl::DataLossError(complete_ ? "checksum mismatch" : "it is truncated or corrupt");
     }
     ReadTrailer();
-    return std::move(snapshot_);
+    return newest_zxid_;
   }
 
  private:
   // After the end of the input, complete_ is false and every field is zero or empty.
   std::string_view Take(size_t size) {
+    CheckLength(size);
     const std::string_view bytes = complete_ ? stream_.Read(size) : std::string_view();
     complete_ = complete_ && bytes.size() == size;
     checksum_ = Adler32(bytes, checksum_);
     return complete_ ? bytes : std::string_view();
+  }
+  void CheckLength(size_t size) {
+    if (size <= zkfile::kFieldBytesMax) return;
+    too_long_ = true;
+    complete_ = false;
   }
   int32_t Int() { return JuteReader(Take(4)).Int(); }
   int64_t Long() { return JuteReader(Take(8)).Long(); }
@@ -81,7 +77,9 @@ class SnapshotReader {
         kv::tree::PutInt(bytes, Int());
         kv::tree::PutBuffer(bytes, Buffer());
         kv::tree::PutBuffer(bytes, Buffer());
+        CheckLength(bytes.size());
       }
+      if (!complete_) return;
       JuteReader in(bytes);
       acls_[key] = kv::tree::StoreAcl(kv::tree::ReadAcl(in));
     }
@@ -101,11 +99,11 @@ class SnapshotReader {
       *field = Long();
     }
     for (int32_t* field : {&record.version, &record.creates, &record.aversion}) *field = Int();
-    SetOwner(Long(), record);
+    zkfile::SetOwner(Long(), record);
     record.pzxid = Long();
     // The mzxid of the configuration is its version, which need not be a transaction.
     if (path != "/zookeeper/config") Saw(std::max({record.czxid, record.mzxid, record.pzxid}));
-    snapshot_.tree.Put(path.empty() ? "/" : path, std::move(node));
+    tree_.Put(path.empty() ? "/" : path, std::move(node));
     return true;
   }
 
@@ -130,19 +128,21 @@ class SnapshotReader {
     }
   }
 
-  void Saw(int64_t zxid) { snapshot_.newest_zxid = std::max(snapshot_.newest_zxid, zxid); }
+  void Saw(int64_t zxid) { newest_zxid_ = std::max(newest_zxid_, zxid); }
 
   FileStream stream_;
+  SourceTree& tree_;
   bool complete_ = true;
+  bool too_long_ = false;
   uint32_t checksum_ = Adler32("");
-  std::map<int64_t, std::string> acls_ = {{kOpenAclKey, ""}};
-  SourceSnapshot snapshot_;
+  std::map<int64_t, std::string> acls_ = {{zkfile::kOpenAclKey, ""}};
+  int64_t newest_zxid_ = 0;
 };
 
 }  // namespace
 
-absl::StatusOr<SourceSnapshot> ReadSnapshot(FileSystem& fs, const std::string& path) {
-  return SnapshotReader(fs, path).Run();
+absl::StatusOr<int64_t> ReadSnapshot(FileSystem& fs, const std::string& path, SourceTree& source) {
+  return SnapshotReader(fs, path, &source).Run();
 }
 
 }  // namespace conclave::server::zkimport

@@ -1,5 +1,5 @@
 // Reads one of ZooKeeper's snapshot files: sessions, ACLs, nodes with their parents first, and a
-// checksum. It holds the tree in memory, but not the file. Blocks.
+// checksum. It holds the ACLs and one node in memory. Blocks.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,9 @@
 
 namespace conclave::server::zkimport {
 
-struct SourceSnapshot {
-  SourceTree tree;
-  // The newest transaction that the file shows. The tree is inconsistent until the replay is there.
-  int64_t newest_zxid = 0;
-};
-
-// Fails with DataLoss, which does not name the file, if it is truncated or corrupt. Other errors
-// come from the disk.
-absl::StatusOr<SourceSnapshot> ReadSnapshot(FileSystem& fs, const std::string& path);
+// Adds the nodes to `source`, and returns the newest transaction that the file shows. The tree is
+// inconsistent until the replay is there, and useless after an error. Fails with DataLoss, which
+// does not name the file, if it is truncated or corrupt. Other errors come from the disk.
+absl::StatusOr<int64_t> ReadSnapshot(FileSystem& fs, const std::string& path, SourceTree& source);
 
 }  // namespace conclave::server::zkimport

@@ -1,11 +1,16 @@
 #include "server/restore/zookeeper/source_tree.h"
 
 #include <algorithm>
+#include <limits>
 #include <vector>
 
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/jute.h"
 #include "kvstore/tree/layout.h"
+#include "raft/base/check.h"
+#include "raft/base/coding.h"
+#include "server/restore/zookeeper/file_format.h"
+#include "server/restore/zookeeper/tree_order.h"
 
 namespace conclave::server::zkimport {
 namespace {
@@ -36,32 +41,113 @@ void SourceNode::SetData(std::optional<std::string_view> bytes) {
   record.data_length = bytes ? static_cast<int32_t>(bytes->size()) : -1;
 }
 
-SourceTree::SourceTree() {
+SourceTree::SourceTree(ExternalSorter sorter) : edits_(std::move(sorter)) {
   for (const std::string_view path : kv::tree::kSystemPaths) {
     Put(path, {.record = kv::tree::NewSystemNode(path)});
   }
 }
 
+void SourceTree::AddSession(int64_t session) {
+  if (zkfile::LooksLikeTtl(session)) sessions_like_ttls_.insert(session);
+}
+
+void SourceTree::CorrectKind(NodeRecord& record) const {
+  if (record.kind != NodeKind::kTtl) return;
+  const int64_t owner = zkfile::OwnerOf(record);
+  if (!sessions_like_ttls_.contains(owner)) return;
+  record.kind = NodeKind::kEphemeral;
+  record.owner = owner;
+  record.ttl_ms = 0;
+}
+
 void SourceTree::Put(std::string_view path, SourceNode node) {
-  Erase(path);
-  if (node.record.kind == NodeKind::kEphemeral) ephemerals_.emplace(node.record.owner, path);
-  nodes_.emplace(path, std::move(node));
+  ForgetEphemeral(path);
+  CorrectKind(node.record);
+  if (node.record.kind == NodeKind::kEphemeral) {
+    ephemerals_.emplace(node.record.owner, path);
+    owners_.emplace(path, node.record.owner);
+  }
+  AddEdit(path, Edit::kPut, node);
 }
 
-void SourceTree::Erase(std::string_view path) {
-  const auto found = nodes_.find(path);
-  if (found == nodes_.end()) return;
-  const NodeRecord& record = found->second.record;
-  if (record.kind == NodeKind::kEphemeral) ephemerals_.erase({record.owner, found->first});
-  nodes_.erase(found);
+void SourceTree::ForgetEphemeral(std::string_view path) {
+  const auto found = owners_.find(path);
+  if (found == owners_.end()) return;
+  ephemerals_.erase({found->second, found->first});
+  owners_.erase(found);
 }
 
-SourceNode* SourceTree::Find(std::string_view path) {
-  const auto found = nodes_.find(path);
-  return found == nodes_.end() ? nullptr : &found->second;
+void SourceTree::ResetSystemNodes() {
+  for (const std::string_view path : kv::tree::kSystemPaths) {
+    // Clients would connect to the old servers that the configuration lists.
+    const Edit edit = path == "/zookeeper/config" ? Edit::kPut : Edit::kEnsurePersistent;
+    AddEdit(path, edit, {.record = kv::tree::NewSystemNode(path)});
+  }
+}
+
+void SourceTree::AddEdit(std::string_view path, Edit edit, const SourceNode& fields) {
+  std::string bytes;
+  PutByte(bytes, static_cast<uint8_t>(edit));
+  kv::tree::PutBool(bytes, fields.lacks_acl);
+  kv::tree::PutString(bytes, kv::tree::EncodeNode(fields.record));
+  edits_.Add(SortKeyOfPath(path), bytes += fields.data);
+}
+
+void SourceTree::ApplyEdit(std::string_view bytes, std::optional<SourceNode>& node) {
+  const auto edit = static_cast<Edit>(bytes.front());
+  JuteReader in(bytes.substr(1));
+  const bool lacks_acl = in.Bool();
+  std::optional<NodeRecord> fields = kv::tree::DecodeNode(in.String());
+  CHECK(fields.has_value());
+  if (edit == Edit::kPut || (edit == Edit::kEnsurePersistent && !node)) {
+    node = SourceNode{*std::move(fields), std::string(in.Rest()), lacks_acl};
+    return;
+  }
+  if (edit == Edit::kErase) node.reset();
+  if (!node) return;
+  NodeRecord& record = node->record;
+  if (edit == Edit::kSetData) {
+    node->data = in.Rest();
+    record.data_length = fields->data_length;
+    record.version = fields->version;
+    record.mzxid = fields->mzxid;
+    record.mtime = fields->mtime;
+  } else if (edit == Edit::kSetAcl) {
+    record.acl = std::move(fields->acl);
+    record.aversion = fields->aversion;
+    node->lacks_acl = false;
+  } else if (edit == Edit::kChangeChild) {
+    record.creates = std::max(record.creates, fields->creates);
+    record.pzxid = std::max(record.pzxid, fields->pzxid);
+  } else {
+    record.kind = NodeKind::kPersistent;
+    record.owner = 0;
+  }
+}
+
+absl::Status SourceTree::EachNode(Visit visit) {
+  std::string current_key;
+  std::optional<SourceNode> node;
+  const auto finish_node = [&] {
+    if (!node) return absl::OkStatus();
+    // The snapshot does not list a session that was closed while it was written.
+    CorrectKind(node->record);
+    return visit(PathOfSortKey(current_key), *node);
+  };
+  const absl::Status status = edits_.Scan([&](std::string_view key, std::string_view edit) {
+    if (key != current_key) {
+      if (absl::Status visited = finish_node(); !visited.ok()) return visited;
+      current_key = key;
+      node.reset();
+    }
+    ApplyEdit(edit, node);
+    return absl::OkStatus();
+  });
+  return status.ok() ? finish_node() : status;
 }
 
 bool SourceTree::Replay(const Header& header, std::string_view bytes) {
+  AddSession(header.session);
   if (static_cast<Op>(header.type) == Op::kCloseSession) return CloseSession(header, bytes), true;
   if (static_cast<Op>(header.type) != Op::kMulti) {
     std::optional<Change> change = Decode(header, bytes);
@@ -125,31 +211,22 @@ void SourceTree::Apply(const Header& header, Change& change) {
     fields.czxid = fields.mzxid = fields.pzxid = header.zxid;
     fields.ctime = fields.mtime = header.time_ms;
     Put(change.path, std::move(change.node));
-    if (SourceNode* const parent = Find(kv::tree::ParentOf(change.path))) {
-      parent->record.creates = std::max(parent->record.creates, change.parent_creates);
-      parent->record.pzxid = std::max(parent->record.pzxid, header.zxid);
-    }
-    return;
-  }
-  SourceNode* const node = Find(change.path);
-  if (node != nullptr && change.op == Op::kSetData) {
-    node->data.swap(change.node.data);
-    node->record.data_length = fields.data_length;
-    node->record.version = fields.version;
-    node->record.mzxid = header.zxid;
-    node->record.mtime = header.time_ms;
-  } else if (node != nullptr && change.op == Op::kSetAcl) {
-    node->record.acl = std::move(fields.acl);
-    node->record.aversion = fields.aversion;
-    node->lacks_acl = false;
+    AddEdit(kv::tree::ParentOf(change.path), Edit::kChangeChild,
+            {.record = {.pzxid = header.zxid, .creates = change.parent_creates}});
+  } else if (change.op == Op::kSetData) {
+    fields.mzxid = header.zxid;
+    fields.mtime = header.time_ms;
+    AddEdit(change.path, Edit::kSetData, change.node);
+  } else if (change.op == Op::kSetAcl) {
+    AddEdit(change.path, Edit::kSetAcl, change.node);
   }
 }
 
 void SourceTree::Delete(std::string_view path, int64_t zxid) {
-  Erase(path);
-  if (SourceNode* const parent = Find(kv::tree::ParentOf(path))) {
-    parent->record.pzxid = std::max(parent->record.pzxid, zxid);
-  }
+  ForgetEphemeral(path);
+  AddEdit(path, Edit::kErase, {});
+  AddEdit(kv::tree::ParentOf(path), Edit::kChangeChild,
+          {.record = {.pzxid = zxid, .creates = std::numeric_limits<int32_t>::min()}});
 }
 
 // The list of paths is missing before ZooKeeper 3.6, and can be turned off. A digest in its place

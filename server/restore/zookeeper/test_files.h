@@ -56,13 +56,13 @@ inline void Seal(std::string& snapshot) {
 }
 
 // Returns a snapshot without the optional parts at its end.
-inline std::string Snapshot(const std::vector<Node>& nodes,
-                            const std::map<int64_t, Acl>& acls = {}) {
+inline std::string Snapshot(const std::vector<Node>& nodes, const std::map<int64_t, Acl>& acls = {},
+                            int64_t session = kSession) {
   std::string out = "ZKSN";
   PutInt(out, 2);
   PutLong(out, -1);
   PutCount(out, 1);
-  PutLong(out, kSession);
+  PutLong(out, session);
   PutInt(out, 30'000);
   PutCount(out, acls.size());
   for (const auto& [key, acl] : acls) {

@@ -74,10 +74,11 @@ def write(address: Address, seed: int) -> None:
     wire.drop()
 
 
-def read_tree(wire: Wire) -> dict[str, Node]:
+def read_tree(wire: Wire, without: str = "") -> dict[str, Node]:
     nodes, paths = {}, ["/"]
     while paths:
-        path = paths.pop()
+        if (path := paths.pop()) == without:
+            continue
         data, acl, children = wire.pipeline([(Op.GET_DATA, read_body(path)), (Op.GET_ACL, buf(path)), (Op.GET_CHILDREN, read_body(path))])
         nodes[path] = Node(data.buffer(), data.stat(), acl.acls())
         paths += (f"{path.rstrip('/')}/{name}" for name in children.strings())

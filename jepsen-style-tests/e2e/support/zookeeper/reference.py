@@ -48,6 +48,10 @@ class Reference:
 
     `properties` are Java system properties, and `settings` are lines of zoo.cfg."""
 
+    java: tuple[str, ...] = JAVA
+    main_class = "org.apache.zookeeper.server.ZooKeeperServerMain"
+    start_limit_s: float = HANG_LIMIT_S
+
     def __init__(self, class_path: str, properties: Mapping[str, object] | None = None, settings: Mapping[str, object] | None = None):
         self._class_path = class_path
         self._properties = {**PROPERTIES, **(properties or {})}
@@ -79,12 +83,12 @@ class Reference:
         settings = self._settings | {"dataDir": self.data_dir, "clientPort": self.address[1]}
         configuration = self.directory / "zoo.cfg"
         configuration.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        command = [*JAVA, *(f"-D{name}={value}" for name, value in self._properties.items()), "-cp", self._class_path,
-                   "org.apache.zookeeper.server.ZooKeeperServerMain", str(configuration)]
+        command = [*self.java, *(f"-D{name}={value}" for name, value in self._properties.items()), "-cp", self._class_path,
+                   self.main_class, str(configuration)]
         with open(self.directory / "log", "ab") as log:
             self._process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL, stdout=log,
                                              stderr=log, start_new_session=True)
-        wait_until(self._serves, HANG_LIMIT_S, "ZooKeeper to serve", every_s=0.2)
+        wait_until(self._serves, self.start_limit_s, "ZooKeeper to serve", every_s=0.2)
 
     def _serves(self) -> bool:
         assert self._process is not None and self._process.poll() is None, f"ZooKeeper has exited:\n{self.log_tail()}"
