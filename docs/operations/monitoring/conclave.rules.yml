@@ -76,6 +76,37 @@ groups:
           summary: "{{ $labels.instance }} is neither a member nor a usable spare"
           description: "Its log and /readyz give the reason, such as outdated TLS files (docs/operations/forming.md)."
 
+  # Only members with --listen-zookeeper-urls have these series. ConclaveNoQuorum covers a cluster without a leader.
+  - name: conclave-zookeeper
+    rules:
+      - alert: ConclaveZooKeeperDown
+        expr: >-
+          max by (job, namespace, cluster) (conclave_zookeeper_serving) == 0
+          and on (job, namespace, cluster) etcd_server_has_leader == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ or $labels.cluster $labels.job }} serves ZooKeeper clients"
+          description: "conclavectl doctor names the cause and the remedy, such as an etcd key that begins with zk. or an unfinished upgrade."
+
+      - alert: ConclaveZooKeeperMemberNotServing
+        expr: >-
+          conclave_zookeeper_serving == 0 and on (job, instance) etcd_server_has_leader == 1
+          and on (job, namespace, cluster) conclave_zookeeper_serving == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} serves no ZooKeeper clients"
+          description: "Its clients use the other members. conclavectl doctor and its page /readyz/zookeeper give the reason."
+
+      - alert: ConclaveZooKeeperClientsRejected
+        expr: rate(conclave_zookeeper_connections_closed_total{reason=~"auth|limit"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps closing ZooKeeper connections with the reason {{ $labels.reason }}"
+          description: "Run conclavectl doctor, and search the member's log for: rejected the ZooKeeper client."
+
   - name: conclave
     rules:
       - alert: ConclaveMemberFenced
@@ -117,7 +148,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
-          description: "At the quota the cluster rejects puts. Delete keys and compact, or raise --quota-backend-bytes."
+          description: "At the quota the cluster rejects puts. Delete keys (znodes with a ZooKeeper client) and compact, or raise --quota-backend-bytes."
 
       - alert: ConclaveAppliesSlowly
         expr: >-

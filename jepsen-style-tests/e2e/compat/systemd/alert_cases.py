@@ -17,8 +17,12 @@ def leader(cluster: str, size: int = 3, voters: int = 3, connected: int = 3, blo
                   conclave_cluster_voters_connected=f"{connected}x20", conclave_cluster_blocked_nodes=f"{blocked}x20")
 
 
+def listener(instance: str, serving: str, cluster: str = "a", has_leader: str = UP) -> Series:
+    return target(instance, cluster, up=UP, conclave_version=UP, etcd_server_has_leader=has_leader, conclave_zookeeper_serving=serving)
+
+
 # This cluster is part of every case. It must hide no alert of cluster "a".
-HEALTHY = leader("b") | target("agent-b", "b", up=UP, conclave_backup_restorable_timestamp_seconds=UP)
+HEALTHY = leader("b") | listener("m-b", UP, "b") | target("agent-b", "b", up=UP, conclave_backup_restorable_timestamp_seconds=UP)
 LEADERLESS = target("m1", up=UP, conclave_version=UP, etcd_server_has_leader=DOWN)
 CASES: dict[str, tuple[Series, str]] = {
     "an etcd cluster is down": (target("e1", up=FAILS) | target("e2", up=UP, etcd_server_has_leader=DOWN), ""),
@@ -35,6 +39,12 @@ CASES: dict[str, tuple[Series, str]] = {
     "the scrape never worked": (target("m1", job="conclave-etcd", up=DOWN), "ClusterDown MemberDown"),
     "all pods are deleted": (target("m1", up=VANISHES, conclave_version=VANISHES), "ClusterDown"),
     "a pod has a new address": (leader("a") | target("m1", up=VANISHES, conclave_version=VANISHES), ""),
+    "no ZooKeeper listener serves": (leader("a") | listener("m1", DOWN) | listener("m2", DOWN), "ZooKeeperDown"),
+    "one ZooKeeper listener does not serve": (leader("a") | listener("m1", DOWN) | listener("m2", UP), "ZooKeeperMemberNotServing"),
+    "ZooKeeper listeners have no leader": (listener("m1", DOWN, has_leader=DOWN), "NoQuorum"),
+    "ZooKeeper clients cannot authenticate": (
+        leader("a") | {'conclave_zookeeper_connections_closed_total{job="pods",cluster="a",instance="m1",reason="auth"}': "0+9x20"},
+        "ZooKeeperClientsRejected"),
     "an agent stops": (target("agent", up=FAILS, conclave_backup_restorable_timestamp_seconds=VANISHES), "BackupAgentDown"),
     "an agent's pod is deleted": (target("agent", up=VANISHES, conclave_backup_restorable_timestamp_seconds=VANISHES), "BackupAgentDown"),
     "an agent never started": (target("agent", job="conclave-backup", up=DOWN), "BackupAgentDown"),
