@@ -95,11 +95,13 @@ void CheckEndpoint(const Observations& seen, const MemberSample& sample,
                 : sample.advice);
 }
 
-// A member with outdated TLS files is silent to its peers, but this client has seen the cause.
+// A member with outdated TLS files is silent to its peers, but this client has seen the cause. A
+// closed connection is no evidence, because a proxy also closes it when the member is down.
 void AddTlsCauses(const Observations& seen, const wire::DiagnosisResponse& diagnosis,
                   Report& report) {
   for (const MemberSample& sample : seen.members) {
     if (sample.error.find(" certificate") == std::string::npos ||
+        sample.error.find("the server closed the connection") != std::string::npos ||
         std::ranges::count(diagnosis.silent_members(), sample.id) == 0) {
       continue;
     }

@@ -282,6 +282,12 @@ class SecurityTest(DoctorTest):
         self.run_all("auth disable")
         self.expect_status(0, self.expect("warning", {"auth": "auth enable"}))
 
+    def test_dead_member_behind_a_proxy_gets_no_advice_about_tls(self) -> None:
+        cluster = self.production(1, links=True)
+        cluster.members[1].kill()
+        finding, = self.expect("warning", {"members": "m1 does not answer m0. Check that it is running"})["members"]["findings"]
+        self.assertNotRegex(finding["text"] + finding["remedy"], "TLS|certificate")
+
     def test_waiting_node_is_not_mistaken_for_a_rejected_certificate(self) -> None:
         cluster = self.production(1)
         voter, replica = cluster.members
