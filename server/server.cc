@@ -26,6 +26,7 @@
 #include "server/server_options.h"
 #include "server/stages/burst.h"
 #include "server/tls_vitals.h"
+#include "server/zookeeper/service.h"
 
 namespace conclave::server {
 
@@ -197,6 +198,10 @@ absl::Status Server::StartMember(uint64_t seed) {
     if (telemetry_ != nullptr) telemetry_->AddVitals(vitals);
     AddTlsVitals(security_->expiry(), !config_.certs_dir.empty(), vitals);
     vitals.set_uses_join(!config_.join.empty());
+    vitals.mutable_zookeeper()->set_lacks_auth_method(
+        std::ranges::none_of(config_.listen_zookeeper_urls, &Url::IsTls) &&
+        config_.zookeeper_sasl_users_file.empty() && config_.zookeeper_kerberos_keytab.empty() &&
+        config_.zookeeper_super_digest.empty());
   };
   vitals_transport_ = std::make_unique<SocketJoinTransport>(loop_, security_->peers(), config_,
                                                             PeerMethod::kVitals);
@@ -257,6 +262,8 @@ absl::Status Server::StartClients() {
   for (HttpRoute& route : ProbeRoutes(member_->context(), on_probe)) {
     shared.routes.push_back(std::move(route));
   }
+  shared.routes.push_back(ZooKeeperProbeRoute(
+      member_->context(), on_probe, [this] { return member_->zookeeper().CheckServing(); }));
   shared.routes.push_back(telemetry_->MetricsRoute());
   shared.observer = telemetry_->rpc_observer();
   shared.http2 = FrontEndOptions();

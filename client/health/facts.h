@@ -56,6 +56,7 @@ struct Cluster {
   std::optional<bool> uses_join = {};  // empty if it is not known
   int64_t target_size = 0;             // 0 if there is none, or it is not known
   bool is_forming = false;             // it has not had that many voters yet
+  bool has_tree = false;               // the ZooKeeper tree is enabled
 };
 
 }  // namespace conclave::health

@@ -22,6 +22,13 @@ constexpr char kShrinkStore[] =
     "`conclavectl compaction "
     "REVISION`, or raise --quota-backend-bytes.";
 
+// Continues a remedy that says to delete keys.
+std::string ZnodeAdvice(const Cluster& cluster) {
+  if (!cluster.has_tree) return "";
+  return " The keys that begin with zk/ or zk. hold znodes, which only a ZooKeeper client can "
+         "delete.";
+}
+
 std::vector<std::string> SparesOf(const Cluster& cluster) {
   std::vector<std::string> names;
   for (const WaitingNode& node : cluster.waiting) {
@@ -137,14 +144,17 @@ Check CheckTolerance(const Cluster& cluster, const Quorum& quorum) {
   return check;
 }
 
-std::string RemedyForNoSpace(const Alarm& alarm) {
+std::string RemedyForNoSpace(const Cluster& cluster, const Alarm& alarm) {
   if (alarm.is_disk_full) {
     return "Free space on its disk, or enlarge the disk. The alarm then clears by itself.";
   }
-  if (alarm.is_automatic) return std::string(kShrinkStore) + " The alarm then clears by itself.";
+  if (alarm.is_automatic) {
+    return std::string(kShrinkStore) + " The alarm then clears by itself." + ZnodeAdvice(cluster);
+  }
   return "Check its disk space and its quota. To free space, delete keys and run `conclavectl "
          "compaction REVISION`, and with etcd also `conclavectl defrag --cluster`. Then run "
-         "`conclavectl alarm disarm`.";
+         "`conclavectl alarm disarm`." +
+         ZnodeAdvice(cluster);
 }
 
 Check CheckAlarms(const Cluster& cluster) {
@@ -153,10 +163,12 @@ Check CheckAlarms(const Cluster& cluster) {
     const auto member = std::ranges::find(cluster.members, alarm.member, &Member::id);
     const std::string name = member == cluster.members.end() ? "" : member->name;
     if (alarm.type == Alarm::Type::kNoSpace) {
-      AddFinding(check, kOutage, name,
-                 fmt::format("{} has the alarm NOSPACE, so the cluster rejects puts.",
-                             name.empty() ? "A member" : name),
-                 RemedyForNoSpace(alarm));
+      AddFinding(
+          check, kOutage, name,
+          fmt::format("{} has the alarm NOSPACE, so the cluster rejects puts{}.",
+                      name.empty() ? "A member" : name,
+                      cluster.has_tree ? ", and ZooKeeper's create, setData and setACL" : ""),
+          RemedyForNoSpace(cluster, alarm));
     } else if (alarm.is_automatic && !name.empty()) {
       AddFinding(check, kFault, name,
                  fmt::format("{} has the alarm CORRUPT, and is quarantined.", name),
@@ -194,7 +206,8 @@ Check CheckQuota(const Cluster& cluster) {
     highest = std::max(highest.value_or(0), percent);
     if (percent < kQuotaWarningPercent) continue;
     AddFinding(check, kFault, member.name,
-               fmt::format("{} uses {}% of its quota.", member.name, percent), kShrinkStore);
+               fmt::format("{} uses {}% of its quota.", member.name, percent),
+               kShrinkStore + ZnodeAdvice(cluster));
   }
   if (!highest) return Skipped("quota", "The quota is disabled.");
   if (check.findings.empty())

@@ -160,6 +160,7 @@ add("zookeeper_copies", "e2e ci", f"{ZOOKEEPER}.copies_test", f"{CTL} conclave-b
 add("zookeeper_moving", "e2e ci", f"{ZOOKEEPER}.moving_test", f"{CTL} conclave-backup conclave-snapshot")
 add("zookeeper_access", "e2e ci", f"{ZOOKEEPER}.access_test", CTL, "openssl")
 add("zookeeper_store", "e2e ci", f"{ZOOKEEPER}.store_test", CTL, "protoc", arguments="-k SharingTest")
+add("zookeeper_tools", "e2e ci", f"{ZOOKEEPER}.tools_test", CTL)
 add("zookeeper_faults", "e2e ci", f"{ZOOKEEPER}.faults_test", "conclave conclave-links libconclave_faults.so",
     arguments="-k isolated_follower")
 add("zookeeper_leader_kills", "e2e ci load", f"{ZOOKEEPER}.leader_kills", SERVER, arguments="--kills 2")
@@ -291,7 +292,7 @@ WITH_IO_THREADS = """
 
     ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls tls_ports restore
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
-    gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store cluster_faults replicas
+    gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
     ctl_failover ctl_namespace ctl_reconnect config_mistakes config_render_sources
 

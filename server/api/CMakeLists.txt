@@ -8,10 +8,12 @@ conclave_library(conclave_api
   APART
     admission.cc kv_service.cc paced_answer.cc paced_range.cc place_in_queue.cc range_reply.cc service.cc snapshot_service.cc txn_reply.cc
     watch_service.cc cluster_service.cc maintenance_service.cc observation.cc usage_service.cc configuration_masking.cc
+    znode_service.cc
   APART  # these use the client's Txn, which other sources have as a function
     configuration_service.cc rollout_backend.cc rollout_handover.cc rollout_run.cc rollout_supervisor.cc rollout_watch.cc
+    staged_rollouts.cc
   DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes conclave_diagnosis conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc conclave_zookeeper nlohmann_json::nlohmann_json
-  OWN OpenSSL::Crypto)
+  OWN OpenSSL::Crypto absl::time)
 
 conclave_library(conclave_api_testing SIMULATION
   SOURCES test_api.cc

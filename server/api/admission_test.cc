@@ -151,6 +151,8 @@ std::vector<Question> ClusterMethods() {
       {"/conclavepb.Flags/Evaluate", Needs::kUser, ""},
       {"/conclavepb.Diagnosis/Get", Needs::kUser, ""},
       {"/conclavepb.Usage/Get", Needs::kOtherKeys, ""},
+      {"/conclavepb.Znodes/Get", Needs::kOtherKeys, ""},
+      {"/conclavepb.Znodes/Sessions", Needs::kOtherKeys, ""},
       {"/conclavepb.Members/Status", Needs::kUser, ""},
       {"/conclavepb.Roster/Get", Needs::kUser, ""},
       {"/conclavepb.Roster/Resize", Needs::kRoot, ""},

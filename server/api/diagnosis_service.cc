@@ -9,12 +9,15 @@
 
 #include "absl/strings/escaping.h"
 #include "kvstore/proto/diagnosis.pb.h"
+#include "kvstore/tree/layout.h"
 #include "raft/base/text.h"
 #include "server/api/autopilot.h"
 #include "server/api/member_statuses.h"
 #include "server/api/service.h"
+#include "server/api/staged_rollouts.h"
 #include "server/diagnosis/checks.h"
 #include "server/stages/pressure_compactor.h"
+#include "server/zookeeper/service.h"
 
 namespace conclavepb {
 
@@ -53,6 +56,24 @@ conclavepb::RosterResponse RosterWithoutAdmitted(const Autopilot& autopilot, Nod
   return roster;
 }
 
+diagnosis::TreeFacts TreeFactsOf(const kv::tree::Tree& nodes) {
+  return {.nodes = nodes.CountKeys(kv::tree::kRecordKeys) - std::ssize(kv::tree::kSystemPaths),
+          .sessions = nodes.CountKeys(kv::tree::kSessionKeys),
+          .keys = nodes.CountKeys(kv::tree::kTreeKeys)};
+}
+
+conclavepb::MemberVitals::ZooKeeper ListenerVitals(const zookeeper::Service& service) {
+  const zookeeper::Context& context = service.context();
+  conclavepb::MemberVitals::ZooKeeper vitals;
+  if (!context.options.listening) return vitals;
+  vitals.set_listening(true);
+  vitals.set_not_serving(std::string(service.CheckServing().message()));
+  vitals.set_tree_keys_in_use(!context.nodes().enabled() && !context.node->fenced() &&
+                              !context.nodes().CheckRangeIsFree().ok());
+  vitals.set_requires_auth(context.RequiresAuth());
+  return vitals;
+}
+
 // Returns the facts that need no other member.
 diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
   Node& node = *context.node;
@@ -69,6 +90,7 @@ diagnosis::ClusterFacts LocalFacts(const ApiContext& context) {
       .target_size = store.roster().size,
       .is_forming = node.members().IsForming(),
       .is_auth_enabled = node.store().auth().enabled()};
+  if (node.store().tree().enabled()) facts.tree = TreeFactsOf(node.store().tree());
   for (const etcdserverpb::Member& member : node.members().Known()) {
     facts.members.push_back(
         {.id = member.id(),
@@ -175,8 +197,10 @@ DiagnosisService::DiagnosisService(Node* node, PeerCalls* peers, ProcessVitals p
 
 DiagnosisService::~DiagnosisService() { peers_->SetHandler(PeerMethod::kVitals, nullptr); }
 
-void DiagnosisService::AddTo(DispatchTable& table, const ApiContext& context) {
+void DiagnosisService::AddTo(DispatchTable& table, const ApiContext& context,
+                             const zookeeper::Service* listener) {
   autopilot_ = context.autopilot;
+  zookeeper_ = listener;
   AddUnary<conclavepb::DiagnosisRequest>(
       table, "/conclavepb.Diagnosis/Get", context,
       [this](const ApiContext& its, const CallRef& call, conclavepb::DiagnosisRequest&,
@@ -211,6 +235,7 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
   for (const std::string& text : stats.corruptions) files.add_corruptions(absl::CHexEscape(text));
   files.set_repaired(stats.corruptions_repaired);
   files.set_last_repair(absl::CHexEscape(stats.last_repair));
+  if (zookeeper_ != nullptr) *vitals.mutable_zookeeper() = ListenerVitals(*zookeeper_);
   if (process_vitals_) process_vitals_(vitals);
   return vitals;
 }
@@ -225,7 +250,11 @@ void DiagnosisService::Diagnose(const ApiContext& context, const CallRef& call) 
   examination->asked_ms = node_->clock().WallMilliseconds();
   examination->facts = LocalFacts(context);
   const size_t members = examination->facts.members.size();
-  examination->pending = members + 1;
+  examination->pending = members + 2;
+  ReadStagedRollouts(context, call, kVitalsTimeout, [examination](diagnosis::Rollouts rollouts) {
+    examination->facts.rollouts = std::move(rollouts);
+    examination->FinishOne();
+  });
   for (size_t i = 0; i < members; ++i) {
     const raft::NodeId id(examination->facts.members[i].id);
     if (id == node_->id()) {

@@ -18,6 +18,9 @@ namespace conclave::server {
 struct ApiContext;
 class Autopilot;
 class JoinTransport;
+namespace zookeeper {
+class Service;
+}
 
 class DiagnosisService {
  public:
@@ -32,8 +35,8 @@ class DiagnosisService {
   DiagnosisService(const DiagnosisService&) = delete;
   DiagnosisService& operator=(const DiagnosisService&) = delete;
 
-  // Adds conclavepb.Diagnosis/Get to `table`.
-  void AddTo(DispatchTable& table, const ApiContext& context);
+  // Adds conclavepb.Diagnosis/Get to `table`. `listener` is not owned.
+  void AddTo(DispatchTable& table, const ApiContext& context, const zookeeper::Service* listener);
 
  private:
   conclavepb::MemberVitals OwnVitals() const;
@@ -44,7 +47,9 @@ class DiagnosisService {
   const ProcessVitals process_vitals_;
   JoinTransport* const spares_;
   const int64_t started_ms_;
-  const Autopilot* autopilot_ = nullptr;  // set by AddTo
+  // Both are set by AddTo.
+  const Autopilot* autopilot_ = nullptr;
+  const zookeeper::Service* zookeeper_ = nullptr;
 };
 
 }  // namespace conclave::server

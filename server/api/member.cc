@@ -7,6 +7,7 @@
 #include "server/api/rollout_supervisor.h"
 #include "server/api/roster_service.h"
 #include "server/api/usage_service.h"
+#include "server/api/znode_service.h"
 #include "server/zookeeper/service.h"
 
 namespace conclave::server {
@@ -95,13 +96,14 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
   AddRosterService(methods_, context_);
   AddConfigurationService(methods_, context_);
   flags_.AddTo(methods_, context_);
-  diagnosis_.AddTo(methods_, context_);
   AddUsageService(methods_, context_);
+  AddZnodeService(methods_, context_);
   AddLockService(methods_, context_);
   AddElectionService(methods_, context_);
   AddDowngrade(methods_, context_);
   zookeeper_ = std::make_unique<zookeeper::Service>(
       ZooKeeperContextOf(context_, std::move(options.zookeeper)));
+  diagnosis_.AddTo(methods_, context_, zookeeper_.get());
   rollouts_ = MakeRolloutSupervisor(context_);
   node_->AddObserver(rollouts_.get());
 }

@@ -22,7 +22,7 @@ using CheckDone = std::function<void(const absl::Status& status)>;
 struct Check {
   std::string_view type;  // of the probe that it belongs to
   std::string_view name;
-  void (*run)(const ApiContext& context, const CheckDone& done);
+  std::function<void(const ApiContext& context, const CheckDone& done)> run;
 };
 
 // That the raft lane has come to answer is what there is to know. A member whose state is wrong or
@@ -161,6 +161,14 @@ std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver obse
     }
   }
   return routes;
+}
+
+HttpRoute ZooKeeperProbeRoute(const ApiContext& context, const ProbeObserver& observer,
+                              std::function<absl::Status()> check_serving) {
+  const auto run = [check = std::move(check_serving)](const ApiContext&, const CheckDone& done) {
+    done(check());
+  };
+  return RouteOf(context, observer, "/readyz/zookeeper", {Check{"readyz", "zookeeper", run}});
 }
 
 }  // namespace conclave::server

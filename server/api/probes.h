@@ -19,4 +19,9 @@ using ProbeObserver =
 // The routes, for ServerContext. What `context` points to must outlive them.
 std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver observer);
 
+// Returns the route /readyz/zookeeper, which reports `check_serving`. It is no part of /readyz,
+// because a member that serves no ZooKeeper client can still serve etcd's.
+HttpRoute ZooKeeperProbeRoute(const ApiContext& context, const ProbeObserver& observer,
+                              std::function<absl::Status()> check_serving);
+
 }  // namespace conclave::server

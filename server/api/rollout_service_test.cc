@@ -2,11 +2,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
 #include "fmt/format.h"
 #include "google/protobuf/text_format.h"
+#include "kvstore/proto/diagnosis.pb.h"
 #include "kvstore/proto/rollout.pb.h"
 #include "nlohmann/json.hpp"
 #include "server/api/test_api.h"
@@ -94,6 +96,17 @@ class RolloutServiceTest : public ::testing::Test {
                                                                      "name: 'app'")
         .value();
   }
+  // Returns the findings of the check "rollouts", or else its summary.
+  std::string Diagnosed(const std::string& user = "root") {
+    const auto response = Ask<conclavepb::DiagnosisRequest, conclavepb::DiagnosisResponse>(
+                              "/conclavepb.Diagnosis/Get", "", user)
+                              .value();
+    const auto& check =
+        *std::ranges::find(response.checks(), "rollouts", &conclavepb::DiagnosisCheck::name);
+    std::string text = check.summary();
+    for (const auto& finding : check.findings()) text += finding.text();
+    return text;
+  }
   void ExpectStopped(const std::string& reason) {
     api_.Run(Seconds(30));
     EXPECT_EQ(Get("config/app"), "1");
@@ -122,6 +135,29 @@ TEST_F(RolloutServiceTest, TheLeaderAdvancesAsThePublisherAndShowsTheTimeLeft) {
   EXPECT_NEAR(static_cast<double>(state.bake_seconds_left()), 6, 1);
   EXPECT_EQ(state.seconds_left(), state.bake_seconds_left() + 10);
   ExpectCompleted();
+}
+
+TEST_F(RolloutServiceTest, DoctorNamesAStoppedRolloutOnlyToItsReaders) {
+  EnableAuth();
+  Auth<etcdserverpb::AuthRoleAddRequest>("RoleAdd", "name: 'eve'");
+  AddUser("eve");
+  Begin();
+  EXPECT_EQ(Diagnosed(), "1 rollout in progress.");
+  Grant("ada", kDocuments, "READ");
+  ExpectStopped("ada");
+  EXPECT_THAT(Diagnosed("bob"), ::testing::ContainsRegex("of app has stopped at .*the user ada"));
+  EXPECT_EQ(Diagnosed("eve"), "1 rollout does not advance.");
+  // The stage has no effect once its document has changed.
+  EXPECT_EQ(Put("config/app", "3"), absl::OkStatus());
+  EXPECT_EQ(Diagnosed(), "No configuration is being rolled out.");
+}
+
+TEST_F(RolloutServiceTest, DoctorReportsAStageThatLacksEvidence) {
+  Begin("ada", /*force=*/false);
+  api_.Run(Seconds(30));
+  EXPECT_EQ(Diagnosed(), "1 rollout in progress.");
+  api_.Run(Seconds(60));
+  EXPECT_THAT(Diagnosed(), ::testing::HasSubstr("of app is overdue"));
 }
 
 TEST_F(RolloutServiceTest, ARevokedPermissionStopsItUntilItIsResumed) {

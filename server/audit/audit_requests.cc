@@ -8,6 +8,7 @@
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/mvcc/usage.h"
 #include "kvstore/proto/config_check.pb.h"
+#include "kvstore/proto/diagnosis.pb.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/flag_evaluation.pb.h"
 #include "kvstore/proto/lock.pb.h"
@@ -28,6 +29,10 @@ void DescribeOne(const etcdserverpb::RangeRequest& request, AuditRecord& record)
 
 void DescribeOne(const conclavepb::UsageRequest& request, AuditRecord& record) {
   record.Keys("get", kv::PrefixRange(request.prefix()).span());
+}
+
+void DescribeOne(const conclavepb::ZnodeRequest& request, AuditRecord& record) {
+  record.Keys("get", KeySpan::Of(request.path().empty() ? "zk/" : "zk" + request.path(), ""));
 }
 
 void DescribeOne(const etcdserverpb::PutRequest& request, AuditRecord& record) {
@@ -266,7 +271,7 @@ Describers AllDescribers() {
       AuthUserGetRequest, AuthUserDeleteRequest, AuthUserChangePasswordRequest,
       AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, AuthRoleAddRequest, AuthRoleGetRequest,
       AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest,
-      conclavepb::UsageRequest, conclavepb::FlagsEvaluateRequest,
+      conclavepb::UsageRequest, conclavepb::ZnodeRequest, conclavepb::FlagsEvaluateRequest,
       conclavepb::ConfigurationGetRequest, conclavepb::ConfigurationHistoryRequest,
       conclavepb::ConfigurationInstancesRequest, conclavepb::ConfigurationListRequest,
       conclavepb::ConfigurationRollbackRequest, conclavepb::ConfigurationResumeRequest,

@@ -53,6 +53,8 @@ constexpr std::string_view kReads[] = {
     "/etcdserverpb.Maintenance/Snapshot",
     "/conclavepb.Diagnosis/Get",
     "/conclavepb.Usage/Get",
+    "/conclavepb.Znodes/Get",
+    "/conclavepb.Znodes/Sessions",
 };
 
 std::string_view ContentTypeOf(std::string_view name) {

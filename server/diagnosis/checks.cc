@@ -88,7 +88,8 @@ health::Cluster HealthFactsOf(const ClusterFacts& facts, const conclavepb::Roste
       .observer = facts.own_name,
       .uses_join = facts.target_size > 0 || (own.vitals && own.vitals->uses_join()),
       .target_size = facts.target_size,
-      .is_forming = facts.is_forming};
+      .is_forming = facts.is_forming,
+      .has_tree = facts.tree.has_value()};
   for (const MemberFacts& member : facts.members) {
     cluster.members.push_back(HealthFactsOf(member, OwnLeader(facts)));
   }
@@ -147,6 +148,7 @@ std::vector<SpareFacts> SparesToAsk(const ClusterFacts& facts) {
 conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   conclavepb::DiagnosisResponse response;
   response.set_member(facts.own_name);
+  response.set_has_tree(facts.tree.has_value());
   *response.mutable_roster() = MergedRoster(facts);
   const health::Cluster cluster = HealthFactsOf(facts, response.roster());
   response.set_staleness(health::StalenessOf(cluster, facts.own_id));
@@ -155,6 +157,7 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   health::WriteChecks({CorruptionCheck(facts)}, response);
   health::WriteChecks(ResourceChecks(facts), response);
   health::WriteChecks(SecurityChecks(facts), response);
+  health::WriteChecks({ZooKeeperCheck(facts), RolloutCheck(facts)}, response);
   // Only the client can read the archive, and it then replaces this check.
   health::WriteChecks(
       {Skipped("backup", "Run `conclavectl doctor --backup URL` to check the age of the backup.")},

@@ -28,6 +28,10 @@ std::vector<std::string> MembersWithoutVitals(const ClusterFacts& facts);
 std::vector<Check> ResourceChecks(const ClusterFacts& facts);
 // Returns the checks of certificates, trust and authentication.
 std::vector<Check> SecurityChecks(const ClusterFacts& facts);
+// Returns the check "zookeeper", which finds listeners that serve no client.
+Check ZooKeeperCheck(const ClusterFacts& facts);
+// Returns the check "rollouts", which finds rollouts that have stopped or do not advance.
+Check RolloutCheck(const ClusterFacts& facts);
 
 // Returns the spares that the members have reported, without vitals. Returns none without TLS.
 std::vector<SpareFacts> SparesToAsk(const ClusterFacts& facts);

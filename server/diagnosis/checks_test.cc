@@ -92,6 +92,82 @@ TEST(DiagnosisTest, CompactionUnderPressureIsReportedForAnHour) {
   EXPECT_THAT(Found(facts), IsEmpty());
 }
 
+// Returns three members that serve ZooKeeper clients.
+ClusterFacts WithListeners() {
+  ClusterFacts facts = Healthy(3);
+  facts.tree = TreeFacts{.nodes = 2, .sessions = 1, .keys = 14};
+  facts.keys = 15;
+  for (MemberFacts& member : facts.members) {
+    member.vitals->mutable_zookeeper()->set_listening(true);
+    member.vitals->set_compacts_under_pressure(true);
+  }
+  return facts;
+}
+
+TEST(DiagnosisTest, DeadListenersAreCriticalOnlyIfNoneCanServe) {
+  ClusterFacts facts = WithListeners();
+  EXPECT_EQ(CheckOf(facts, "zookeeper").result(), Reported::OK);
+  for (MemberFacts& member : facts.members) {
+    member.vitals->mutable_zookeeper()->set_not_serving("this member is catching up");
+    EXPECT_EQ(CheckOf(facts, "zookeeper").result(),
+              member.id == 3 ? Reported::CRITICAL : Reported::WARNING);
+    EXPECT_EQ(Diagnose(facts).health(), Reported::DEGRADED);
+  }
+  // Release 0a9ce963 does not report its listener.
+  facts.members[2].vitals->clear_zookeeper();
+  EXPECT_EQ(CheckOf(facts, "zookeeper").result(), Reported::WARNING);
+  EXPECT_EQ(CheckOf(facts, "zookeeper").summary(), "Not checked on m3.");
+}
+
+TEST(DiagnosisTest, AListenerThatAwaitsAnUpgradeLeavesTheStatusHealthy) {
+  ClusterFacts facts = Healthy(3);
+  EXPECT_EQ(CheckOf(facts, "zookeeper").result(), Reported::SKIPPED);
+  auto& listener = *facts.members[0].vitals->mutable_zookeeper();
+  listener.set_listening(true);
+  listener.set_not_serving(
+      "member 2 (m2) runs a release that does not support ZooKeeper clients; upgrade it");
+  ASSERT_THAT(Found(facts), ElementsAre("zookeeper"));
+  EXPECT_THAT(CheckOf(facts, "zookeeper").findings(0).remedy(), HasSubstr("rolling upgrade"));
+  EXPECT_EQ(Diagnose(facts).health(), Reported::HEALTHY);
+}
+
+TEST(DiagnosisTest, ZnodesWithoutAListenerAreReported) {
+  ClusterFacts facts = WithListeners();
+  for (MemberFacts& member : facts.members) member.vitals->mutable_zookeeper()->Clear();
+  EXPECT_THAT(Found(facts), ElementsAre("zookeeper"));
+  facts.members[2].vitals->clear_zookeeper();
+  EXPECT_EQ(CheckOf(facts, "zookeeper").result(), Reported::UNKNOWN);
+  facts.members[2].vitals->mutable_zookeeper();
+  facts.tree->nodes = 0;
+  EXPECT_THAT(Found(facts), IsEmpty());
+}
+
+TEST(DiagnosisTest, DataAndCompactionAccountForTheTree) {
+  ClusterFacts facts = WithListeners();
+  EXPECT_EQ(CheckOf(facts, "data").summary(), "The store has 1 etcd key and 2 znodes.");
+  EXPECT_THAT(CheckOf(facts, "compaction").summary(), HasSubstr("keeps 5 minutes"));
+  facts.members[0].vitals->set_auto_compaction(true);
+  ASSERT_THAT(Found(facts), ElementsAre("compaction"));
+  EXPECT_THAT(CheckOf(facts, "compaction").findings(0).text(), HasSubstr("set on m2, m3."));
+  facts.members[0].vitals->set_auto_compaction(false);
+  facts.members[0].vitals->set_compacts_under_pressure(false);
+  ASSERT_THAT(Found(facts), ElementsAre("compaction"));
+  EXPECT_THAT(CheckOf(facts, "compaction").findings(0).text(), HasSubstr("is off on m1."));
+}
+
+TEST(DiagnosisTest, ARolloutWithoutAControllerIsReportedAfterItsFirstSeconds) {
+  ClusterFacts facts = Healthy(3);
+  facts.rollouts.found.assign(22, RolloutFacts{.name = "app", .published_seconds = 990});
+  EXPECT_THAT(Found(facts), IsEmpty());
+  ++facts.now_seconds;
+  const Reported check = CheckOf(facts, "rollouts");
+  ASSERT_EQ(check.findings_size(), 21);
+  EXPECT_THAT(check.findings(0).text(), HasSubstr("of app is paused"));
+  EXPECT_EQ(check.findings(20).text(), "2 more rollouts do not advance.");
+  facts.rollouts = {.is_complete = false};
+  EXPECT_EQ(CheckOf(facts, "rollouts").result(), Reported::UNKNOWN);
+}
+
 TEST(DiagnosisTest, ReplicasDoNotCountTowardsTheQuorum) {
   ClusterFacts facts = Healthy(3, 4);
   EXPECT_EQ(CheckOf(facts, "tolerance").summary(), "The cluster tolerates 1 failure.");

@@ -15,12 +15,17 @@ health::Check CorruptionCheck(const ClusterFacts& facts) {
   const bool has_source = std::ranges::any_of(facts.members, [](const MemberFacts& member) {
     return member.votes && member.vitals && member.vitals->files().corruptions().empty();
   });
-  const std::string remedy =
+  std::string remedy =
       has_source ? "The member repairs itself from a healthy member. Check its disk."
                  : "No healthy voter is reachable. Start any member that is down. Otherwise stop "
                    "this member and run `conclavectl snapshot salvage DATA_DIR --output FILE`, "
                    "which lists the lost keys. Then overwrite or delete those keys and compact, or "
                    "restore that file or a backup.";
+  if (!has_source && facts.tree) {
+    remedy +=
+        " If a lost key begins with zk/ or zk., restore a backup, because etcd clients cannot "
+        "write it, and the ZooKeeper tree is inconsistent without it.";
+  }
   for (const MemberFacts& member : facts.members) {
     if (!member.vitals) continue;
     const conclavepb::MemberVitals::Files& files = member.vitals->files();

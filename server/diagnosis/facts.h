@@ -38,6 +38,30 @@ struct AlarmFacts {
   bool is_automatic = false;  // the cluster raised it, and clears it when the cause is gone
 };
 
+struct TreeFacts {
+  int64_t nodes = 0;  // without the system nodes
+  int64_t sessions = 0;
+  int64_t keys = 0;  // of the store that hold the tree
+};
+
+// A staged rollout of a configuration that has not ended.
+struct RolloutFacts {
+  std::string name = {};     // of the configuration
+  bool is_readable = true;   // the caller may read the rollout's stage
+  std::string stopped = {};  // why the cluster has stopped it, or empty
+  int64_t version = 0;
+  int percent = 0;
+  bool has_controller = false;
+  bool is_baking = false;
+  int64_t published_seconds = 0;  // since the Unix epoch, by the publisher's clock
+  int64_t bake_seconds = 0;       // of all stages up to the current one
+};
+
+struct Rollouts {
+  std::vector<RolloutFacts> found = {};
+  bool is_complete = true;  // all stages were read
+};
+
 struct ClusterFacts {
   std::string own_name = {};  // of the diagnosing member
   uint64_t own_id = 0;
@@ -53,6 +77,8 @@ struct ClusterFacts {
   int64_t target_size = 0;  // 0 if the cluster was not started with --join
   bool is_forming = false;  // it has not had that many voters yet
   bool is_auth_enabled = false;
+  std::optional<TreeFacts> tree = {};  // empty unless the ZooKeeper tree is enabled
+  Rollouts rollouts = {};
 };
 
 }  // namespace conclave::server::diagnosis

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/diagnosis/checks.h"
@@ -68,11 +69,19 @@ Check CheckDisks(const ClusterFacts& facts) {
 
 // Nodes that have all lost their data form a new cluster, which looks like an installation.
 Check CheckData(const ClusterFacts& facts) {
+  constexpr std::string_view kAdvice =
+      "If you expected data, check that the data volumes are mounted.";
+  // The tree has keys of its own, and each session adds a revision.
+  if (facts.tree) {
+    const int64_t keys = facts.keys - facts.tree->keys;
+    return Passed("data", keys == 0 && facts.tree->nodes == 0
+                              ? fmt::format("No client has a key or a znode. {}", kAdvice)
+                              : fmt::format("The store has {} and {}.", Counted(keys, "etcd key"),
+                                            Counted(facts.tree->nodes, "znode")));
+  }
   if (facts.revision > 1)
     return Passed("data", fmt::format("The store has {}.", Counted(facts.keys, "key")));
-  return Passed("data",
-                "No key has been written yet. If you expected data, check that the data volumes "
-                "are mounted.");
+  return Passed("data", fmt::format("No key has been written yet. {}", kAdvice));
 }
 
 void AddPressureFinding(const MemberFacts& member, Check& check) {
@@ -90,24 +99,36 @@ void AddPressureFinding(const MemberFacts& member, Check& check) {
 // Kubernetes compacts by itself, so a missing flag is a finding only when the history is large.
 Check CheckCompaction(const ClusterFacts& facts) {
   std::vector<std::string> automatic;
+  std::vector<std::string> for_tree;  // they compact only because the tree is enabled
   std::vector<std::string> manual;
   bool under_pressure = false;
   for (const MemberFacts& member : facts.members) {
     if (!member.votes || !member.vitals) continue;
-    (member.vitals->auto_compaction() ? automatic : manual).push_back(member.name);
+    // With the tree, only a retention of 0 turns off compaction, and then also under pressure.
+    auto& others = facts.tree && member.vitals->compacts_under_pressure() ? for_tree : manual;
+    (member.vitals->auto_compaction() ? automatic : others).push_back(member.name);
     under_pressure = under_pressure || member.vitals->compacts_under_pressure();
   }
-  const char* const without_retention = under_pressure ? "on when space is short" : "off";
+  const char* without_retention = under_pressure ? "on when space is short" : "off";
+  if (!for_tree.empty()) without_retention = "on for the ZooKeeper tree, and keeps 5 minutes";
   Check check =
       Passed("compaction", fmt::format("The history has {}, and automatic compaction is {}.",
                                        Counted(facts.uncompacted_revisions, "revision"),
                                        automatic.empty() ? without_retention : "on"));
   for (const MemberFacts& member : facts.members) AddPressureFinding(member, check);
-  if (!automatic.empty() && !manual.empty()) {
+  constexpr char kSameRetention[] = "Set the same --auto-compaction-retention on all members.";
+  if (!automatic.empty() && !for_tree.empty()) {
+    AddFinding(check, health::kNotice, "",
+               fmt::format("No retention is set on {}. Such a leader keeps only 5 minutes of "
+                           "history, because the ZooKeeper tree is enabled.",
+                           fmt::join(for_tree, ", ")),
+               kSameRetention);
+  }
+  if ((!automatic.empty() || !for_tree.empty()) && !manual.empty()) {
     AddFinding(check, health::kNotice, "",
                fmt::format("Automatic compaction is off on {}. It runs only on the leader.",
                            fmt::join(manual, ", ")),
-               "Set the same --auto-compaction-retention on all members.");
+               kSameRetention);
   }
   const int64_t quota = facts.quota_bytes > 0 ? facts.quota_bytes : kDefaultQuotaBytes;
   const bool is_large = facts.kept_bytes >= static_cast<uint64_t>(quota / 4);

@@ -141,7 +141,9 @@ Check CheckAuthentication(const ClusterFacts& facts) {
       own != facts.members.end() && own->vitals &&
       std::ranges::any_of(own->vitals->trust(), &conclavepb::MemberTrust::has_certs_dir);
   if (!has_certs_dir || facts.target_size == 0 || facts.is_forming) {
-    return Skipped("auth", "Authentication is disabled.");
+    return Skipped("auth", facts.tree ? "Authentication is disabled, so etcd clients can read all "
+                                        "znodes, whatever their ACLs."
+                                      : "Authentication is disabled.");
   }
   AddFinding(check, health::kNotice, "",
              "Authentication is disabled, so every client with a certificate has full access.",

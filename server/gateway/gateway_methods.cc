@@ -18,6 +18,8 @@ constexpr std::pair<std::string_view, std::string_view> kMethods[] = {
     {"kv/txn", "etcdserverpb.KV/Txn"},
     {"kv/compaction", "etcdserverpb.KV/Compact"},
     {"kv/usage", "conclavepb.Usage/Get"},
+    {"zookeeper/node", "conclavepb.Znodes/Get"},
+    {"zookeeper/sessions", "conclavepb.Znodes/Sessions"},
     {"watch", "etcdserverpb.Watch/Watch"},
     {"lease/grant", "etcdserverpb.Lease/LeaseGrant"},
     {"lease/revoke", "etcdserverpb.Lease/LeaseRevoke"},

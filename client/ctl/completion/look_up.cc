@@ -104,8 +104,9 @@ std::vector<Candidate> Holds(Tool& tool) {
   for (const wire::LeaseTimeToLiveResponse& lease : Leases(tool)) {
     const std::string end = fmt::format("/{:x}", lease.id());
     for (const std::string& key : lease.keys()) {
-      const bool report = key.starts_with("config.seen/");  // laid out likewise
-      if (key.ends_with(end) && !report) names.insert(key.substr(0, key.size() - end.size()));
+      // Reports of instances and ZooKeeper's sessions are laid out likewise.
+      const bool other = key.starts_with("config.seen/") || key.starts_with("zk.session/");
+      if (key.ends_with(end) && !other) names.insert(key.substr(0, key.size() - end.size()));
     }
   }
   std::vector<Candidate> found;

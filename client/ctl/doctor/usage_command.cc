@@ -76,6 +76,17 @@ std::string UsageJson(const wire::UsageResponse& usage) {
   return all.dump() + "\n";
 }
 
+// Etcd clients cannot delete the keys of the ZooKeeper tree, and their names do not explain them.
+void ExplainTreeKeys(const wire::UsageResponse& usage) {
+  const auto is_record = [](const wire::UsageEntry& entry) {
+    return entry.name().starts_with("zk.node/");
+  };
+  if (std::ranges::none_of(usage.entries(), is_record)) return;
+  PrintNotice(
+      "zk/ holds the data of ZooKeeper's nodes, zk.node/ their Stat and ACLs, and zk.session/ the "
+      "sessions. Only a ZooKeeper client can delete nodes.");
+}
+
 class UsageCommand : public Command {
  public:
   void AddFlags(Flags& flags) override {
@@ -108,6 +119,7 @@ class UsageCommand : public Command {
       PrintJsonText(UsageJson(*usage));
     } else {
       PrintUnescaped(UsageTable(*usage, tool.options().hex));
+      ExplainTreeKeys(*usage);
     }
     return kDone;
   }
