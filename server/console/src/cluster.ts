@@ -4,6 +4,7 @@ import { adoptDrafts } from "./drafts";
 import type { Cluster } from "./members";
 import { nameOf, quorumOf } from "./members";
 import type { Diagnosis, Member, MemberStatus, Status } from "./messages";
+import { hasTree } from "./settings";
 import { Store } from "./store";
 import { compareNames, plural, showSize } from "./words";
 
@@ -39,6 +40,7 @@ export async function refreshCluster(signal?: AbortSignal): Promise<void> {
     throw error;
   }
   refusal.set("");
+  hasTree.set(response.has_tree ?? false);
   signInWanted.set(""); // whoever may ask this has signed in, or need not
   if (isAnonymous) adoptDrafts();
   const members = response.members ?? [];

@@ -13,12 +13,15 @@ import { GuardedValue } from "./key_secrets";
 import type { KeyValue, RangeResponse, TxnResponse } from "./messages";
 import { usePermissions } from "./permissions";
 import { linkTo } from "./route";
+import { hasTree } from "./settings";
 import { useAction, usePolling, useStore } from "./store";
 import { Choice, DialogForm, Failure, Notice } from "./ui";
 import { ValueView } from "./value_view";
 import { watch } from "./watching";
 import { showCount, showId } from "./words";
 import { writeCall } from "./write_call";
+import { isTreeKey } from "./zookeeper_keys";
+import { TreeKeyNotice } from "./zookeeper_view";
 
 const SHOW_EVERY_MS = 200;
 const RETRY_MS = 1_000;
@@ -82,6 +85,9 @@ function useKey(key: Bytes): [Found, string] {
 
 export function KeyDetail({ name, onClose }: { name: Bytes; onClose: () => void }): JSX.Element {
   const mayRead = usePermissions().canRead(singleKey(name));
+  const isInTree = useStore(hasTree) && isTreeKey(name);
+  // The records are binary, and contain password hashes.
+  const isRecord = isInTree && !name.startsWith("zk/");
   return (
     <article class="detail" aria-label={showKey(name)}>
       <div class="bar">
@@ -90,13 +96,13 @@ export function KeyDetail({ name, onClose }: { name: Bytes; onClose: () => void 
         </button>
         <h2 class="mono">{showKey(name)}</h2>
       </div>
-      {mayRead ? (
+      {isInTree && <TreeKeyNotice name={name} />}
+      {mayRead && !isRecord && (
         <GuardedValue name={name}>
           <ReadableKey name={name} />
         </GuardedValue>
-      ) : (
-        <UnreadableKey name={name} />
       )}
+      {!mayRead && <UnreadableKey name={name} />}
     </article>
   );
 }

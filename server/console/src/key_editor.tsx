@@ -11,11 +11,13 @@ import type { KeyValue, TxnResponse } from "./messages";
 import type { Permissions } from "./permissions";
 import { usePermissions } from "./permissions";
 import { linkTo } from "./route";
+import { hasTree } from "./settings";
 import { useAction } from "./store";
 import { Failure, Field, Notice, TextField } from "./ui";
 import { Difference } from "./value_view";
 import { showCount } from "./words";
 import { writeCall } from "./write_call";
+import { isTreeKey } from "./zookeeper_keys";
 
 const RANGES_NAMED = 5;
 
@@ -91,6 +93,7 @@ export async function writeKey(key: Bytes, value: Bytes, base: Base): Promise<Co
 /** Returns why the user cannot save the key, or "" if the user can. The comparison in a save needs the read permission. */
 function whyNotWritable(may: Permissions, key: Bytes): string {
   if (key === "" || (may.canRead(singleKey(key)) && may.canWrite(singleKey(key)))) return "";
+  if (hasTree.value && isTreeKey(key)) return "The keys that begin with zk/ or zk. hold the ZooKeeper tree. Only ZooKeeper clients can change them.";
   const ranges = may.editable.slice(0, RANGES_NAMED).map(showRange).join(", ") + (may.editable.length > RANGES_NAMED ? " and more" : "");
   return `You may not write this key.${ranges && ` You may write ${ranges}.`}`;
 }

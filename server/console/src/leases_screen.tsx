@@ -4,17 +4,18 @@ import { useCallback, useState } from "preact/hooks";
 import { call } from "./api";
 import type { Bytes } from "./bytes";
 import { showKey } from "./bytes";
-import { singleKey } from "./key_ranges";
 import type { Lease } from "./leases";
 import { findLeases, leaseFromHex, leaseToHex, readLease } from "./leases";
 import { usePermissions } from "./permissions";
 import { linkTo, route } from "./route";
 import { messageOf, pauseAfter, useScan } from "./scan";
 import { ScanStatus, usePages } from "./scan_view";
-import { readOnly } from "./settings";
+import { hasTree } from "./settings";
 import { useAction, usePolling, useStore } from "./store";
 import { DialogForm, Failure, Notice, TextField } from "./ui";
 import { plural, showCount } from "./words";
+import { ephemeralsOf, isTreeKey, sessionOfKey } from "./zookeeper_keys";
+import { NodeLink, SessionLink } from "./zookeeper_view";
 
 const READ_EVERY_MS = 2_000;
 const LEASES_PER_PAGE = 25;
@@ -114,14 +115,15 @@ function LeaseCells(props: { lease: Lease | undefined; showsAllKeys: boolean; on
       </td>
     );
   }
-  const canRevoke = !readOnly.value && lease.keys?.every((key) => may.canWrite(singleKey(key)));
+  const canRevoke = lease.keys !== null && may.canRevoke(lease.keys);
   return (
     <>
       <td data-label="Granted TTL">{showCount(lease.grantedTtl)} s</td>
       <td data-label="Remaining TTL">{showCount(lease.remainingTtl)} s</td>
       <td data-label="Attached keys">
         {lease.keys === null && <span class="quiet">Includes keys that you cannot read</span>}
-        {lease.keys && (props.showsAllKeys ? <PagedKeys keys={lease.keys} /> : <KeyList keys={lease.keys} limit={KEYS_IN_ROW} />)}
+        {lease.keys && isSession(lease.keys) && <SessionNodes id={lease.id} keys={lease.keys} limit={KEYS_IN_ROW} />}
+        {lease.keys && !isSession(lease.keys) && (props.showsAllKeys ? <PagedKeys keys={lease.keys} /> : <KeyList keys={lease.keys} limit={KEYS_IN_ROW} />)}
       </td>
       <td class="buttons">
         {canRevoke && (
@@ -131,6 +133,28 @@ function LeaseCells(props: { lease: Lease | undefined; showsAllKeys: boolean; on
         )}
       </td>
     </>
+  );
+}
+
+const isSession = (keys: Bytes[]): boolean => hasTree.value && keys.some((key) => sessionOfKey(key) !== null);
+
+/** Shows the keys of a ZooKeeper session as its ephemeral nodes, followed by any keys that etcd clients have attached. */
+function SessionNodes({ id, keys, limit }: { id: string; keys: Bytes[]; limit: number }): JSX.Element {
+  const paths = ephemeralsOf(keys);
+  const others = keys.filter((key) => !isTreeKey(key));
+  return (
+    <div>
+      ZooKeeper session <SessionLink id={id} /> with {plural(paths.length, "ephemeral node")}
+      <ul class="attached-keys">
+        {paths.slice(0, limit).map((path) => (
+          <li key={path}>
+            <NodeLink path={path} />
+          </li>
+        ))}
+        {paths.length > limit && <li class="quiet">and {showCount(paths.length - limit)} more</li>}
+      </ul>
+      {others.length > 0 && <KeyList keys={others} limit={limit} />}
+    </div>
   );
 }
 
@@ -158,6 +182,11 @@ function PagedKeys({ keys }: { keys: Bytes[] }): JSX.Element {
   );
 }
 
+function effectOfRevoking(keys: Bytes[]): string {
+  if (isSession(keys)) return "This ends a ZooKeeper session, and deletes its ephemeral nodes.";
+  return keys.length === 0 ? "No keys are attached to this lease." : `This deletes ${plural(keys.length, "attached key")}.`;
+}
+
 function RevokeDialog({ lease, onRevoked, onClose }: { lease: Lease; onRevoked: () => void; onClose: () => void }): JSX.Element {
   const action = useAction();
   const [keys, setKeys] = useState(lease.keys ?? []);
@@ -175,10 +204,9 @@ function RevokeDialog({ lease, onRevoked, onClose }: { lease: Lease; onRevoked: 
   return (
     <DialogForm title={`Revoke lease ${leaseToHex(lease.id)}?`} submit="Revoke lease" danger action={action} onSubmit={revoke} onClose={onClose}>
       <p>
-        {keys.length === 0 ? "No keys are attached to this lease." : `This deletes ${plural(keys.length, "attached key")}.`} The client
-        that uses the lease loses its session, including its locks and leaderships.
+        {effectOfRevoking(keys)} The client that uses the lease loses its session, including its locks and leaderships.
       </p>
-      {keys.length > 0 && <KeyList keys={keys} limit={10} />}
+      {isSession(keys) ? <SessionNodes id={lease.id} keys={keys} limit={10} /> : keys.length > 0 && <KeyList keys={keys} limit={10} />}
     </DialogForm>
   );
 }

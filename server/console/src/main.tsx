@@ -15,11 +15,12 @@ import { LeasesScreen } from "./leases_screen";
 import { QueuesScreen } from "./queues_screen";
 import { linkTo, route } from "./route";
 import { isScreenOffered, ScreenAccess } from "./screen_access";
-import { loadSettings, readOnly, settingsKnown } from "./settings";
+import { hasTree, loadSettings, readOnly, settingsKnown } from "./settings";
 import { SignIn } from "./sign_in";
 import { usePolling, useStore } from "./store";
 import { UsageScreen } from "./usage_screen";
 import { UsersScreen } from "./users_screen";
+import { ZooKeeperScreen } from "./zookeeper_screen";
 
 const ASK_EVERY_MS = 2_000;
 const ASK_SILENT_EVERY_MS = 500;
@@ -32,6 +33,7 @@ const SCREENS: Record<string, { title: string; show: () => JSX.Element }> = {
   usage: { title: "Usage", show: () => <UsageScreen /> },
   leases: { title: "Leases", show: () => <LeasesScreen /> },
   queues: { title: "Elections", show: () => <QueuesScreen /> },
+  zookeeper: { title: "ZooKeeper", show: () => <ZooKeeperScreen /> },
   config: { title: "Configuration", show: () => <ConfigScreen /> },
   users: { title: "Users", show: () => <UsersScreen /> },
 };
@@ -43,6 +45,7 @@ function Frame(): JSX.Element {
   const caller = useStore(user);
   const may = useStore(permissions);
   useStore(readOnly);
+  const showsTree = useStore(hasTree);
   usePolling(refreshPermissions, ASK_EVERY_MS, [isSilent, caller]);
   usePolling(refreshCluster, isSilent ? ASK_SILENT_EVERY_MS : ASK_EVERY_MS, [isSilent, caller]);
   useEffect(() => {
@@ -51,7 +54,7 @@ function Frame(): JSX.Element {
   }, [isSilent]);
   const shownName = Object.hasOwn(SCREENS, screen) ? screen : "cluster";
   const shown = SCREENS[shownName]!;
-  const offered = Object.entries(SCREENS).filter(([name]) => isScreenOffered(name, may));
+  const offered = Object.entries(SCREENS).filter(([name]) => isScreenOffered(name, may) && (name !== "zookeeper" || showsTree));
   useEffect(() => {
     document.title = `${shown.title} · Conclave`;
   }, [shown]);

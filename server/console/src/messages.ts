@@ -88,6 +88,7 @@ export interface Diagnosis {
   checks: Check[];
   health: Health;
   staleness?: string;
+  has_tree?: boolean;
   members?: MemberStatus[];
   silent_members?: string[];
   roster?: { size?: number; replicas?: string[]; waiting?: WaitingNode[] };

@@ -1,12 +1,16 @@
 // The permissions of the signed-in user, so that screens offer only the actions that can succeed. The member still authorizes every call.
 import { call, Refused, user } from "./api";
 import type { User } from "./api";
+import type { Bytes } from "./bytes";
 import { fromBase64 } from "./bytes";
 import type { KeyRange } from "./key_ranges";
 import { ALL_KEYS, covers, intersect, merge, singleKey } from "./key_ranges";
 import type { Permission } from "./messages";
-import { readOnly } from "./settings";
+import { hasTree, readOnly } from "./settings";
 import { Store, useStore } from "./store";
+import { TREE_KEYS } from "./zookeeper_keys";
+
+const OUTSIDE_TREE: KeyRange[] = [{ from: ALL_KEYS.from, end: TREE_KEYS.from }, { from: TREE_KEYS.end, end: ALL_KEYS.end }];
 
 export class Permissions {
   constructor(
@@ -30,9 +34,14 @@ export class Permissions {
     return covers(this.readable, range);
   }
 
-  /** Always returns false in a read-only console. */
+  /** Always returns false in a read-only console, and for keys of the ZooKeeper tree. */
   canWrite(range: KeyRange): boolean {
-    return !readOnly.value && covers(this.writable, range);
+    return covers(this.writableIn(range), range);
+  }
+
+  /** True if the user may revoke a lease that has these keys. That also ends a ZooKeeper session. */
+  canRevoke(keys: Bytes[]): boolean {
+    return !readOnly.value && keys.every((key) => covers(this.writable, singleKey(key)));
   }
 
   /** Returns the parts of the range that the user may read, in order. The member rejects a request that includes any other key. */
@@ -42,7 +51,8 @@ export class Permissions {
 
   /** Returns the parts of the range that the user may write, in order. There are none in a read-only console. */
   writableIn(range: KeyRange): KeyRange[] {
-    return readOnly.value ? [] : intersect(this.writable, range);
+    const granted = readOnly.value ? [] : intersect(this.writable, range);
+    return hasTree.value ? granted.flatMap((part) => intersect(OUTSIDE_TREE, part)) : granted;
   }
 }
 
@@ -63,6 +73,7 @@ user.subscribe(() => {
 /** Returns the current permissions, and renders the component again when they change. Nothing is permitted until they are known. */
 export function usePermissions(): Permissions {
   useStore(readOnly);
+  useStore(hasTree);
   return useStore(permissions) ?? NOTHING;
 }
 

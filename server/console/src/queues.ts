@@ -9,7 +9,9 @@ import type { KeyValue, RangeResponse } from "./messages";
 import type { Permissions } from "./permissions";
 import type { Step } from "./scan";
 import { countKeys, KEYS_PER_STEP, scanLeasedKeys } from "./scan";
+import { hasTree } from "./settings";
 import { showId } from "./words";
+import { isTreeKey } from "./zookeeper_keys";
 
 const PLACES_MAX = 50;
 /** A request for one lease costs about as much as reading this many keys. */
@@ -44,8 +46,8 @@ export interface Queue {
 
 /** Returns the name of the queue in which the key is the lease's place, or null. */
 function queueOf(key: Bytes, lease: string): Bytes | null {
-  // Instances report their configuration under keys of the same form.
-  if (key.startsWith("config.seen/")) return null;
+  // The reports of instances and the records of ZooKeeper's sessions have keys of the same form.
+  if (key.startsWith("config.seen/") || (hasTree.value && isTreeKey(key))) return null;
   const slash = key.lastIndexOf("/");
   // Clients write a negative ID with a sign, and members without.
   // The key of `lock run --hold-at-least` holds the lock too, until its lease expires.

@@ -12,6 +12,7 @@ import { findQueues, readName, readQueue } from "./queues";
 import { linkTo } from "./route";
 import { messageOf, pauseAfter, useScan } from "./scan";
 import { ScanStatus, usePages } from "./scan_view";
+import { hasTree } from "./settings";
 import { usePolling } from "./store";
 import { Failure, Notice, TextField } from "./ui";
 import { plural, showCount, showSize, showSpan } from "./words";
@@ -84,6 +85,11 @@ export function QueuesScreen(): JSX.Element {
       </div>
       <Failure text={error || scan.error} />
       <ScanStatus scan={scan} />
+      {hasTree.value && (
+        <p class="quiet">
+          The locks and elections of ZooKeeper clients are ephemeral nodes of their <a href={linkTo("zookeeper", { view: "sessions" })}>sessions</a>.
+        </p>
+      )}
       {isEmpty && !error && !scan.error && (
         <Notice mood="info" title={query ? "No election or lock matches this name" : "No elections or locks found"}>
           <p>

@@ -6,11 +6,13 @@ import { permissions } from "./permissions";
 import { linkTo } from "./route";
 import { useStore } from "./store";
 import { Notice } from "./ui";
+import { DATA_KEYS } from "./zookeeper_keys";
 
 /** Returns false if the screen would show nothing but "permission denied". */
 export function isScreenOffered(screen: string, may: Permissions | null): boolean {
   if (may === null || screen === "cluster" || screen === "doctor" || screen === "users") return true;
   if (screen === "config") return includesConfigs(may.readable);
+  if (screen === "zookeeper") return may.readableIn(DATA_KEYS).length > 0;
   return may.readable.length > 0;
 }
 

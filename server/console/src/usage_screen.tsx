@@ -8,9 +8,11 @@ import { prefixRange } from "./key_ranges";
 import type { Permissions } from "./permissions";
 import { usePermissions } from "./permissions";
 import { goTo, linkTo, route } from "./route";
+import { hasTree } from "./settings";
 import { useJob, useStore } from "./store";
 import { Failure, Notice, TextField } from "./ui";
 import { plural, showCount, showSize } from "./words";
+import { purposeOf } from "./zookeeper_keys";
 
 const ENTRIES_MAX = 100;
 
@@ -136,12 +138,14 @@ function UsageTable({ usage }: { usage: Usage }): JSX.Element {
 
 function UsageRow({ entry, total }: { entry: Entry; total: number }): JSX.Element {
   const name = showKey(fromBase64(entry.name));
+  const purpose = useStore(hasTree) && /^zk[^/]*\/?$/.test(name) ? purposeOf(name) : "";
   const percent = (100 * Number(entry.bytes)) / total;
   const link = entry.truncated ? linkTo("keys", { prefix: name }) : entry.is_key ? linkTo("keys", { key: name }) : linkTo("usage", { prefix: name });
   return (
     <tr>
       <th scope="row" class="mono break">
         <a href={link}>{entry.truncated ? `${name}…` : name}</a>
+        {purpose && <small>{purpose}</small>}
       </th>
       <td data-label="Keys">{showCount(Number(entry.keys))}</td>
       <td data-label="Size">{showSize(Number(entry.bytes))}</td>

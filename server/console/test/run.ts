@@ -221,7 +221,8 @@ const SHARING: { production: boolean; groups: Task[][] }[] = [
 ];
 
 /** The tasks of tasks.ts that get a production cluster. */
-const ON_PRODUCTION: Task[] = [tasks.advisesOnALostQuorum, tasks.managesMembers, tasks.listsAndRevokesLeases, tasks.tellsQueuesApart, tasks.warnsOnACutOffMember];
+const ON_PRODUCTION: Task[] = [tasks.advisesOnALostQuorum, tasks.managesMembers, tasks.listsAndRevokesLeases, tasks.tellsQueuesApart, tasks.warnsOnACutOffMember,
+  tasks.showsZnodes];
 
 async function runTasks(browser: Browser): Promise<void> {
   const sharing = SHARING.filter(({ groups }) => groups.flat().some(isWanted));

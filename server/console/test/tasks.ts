@@ -7,3 +7,4 @@ export { keepsDrafts, keepsDraftsForTheirUser } from "./drafts";
 export { managesFolders, restoresDeletedKeys, searchesKeys } from "./keys";
 export { limitsAUser } from "./limited_user";
 export { rejectsOtherSites, replacesADeadWebSocket, staysCurrentBehindNginx, streamsAsAUserBehindNginx, worksOverHttp2 } from "./connections";
+export { showsZnodes } from "./zookeeper";

@@ -19,6 +19,7 @@ import tempfile
 
 from cluster import Authority, Binary, Cluster, ProductionCluster, Tls
 from e2e import REPOSITORY, SKIPPED
+from e2e.api.console.znodes import sample_znodes
 from e2e.support.browser import find_chromium
 from e2e.support.nginx import nginx_before
 from e2e.support.settings import BIN, SERVER
@@ -68,7 +69,9 @@ def root_of(cluster: Cluster) -> dict[str, str] | None:
 
 
 def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
-    """Prints the test's output and carries out its orders: "new" replaces the cluster, "nginx" starts a proxy, the others are methods of Faults."""
+    """Prints the test's output and carries out its orders: "new" replaces the cluster, "nginx" starts a proxy, and "znodes" creates nodes.
+
+    The other orders are methods of Faults."""
     assert test.stdin is not None and test.stdout is not None
     with contextlib.ExitStack() as running:
         for line in test.stdout:
@@ -83,6 +86,8 @@ def obey(test: "subprocess.Popen[str]", binary: Binary) -> None:
                 port = running.enter_context(nginx_before(cluster.members[0].client_url))
                 print(f"http://127.0.0.1:{port}", file=test.stdin, flush=True)
                 continue
+            elif order == "znodes":
+                running.enter_context(sample_znodes(cluster))
             else:
                 getattr(cluster.faults, order)(*(cluster.members[int(number)] for number in arguments.split()))
             members = [member.client_url for member in cluster.members]
