@@ -11,7 +11,7 @@ import type { Finding, Health, MemberStatus, WaitingNode } from "./messages";
 import type { Reading } from "./metrics";
 import { quantileOf, rateOf, readMetrics } from "./metrics";
 import { usePermissions } from "./permissions";
-import { version } from "./settings";
+import { hasTree, version } from "./settings";
 import { DownloadSnapshot } from "./snapshot";
 import { useAction, usePolling, useStore } from "./store";
 import type { Mood } from "./ui";
@@ -300,6 +300,9 @@ function Live({ name }: { name: string }): JSX.Element {
   const writes = series((a, b) => rateOf("puts", a, b) + rateOf("deletes", a, b));
   const reads = series((a, b) => rateOf("reads", a, b));
   const events = series((a, b) => rateOf("events", a, b));
+  const zooKeeper = series((a, b) => rateOf("zooKeeperWrites", a, b) + rateOf("zooKeeperOthers", a, b));
+  // A write of a znode changes several keys, and etcd's metrics do not count ZooKeeper's reads.
+  const showsTree = useStore(hasTree);
   const latest = (list: (number | null)[], show: (value: number) => string): string => {
     const value = list.findLast((item) => item !== null);
     return value == null ? "–" : show(value);
@@ -309,8 +312,9 @@ function Live({ name }: { name: string }): JSX.Element {
       <h2>Metrics of {name}</h2>
       {hasFailed && <p class="quiet">The page cannot read /metrics.</p>}
       <div class="tiles">
-        <Tile label="Writes per second" value={latest(writes, showRate)} series={writes} />
-        <Tile label="Reads per second" value={latest(reads, showRate)} series={reads} />
+        <Tile label={showsTree ? "Key writes per second" : "Writes per second"} value={latest(writes, showRate)} series={writes} />
+        <Tile label={showsTree ? "etcd reads per second" : "Reads per second"} value={latest(reads, showRate)} series={reads} />
+        {showsTree && <Tile label="ZooKeeper requests/s" value={latest(zooKeeper, showRate)} series={zooKeeper} />}
         <Tile label="Watch events per second" value={latest(events, showRate)} series={events} />
         <Tile label="WAL fsync, p99" value={latest(syncs, showSeconds)} series={syncs} />
         <Tile label="Peer round trip, p50" value={latest(trips, showSeconds)} series={trips} />

@@ -7,6 +7,8 @@ const NAMES = {
   watchers: "etcd_debugging_mvcc_watcher_total",
   keys: "etcd_debugging_mvcc_keys_total",
   leases: "conclave_leases",
+  zooKeeperWrites: 'conclave_zookeeper_requests_total{kind="write"}',
+  zooKeeperOthers: 'conclave_zookeeper_requests_total{kind="other"}',
   memory: "process_resident_memory_bytes",
   cpu: "process_cpu_seconds_total",
 } as const;

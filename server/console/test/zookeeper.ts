@@ -15,6 +15,10 @@ async function openNode(page: Page, path: string): Promise<void> {
 
 async function browsesNodes(page: Page): Promise<void> {
   await follow(page, "ZooKeeper");
+  await follow(page, "<img src=x onerror=alert(1)>");
+  await see(page, "<script>alert(2)</script>");
+  assert.equal(await page.locator("main img, main script").count(), 0, "a name or data has become part of the page");
+  await follow(page, "/");
   await follow(page, "app");
   await see(page.getByRole("region", { name: "Data" }), '"replicas": 3');
   await see(page.getByRole("region", { name: "Stat" }), /dataVersion\s*1/);
@@ -22,9 +26,6 @@ async function browsesNodes(page: Page): Promise<void> {
   await see(page.getByRole("row", { name: /^cache/ }), "TTL of 1 h");
   await see(page.getByRole("region", { name: "ACL" }), "digest:ada:x");
   await screenshot(page, "zookeeper");
-  await follow(page, "<img src=x onerror=alert(1)>");
-  await see(page, "<script>alert(2)</script>");
-  assert.equal(await page.locator("main img, main script").count(), 0, "a name or data has become part of the page");
   await openNode(page, "/app/null");
   await see(page, "The data is null");
   await openNode(page, "/app/missing");
@@ -51,7 +52,7 @@ async function findsTheHolderOfALock(page: Page): Promise<void> {
   await follow(page, /^0x[0-9a-f]{6,}$/);
   await see(page.getByRole("region", { name: "Session" }), "/app/locks/lock-0000000000");
   await press(page, "Next");
-  await see(page, "/app/queue/item-119");
+  await see(page, "/app/queue/item-098");
   await press(page, "Sessions");
   await see(page, "2 sessions");
   await see(page, "and more");
@@ -107,7 +108,10 @@ async function limitsNodesToPermissions(browser: Browser): Promise<void> {
 
 export async function showsZnodes(browser: Browser): Promise<void> {
   await order("znodes");
-  const page = await openPage(browser, 0, "", { height: 760 });
+  const page = await openPage(browser, 0, "", { height: 900 });
+  // The sessions send pings.
+  await page.locator(".tile", { hasText: "ZooKeeper requests" }).getByText(/^(\d\.[1-9]|[1-9]\.\d)$/).waitFor();
+  await screenshot(page, "test-zookeeper-cluster");
   await browsesNodes(page);
   await findsTheHolderOfALock(page);
   await seesTheTreeOnOtherScreens(page);

@@ -8,13 +8,13 @@ from collections.abc import Iterator
 from cluster import Cluster
 from e2e.support.zookeeper.wire import PING_XID, Mode, Op, Wire, create_body, digest, i64, set_body
 
-PING_EVERY_S = 5
+PING_EVERY_S = 1
 
 
 def create_nodes(owner: Wire) -> None:
     owner.ok(Op.CREATE, create_body("/app", acl=((31, "digest", digest("ada", "secret")), (15, "world", "anyone"))))
     owner.ok(Op.SET_DATA, set_body("/app", '{"replicas": 3}'))
-    owner.ok(Op.CREATE, create_body("/app/<img src=x onerror=alert(1)>", "<script>alert(2)</script>"))
+    owner.ok(Op.CREATE, create_body("/<img src=x onerror=alert(1)>", "<script>alert(2)</script>"))
     owner.ok(Op.CREATE, create_body("/app/null", None))
     owner.ok(Op.CREATE_TTL, create_body("/app/cache", flags=Mode.TTL) + i64(3_600_000))
     owner.ok(Op.CREATE_CONTAINER, create_body("/app/locks", flags=Mode.CONTAINER))
