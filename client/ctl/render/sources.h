@@ -1,5 +1,5 @@
-// The key prefixes, groups and elections that `config render` reads. All sources have the values of one
-// revision. A source that cannot be read is an error, never an empty value. One thread.
+// The key prefixes, groups and elections that `config render` reads. All sources have the values of
+// one revision. A source that cannot be read is an error, never an empty value. One thread.
 #pragma once
 
 #include <cstdint>

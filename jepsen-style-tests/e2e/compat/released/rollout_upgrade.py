@@ -3,16 +3,18 @@
     python3 -m e2e rollout_upgrade
 """
 
+import os
 import pathlib
 import tempfile
 import unittest
+from unittest import mock
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
 from e2e.client.config.render_sources_test import text_of
 from e2e.client.config.rollouts_test import status_of
 from e2e.compat.released import servers
 from e2e.support.ctl import Started
-from e2e.support.settings import CTL, SERVER
+from e2e.support.settings import BIN, CTL, SERVER
 from e2e.support.tool import Tool
 
 PREVIOUS = "0a9ce963"  # the last release whose leader runs no rollouts
@@ -24,6 +26,8 @@ CHECK = 'while [ -e {folder}/{name}.hold ]; do sleep 0.05; done; ! grep -q bad "
 class RolloutUpgradeTest(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # The cluster needs conclavectl for its certificates, and the release's folder has none.
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}"))
         self.cluster = self.enterContext(ProductionCluster(Binary.of(servers.find(PREVIOUS))))
         self.root = Tool(CTL, self.cluster, self.folder)
         self.cluster.issue_certificate("ci")
