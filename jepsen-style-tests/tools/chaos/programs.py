@@ -151,7 +151,7 @@ class Programs:
     def __init__(self, specs: Sequence[ProgramSpec], environment: Mapping[str, str], directory: str, clock: Callable[[], float]):
         self.copies: list[Program] = []
         self.restarted = {name for spec in specs if spec.restart for name in spec.names()}
-        zookeeper = environment.get(ZOOKEEPER_VARIABLE) or os.environ.get(ZOOKEEPER_VARIABLE, "")
+        zookeeper = environment.get(ZOOKEEPER_VARIABLE) or os.environ.get(ZOOKEEPER_VARIABLE) or ""
         for spec in specs:
             if not zookeeper and spec.mentions(ZOOKEEPER_PLACE):
                 raise ScenarioError(f"program {spec.name}: cannot fill in {{zookeeper}}: the cluster has no {ZOOKEEPER_VARIABLE}")

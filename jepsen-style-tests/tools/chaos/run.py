@@ -195,7 +195,7 @@ class Run:
             return False
         calms = [(healed_s, min(until_s, now)) for healed_s, until_s in self._calms]
         failed = ENDS if self._ended else self._service.violation(
-            calms, self._nemesis.records, lambda verdict: self._overload.applied(verdict)["verdict"] == "FAIL")
+            calms, self._nemesis.records, lambda verdict: str(self._overload.applied(verdict)["verdict"]) == "FAIL")
         self._next_check_s = now + max(CHECK_EVERY_S, (self._clock() - now) / CHECK_SHARE_MAX)
         if failed is not None:
             self._stopped_s = now

@@ -16,7 +16,7 @@ def _places_beside(program: str) -> tuple[str, ...]:
 def find_own(name: str) -> str | None:
     """Returns the file `name` of the running tool's build or installation, if it has one. The server may be of another release."""
     paths = (os.path.join(place, name) for place in (*_places_beside(os.path.realpath(sys.argv[0])), os.path.dirname(_MODULES)))
-    return next(filter(os.path.isfile, paths), None)
+    return next((path for path in paths if os.path.isfile(path)), None)
 
 
 def find_beside(program: str, name: str) -> str:

@@ -5,15 +5,15 @@ import time
 from typing import Any, Callable
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import ConnectionLoss, SessionExpiredError
+from kazoo.exceptions import ConnectionLoss, SessionExpiredError, SystemZookeeperError
 from kazoo.retry import KazooRetry
 
 FIXED = os.environ.get("FIXED") == "1"  # run the corrected twin
 NAME = os.environ.get("CONCLAVE_PROGRAM", "")  # of this copy, such as "worker-2"
 SESSION_TIMEOUT_S = 4.0
 
-# The request was not answered. A write may have been applied nevertheless.
-UNANSWERED = (ConnectionLoss, SessionExpiredError)
+# After the first two, a write may have been applied nevertheless. The third means a full store or a rate limit.
+TEMPORARY = (ConnectionLoss, SessionExpiredError, SystemZookeeperError)
 
 
 def connect() -> KazooClient:
@@ -26,11 +26,11 @@ def connect() -> KazooClient:
 
 
 def retry(call: Callable[..., Any], *arguments: Any) -> Any:
-    """Repeats the call until it is answered. That is safe only for reads and idempotent writes."""
+    """Repeats the call until it succeeds. That is safe only for reads and idempotent writes."""
     while True:
         try:
             return call(*arguments)
-        except UNANSWERED as error:
+        except TEMPORARY as error:
             print(f"retrying after {type(error).__name__}")
             time.sleep(0.1)
 
@@ -40,7 +40,8 @@ def create_once(client: KazooClient, parent: str, unique: str, data: bytes, ephe
     while True:
         try:
             return str(client.create(f"{parent}/{unique}-", data, ephemeral=ephemeral, sequence=True).rpartition("/")[2])
-        except UNANSWERED:
+        except TEMPORARY:
+            time.sleep(0.1)
             retry(client.sync, parent)
             if created := [name for name in retry(client.get_children, parent) if name.startswith(unique)]:
                 return str(created[0])

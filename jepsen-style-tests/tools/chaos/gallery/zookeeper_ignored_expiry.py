@@ -6,6 +6,7 @@ The fix makes each write a `multi` that checks the leader's ephemeral node, and 
 import time
 import uuid
 
+from kazoo.exceptions import NoNodeError
 from zookeeper_client import FIXED, NAME, connect, create_once, retry
 
 CANDIDATES, PROGRESS = "/jobs/candidates", "/jobs/progress"
@@ -21,7 +22,7 @@ def campaign() -> str:
         node = create_once(client, CANDIDATES, uuid.uuid4().hex, NAME.encode(), ephemeral=True)
         while node in (candidates := retry(client.get_children, CANDIDATES)):
             if node == min(candidates, key=sequence_of):
-                return node
+                return str(node)
             time.sleep(0.2)
 
 
@@ -31,7 +32,7 @@ def write(node: str) -> bool:
     if FIXED:
         transaction.check(f"{CANDIDATES}/{node}", 0)
     transaction.set_data(PROGRESS, f"by {sequence_of(node)} {NAME}".encode())
-    return not any(isinstance(result, Exception) for result in transaction.commit())
+    return not any(isinstance(result, NoNodeError) for result in transaction.commit())
 
 
 client = connect()
