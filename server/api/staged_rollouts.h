@@ -10,7 +10,7 @@
 namespace conclave::server {
 
 // Calls `done` once, within `timeout`, and at once if there is no rollout. After an error or the
-// timeout the result is marked as incomplete. It notes which rollouts the caller of `call` may read.
+// timeout the result is incomplete. It notes which rollouts the caller of `call` may read.
 void ReadStagedRollouts(const ApiContext& context, const CallRef& call, Duration timeout,
                         std::function<void(diagnosis::Rollouts)> done);
 

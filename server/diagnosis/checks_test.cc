@@ -153,6 +153,8 @@ TEST(DiagnosisTest, DataAndCompactionAccountForTheTree) {
   facts.members[0].vitals->set_compacts_under_pressure(false);
   ASSERT_THAT(Found(facts), ElementsAre("compaction"));
   EXPECT_THAT(CheckOf(facts, "compaction").findings(0).text(), HasSubstr("is off on m1."));
+  facts.members[0].vitals->clear_zookeeper();  // as release 0a9ce963 answers
+  EXPECT_THAT(Found(facts), IsEmpty());
 }
 
 TEST(DiagnosisTest, ARolloutWithoutAControllerIsReportedAfterItsFirstSeconds) {

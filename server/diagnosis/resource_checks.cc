@@ -105,7 +105,10 @@ Check CheckCompaction(const ClusterFacts& facts) {
   for (const MemberFacts& member : facts.members) {
     if (!member.votes || !member.vitals) continue;
     // With the tree, only a retention of 0 turns off compaction, and then also under pressure.
-    auto& others = facts.tree && member.vitals->compacts_under_pressure() ? for_tree : manual;
+    // Release 0a9ce963 does not report that, so it is assumed to have the default.
+    const bool may_compact =
+        member.vitals->compacts_under_pressure() || !member.vitals->has_zookeeper();
+    auto& others = facts.tree && may_compact ? for_tree : manual;
     (member.vitals->auto_compaction() ? automatic : others).push_back(member.name);
     under_pressure = under_pressure || member.vitals->compacts_under_pressure();
   }
