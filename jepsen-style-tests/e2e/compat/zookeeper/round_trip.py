@@ -26,10 +26,12 @@ from e2e.support.settings import CTL
 from e2e.support.zookeeper.listening import ListeningCluster
 from e2e.support.zookeeper.reference import JAVA, RELEASES, Reference
 from e2e.support.zookeeper.wire import (
-    Address, Mode, Op, Wire, buf, create_body, four_letters, i64, multi_body, read_body, set_body, version_body)
+    Address, Error, Mode, Op, Wire, acls, buf, create_body, four_letters, i32, i64, multi_body, read_body, set_body, version_body)
 
 BULK, FOLDER_NODES = "/bulk", 1000
 STEP_LIMIT_S = 900
+# The header of a part of a multi that the ACL has denied.
+FAILED_PART = i32(-1) + b"\0" + i32(Error.NO_AUTH)
 # For any number of nodes. A tree of a million nodes would take several times as much.
 MEMORY_LIMIT_MIB = 96
 # A process starts with the peak memory of its parent, so the parent of the measured one must be small.
@@ -46,7 +48,10 @@ class Server(Reference):
     start_limit_s: float = STEP_LIMIT_S
 
     def __init__(self, class_path: str, data: pathlib.Path | None = None, settings: Mapping[str, object] | None = None):
-        super().__init__(class_path, {"znode.container.checkIntervalMs": NEVER_MS, "zookeeper.snapCount": 800}, settings)
+        # With worker threads, each request waits for the scheduler twice.
+        properties = {"znode.container.checkIntervalMs": NEVER_MS, "zookeeper.snapCount": 1500, "zookeeper.nio.numWorkerThreads": 0,
+                      "zookeeper.globalOutstandingLimit": 10 * FOLDER_NODES}
+        super().__init__(class_path, properties, settings)
         self._data = data
 
     def start(self) -> None:
@@ -101,36 +106,47 @@ def convert(command: str, source: pathlib.Path, output: pathlib.Path) -> str:
 def fill(wire: Wire, nodes: int, chance: random.Random) -> None:
     """Creates persistent nodes in folders. Each folder has lost some children, so its counter exceeds their number."""
     wire.ok(Op.CREATE, create_body(BULK))
+    endings = [acls(random_acl(chance)) + i32(Mode.SEQUENTIAL) for _ in range(500)]
     for number in range(nodes // FOLDER_NODES):
         folder = f"{BULK}/{number}"
         lost = 1 + number % 7
         parts = [(Op.CREATE, create_body(folder))]
-        for _ in range(FOLDER_NODES + lost):
-            data = chance.choice((None, b"", chance.randbytes(50), chance.randbytes(300)))
-            parts.append((Op.CREATE, create_body(f"{folder}/n", data, Mode.SEQUENTIAL, random_acl(chance))))
+        path = buf(f"{folder}/n")
+        for size in chance.choices((None, 0, 50, 300), k=FOLDER_NODES + lost):
+            parts.append((Op.CREATE, path + buf(None if size is None else chance.randbytes(size)) + chance.choice(endings)))
         parts += [(Op.DELETE, version_body(f"{folder}/n{child:010}")) for child in range(lost)]
         wire.ok(Op.MULTI, multi_body(*parts))
         wire.ok(Op.SET_DATA, set_body(f"{folder}/n{lost:010}", b"changed"))
 
 
-def fingerprints(wire: Wire) -> Iterator[tuple[str, int]]:
-    """Yields each node that `fill` has created, with a hash of its data, Stat and ACL."""
+def raw_replies(wire: Wire, op: Op, bodies: list[bytes]) -> list[bytes]:
+    """Returns the bodies of the replies, which must be successes. It takes a fraction of the CPU time of Wire.pipeline."""
+    head = i32(1) + i32(op)
+    wire.socket.sendall(b"".join(buf(head + body) for body in bodies))
+    with wire.socket.makefile("rb") as stream:
+        frames = [stream.read(int.from_bytes(stream.read(4), "big")) for _ in bodies]
+    assert all(frame[12:16] == bytes(4) for frame in frames), f"{op!r} has failed"
+    return [frame[16:] for frame in frames]
+
+
+def fingerprints(wire: Wire) -> Iterator[tuple[str, int, int]]:
+    """Yields each folder that `fill` has created, its number of nodes, and a hash of their paths, data, Stat and ACLs."""
     def children(path: str) -> list[str]:
-        return [f"{path}/{name}" for name in sorted(wire.ok(Op.GET_CHILDREN, read_body(path)).strings())]
+        return sorted(f"{path}/{name}" for name in wire.ok(Op.GET_CHILDREN, read_body(path)).strings())
     for folder in children(BULK):
-        paths = [folder, *children(folder)]
-        replies = wire.pipeline(request for path in paths for request in ((Op.GET_DATA, read_body(path)), (Op.GET_ACL, buf(path))))
-        assert not any(reply.err for reply in replies), f"cannot read {folder}"
-        yield from ((path, hash(data.rest + acl.rest)) for path, data, acl in zip(paths, replies[::2], replies[1::2], strict=True))
+        paths = [buf(path) for path in (folder, *children(folder))]
+        data, = raw_replies(wire, Op.MULTI_READ, [multi_body(*((Op.GET_DATA, path + b"\0") for path in paths))])
+        assert FAILED_PART not in data, f"cannot read a node of {folder}"
+        yield folder, len(paths), hash((*paths, data, *raw_replies(wire, Op.GET_ACL, paths)))
 
 
-def check_tree(wire: Wire, bulk: list[tuple[str, int]], others: dict[str, Node], where: str) -> None:
+def check_tree(wire: Wire, bulk: list[tuple[str, int, int]], others: dict[str, Node], where: str) -> None:
     found = read_tree(wire, without=BULK)
     for path in sorted((others.keys() | found.keys()) - {CONFIG}):
         assert found.get(path) == others.get(path), f"{path} in {where}: {found.get(path)} instead of {others.get(path)}"
     for expected, actual in zip(bulk, fingerprints(wire), strict=True):
-        assert actual == expected, f"{expected[0]} is different or missing in {where}"
-    print(f"{len(bulk) + len(others)} nodes are equal in {where}", flush=True)
+        assert actual == expected, f"a node of {expected[0]} is different or missing in {where}"
+    print(f"{sum(nodes for _, nodes, _ in bulk) + len(others)} nodes are equal in {where}", flush=True)
 
 
 def check_continues(address: Address, old: Wire, folders: int) -> None:
@@ -183,7 +199,7 @@ def run(class_path: str, options: argparse.Namespace, folder: pathlib.Path) -> N
         with log_in(Wire(zookeeper.address)) as wire:
             fill(wire, options.nodes, random.Random(options.seed))
             bulk, others = list(fingerprints(wire)), read_tree(wire, without=BULK)
-        assert len(bulk) == folders * (FOLDER_NODES + 1) > 0, len(bulk)
+        assert folders > 0 and [nodes for _, nodes, _ in bulk] == [FOLDER_NODES + 1] * folders, bulk
         zookeeper.kill()
         convert("import-zookeeper", zookeeper.data_dir, folder / "tree.db")
     with ListeningCluster(1, flags=("--zookeeper-reap-interval=1h",)) as cluster:
