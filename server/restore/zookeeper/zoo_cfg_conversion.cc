@@ -188,10 +188,16 @@ class Converter {
     return fmt::format("{}://{}", scheme, HostAndPort(host.empty() ? "0.0.0.0" : host, port));
   }
 
+  // ZooKeeper opens no listener for the port 0, where Conclave would choose a free port.
+  std::optional<int64_t> TakePort(const std::string& key) {
+    const std::optional<int64_t> port = cfg_.TakeInteger(key, 0, 65535);
+    return port == 0 ? std::nullopt : port;
+  }
+
   void ConvertListeners() {
     std::vector<std::string> urls;
     const std::string host = cfg_.TakeText("clientPortAddress");
-    const std::optional<int64_t> port = cfg_.TakeInteger("clientPort", 0, 65535);
+    const std::optional<int64_t> port = TakePort("clientPort");
     const ServerLine* const server = own_ != nullptr || servers_.empty() ? own_ : &servers_.front();
     if (server != nullptr && server->client_port != 0) {
       const bool has_host = host.empty() || !IsWildcardHost(server->client_host);
@@ -204,7 +210,7 @@ class Converter {
       urls.push_back(ListenUrl("http", host, *port, "clientPortAddress"));
     }
     const std::string secure_host = cfg_.TakeText("secureClientPortAddress");
-    if (const std::optional<int64_t> secure = cfg_.TakeInteger("secureClientPort", 0, 65535)) {
+    if (const std::optional<int64_t> secure = TakePort("secureClientPort")) {
       urls.push_back(ListenUrl("https", secure_host, *secure, "secureClientPortAddress"));
       ConvertTls("ssl.", "secureClientPort", "client-transport-security");
     } else {

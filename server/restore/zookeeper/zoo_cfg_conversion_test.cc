@@ -127,6 +127,16 @@ TEST(ZooCfgTest, NeedsTheServersIdOnlyIfTheSettingsDiffer) {
   EXPECT_THAT(machine.config.join, ElementsAre("a:1", "b:1", "c:1"));
 }
 
+TEST(ZooCfgTest, OpensNoListenerForThePortZero) {
+  Machine machine;
+  ASSERT_EQ(machine.Convert("dataDir=/d\nclientPort=0\nsecureClientPort=2281\n"), "");
+  ASSERT_EQ(machine.config.listen_zookeeper_urls.size(), 1);
+  EXPECT_TRUE(machine.config.listen_zookeeper_urls[0].IsTls());
+  ASSERT_EQ(machine.Convert("dataDir=/d\nclientPort=2181\nsecureClientPort=0\n"), "");
+  ASSERT_EQ(machine.config.listen_zookeeper_urls.size(), 1);
+  EXPECT_FALSE(machine.config.listen_zookeeper_urls[0].IsTls());
+}
+
 TEST(ZooCfgTest, ConvertsSecuritySettingsAndRepeatsNoPassword) {
   Machine machine;
   ASSERT_EQ(machine.Convert("dataDir=/d\nserver.1=a:1:2\nserver.2=b:1:2\nsecureClientPort=2281\n"
