@@ -43,6 +43,7 @@ void Connection::OnFrame(std::string_view frame) {
   ++stats_.outstanding;
   Pending pending{xid, op, std::string(frame.substr(4)), context_.Now()};
   queue_bytes_ += pending.request.size();
+  if (queue_.empty()) shedding_ = false;
   if (SEEDED_BUG(kReadOvertakesWrite) && tree::IsRead(op) && waiting_ == Waiting::kNothing) {
     queue_.push_front(std::move(pending));
   } else {
@@ -164,11 +165,11 @@ void Connection::RunFirst() {
   }
   Duration wait{};
   if (Admit(first, wait)) return Dispatch(first);
-  // After a longer silence the client would drop the connection.
-  if (wait <= Milliseconds(session_.timeout_ms) / 3 - first.throttled) {
-    first.throttled += wait;
-    return RetryAfter(wait);
-  }
+  // The client drops the connection if a ping in the queue is answered later than this.
+  const Instant latest = first.received + Milliseconds(session_.timeout_ms) / 3;
+  if (!shedding_ && wait <= latest - context_.Now()) return RetryAfter(wait);
+  // The requests in the socket may be just as old, and would keep a hung client's session alive.
+  shedding_ = true;
   if (tree::IsWrite(first.op)) {
     AuditWrite(context_, credentials_, first.request, nullptr, StatusOf(tree::Error::kThrottled),
                first.received);

@@ -87,7 +87,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
     std::string request;  // the opcode and the fields
     Instant received;
     bool admitted = false;  // by the rate limits
-    Duration throttled{};   // for how long they have held it back
     int disk_rounds = 0;
 
     tree::JuteReader Fields() const {
@@ -161,6 +160,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool advance_posted_ = false;
   bool renewal_posted_ = false;
   bool reading_paused_ = false;
+  bool shedding_ = false;  // until the queue is empty, requests over a rate limit fail at once
   ConnectionStats activity_;
 };
 

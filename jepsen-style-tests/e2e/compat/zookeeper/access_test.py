@@ -213,6 +213,13 @@ class RateLimitTest(AccessTest):
         self.assertEqual([reply.stat().version for reply in replies], list(range(1, 31)))
         self.assertGreater(time.monotonic() - began, 0.9)
 
+    def test_wait_in_the_queue_counts_so_that_a_backlog_fails_instead_of_outlasting_the_session(self) -> None:
+        self.start_limited("ZooKeeper/Write", "20/s")
+        replies = self.session(timeout_ms=3000).pipeline([(Op.SET_DATA, set_body("/"))] * 3000)
+        errors = [reply.err for reply in replies]
+        self.assertEqual(set(errors), {0, Error.SYSTEM})
+        self.assertEqual(self.session().stat("/").version, errors.count(0))
+
     def test_long_excess_of_writes_is_throttled(self) -> None:
         self.start_limited("ZooKeeper/Write", "3/h")
         wire = self.session()
