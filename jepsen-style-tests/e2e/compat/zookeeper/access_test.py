@@ -150,7 +150,7 @@ class AuthenticationTest(AccessTest):
         wire = self.session()
         self.assertIn("nonce=", wire.ok(Op.SASL, buf('username="ann",nonce="earlier",nc=00000002')).string())
         self.assertEqual(self.session().call(Op.SASL, buf(b"\x60 begins a token of GSSAPI")).err, Error.AUTH_FAILED)
-        self.assertIn("the client uses Kerberos; set --zookeeper-kerberos-keytab", self.log())
+        self.assert_logs("the client uses Kerberos; set --zookeeper-kerberos-keytab")
 
     def test_missing_keytab_stops_a_member_unless_the_jaas_file_also_has_users(self) -> None:
         module = f'com.sun.security.auth.module.Krb5LoginModule required keyTab="{self.file("")}.missing";'
@@ -159,7 +159,7 @@ class AuthenticationTest(AccessTest):
             self.start(f"--zookeeper-sasl-users-file={self.file(f'Server {{ {module} }};')}")
         self.start(f"--zookeeper-sasl-users-file={self.file(JAAS.replace('{', '{' + module))}")
         self.assertEqual(self.session().digest_md5("ann", "ann-secret")[0].err, 0)
-        self.assertIn("Kerberos is disabled", self.log())
+        self.assert_logs("Kerberos is disabled")
 
     def test_etcd_authentication_locks_out_anonymous_clients(self) -> None:
         self.start("--bcrypt-cost=4")
@@ -172,7 +172,7 @@ class AuthenticationTest(AccessTest):
         self.ctl("--user=root:p", "lease", "revoke", f"{earlier.session:x}")
         self.assertTrue(watcher.is_closed_next())  # instead of the notification
         self.assert_rejected()
-        self.assertIn("--zookeeper-require-auth=false", self.log())
+        self.assert_logs("--zookeeper-require-auth=false")
         self.ctl("--user=root:p", "auth", "disable")
         self.session().ok(Op.CREATE, create_body("/a"))
 
@@ -229,7 +229,7 @@ class RateLimitTest(AccessTest):
         self.ctl("put", "etcd", "is not limited")
         wire.ok(Op.CLOSE)
         self.assertEqual(self.member.metric('conclave_zookeeper_requests_rejected_total{reason="rate_limit"}'), 3)
-        self.assertIn("the client exceeds a rate limit", self.log())
+        self.assert_logs("the client exceeds a rate limit")
         self.restart("--zookeeper-specific-error-codes")
         self.assertEqual(self.session().pipeline([(Op.SET_DATA, set_body("/"))] * 4)[-1].err, Error.THROTTLED)
 

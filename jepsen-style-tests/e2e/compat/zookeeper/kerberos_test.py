@@ -155,7 +155,7 @@ class KerberosTest(ListenerTest):
         only_new = self.kdc.new_keys("new", SERVICE)
         self.renew_tickets()
         self.assert_rejected(Initiator(), rf"kvno 3 .*install a keytab.*{SERVICE}@{REALM} \(kvno 2\)")
-        self.assertIn("install a keytab", self.log())
+        self.assert_logs("install a keytab")
         with self.keytab.open("ab") as keytab:
             keytab.write(only_new.read_bytes()[2:])  # the entries follow two bytes of version
         self.assertEqual([initiator.log_in(self.session()) for initiator in (old, Initiator())], [0, 0])

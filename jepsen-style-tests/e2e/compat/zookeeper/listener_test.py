@@ -189,7 +189,7 @@ class BadClientsTest(ListenerTest):
             version = wire.ok(Op.SET_DATA, request(maximum)).stat().version
             self.assertRaises(ConnectionError, wire.call, Op.SET_DATA, request(maximum + 1))
             self.assertEqual(self.resume(wire).stat("/").version, version)
-            self.assertIn(f"a request of {maximum + 1} bytes exceeds --zookeeper-max-frame-bytes", self.log())
+            self.assert_logs(f"a request of {maximum + 1} bytes exceeds --zookeeper-max-frame-bytes")
         self.bystander = self.resume(self.bystander)
 
     def test_frame_limit_above_the_ceiling_is_rejected(self) -> None:
@@ -202,7 +202,7 @@ class BadClientsTest(ListenerTest):
         wire.ok(Op.CREATE, create_body("/large", bytes(1_000_000)))
         self.assertEqual(wire.call(Op.MULTI_READ, multi_body(*[(Op.GET_DATA, read_body("/large"))] * 70)).err, Error.SYSTEM)
         self.assertEqual(self.member.metric('conclave_zookeeper_requests_rejected_total{reason="reply_too_large"}'), 1)
-        self.assertIn("the reply would exceed 64 MiB", self.log())
+        self.assert_logs("the reply would exceed 64 MiB")
 
     def test_lengths_beyond_the_frame_are_marshalling_errors(self) -> None:
         wire = self.session()

@@ -47,6 +47,10 @@ class ListenerTest(unittest.TestCase):
     def log(self) -> str:
         return pathlib.Path(self.member.log_path).read_text()
 
+    def assert_logs(self, text: str) -> None:
+        """Waits for the text, because another thread of the member writes the log."""
+        self.eventually(lambda: text in self.log(), f"the log to contain {text!r}")
+
     def file(self, text: str) -> pathlib.Path:
         path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "file"
         path.write_text(text)
