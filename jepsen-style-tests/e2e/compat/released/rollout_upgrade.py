@@ -3,6 +3,7 @@
     python3 -m e2e rollout_upgrade
 """
 
+import json
 import os
 import pathlib
 import tempfile
@@ -10,8 +11,6 @@ import unittest
 from unittest import mock
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
-from e2e.client.config.render_sources_test import text_of
-from e2e.client.config.rollouts_test import status_of
 from e2e.compat.released import servers
 from e2e.support.ctl import Started
 from e2e.support.settings import BIN, CTL, SERVER
@@ -50,8 +49,11 @@ class RolloutUpgradeTest(unittest.TestCase):
                        "--check", CHECK.format(folder=self.folder, name=name), user="root")
         wait_until(lambda: self.states(name) == ["applied"] * 2, HANG_LIMIT_S, f"the instances of {name}")
 
+    def status(self, name):
+        return json.loads(self.root.run("config", "status", name, "-w", "json"))
+
     def states(self, name):
-        return [instance["state"] for instance in status_of(self.root, name)["instances"]]
+        return [instance["state"] for instance in self.status(name)["instances"]]
 
     def begin(self, name, value, **options):
         """Returns the publisher of a rollout, once an instance is trying the version."""
@@ -64,8 +66,8 @@ class RolloutUpgradeTest(unittest.TestCase):
     def finish(self, name, value):
         """Lets the instances answer, and waits until the rollout has ended and both have the value."""
         (self.folder / f"{name}.hold").unlink()
-        wait_until(lambda: "stage" not in status_of(self.root, name), HANG_LIMIT_S, f"the rollout of {name} to end")
-        wait_until(lambda: all(text_of(self.folder / f"{name}.{each}") == f"[{value}]" for each in INSTANCES), HANG_LIMIT_S, f"the files of {name}")
+        wait_until(lambda: "stage" not in self.status(name), HANG_LIMIT_S, f"the rollout of {name} to end")
+        wait_until(lambda: all((self.folder / f"{name}.{each}").read_text() == f"[{value}]" for each in INSTANCES), HANG_LIMIT_S, f"the files of {name}")
 
     def restart(self, member, binary):
         self.assertEqual(member.terminate(), 0)
@@ -102,7 +104,7 @@ class RolloutUpgradeTest(unittest.TestCase):
             publisher.kill()
         for leader, controller in ((first, "cluster"), (last, ""), (first, "cluster")):
             self.move_leader(leader)
-            wait_until(lambda wanted=controller: status_of(self.root, "app/mixed")["stage"]["controller"] == wanted, HANG_LIMIT_S,
+            wait_until(lambda wanted=controller: self.status("app/mixed")["stage"]["controller"] == wanted, HANG_LIMIT_S,
                        f"the controller {controller!r} under {leader.name}")
         # The members of the earlier release apply the new leader's steps.
         self.finish("app/bad", 1)
@@ -112,13 +114,13 @@ class RolloutUpgradeTest(unittest.TestCase):
             self.restart(member, current)
         self.move_leader(second)
         # The upgraded cluster does not advance a rollout that it was never given, until it is resumed.
-        wait_until(lambda: status_of(self.root, "app/orphan")["stage"]["paused"], HANG_LIMIT_S, "the rollout to pause")
+        wait_until(lambda: self.status("app/orphan")["stage"]["paused"], HANG_LIMIT_S, "the rollout to pause")
         resume = self.start("resume", "app/orphan", "--wait", "1h")
         resume.expect("the cluster advances version 2")
         resume.kill()
         for name in ("app/early", "app/orphan", "app/mixed"):
             self.finish(name, 2)
-            self.assertEqual(status_of(self.root, name)["user"], "ci")
+            self.assertEqual(self.status(name)["user"], "ci")
         self.assertEqual(early.wait(HANG_LIMIT_S), 0, early.output())
         wait_until(lambda: not self.root.run("get", "--prefix", "conclave.rollout/", "--keys-only"), HANG_LIMIT_S, "the records to be deleted")
         self.assertEqual(self.root.run("alarm", "list"), "")

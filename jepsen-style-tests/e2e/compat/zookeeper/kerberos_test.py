@@ -15,10 +15,10 @@ from kazoo.security import make_acl
 
 from cluster import HANG_LIMIT_S
 from cluster.member import MemberFailed
+from e2e.compat.zookeeper.kdc import REALM, Kdc
 from e2e.compat.zookeeper.programs.shells import ZKCLI, output_of
 from e2e.compat.zookeeper.programs.workspace import Workspace
 from e2e.support.zookeeper.fixture import ListenerTest
-from e2e.support.zookeeper.kdc import REALM, Kdc
 from e2e.support.zookeeper.reference import JAVA, Reference, debian_class_path
 from e2e.support.zookeeper.wire import Error, Op, buf, create_body, read_body
 
