@@ -46,6 +46,7 @@ LEFT_OUT = (
     "TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange",  # needs a new thread to start before the server replies
     "TestCuratorCache#testUpdateWhenNotCachingData",  # may update a node before the cache has read it
     "TestTreeCache#testKilledSession",  # the client may close the session whose expiry it only simulates
+    "TestDistributedQueue#testCustomExecutor",  # the cached list of items may still have one that the client has just consumed
     "TestSharedCount#testDisconnectReconnectEventDoesNotFireValueWatcher",  # counts events while the recipe rereads its value
     "TestWatchesBuilder#testRemoveLocalWatch(InBackground)?",  # wait for one change of state, which may be a late CONNECTED
 )
