@@ -5,7 +5,7 @@
 // An endpoint that does not answer (UNAVAILABLE) is left for the next one in the list. Calls are
 // then tried again, once per endpoint. Writes, of which nobody knows whether they were applied when
 // their answer is lost, go under a request id, so that a repetition gets the first one's result and
-// is never done twice (request-identity.md); they are tried again after DEADLINE_EXCEEDED,
+// is never done twice (api.md); they are tried again after DEADLINE_EXCEEDED,
 // too. Errors are the server's own: the same canonical code, and etcd's text as the message.
 // UNAVAILABLE and DEADLINE_EXCEEDED leave open whether a write was or will be applied.
 #pragma once

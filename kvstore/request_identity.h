@@ -1,5 +1,5 @@
 // The id that a client may give a write, so that it can send the write again without its being done
-// twice (request-identity.md): what an id looks like, how requests under one id are told
+// twice (api.md): what an id looks like, how requests under one id are told
 // apart, and the errors that only such requests meet. Pure functions, any lane.
 #pragma once
 

@@ -1,5 +1,5 @@
 // The results of the newest writes that came with a request id (request_identity.h): a write that
-// comes again gets the result of the first one and changes nothing (request-identity.md).
+// comes again gets the result of the first one and changes nothing (api.md).
 // Replicated: entries in the order of the log decide what is in it and what has gone, with no
 // clock, so all members agree. Rows are written in one batch with what their entry has changed;
 // what is kept in memory is bounded by a drain and some read ahead, and nothing is loaded at start.

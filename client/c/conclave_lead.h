@@ -1,6 +1,6 @@
 // Leader election on Conclave or etcd, for C99 and C++ on Linux. Compile with -pthread. A child
 // process, `conclavectl candidate`, talks to the cluster, and a thread answers the child.
-// The public functions are at the end. See docs/guides/elections-any-language.md.
+// The public functions are at the end. See docs/guides/elections.md.
 //
 // Call new, campaign, resign and free from one thread at a time, and the rest from any thread.
 // No function is safe under pthread_cancel. After fork, the new process's copy never leads.
@@ -55,7 +55,7 @@ typedef struct conclave_lead_options {
   const char* program;  // by default the variable CONCLAVECTL, or else conclavectl in PATH
 } conclave_lead_options;
 
-// ---- The implementation of docs/reference/election-protocol.md. Names with cvl_ are private. ----
+// ---- The implementation of docs/reference/api.md. Names with cvl_ are private. ----
 
 #ifdef __cplusplus
 #define CVL_CAST(type, value) static_cast<type>(value)

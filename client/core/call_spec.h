@@ -14,7 +14,7 @@ enum class Repeat {
   // As often as it takes: it reads, or it does the same however often it is done.
   kFreely,
   // After an attempt that may have been done only if the cluster keeps the results of requests
-  // (docs/reference/request-identity.md).
+  // (docs/reference/api.md).
   kByIdentity,
   // Only if no attempt can have been done.
   kNever,

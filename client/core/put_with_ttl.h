@@ -1,5 +1,5 @@
 // Client::PutWithTtl, which reuses a key's lease when the key is written again with the same TTL
-// (docs/reference/leases.md). Lane only.
+// (docs/internals/leases.md). Lane only.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Where a configuration lies in the store. configuration.md describes the keys for programs in
-// any language. Pure functions, any thread.
+// Where a configuration lies in the store. configuration-formats.md describes the keys for programs
+// in any language. Pure functions, any thread.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // Writes that are not idempotent, each under a request id of its own: sent again, through any
 // member, until an answer comes, and at times once more after it. Each must take effect exactly
-// once (request-identity.md). Where the table of results is small, so that it lets go of
+// once (api.md). Where the table of results is small, so that it lets go of
 // results all the time, every write is sent once: what it promises is then too little to retry by.
 #include <fmt/format.h>
 

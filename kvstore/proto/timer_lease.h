@@ -1,5 +1,5 @@
 // A timer lease only measures time, and is not expected to be renewed. The leader checkpoints it
-// often, so that a leader change hardly extends it (docs/reference/leases.md). The ID marks it,
+// often, so that a leader change hardly extends it (docs/reference/api.md). The ID marks it,
 // which needs no change to etcd's API or to the log. Pure functions.
 #pragma once
 

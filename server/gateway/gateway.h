@@ -1,4 +1,4 @@
-// etcd's JSON gateway: every method of the dispatch table by plain HTTP, as gateway.md shows
+// etcd's JSON gateway: every method of the dispatch table by plain HTTP, as api.md shows
 // it. What comes in is a Call like those of gRPC, so it passes the same admission.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The lines of the election protocol (docs/reference/election-protocol.md) on the standard input
+// The lines of the election protocol (docs/reference/api.md) on the standard input
 // and output. Only Flush blocks, so a service that does not read cannot delay a deadline. One
 // thread.
 #pragma once

@@ -1,5 +1,5 @@
 // Mustache templates for configuration files, with conditions and filters. Only filters escape, and
-// a variable that has no printable value is an error. configuration-render.md describes the syntax
+// a variable that has no printable value is an error. configuration-formats.md describes the syntax
 // and the limits. Any thread.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Validates values with a JSON Schema of draft 4, 6, 7, 2019-09 or 2020-12, as
-// docs/guides/configuration-schemas.md describes. Immutable, any thread.
+// docs/reference/configuration-formats.md describes. Immutable, any thread.
 //
 // 1.0 equals 1 and is an integer; decimals count as they are written, so 0.07 is a multiple of
 // 0.01. Lengths are in characters. Patterns are JavaScript's.

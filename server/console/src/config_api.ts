@@ -1,4 +1,4 @@
-// The member's calls for configurations (docs/reference/configuration-api.md). The member validates and publishes with the code that
+// The member's calls for configurations (docs/reference/configuration-formats.md). The member validates and publishes with the code that
 // `conclavectl config` uses. This file only fills in the fields that JSON leaves out, and converts numbers.
 import { call } from "./api";
 import type { Changes, Documents, Labels } from "./config_input";

@@ -23,7 +23,7 @@ const QUICK_BYTES = 16 << 20;
 const EXPORT_BYTES_MAX = 512 << 20;
 /** Deleting this many keys requires typing the prefix. */
 const MANY_KEYS = 100;
-/** The member rejects a transaction that compares more keys (docs/reference/ranges.md). */
+/** The member rejects a transaction that compares more keys (docs/reference/limits.md). */
 const DELETE_KEYS_MAX = 100_000;
 
 export function KeyFolder({ prefix, onClose }: { prefix: Bytes; onClose: () => void }): JSX.Element {

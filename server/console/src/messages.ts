@@ -1,4 +1,4 @@
-// The messages of the JSON gateway that the console uses (docs/reference/gateway.md). Numbers of 64 bits are text, bytes are base64, and
+// The messages of the JSON gateway that the console uses (docs/reference/api.md). Numbers of 64 bits are text, bytes are base64, and
 // what is 0, false or empty is left out.
 export interface Header {
   cluster_id?: string;

@@ -7,17 +7,24 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import subprocess
 import tempfile
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster, wait_until
-from e2e import REPOSITORY
+from e2e.client.config import pages
 from e2e.support.settings import BIN, CTL, SERVER
 from e2e.support.tool import Tool
 
-GUIDE = REPOSITORY / "docs/guides/configuration-from-git.md"
+# Commands that the guide only mentions. They continue from its examples.
+AFTER_THE_GUIDE = """
+conclavectl config validate settings/search@eu.json
+conclavectl config validate settings/payments/refunds.yaml --offline
+conclavectl config delete search@eu -m "same limit everywhere"
+conclavectl config delete search -m "service retired"
+conclavectl config history search
+conclavectl config rollback search -m "still needed"
+"""
 
 
 class StoreTest(unittest.TestCase):
@@ -62,12 +69,12 @@ class ApplyTest(StoreTest):
         return self.config("apply", str(self.folder / "git"), *words, **options)
 
     def test_the_commands_of_the_guide_work(self):
-        script = "".join(re.findall(r"^```sh\n(.*?)^```$", GUIDE.read_text(), re.DOTALL | re.M))
+        script = pages.commands(pages.GUIDE, "Configuration from git", "Permissions") + AFTER_THE_GUIDE
         path = f"{BIN}:{os.environ['PATH']}"
         done = subprocess.run(["bash", "-ec", script], cwd=self.folder, env=self.tool.environment | {"PATH": path}, text=True,
                               capture_output=True, timeout=HANG_LIMIT_S, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertEqual(self.listed(), {"checkout": (4, []), "payments/refunds.yaml": (1, [])})
+        self.assertEqual(self.listed(), {"search": (5, ["canary"]), "payments/refunds.yaml": (1, [])})
 
     def test_publishes_a_folder_once_and_names_skipped_files(self):
         self.file("git/app.json", {"n": 1})

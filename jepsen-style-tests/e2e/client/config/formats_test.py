@@ -10,11 +10,9 @@ import tempfile
 import dotenv
 
 from cluster import HANG_LIMIT_S, Binary, Cluster
-from e2e import REPOSITORY
+from e2e.client.config import pages
 from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
-
-GUIDE = REPOSITORY / "docs/reference/configuration-formats.md"
 
 
 def value(tool, name, *words):
@@ -22,13 +20,15 @@ def value(tool, name, *words):
 
 
 def guide_works_on_an_empty_store(tool):
-    script = "".join(re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.S))
+    script = pages.commands(pages.REFERENCE, "Formats", "Templates")
     script = f'conclavectl() {{ "$PROGRAM" "$@"; }}\n{script}'
     done = subprocess.run(["bash", "-e", "-c", script], cwd=tool.folder, text=True, capture_output=True, check=False,
                           env=tool.environment | {"PROGRAM": os.path.abspath(tool.program)}, timeout=HANG_LIMIT_S)
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.findall(r"^\d+$", done.stdout, re.M) == ["5433", "2", "20"], done.stdout
     assert value(tool, "app.toml", "/db", "--layers", "eu") == {"host": "10", "port": "auto", "replicas": ["beta", "gamma"]}
+    tool.run("config", "publish", tool.file("client.json", '{\n  "retries": 3, // per request\n}\n'), "--format", "jsonc")
+    assert value(tool, "client") == {"retries": 3}
 
 
 def set_keeps_comments_and_types(tool):

@@ -3,16 +3,13 @@
 import concurrent.futures
 import json
 import pathlib
-import re
 import subprocess
 import tempfile
 
 from cluster import HANG_LIMIT_S, Authority, Binary, Cluster, Tls, wait_until
-from e2e import REPOSITORY
+from e2e.client.config import pages
 from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
-
-GUIDE = REPOSITORY / "docs/reference/configuration-api.md"
 
 
 def post(member, path, request, **headers):
@@ -33,11 +30,16 @@ def call(member, method, request, status=200, **headers):
 
 
 def the_guide_works(cluster, tool):
-    script = "".join(re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.DOTALL))
+    script = pages.commands(pages.REFERENCE, "HTTP API")
     assert script.count("curl ") >= 5
     script = script.replace("127.0.0.1:2379", cluster.endpoints[0]).replace("curl ", "curl -sS --fail-with-body --noproxy '*' ")
     subprocess.run(["bash", "-e", "-c", script], check=True, timeout=HANG_LIMIT_S, stdout=subprocess.DEVNULL)
     assert json.loads(tool.run("config", "get", "checkout", "--layers", "eu")) == {"currency": "EUR", "per_second": 20}
+    assert call(cluster.members[0], "history", {"name": "checkout", "skip_documents": True})["versions"][0]["abandoned"]
+    assert call(cluster.members[0], "check", {"name": "checkout", "document": '{"port": 80,}', "schema": "{}"})["faults"]
+    masked = call(cluster.members[0], "mask", {"schema": '{"properties": {"pin": {"writeOnly": true}}}',
+                                               "after": {"door": "pin=4711"}, "after_format": "env"})
+    assert "4711" not in masked["after"]["door"], masked
 
 
 def mistakes_are_rejected(cluster):

@@ -90,7 +90,7 @@ def pages(tool: Tool, examples: str) -> None:
         arguments = [str(tool.folder / "cache")] if program == "config_snippets" else []
         subprocess.run([f"{examples}/{program}", tool.endpoints, *arguments], check=True, stdout=subprocess.DEVNULL, timeout=HANG_LIMIT_S,
                        env=os.environ | {"CONCLAVECTL": CTL})
-    page = (REPOSITORY / "docs/reference/configuration-keys.md").read_text()
+    page = (REPOSITORY / "docs/reference/configuration-formats.md").read_text()
     code = re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.M)
     assert len(code) == 1 and code[0].count("\n") <= 50
     module: dict[str, Any] = {}

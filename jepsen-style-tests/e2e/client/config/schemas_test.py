@@ -3,25 +3,24 @@
 import json
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import tempfile
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster
-from e2e import REPOSITORY
+from e2e.client.config import pages
 from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
 
-GUIDE = REPOSITORY / "docs/guides/configuration-schemas.md"
-
 
 def guide(tool):
-    script = 'conclavectl() { "$TOOL" "$@"; }\n' + "".join(re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.S))
+    examples = pages.commands(pages.GUIDE, "Schemas") + pages.commands(pages.REFERENCE, "JSON Schema")
+    script = 'conclavectl() { "$TOOL" "$@"; }\n' + examples
     subprocess.run(["bash", "-ec", script], cwd=tool.folder, env=tool.environment | {"TOOL": os.path.abspath(tool.program)},
                    stdout=subprocess.DEVNULL, check=True, timeout=HANG_LIMIT_S)
-    [error] = re.findall(r"```text\n(.*?)\n```", GUIDE.read_text(), re.S)
-    assert error in tool.run("config", "publish", tool.file("checkout.json", {"per_secnod": 1}), status=3)
+    tool.run("config", "publish", tool.file("checkout.json", {"per_second": 20}))
+    [error] = pages.blocks(pages.GUIDE, "Schemas", "text")
+    assert error.strip() in tool.run("config", "publish", tool.file("checkout.json", {"per_secnod": 1}), status=3)
     assert "must be at most 65535" in tool.run("config", "publish", tool.file("proxy.json", {"port": 70000}), status=3)
 
 

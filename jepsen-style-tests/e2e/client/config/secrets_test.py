@@ -6,7 +6,7 @@ import re
 import tempfile
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
-from e2e import REPOSITORY
+from e2e.client.config import pages
 from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
 
@@ -60,7 +60,7 @@ def diffs_are_masked(tool):
 
 
 def the_guide_shows_the_real_diff(tool):
-    [shown] = re.findall(r"```diff\n(.*?)```", (REPOSITORY / "docs/guides/configuration-schemas.md").read_text(), re.DOTALL)
+    [shown] = pages.blocks(pages.GUIDE, "Schemas", "diff")
     tool.run("config", "schema", "db.yaml", tool.file("schema.json", SCHEMA))
     for password in ("hunter1", "hunter2"):
         tool.run("config", "publish", tool.file("db.yaml", f"user: shop\npassword: {password}\n"))
