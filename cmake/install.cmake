@@ -1,4 +1,4 @@
-# What `cmake --install` puts where, in four components: server, tools, library (the shared one) and development. docs/operations/installing.md
+# What `cmake --install` puts where, in four components: server, tools, library (the shared one) and development. docs/operations/production.md
 # tells how they are used, cmake/packages.cmake makes Debian packages of them.
 
 # Where Debian's linker, pkg-config and CMake look, under /usr and /usr/local alike.

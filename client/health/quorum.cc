@@ -11,12 +11,11 @@ std::string LostQuorumRemedy(const Cluster& cluster) {
   const std::string start =
       "Start the stopped members with their existing data directories, or repair the network. "
       "Only if they are lost for good, ";
-  if (!cluster.uses_join) return start + "see \"The quorum is lost\" in disaster-recovery.md.";
+  if (!cluster.uses_join) return start + "see \"The quorum is lost\" in backup.md.";
   return fmt::format(
       "{}restart one survivor with {} describes. That can lose acknowledged writes.", start,
-      *cluster.uses_join
-          ? "`--recover`, as \"The quorum is lost\" in disaster-recovery.md"
-          : "`--force-new-cluster`, as \"Force a new cluster\" in static-clusters.md");
+      *cluster.uses_join ? "`--recover`, as \"The quorum is lost\" in backup.md"
+                         : "`--force-new-cluster`, as \"Force a new cluster\" in backup.md");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-# docs/operations/helm.md explains these values, and values.schema.json checks them.
+# docs/operations/kubernetes.md explains these values, and values.schema.json checks them.
 
 # The number of voting members, from 1 to 9. Change it with `helm upgrade`, which resizes the cluster first.
 size: 3

@@ -45,7 +45,7 @@ struct Policy {
   Access access = Access::kRoot;
   bool learner = false;  // is served by a learner (etcd-v3-behaviour.md section 9.5)
   // Is served by a member whose state is known to be wrong: what tells people of it, and what helps
-  // them to get it out of the way (docs/operations/integrity.md).
+  // them to get it out of the way (docs/internals/integrity.md).
   bool fenced = false;
   bool leaderless = false;  // is served without a leader though the client asks for one
   // The request changes keys or leases, so a CORRUPT alarm rejects it.
@@ -210,7 +210,7 @@ bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& p
 bool CheckNotFenced(const ApiContext& context, const CallRef& call);
 
 // False, with the call ended by ResourceExhausted, if its user, certificate, address or method has
-// asked for too much lately (docs/operations/limits.md).
+// asked for too much lately (docs/operations/security.md).
 bool CheckRate(const ApiContext& context, const CallRef& call, std::string_view method,
                size_t bytes);
 // Counts a message of an open stream against the rate limits. Returns ResourceExhausted if it is

@@ -1,5 +1,5 @@
 // Who did what to which keys, and what came of it: one JSON object a line, in a file or in the
-// journal (docs/operations/audit.md). On any lane; writes on a thread of its own.
+// journal (docs/operations/security.md). On any lane; writes on a thread of its own.
 //
 // A call copies what its line needs, a hundred bytes or so, and never waits. Between the callers
 // and the thread is a queue with a bound: when the output is slow or full, the oldest lines are

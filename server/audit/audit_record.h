@@ -12,7 +12,7 @@
 
 namespace conclave::server {
 
-// The fields of a line (docs/operations/audit.md).
+// The fields of a line (docs/operations/security.md).
 enum class AuditField : uint8_t {
   kTime,  // milliseconds since 1970
   kUser,

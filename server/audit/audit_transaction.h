@@ -1,5 +1,5 @@
 // The audit log's description of a transaction: the branch that ran, and its operations, including
-// those of nested transactions (docs/operations/audit.md). Any thread.
+// those of nested transactions (docs/operations/security.md). Any thread.
 #pragma once
 
 #include <cstddef>

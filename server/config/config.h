@@ -76,7 +76,7 @@ struct ServerConfig {
   int64_t max_replicas = 8;
   std::string recover;
 
-  // ---- Security: TLS of clients and monitoring, of members, and of both (tls.md). ----
+  // ---- Security: TLS of clients and monitoring, of members, and of both (security.md). ----
   std::string certs_dir;  // ours
   std::string cert_file;
   std::string key_file;

@@ -60,7 +60,7 @@ Check CheckCertificates(const ClusterFacts& facts) {
       if (when.empty()) continue;
       AddFinding(check, left <= 0 ? health::kDanger : health::kNotice, member.name,
                  fmt::format("The {} certificate of {} {}.", certificate.use(), member.name, when),
-                 "Renew it, as \"Certificate expiry\" in tls.md describes.");
+                 "Renew it, as \"Certificate expiry\" in security.md describes.");
     }
   }
   AddExpiringClients(facts, check);

@@ -1,4 +1,4 @@
-// What the file of --rate-limits-file says (limits.md), and how it is read. Plain values and a
+// What the file of --rate-limits-file says (security.md), and how it is read. Plain values and a
 // pure function, any lane.
 #pragma once
 

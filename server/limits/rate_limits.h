@@ -1,5 +1,5 @@
 // How much clients may ask for: requests and bytes, in several periods of time at once. The rules
-// come from a file (limits.md) and may change at any time. On one lane; has no clock.
+// come from a file (security.md) and may change at any time. On one lane; has no clock.
 //
 // Memory is bounded: at most 10,000 sources are counted for a rule, fewer if the rules have many
 // quotas, and those that have been idle for long enough are forgotten. While there is no room, new

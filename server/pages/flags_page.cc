@@ -19,7 +19,7 @@ constexpr std::string_view kBegin =
     "empty if etcd behaves the same.\n"
     "You can set a flag on the command line, in an `ETCD_*` environment variable or in a "
     "configuration file:\n"
-    "see [starting a cluster](../operations/starting.md).\n\n"
+    "see [starting a cluster](../operations/production.md).\n\n"
     "This page is generated from the server's flag table. To regenerate it, run:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
 

@@ -1,4 +1,4 @@
-# Prometheus alerts for Conclave. See docs/operations/monitoring.md. The labels job, namespace and cluster tell clusters apart.
+# Prometheus alerts for Conclave. See docs/operations/troubleshooting.md. The labels job, namespace and cluster tell clusters apart.
 # Rules on series that etcd also exports match conclave_version, so that they do not fire for etcd.
 groups:
   - name: conclave-availability
@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ or $labels.cluster $labels.job }} has no leader, so writes and linearizable reads fail"
-          description: "Start or reconnect a majority of the voters. conclavectl doctor names them (docs/operations/disaster-recovery.md)."
+          description: "Start or reconnect a majority of the voters. conclavectl doctor names them (docs/operations/backup.md)."
 
       - alert: ConclaveMemberDown
         expr: >-
@@ -74,7 +74,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is neither a member nor a usable spare"
-          description: "Its log and /readyz give the reason, such as outdated TLS files (docs/operations/forming.md)."
+          description: "Its log and /readyz give the reason, such as outdated TLS files (docs/operations/membership.md)."
 
   # Only members with --listen-zookeeper-urls have these series. ConclaveNoQuorum covers a cluster without a leader.
   - name: conclave-zookeeper
@@ -115,7 +115,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is quarantined: its state has diverged or is missing"
-          description: "It normally gets the leader's state within seconds. Check its log for the cause of the delay (docs/operations/integrity.md)."
+          description: "It normally gets the leader's state within seconds. Check its log for the cause of the delay (docs/operations/troubleshooting.md)."
 
       - alert: ConclaveStatesDiffer
         expr: increase(conclave_divergences_found_total[1h]) > 0
@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot catch up: its snapshot transfers keep failing"
-          description: "Usually its disk has no space for a second copy of the store (docs/operations/disks.md)."
+          description: "Usually its disk has no space for a second copy of the store (docs/operations/troubleshooting.md)."
 
       - alert: ConclaveRangesRefused
         expr: rate(conclave_ranges_refused_total[5m]) > 0
@@ -138,7 +138,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects large ranges because their memory budget is exhausted"
-          description: "Find the clients that list all keys, or raise --range-memory-bytes (docs/operations/limits.md)."
+          description: "Find the clients that list all keys, or raise --range-memory-bytes (docs/reference/limits.md)."
 
       - alert: ConclaveQuotaNearlyReached
         expr: >-
@@ -182,7 +182,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "New connections fail after that. Renew it (docs/operations/tls.md#certificate-expiry)."
+          description: "New connections fail after that. Renew it (docs/operations/security.md#certificate-expiry)."
 
       - alert: ConclaveCertificateReloadFailed
         expr: conclave_tls_reload_failed == 1

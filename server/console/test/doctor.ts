@@ -16,7 +16,7 @@ export async function showsFindings(browser: Browser): Promise<void> {
   await order("kill 2");
   await see(page.getByRole("row", { name: /^quorum Critical/i }), "m0 reaches 1 of 3 voting members");
   const phone = await openPage(browser, 0, "#/doctor", { width: 400, height: 900, dark: true });
-  await see(phone, "static-clusters.md");
+  await see(phone, "backup.md");
   await screenshot(phone, "test-doctor-phone");
   await order("kill 0");
   await see(page, "The checks could not run");

@@ -26,7 +26,7 @@ from e2e.support.settings import FAULTS_LIBRARY, SERVER
 from e2e.support.shell import Shell, code_blocks
 
 DAY = 24 * 3600
-PAGE = pathlib.Path(__file__).parents[4] / "docs/operations/certificates.md"
+PAGE = pathlib.Path(__file__).parents[4] / "docs/operations/security.md"
 KEY = {"key": "aw=="}
 
 

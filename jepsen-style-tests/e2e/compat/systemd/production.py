@@ -1,4 +1,4 @@
-"""Follows production.md and monitoring.md with the Debian packages, real systemd and Debian's Prometheus. Needs root.
+"""Follows production.md and troubleshooting.md with the Debian packages, real systemd and Debian's Prometheus. Needs root.
 
 The alerting rules run unchanged, so most of the time is spent waiting for them.
 """
@@ -95,7 +95,7 @@ def monitor(site: Site) -> None:
     shutil.copytree(f"{site.members[0].root}{RULES}", f"{admin.root}{RULES}")
     admin.write("root/cases.yml", promtool_cases(RULES))
     admin.run("promtool test rules cases.yml")
-    page = (REPOSITORY / "docs/operations/monitoring.md").read_text(encoding="utf-8")
+    page = (REPOSITORY / "docs/operations/troubleshooting.md").read_text(encoding="utf-8")
     path, settings = re.findall(r"```yaml\n# (/etc/prometheus/\S+)\n(.*?)```", page, re.DOTALL)[0]
     admin.write(path, settings)
     admin.run(f"{AGENT}; systemctl start prometheus")
@@ -126,7 +126,7 @@ def revoke_a_client(site: Site) -> None:
     site.admin.run("conclavectl cert revoke app")
     for machine in site.members:
         site.copy_member_folder(machine)
-        machine.run(*blocks("certificates.md", "Update the members"))
+        machine.run(*blocks("security.md", "Update the members"))
     site.admin.failure_of("conclavectl --certs-dir certs/clients/app get orders/1")
     first = site.members[0]
     first.wait_for("journalctl -u conclave -p warning | grep 'it is revoked'")
