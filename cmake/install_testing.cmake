@@ -1,4 +1,4 @@
-# conclave-chaos and conclave-cluster (docs/guides/chaos.md): launchers in bin, and below lib/conclave what they start and their Python
+# conclave-chaos and conclave-cluster (docs/guides/testing-your-service.md): launchers in bin, and below lib/conclave what they start and their Python
 # modules, which no other program shall find. The build folder gets launchers too. Component: testing.
 
 if(NOT TARGET conclave-chaos-clients OR NOT CONCLAVE_PYTHON)

@@ -5,7 +5,7 @@
             lead.put("jobs/cursor", do_some_work())
             lead.wait(1)
 
-All times are in seconds. See docs/guides/elections-any-language.md.
+All times are in seconds. See docs/guides/elections.md.
 """
 
 from ._candidate import Candidate, lead

@@ -6,7 +6,7 @@
                 trial.wait(2)
             trial.check("three members", len(cluster.members) == 3)
 
-docs/guides/chaos.md explains it to users.
+docs/guides/testing-your-service.md explains it to users.
 """
 
 import argparse

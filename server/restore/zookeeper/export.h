@@ -1,5 +1,5 @@
 // Converts the tree in a snapshot file to a data directory that ZooKeeper starts from
-// (docs/reference/zookeeper-import.md). The same input gives the same bytes. The nodes are sorted
+// (docs/guides/zookeeper.md). The same input gives the same bytes. The nodes are sorted
 // on disk. Memory holds only the distinct ACLs and the parents of ephemeral nodes. Blocks.
 #pragma once
 

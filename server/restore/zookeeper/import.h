@@ -1,5 +1,5 @@
 // Converts the files of a stopped ZooKeeper server to a snapshot file that holds the same tree
-// (docs/reference/zookeeper-import.md). The same input gives the same bytes. Blocks.
+// (docs/guides/zookeeper.md). The same input gives the same bytes. Blocks.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // Converts the zoo.cfg of one ZooKeeper server to a file for the server's --config-file
-// (docs/reference/zookeeper-import.md). It reads files only through the given function.
+// (docs/guides/zookeeper.md). It reads files only through the given function.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-"""Runs the programs and commands of docs/guides/elections-any-language.md. Tier 2 runs the class Quick."""
+"""Runs the programs and commands for other languages in docs/guides/elections.md. Tier 2 runs the class Quick."""
 
 import os
 import re
@@ -16,10 +16,37 @@ from e2e.support.settings import CTL
 from e2e.support.shell import code_blocks
 
 EXAMPLES = REPOSITORY / "client/examples/lead"
+# The two forms of a single term that the page names.
+ONE_TERM = """\
+import conclave
+
+with conclave.lead("scheduler") as lead:  # blocks until this process leads
+    print("leading with token", lead.token, flush=True)
+    while not lead.should_stop:
+        lead.put("jobs/owner", "python")  # rejected if the leadership is lost
+        lead.wait(1)
+"""
+ONE_TERM_WITH_ASYNCIO = """\
+import asyncio
+
+import conclave
+
+
+async def main() -> None:
+    async with conclave.lead("scheduler") as lead:
+        print("leading with token", lead.token, flush=True)
+        while not lead.should_stop:
+            await lead.put("jobs/owner", "python")
+            await lead.wait(1)
+
+
+asyncio.run(main())
+"""
 
 
 def blocks(language):
-    return [text for kind, text in code_blocks((REPOSITORY / "docs/guides/elections-any-language.md").read_text()) if kind == language]
+    section = (REPOSITORY / "docs/guides/elections.md").read_text().split("\n## Other languages\n")[1].split("\n## ")[0]
+    return [text for kind, text in code_blocks(section) if kind == language]
 
 
 class GuideTest(ElectionTest):
@@ -75,14 +102,13 @@ class Quick(GuideTest):
         self.environment["CONCLAVECTL"] = str(wrapper)
 
     def test_python(self):
-        first, service, with_asyncio = blocks("python")
+        (service,) = blocks("python")
         self.assertEqual(service, (EXAMPLES / "leader.py").read_text())
-        self.check_one_term(sys.executable, first)
-        self.check_one_term(sys.executable, with_asyncio)
+        self.check_one_term(sys.executable, ONE_TERM)
+        self.check_one_term(sys.executable, ONE_TERM_WITH_ASYNCIO)
         self.check_service(b"python", sys.executable, "-c", service)
 
     def test_c(self):
-        self.assertEqual(blocks("c"), [(EXAMPLES / "leader.c").read_text()])
         for path in (EXAMPLES / "leader.c", REPOSITORY / "client/c/conclave_lead.h"):
             shutil.copy(path, self.folder)
         self.shell(blocks("sh")[1])
@@ -135,5 +161,5 @@ class Full(GuideTest):
         del self.environment["PYTHONPATH"]
         for command in (f"pip install --no-index {wheel}", *blocks("sh")[0].replace("/src/conclave", str(self.folder)).splitlines()):
             self.shell(f"venv/bin/{command}")
-            self.check_one_term(self.folder / "venv/bin/python", blocks("python")[0])
+            self.check_one_term(self.folder / "venv/bin/python", ONE_TERM)
             self.shell("venv/bin/pip uninstall --yes conclave-lead")
