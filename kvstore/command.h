@@ -40,7 +40,7 @@ enum class CommandKind : uint8_t {
   kLeaseCheckpoint = 13,  // etcdserverpb.LeaseCheckpointRequest, from the leader itself
   kQuotaAlarm = 14,       // etcdserverpb.AlarmRequest, ACTIVATE; its member will lift it
   kDivergenceAlarm =
-      15,  // etcdserverpb.AlarmRequest of CORRUPT, from the leader (docs/operations/integrity.md)
+      15,  // etcdserverpb.AlarmRequest of CORRUPT, from the leader (docs/internals/integrity.md)
   // Only once every member understands it: one that does not ends when it applies it.
   kAuth = 16,  // conclavepb.AuthChange
   // Likewise. Has no request; see AuthStore::Upgrade.

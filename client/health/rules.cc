@@ -12,7 +12,7 @@
 namespace conclave::health {
 namespace {
 
-// docs/operations/doctor.md lists these limits.
+// docs/operations/troubleshooting.md lists these limits.
 constexpr uint64_t kLagEntriesMax =
     5000;  // etcd rejects requests at a member that is this far back
 constexpr int64_t kQuotaWarningPercent = 80;

@@ -131,7 +131,7 @@ TEST_F(LevelDbFullDiskTest, TheEndOfTheProcessWaitsForNothing) {
   EXPECT_EQ(engine_->Get("unflushed"), std::nullopt);
 }
 
-// What the buffers hold is not lost, and what does not fit waits (docs/operations/disks.md).
+// What the buffers hold is not lost, and what does not fit waits (docs/internals/storage.md).
 TEST_F(LevelDbFullDiskTest, AWriteWaitsOnceTheBuffersAreFull) {
   Open(Small(/*waits_for_space=*/true));
   full_ = true;

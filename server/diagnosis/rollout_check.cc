@@ -11,7 +11,7 @@
 namespace conclave::server::diagnosis {
 namespace {
 
-// docs/operations/doctor.md lists these limits.
+// docs/operations/troubleshooting.md lists these limits.
 constexpr int64_t kControllerStartSeconds = 10;
 constexpr int64_t kOverdueSeconds = 60;
 constexpr int64_t kRolloutFindingsMax = 20;

@@ -1,5 +1,5 @@
 // Decides from the other members' responses whether a process may act as the member whose data it
-// has (docs/operations/forming.md, "Moved and copied machines"). Pure functions.
+// has (docs/operations/membership.md, "Moved and copied machines"). Pure functions.
 #pragma once
 
 #include <cstdint>

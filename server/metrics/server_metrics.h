@@ -45,7 +45,7 @@ struct ServerReading {
   uint64_t voters_connected = 0;
   uint64_t spares = 0;
   uint64_t blocked_nodes = 0;
-  // Divergence (docs/operations/integrity.md).
+  // Divergence (docs/internals/integrity.md).
   bool fenced = false;
   uint64_t divergences_found = 0;
   uint64_t corruptions = 0;

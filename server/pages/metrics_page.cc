@@ -22,8 +22,8 @@ constexpr std::string_view kBegin =
     "# Metrics\n\n"
     "This page lists the Prometheus metrics at `/metrics`, on the client URLs and on "
     "`--listen-metrics-urls`.\n"
-    "See [monitoring](../operations/monitoring.md) for the dashboard, the alerts and the meaning "
-    "of etcd's metrics in Conclave.\n\n"
+    "See [monitoring](../operations/troubleshooting.md#monitoring) for the dashboard, the alerts "
+    "and the health checks.\n\n"
     "This page is generated from the server's metric definitions. To regenerate it, run:\n\n"
     "    CONCLAVE_UPDATE_PAGES=1 build/release/bin/pages_test\n";
 

@@ -1,5 +1,5 @@
 // Whole members, one of which comes to another state than the log says: who is named, what that one
-// still does, and how it is made good again (docs/operations/integrity.md).
+// still does, and how it is made good again (docs/internals/integrity.md).
 #include "server/stages/integrity_stage.h"
 
 #include <gtest/gtest.h>

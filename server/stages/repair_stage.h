@@ -1,4 +1,4 @@
-// Keeps the files of a member's store free of corruption (docs/operations/integrity.md). It paces
+// Keeps the files of a member's store free of corruption (docs/internals/integrity.md). It paces
 // the scrubber, sends peers the values that they have lost, and has the store replaced if it cannot
 // be repaired and the leader's is readable. Owned by Node, on the main event loop.
 #pragma once

@@ -97,7 +97,7 @@ class SnapshotSource {
     Instant used;
     std::shared_ptr<View> view;  // null once the member holds the state, and needs but the log
     // The member's log has been further from the start: it replaces a state that is wrong
-    // (docs/operations/integrity.md), and how far its log is says nothing of what it has fetched.
+    // (docs/internals/integrity.md), and how far its log is says nothing of what it has fetched.
     bool log_is_there = false;
     bool reading = false;              // a chunk, or about to
     std::optional<Question> question;  // not answered yet

@@ -11,7 +11,7 @@
 namespace conclave::ctl {
 
 inline constexpr char kWaitingNodeAdvice[] =
-    "\"Why a node waits\" in forming.md has the remedy for each reason.";
+    "\"Why a node waits\" in membership.md has the remedy for each reason.";
 
 struct ErrorText {
   std::string cause;

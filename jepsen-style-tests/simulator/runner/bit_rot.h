@@ -1,4 +1,4 @@
-// The drill for corrupt files (docs/operations/integrity.md), in a healthy cluster on LevelDB. One
+// The drill for corrupt files (docs/internals/integrity.md), in a healthy cluster on LevelDB. One
 // bit flips on every voter, each in another value, and the first copy that each voter fetches is
 // wrong. Failures are reported to the world as "scrub: ...". One thread.
 #pragma once

@@ -1,4 +1,4 @@
-// The drill that proves docs/operations/integrity.md in a healthy cluster: one member applies a put
+// The drill that proves docs/internals/integrity.md in a healthy cluster: one member applies a put
 // with another value. It must be fenced in time and serve nothing until its state is that of the
 // others again. What goes wrong is reported to the world as "integrity: ...". Events of the world's
 // scheduler; destroyed before the world.

@@ -356,7 +356,7 @@ class Run {
 
   // In a healthy cluster one member's state goes wrong, and is made good again. Not where watchers
   // of all keys would be told of the wrong value before the member is fenced: nothing can be done
-  // about that (docs/operations/integrity.md).
+  // about that (docs/internals/integrity.md).
   bool WrongState() {
     const raft::CoreConfig& core = swarm_.world.member.node.core;
     if (!swarm_.divergence || IsWatched()) return true;

@@ -1,4 +1,4 @@
-"""Runs the commands of production.md, static-clusters.md, upgrading.md, disaster-recovery.md and backup.md in docs/operations.
+"""Runs the commands of production.md, membership.md, upgrading.md and backup.md in docs/operations.
 
 The machines are simulated (machines.py), and an upgrade restarts the same program. Run the test as root to check file ownership too.
 
@@ -26,11 +26,7 @@ def production(heading: str) -> str:
 
 
 def recovery(heading: str) -> str:
-    return blocks("disaster-recovery.md", heading)[0]
-
-
-def static(heading: str) -> str:
-    return blocks("static-clusters.md", heading)[0]
+    return blocks("backup.md", heading)[0]
 
 
 def header(machine: Machine) -> dict:
@@ -68,13 +64,13 @@ def a_single_member_is_restored(site: Site) -> None:
     with site.machines(1) as (machine,):
         machine.run("systemctl start conclave\nconclavectl put orders/1 paid")
         machine.run(blocks("backup.md", "Save a snapshot")[0] + "conclavectl del orders/1")
-        machine.run(recovery("Restore from a backup") + static("A single member"))
+        machine.run(recovery("Restore from a backup") + recovery("Restore a single member"))
         assert machine.run(ALL_ORDERS) == "orders/1\npaid\n"
         assert f"--peer-urls={machine.peer_url}" in machine.log(), machine.log()
 
 
 def a_restore_one_level_too_high_is_noticed(site: Site) -> None:
-    wrong = static("A single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
+    wrong = recovery("Restore a single member").replace(DATA_DIR, STATE_DIR).replace("systemctl start", "systemctl start --no-block")
     with site.machines(1) as (machine,):
         machine.run(wrong)
         expect_exit(machine, "cannot start an empty cluster")
@@ -164,7 +160,7 @@ def a_certificate_resets_the_root_password(_: Site, machines: list[Machine]) -> 
 
 
 def a_member_without_its_data_rejoins(_: Site, machines: list[Machine]) -> None:
-    machines[2].run(recovery("One member lost its data"))
+    machines[2].run(blocks("membership.md", "Healing")[0])
     wait_voting(machines)
     expect_cluster_of_three(machines)
 
@@ -176,11 +172,11 @@ def a_survivor_recovers_the_cluster(_: Site, machines: list[Machine]) -> None:
     move_leader(survivor, lost[0])
     for machine in lost:
         machine.kill()
-    look_up, restart = blocks("disaster-recovery.md", "The quorum is lost")
+    look_up, restart = blocks("backup.md", "The quorum is lost")
     cluster, member = re.findall(r"^(?:Cluster:|m1) +(\w+)", survivor.run(look_up), re.MULTILINE)
     survivor.run(restart.replace("CLUSTER_ID", cluster).replace("MEMBER_ID", member))
     for machine in lost:
-        machine.run(recovery("One member lost its data"))
+        machine.run(blocks("membership.md", "Healing")[0])
     wait_voting(machines)
     expect_cluster_of_three(machines)
     assert header(survivor)["cluster_id"] != cluster_id
@@ -192,7 +188,7 @@ def the_bootstrap_member_restores_a_backup(_: Site, machines: list[Machine]) -> 
     before, settings = header(first), first.path("/etc/default/conclave")
     first.run("echo ETCD_BOOTSTRAP_MEMBER=none >> /etc/default/conclave")
     original = settings.read_text(encoding="utf-8")
-    move_away, prepare, start, clean_up = blocks("disaster-recovery.md", "Restore from a backup")
+    move_away, prepare, start, clean_up = blocks("backup.md", "Restore from a backup")
     for machine in machines:
         machine.kill()
         machine.run(move_away)
@@ -209,17 +205,17 @@ def the_bootstrap_member_restores_a_backup(_: Site, machines: list[Machine]) -> 
 
 def a_static_cluster_is_deployed(site: Site, machines: list[Machine]) -> None:
     first = machines[0]
-    first.run(static("Create the certificates"))
+    first.run(production("Create the certificates with OpenSSL"))
     for machine in machines:
         # Only the first member can win the first election. After its restart, a stalled machine causes no election.
         machine.cluster_flags = [] if machine is first else [LONG_ELECTION_TIMEOUT]
         own = f"name={machine.name} address={machine.address}"
-        machine.run(static("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
+        machine.run(production("Configure and start the members").replace("name=m1 address=10.0.0.1", own))
     for machine in machines:
         machine.wait_ready()
     first.cluster_flags = [LONG_ELECTION_TIMEOUT]
     first.run("systemctl restart conclave")
-    site.exports, enable = blocks("static-clusters.md", "Enable authentication")
+    site.exports, enable = blocks("production.md", "Enable authentication")
     first.run(enable, typed="secret\nsecret\n")
     assert re.search(r"Authentication: +enabled", first.run("conclavectl status"))
     first.run("conclavectl put orders/1 paid\n" r"printf 'two lines\n\n' | conclavectl put 'orders/2 b'")
@@ -228,7 +224,7 @@ def a_static_cluster_is_deployed(site: Site, machines: list[Machine]) -> None:
 
 
 def a_lost_member_is_replaced(_: Site, machines: list[Machine]) -> None:
-    remove, rejoin = blocks("static-clusters.md", "Replace a member")
+    remove, rejoin = blocks("membership.md", "Replace a member")
     machines[2].terminate()
     shutil.rmtree(machines[2].path(DATA_DIR))
     machines[0].run(remove)
@@ -243,8 +239,8 @@ def a_survivor_forms_a_new_cluster(_: Site, machines: list[Machine]) -> None:
     move_leader(survivor, lost[0])
     for machine in lost:
         machine.kill()
-    survivor.run(static("Force a new cluster"))
-    rejoin = blocks("static-clusters.md", "Replace a member")[1]
+    survivor.run(recovery("Force a new cluster"))
+    rejoin = blocks("membership.md", "Replace a member")[1]
     for machine in lost:
         machine.run(rejoin.replace("m3", machine.name).replace("10.0.0.3", machine.address))
     # Stopping the survivor costs the quorum unless both others are voters, and only a voter can lead.
@@ -265,12 +261,12 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
     for machine in (first, second):
         machine.run(recovery("Restore from a backup"))
         machine.cluster_flags = []
-    first.run(static("A cluster"))
+    first.run(recovery("Restore a static cluster"))
     wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
-    second.run(static("A cluster"))
+    second.run(recovery("Restore a static cluster"))
     first.wait_ready()
     old.kill()
-    old.run(recovery("Restore from a backup") + static("A cluster"))
+    old.run(recovery("Restore from a backup") + recovery("Restore a static cluster"))
     expect_cluster_of_three(machines)
     after = header(first)
     assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)

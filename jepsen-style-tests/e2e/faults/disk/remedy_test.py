@@ -1,4 +1,4 @@
-"""A member fills a small volume, and the remedy of docs/operations/disks.md restores service. Needs root."""
+"""A member fills a small volume, and the remedy of docs/operations/troubleshooting.md restores service. Needs root."""
 
 import os
 import random
