@@ -4,12 +4,12 @@ import json
 import os
 import statistics
 import subprocess
-import sys
 import time
 from collections.abc import Iterable
 
 from benchmarks.compaction import Compactor
 from benchmarks.device import DeviceWrites
+from benchmarks.production import secured_cluster
 from benchmarks.rows import Row
 from benchmarks.sized import SERVER_FLAGS, Dataset, compaction_period_s
 from cluster import Binary, Cluster
@@ -33,6 +33,9 @@ class Runner:
 
     def measure(self, row: Row, binary: Binary) -> dict:
         """The row's figures, by their keys, and what else conclave-bench said."""
+        if row.kind == "production":
+            with secured_cluster(binary, row.members) as (cluster, credentials):
+                return self._load(row, cluster, *credentials)
         with Cluster(binary, row.members, flags=SERVER_FLAGS if row.dataset else ()) as cluster:
             cluster.leader()
             if row.dataset:
@@ -64,9 +67,6 @@ class Runner:
             result["dirtied_bytes_per_value_byte"] = result["device_bytes_per_op"] / value_bytes
         if device.bytes is not None and result["operations"]:
             result["device_bytes_per_value_byte"] = device.bytes / result["operations"] / value_bytes
-        if result["errors"]:
-            print(f"{row.name} {cluster.binary.kind}: {result['errors']} calls failed, the first with: {result['first_error']}",
-                  file=sys.stderr)
         return result
 
     def _kill(self, row: Row, cluster: Cluster) -> dict:

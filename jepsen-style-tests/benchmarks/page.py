@@ -19,8 +19,8 @@ def _row(verdict: Verdict, page_dir: str) -> str:
     number = "{:,.4g}".format
     width = BAR_PIXELS * min(verdict.ratio or 0, 20)
     return (f"<tr class='{'missed' if missed else 'met'}'>{cell(verdict.row)}{cell(verdict.figure.unit)}"
-            f"{cell('-' if verdict.ours is None else number(verdict.ours))}"
-            f"{cell('-' if verdict.theirs is None else number(verdict.theirs))}{cell(verdict.wanted())}"
+            f"{cell(verdict.ours_text or ('-' if verdict.ours is None else number(verdict.ours)))}"
+            f"{cell(verdict.theirs_text or ('-' if verdict.theirs is None else number(verdict.theirs)))}{cell(verdict.wanted())}"
             f"{cell('' if verdict.met is None else f'{verdict.met} of {verdict.runs}')}"
             f"<td style='text-align:left'><div class='bar' style='width:{width:.0f}px'></div></td>"
             f"{cell('' if verdict.ratio is None else f'{verdict.ratio:.2f}x')}<td>{links}</td></tr>")

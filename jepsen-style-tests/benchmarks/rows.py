@@ -17,6 +17,7 @@ class Figure:
     ratio_at_least: float | None = None
     at_most: float | None = None
     or_reference: bool = False
+    at_least: float | None = None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,6 +76,7 @@ ROWS = (
     Row("watch-1000-1", 1, (_rate(3, "events/s"), _cpu(1)), ("--op=watch", "--outstanding=1", "--connections=10")),
     Row("watch-1000-8", 1, (_rate(3, "events/s"), _cpu(1)), ("--op=watch", "--outstanding=8", "--connections=10")),
     Row("keepalive-10000", 1, (_rate(5), _cpu(None)), ("--op=keepalive", "--outstanding=64")),
+    Row("production-put-3-64", 3, (_rate(None), _cpu(None)), ("--op=put", "--outstanding=64"), kind="production"),
     Row("load-1m", 1, (Figure("seconds", "s", lower_is_better=True, ratio_at_least=4),),
         ("--op=put", "--outstanding=512", "--sequential", "--key-space=1000000", "--ops=1000000", "--warm-up=0")),
     Row("kill-leader", 3, (Figure("gap_median_ms", "ms median", lower_is_better=True, at_most=300),

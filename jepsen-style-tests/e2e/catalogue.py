@@ -72,6 +72,7 @@ for topic in ("duplicate_keys", "random_replies"):
 add("crash_gaps_test", "unit", "e2e.support.gaps_test")
 add("election_checker_test", "unit", "e2e.faults.election.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
+add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
 for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")

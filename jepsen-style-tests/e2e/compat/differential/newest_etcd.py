@@ -2,6 +2,7 @@
 """Programs of the newest etcd, built from their Go modules below build/, since Debian has old ones only.
 
     newest_etcd.py etcd        builds it, however long that takes, and prints its path; or etcdctl
+    newest_etcd.py go          prints a go command that can build programs with etcd's modules
 
 If the installed Go is too old for them, it downloads a newer one from the Go module proxy.
 """
@@ -70,9 +71,9 @@ def build(name: str) -> str:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("program", choices=MODULES)
+    parser.add_argument("program", choices=[*MODULES, "go"])
     wanted = parser.parse_args().program
     try:
-        print(build(wanted))
+        print(recent_go() if wanted == "go" else build(wanted))
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"newest_etcd.py: cannot build {wanted}: {error}")
