@@ -9,6 +9,7 @@ from collections.abc import Iterable
 
 from benchmarks.compaction import Compactor
 from benchmarks.device import DeviceWrites
+from benchmarks.page_cache import major_faults, read_store
 from benchmarks.production import secured_cluster
 from benchmarks.rows import Row
 from benchmarks.sized import SERVER_FLAGS, Dataset, compaction_period_s
@@ -57,11 +58,16 @@ class Runner:
     def _load_dataset(self, row: Row, dataset: Dataset, cluster: Cluster) -> dict:
         """Loads all keys, then measures under compaction. The warm-up lasts until overwritten values are first removed."""
         dataset.fill(self._bench, cluster.endpoints)
+        for member in cluster.members:
+            read_store(member.data_dir)
+        pids = [member.pid for member in cluster.members]
+        faults_before = major_faults(pids)
         period_s = compaction_period_s(self._seconds or DATASET_LOAD_S)
         with Compactor(cluster.endpoints[0], period_s) as compactor, \
                 DeviceWrites(cluster.members[0].data_dir, after_s=2 * period_s) as device:
             result = self._load(row, cluster, *dataset.arguments(), f"--warm-up={2 * period_s}", default_s=DATASET_LOAD_S)
         result["compactions"] = compactor.compactions
+        result["major_faults"] = major_faults(pids) - faults_before
         value_bytes = dataset.value_bytes * row.members
         if result["device_bytes_per_op"] is not None:
             result["dirtied_bytes_per_value_byte"] = result["device_bytes_per_op"] / value_bytes

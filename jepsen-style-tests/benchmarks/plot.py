@@ -8,7 +8,7 @@ from benchmarks.judge import Verdict
 from benchmarks.rows import Row
 from benchmarks.tables import COLUMNS, CPU, RATE, format_ratio, group_of
 
-WIDTH, LEFT, RIGHT, TOP, LINE = 720, 200, 610, 52, 17
+WIDTH, LEFT, RIGHT, TOP, LINE = 720, 220, 605, 52, 17
 RATE_COLUMN, CPU_COLUMN = 665, 712
 # The background is transparent. Each colour has a contrast of about 4:1 against both white and near black.
 TEXT, RATE_COLOUR, CPU_COLOUR = "#747d88", "#2b7de9", "#c9620a"

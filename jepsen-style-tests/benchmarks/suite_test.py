@@ -16,6 +16,7 @@ from xml.etree import ElementTree
 from benchmarks import __main__ as program
 from benchmarks import go_client, suite
 from benchmarks.judge import Verdict, format_table
+from benchmarks.page_cache import read_store
 from benchmarks.plot import ratio_plot, ticks_for
 from benchmarks.rows import Row
 from benchmarks.tables import markdown_tables
@@ -100,6 +101,18 @@ class SuiteTest(unittest.TestCase):
         self.assertIn("| `put-1-64` | 400 / 100 | 4.0x | 100 / 400 | 4.0x |\n", tables.read_text())
         labels = {text.text for text in ElementTree.parse(plot).iter(f"{SVG}text")}
         self.assertEqual(set(ROWS) - labels, {"load-1m", "kill-leader", "idle-3", "lease-expiry"})
+
+    def test_failed_calls_and_page_faults_are_warnings(self) -> None:
+        results: suite.Results = {"put-4k-3": {"conclave": [{"errors": 2, "first_error": "timeout", "major_faults": 9}],
+                                               "etcd": [{"errors": 0, "major_faults": 90000}]}}
+        failures, (errors, faults) = suite.problems_of(suite.ALL_ROWS, results)
+        self.assertEqual((failures, errors), ([], "put-4k-3 conclave: 2 calls failed, the first with: timeout"))
+        self.assertIn("put-4k-3 etcd: 90,000 major page faults", faults)
+
+    def test_the_store_is_read_without_the_wal(self) -> None:
+        for name, text in (("member/snap/db", "123"), ("member/wal/0.wal", "12345")):
+            suite.write(str(self.folder / "wal" / name), text)
+        self.assertEqual(read_store(str(self.folder / "wal")), 3)
 
     def test_latency_is_also_given_in_round_trips(self) -> None:
         result = go_client.with_derived_figures(GO_ROWS["regions-get-16"], {"p50_ms": 66, "p99_ms": 120})
