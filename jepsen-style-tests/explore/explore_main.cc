@@ -56,6 +56,12 @@ constexpr SeededBug kBugs[] = {
     SeededBug::kChangeBeforeOwnTermCommit,
     SeededBug::kSecondChangeEarly,
     SeededBug::kMatchingLogDropped,
+    SeededBug::kEchoConfirmsLaterRounds,
+    SeededBug::kRequestConfirmsOtherReads,
+    SeededBug::kLearnerRequestConfirms,
+    SeededBug::kRequestConfirmsMinority,
+    SeededBug::kRequestIgnoresOldVoters,
+    SeededBug::kRequestBeforeOwnTermCommit,
 };
 
 struct Arguments {

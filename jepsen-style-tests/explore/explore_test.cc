@@ -61,6 +61,22 @@ TEST_F(ExploreTest, FindsALeaderThatCountsWhatItHasSent) {
 
 TEST_F(ExploreTest, FindsAStaleRead) { ExpectFound(SeededBug::kReadWithoutRound, "read", "reads"); }
 
+TEST_F(ExploreTest, FindsReadsThatAreConfirmedTooEarly) {
+  ExpectFound(SeededBug::kEchoConfirmsLaterRounds, "read", "rounds");
+  ExpectFound(SeededBug::kRequestConfirmsOtherReads, "read", "rounds");
+  ExpectFound(SeededBug::kRequestBeforeOwnTermCommit, "read", "read-write");
+  ExpectFound(SeededBug::kLearnerRequestConfirms, "read", "learner");
+  ExpectFound(SeededBug::kRequestConfirmsMinority, "read", "promotion");
+  ExpectFound(SeededBug::kRequestIgnoresOldVoters, "read", "joint");
+}
+
+TEST_F(ExploreTest, NoOrderOfOverlappingRoundsGivesAStaleRead) {
+  for (const std::string_view world : {"rounds", "learner", "promotion", "joint"}) {
+    StateSpace space(*FindWorld(world));
+    EXPECT_EQ(Search(space, {}).end, SearchResult::End::kComplete) << world;
+  }
+}
+
 TEST_F(ExploreTest, FindsALogThatIsLostWithASnapshot) {
   ExpectFound(SeededBug::kMatchingLogDropped, "left before durable", "snapshot");
 }

@@ -204,7 +204,7 @@ Reaction Run(const World& world, const Member& member, const Step& step, const M
       turn.Step(raft::ReadRequested{ReadOf(step.which)});
       break;
     case Act::kChange:
-      turn.Step(raft::Proposed{{{raft::ProposalId(0), Bytes(), {world.changes[step.which]}}}});
+      turn.Step(raft::Proposed{{{raft::ProposalId(0), Bytes(), world.changes[step.which]}}});
       break;
     case Act::kTransfer:
       turn.Step(raft::TransferRequested{NodeId(step.which)});
@@ -299,6 +299,9 @@ Member NewMember(const World& world, NodeId id) {
   for (uint64_t voter = 1; voter <= world.voters; ++voter) {
     disk.start.configuration.voters.push_back(NodeId(voter));
   }
+  for (uint64_t learner = 1; learner <= world.learners; ++learner) {
+    disk.start.configuration.learners.push_back(NodeId(world.voters + learner));
+  }
   return Turn(world, id, std::move(disk), LogIndex(0), /*reset_owed=*/false).Take().after;
 }
 
@@ -308,6 +311,7 @@ bool CanStep(const World& world, const Member& member, const Step& step) {
   const bool knows_leader = core.LeaderId() != raft::kNoNode;
   switch (step.act) {
     case Act::kTimeOut:
+      if (world.narrowed && core.term > Term(0) && core.config.id != NodeId(2)) return false;
       // Nobody has later terms to find out by it.
       return core.term < Term(world.terms) && (leader == nullptr || !leader->peers.empty());
     case Act::kHeartbeat:
@@ -315,7 +319,7 @@ bool CanStep(const World& world, const Member& member, const Step& step) {
     case Act::kCommand:
       return leader != nullptr || (world.passed_on && knows_leader);
     case Act::kRead:
-      return knows_leader;
+      return knows_leader && (world.reader == raft::kNoNode || world.reader == core.config.id);
     case Act::kChange:
       return leader != nullptr;
     case Act::kTransfer:

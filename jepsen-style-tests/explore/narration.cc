@@ -52,8 +52,10 @@ bool Narrator::Run(const std::string& command) {
 
 void Narrator::Begin() {
   const bool compacts = world_.limit(Act::kCompact) > 0;
-  Run(fmt::format("cluster {}{}", world_.voters, compacts ? " tail 0" : ""));
-  for (size_t joins = world_.voters + 1; joins <= world_.members; ++joins) {
+  const std::string learners =
+      world_.learners == 0 ? "" : fmt::format(" learners {}", world_.learners);
+  Run(fmt::format("cluster {}{}{}", world_.voters, learners, compacts ? " tail 0" : ""));
+  for (size_t joins = world_.voters + world_.learners + 1; joins <= world_.members; ++joins) {
     Run(fmt::format("join {} 1", joins));
   }
   if (world_.led) Run("elect 1");
@@ -109,10 +111,12 @@ void Narrator::TellStep(const Way& way) {
       Run(fmt::format("read {}", id));
       return;
     case Act::kChange: {
-      const raft::MemberChange& change = world_.changes[move.step.which];
       const char* kinds[] = {"", "add", "learner", "remove"};
-      Run(fmt::format("change {} {} {}", id, kinds[static_cast<size_t>(change.kind)],
-                      change.node.value()));
+      std::string command = fmt::format("change {}", id);
+      for (const auto& [kind, node] : world_.changes[move.step.which]) {
+        command += fmt::format(" {} {}", kinds[static_cast<size_t>(kind)], node.value());
+      }
+      Run(command);
       return;
     }
     case Act::kTransfer:

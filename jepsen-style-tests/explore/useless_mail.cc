@@ -28,12 +28,19 @@ bool IsOutdone(const World& world, const raft::Leader& leader, raft::NodeId from
   return response.accepted ? response.index < match : response.index <= match;
 }
 
+// Returns true for a message that is lost in a narrowed world.
+bool IsCutOff(const raft::Message& message) {
+  if (message.to == raft::NodeId(3)) return message.from == raft::NodeId(1);
+  return message.to != raft::NodeId(2) && message.term > raft::Term(1);
+}
+
 }  // namespace
 
 bool IsUseless(const World& world, const Member& member, const Mail& mail) {
   const auto* message = std::get_if<raft::Message>(&mail);
   if (message == nullptr) return false;
   const raft::CoreState& core = member.core;
+  if (world.narrowed && core.commit > raft::LogIndex(0) && IsCutOff(*message)) return true;
   // Not even a crash takes the member back to an earlier term.
   const raft::Term term = member.disk.hard_state.term;
   if (message->term < term) return IsIgnoredInLaterTerm(message->body);

@@ -15,6 +15,35 @@ World MakeWorld(std::string_view name, std::string_view about,
   return world;
 }
 
+// Three voters and a learner, which reads during a change of leaders and perhaps of the members.
+World WithReadingLearner(std::string_view name, std::string_view about,
+                         std::vector<std::vector<raft::MemberChange>> changes) {
+  World world = MakeWorld(name, about, {{Act::kTimeOut, 1}, {Act::kRead, 1}});
+  world.limit(Act::kChange) = changes.empty() ? 0 : 1;
+  world.members = 4;
+  world.learners = 1;
+  world.reader = NodeId(4);
+  world.led = true;
+  world.narrowed = !changes.empty();
+  world.changes = std::move(changes);
+  return world;
+}
+
+void AddReadWorlds(std::vector<World>& worlds) {
+  worlds.push_back(MakeWorld("rounds", "two reads and a change of leaders",
+                             {{Act::kTimeOut, 1}, {Act::kRead, 2}}));
+  worlds.back().led = true;
+  worlds.push_back(MakeWorld("read-write", "a command, a read and a change of leaders",
+                             {{Act::kTimeOut, 1}, {Act::kCommand, 1}, {Act::kRead, 1}}));
+  worlds.back().led = true;
+  const raft::MemberChange promote{MemberChangeKind::kAddVoter, NodeId(4)};
+  worlds.push_back(WithReadingLearner("learner", "a learner reads during a change of leaders", {}));
+  worlds.push_back(WithReadingLearner("promotion", "it becomes a fourth voter too", {{promote}}));
+  worlds.push_back(WithReadingLearner(
+      "joint", "it replaces two voters too",
+      {{promote, {MemberChangeKind::kRemove, NodeId(2)}, {MemberChangeKind::kRemove, NodeId(3)}}}));
+}
+
 std::vector<World> MakeWorlds() {
   std::vector<World> worlds;
   worlds.push_back(MakeWorld("small", "an election and a command, with a crash",
@@ -32,11 +61,12 @@ std::vector<World> MakeWorlds() {
                              {{Act::kTimeOut, 1}, {Act::kChange, 2}, {Act::kCrash, 1}}));
   worlds.back().led = true;
   worlds.back().voters = 1;
-  worlds.back().changes = {{MemberChangeKind::kAddVoter, NodeId(2)},
-                           {MemberChangeKind::kAddVoter, NodeId(3)}};
+  worlds.back().changes = {{{MemberChangeKind::kAddVoter, NodeId(2)}},
+                           {{MemberChangeKind::kAddVoter, NodeId(3)}}};
   worlds.push_back(MakeWorld("snapshot", "a member that is behind gets the leader's state",
                              {{Act::kTimeOut, 1}, {Act::kCommand, 1}, {Act::kCompact, 1}}));
   worlds.back().led = true;
+  AddReadWorlds(worlds);
   return worlds;
 }
 

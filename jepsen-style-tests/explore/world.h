@@ -41,13 +41,19 @@ struct World {
   std::string_view name;
   std::string_view about;  // in one line
   size_t members = 3;      // 1, 2, ...
-  size_t voters = 3;       // the first so many; the others have yet to be added
+  size_t voters = 3;       // the first so many; those after the learners have yet to be added
+  size_t learners = 0;     // the next so many after the voters
+  raft::NodeId reader = raft::kNoNode;  // the only member that gets reads, if there is one
   bool led = false;        // begins with member 1 as the leader of term 1, and all at rest
   uint64_t terms = 2;      // nobody campaigns for a later one
   bool passed_on = false;  // commands also come to followers, who pass them on
+  // Keeps a world of four members small: once member 1 leads, only member 2 times out. Members 1 and 4
+  // receive nothing of a later term, and member 3 receives nothing from member 1.
+  bool narrowed = false;
   // By Act: how often in all.
   std::array<uint8_t, kBoundedActs> limits = {};
-  std::vector<raft::MemberChange> changes = {};  // each of them may be asked for, one at a time
+  // Each may be asked for, one at a time. Several steps in one make a joint configuration.
+  std::vector<std::vector<raft::MemberChange>> changes = {};
 
   uint8_t& limit(Act act) { return limits[static_cast<size_t>(act)]; }
   uint8_t limit(Act act) const { return limits[static_cast<size_t>(act)]; }

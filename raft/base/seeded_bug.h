@@ -260,7 +260,16 @@
   BUG(kRolloutNotTakenOver, 236)        \
   /* Late ZooKeeper notifications. */   \
   BUG(kLateFrameNotCovered, 237)        \
-  BUG(kHungClientRenewed, 238)
+  BUG(kHungClientRenewed, 238)          \
+  /* Reads without a round each. */     \
+  BUG(kEchoConfirmsLaterRounds, 239)    \
+  BUG(kRequestConfirmsOtherReads, 240)  \
+  BUG(kLearnerRequestConfirms, 241)     \
+  BUG(kRequestConfirmsMinority, 242)    \
+  BUG(kRequestIgnoresOldVoters, 243)    \
+  BUG(kRequestBeforeOwnTermCommit, 244) \
+  /* The only key of a lease. */        \
+  BUG(kLargeDeleteKeepsLeaseKey, 245)
 
 namespace conclave {
 

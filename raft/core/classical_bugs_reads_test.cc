@@ -99,6 +99,98 @@ TEST_F(ClassicalBugTest, ANewLeaderReadsBeforeItHasCommitted) {
          });
 }
 
+// Member 2 echoed the first round before it became leader. The second round began afterwards.
+TEST_F(ClassicalBugTest, AnEchoConfirmsALaterRound) {
+  Expect(SeededBug::kEchoConfirmsLaterRounds, kMissed, [](DrivenCluster& c) {
+    c.Elect(k1);
+    const ReadId early = c.Read(k1);
+    c.DeliverAll(k1, k2);
+    c.Delay(k2, k1);
+    c.DropAll(k1, k3);
+    ReplaceMember1(c);
+    c.Read(k1);
+    c.DeliverLate(k2, k1);
+    c.Expect(c.reads_ready.size() == 1 && c.reads_ready[0].read == early, "only the first holds");
+  });
+}
+
+// Member 2 sent its request before it became leader, and the read at member 1 came afterwards.
+TEST_F(ClassicalBugTest, AFollowersRequestConfirmsTheLeadersRead) {
+  Expect(SeededBug::kRequestConfirmsOtherReads, kMissed, [](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Read(k2);
+    c.Delay(k2, k1);
+    ReplaceMember1(c);
+    c.Read(k1);
+    c.DeliverLate(k2, k1);
+    c.Expect(c.reads_ready.empty(), "the request is older than the read");
+  });
+}
+
+// Member 4 reads after the others have replaced member 1, and only member 1 answers it.
+void ReadAtMember4(DrivenCluster& c) {
+  c.Read(k4);
+  c.Expect(c.Underway(k4, k1) > 0, "it asks its old leader");
+  for (int round = 0; round < 2; ++round) c.Exchange(k4, k1);
+  c.Expect(c.reads_ready.empty(), "the two are no quorum");
+}
+
+constexpr char kMissedAt4[] = "a read of 4 at 1 misses 3, committed before it came";
+
+TEST_F(ClassicalBugTest, ALearnersRequestConfirmsTheLeader) {
+  options_.learners = 1;
+  Expect(SeededBug::kLearnerRequestConfirms, kMissedAt4, [](DrivenCluster& c) {
+    c.Elect(k1);
+    ReplaceMember1(c);
+    ReadAtMember4(c);
+  });
+}
+
+TEST_F(ClassicalBugTest, TwoOfFiveVotersConfirmTheLeader) {
+  options_.voters = 5;
+  Expect(SeededBug::kRequestConfirmsMinority, "a read of 4 at 1 misses 2", [](DrivenCluster& c) {
+    c.Elect(k1);
+    c.LoseConnections(k1, {k2, k3, k5});
+    c.Campaign(k2, {k3, k5});
+    c.FinishWrites(k2);
+    for (NodeId voter : {k3, k5}) c.Exchange(k2, voter);
+    c.Expect(c.status(k2).commit == LogIndex(2), "the new leader has committed");
+    ReadAtMember4(c);
+  });
+}
+
+// Members 1 and 4 are all the new voters. The old voters 2 and 3 never learn of the change.
+TEST_F(ClassicalBugTest, TheNewVotersOfAJointConfigurationConfirmTheLeader) {
+  options_.learners = 1;
+  Expect(SeededBug::kRequestIgnoresOldVoters, kMissedAt4, [](DrivenCluster& c) {
+    c.Elect(k1);
+    c.ProposeChange(k1, {{MemberChangeKind::kAddVoter, k4},
+                         {MemberChangeKind::kRemove, k2},
+                         {MemberChangeKind::kRemove, k3}});
+    ReplaceMember1(c);
+    ReadAtMember4(c);
+  });
+}
+
+// Member 2 becomes leader with x in its log, and does not know that x is committed.
+TEST_F(ClassicalBugTest, ANewLeaderAnswersAFollowerBeforeItHasCommitted) {
+  Expect(SeededBug::kRequestBeforeOwnTermCommit, "a read of 3 at 1 misses 2", [](DrivenCluster& c) {
+    c.Elect(k1);
+    c.Propose(k1, "x");
+    c.FinishWrites(k1);
+    c.Exchange(k1, k2);
+    c.DropAll(k1, k2);
+    c.DropAll(k1, k3);
+    c.LoseConnections(k1, {k2, k3});
+    c.Campaign(k2, {k3});
+    c.DeliverAll(k2, k3);
+    c.Read(k3);
+    c.DeliverAll(k3, k2);
+    c.DeliverAll(k2, k3);
+    c.Expect(c.reads_ready.empty(), "its first entry is not committed yet");
+  });
+}
+
 // ---- Without a switch. ----
 
 // A follower's question reaches a leader of another term than the one it was meant for. The index
@@ -124,9 +216,8 @@ TEST_F(ClassicalBugTest, AnAnswerOfAnEarlierLeaderCounts) {
     c.Elect(k1);
     c.Read(k2);
     c.DeliverAll(k2, k1);
-    c.Exchange(k1, k3);
-    c.Expect(c.Underway(k1, k2) == 2, "the round and the answer");
-    c.Delay(k1, k2, 1);
+    c.Expect(c.Underway(k1, k2) == 1, "the answer");
+    c.Delay(k1, k2);
     c.Elect(k2);
     c.reads_ready.clear();
     c.DeliverLate(k1, k2);

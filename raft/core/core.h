@@ -43,6 +43,7 @@ struct CoreConfig {
   size_t inflight_bytes_max = 8 << 20;      // and their bytes
   size_t uncommitted_bytes_max = 64 << 20;  // proposals beyond it are rejected with kTooMany
   size_t apply_bytes_max = 4 << 20;  // entries handed to apply by one TakeOutput; one always fits
+  size_t read_rounds_max = 64;       // quorum rounds that run at once; later reads wait for one
   // What Compacted leaves in the log for members that are behind: a member further behind than
   // either needs a snapshot. What every member holds is forgotten whatever these say.
   uint64_t tail_entries_max = 5000;

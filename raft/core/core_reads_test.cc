@@ -40,6 +40,27 @@ TEST_F(ReadsTest, ARoundWhoseMessagesAreLostIsRepeatedByHeartbeats) {
   EXPECT_THAT(cluster_.reads_ready, SizeIs(1));
 }
 
+TEST_F(ReadsTest, RoundsOverlapUpToTheirLimit) {
+  const size_t limit = CoreConfig().read_rounds_max;
+  for (size_t i = 0; i < limit + 2; ++i) cluster_.Read(k1);
+  EXPECT_EQ(cluster_.Underway(k1, k2), limit);
+  cluster_.Deliver(k1, k2);
+  cluster_.Deliver(k2, k1);
+  EXPECT_THAT(cluster_.reads_ready, SizeIs(1));
+  EXPECT_EQ(cluster_.Underway(k1, k2), limit) << "the two waiting reads share the next round";
+  cluster_.Deliver(k1, k2, limit - 1);
+  cluster_.Deliver(k2, k1);
+  EXPECT_THAT(cluster_.reads_ready, SizeIs(limit + 1)) << "an echo confirms the earlier rounds";
+}
+
+TEST_F(ReadsTest, AFollowerOfThreeVotersNeedsOneRoundTrip) {
+  const ReadId read = cluster_.Read(k2);
+  cluster_.Deliver(k2, k1);
+  EXPECT_EQ(cluster_.Underway(k1, k3), 0u);
+  cluster_.Deliver(k1, k2);
+  EXPECT_THAT(cluster_.reads_ready, ElementsAre(Field(&ReadReady::read, read)));
+}
+
 TEST_F(ReadsTest, AFollowersReadFailsWithItsLeader) {
   const ReadId read = cluster_.Read(k2);
   cluster_.Drop(k2, k1);

@@ -84,9 +84,9 @@ Broken CheckProgress(const CoreState& s, const Progress& peer) {
 
 Broken CheckRounds(const Leader& leader) {
   const ReadRounds& rounds = leader.rounds;
-  if (rounds.under_way == rounds.reads.empty()) return "a round without reads";
-  if (rounds.under_way && rounds.index < leader.term_start) {
-    return "a read index before the first commit of the term";
+  for (const RunningRound& round : rounds.running) {
+    if (round.reads.empty()) return "a round without reads";
+    if (round.index < leader.term_start) return "a read index before the first commit of the term";
   }
   for (const auto& [id, peer] : leader.peers) {
     if (peer.round_echoed > peer.round_sent) return "an echo of a round that was not sent";

@@ -142,13 +142,10 @@ const Breach kProgress[] = {
 };
 
 const Breach kRoundsAndCommits[] = {
-    {"a round without reads", [](CoreState& s) { s.leader()->rounds.under_way = true; }},
+    {"a round without reads", [](CoreState& s) { s.leader()->rounds.running.emplace_back(); }},
     {"a read index before the first commit of the term",
      [](CoreState& s) {
-       ReadRounds& rounds = s.leader()->rounds;
-       rounds.under_way = true;
-       rounds.reads = {{ReadId(1), k1}};
-       rounds.index = LogIndex(2);
+       s.leader()->rounds.running = {{.index = LogIndex(2), .reads = {{ReadId(1), k1}}}};
      }},
     {"an echo of a round that was not sent",
      [](CoreState& s) { s.leader()->peers.at(k2).round_echoed = 1; }},

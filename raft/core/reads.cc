@@ -37,25 +37,49 @@ void RefuseRead(CoreState& state, const WaitingRead& read) {
 
 // A round answers only reads that came before it began.
 void AddRead(ReadRounds& rounds, const WaitingRead& read) {
-  CHECK(rounds.under_way || rounds.reads.empty());
-  if (rounds.under_way) SIM_REACHED("raft.read.waits_for_next_round");
-  const bool joins = SEEDED_BUG(kReadJoinsRoundUnderWay) && rounds.under_way;
-  (joins ? rounds.reads : rounds.waiting).push_back(read);
+  CHECK(rounds.running.empty() || rounds.running.back().number == rounds.round);
+  const bool joins = SEEDED_BUG(kReadJoinsRoundUnderWay) && !rounds.running.empty();
+  (joins ? rounds.running.back().reads : rounds.waiting).push_back(read);
 }
 
-// The round holds if a quorum has echoed it, this member counting for itself.
-void FinishRound(CoreState& state, Leader& leader) {
-  ReadRounds& rounds = leader.rounds;
-  CHECK(rounds.under_way);
-  const uint64_t echoed = MajorityValue(state.configuration(), [&](NodeId voter) {
-    return voter == state.config.id ? rounds.round : leader.At(voter).round_echoed;
+// Answers the reads of each round that a quorum has echoed, this member counting for itself. An
+// echo also confirms the earlier rounds, because they began before its own.
+void FinishRounds(CoreState& state, Leader& leader) {
+  std::vector<RunningRound>& running = leader.rounds.running;
+  if (running.empty()) return;
+  uint64_t echoed = MajorityValue(state.configuration(), [&](NodeId voter) {
+    return voter == state.config.id ? leader.rounds.round : leader.At(voter).round_echoed;
   });
-  const bool heard_lately = SEEDED_BUG(kLeaseReadUnbounded) && state.now < QuorumDeadline(state);
-  if (echoed < rounds.round && !SEEDED_BUG(kReadWithoutRound) && !heard_lately) return;
-  rounds.under_way = false;
-  for (const WaitingRead& read : std::exchange(rounds.reads, {})) {
-    AnswerRead(state, read, rounds.index);
+  CHECK(echoed <= leader.rounds.round);
+  if (SEEDED_BUG(kReadWithoutRound) ||
+      (SEEDED_BUG(kLeaseReadUnbounded) && state.now < QuorumDeadline(state)) ||
+      (SEEDED_BUG(kEchoConfirmsLaterRounds) && echoed >= running.front().number)) {
+    echoed = leader.rounds.round;
   }
+  auto round = running.begin();
+  for (; round != running.end() && round->number <= echoed; ++round) {
+    for (const WaitingRead& read : round->reads) AnswerRead(state, read, round->index);
+  }
+  running.erase(running.begin(), round);
+}
+
+// Returns true if a read request of the leader's term from `sender` needs no round. The sender made
+// the request after its reads arrived, so neither it nor the leader had entered a later term by
+// then. If the two are a quorum, no later leader had been elected either. This proves nothing about
+// any other read, which may have arrived after the request was sent.
+bool RequestConfirmsLeader(const CoreState& state, const Leader& leader, NodeId sender) {
+  CHECK(sender != state.config.id);
+  if (state.commit < leader.term_start && !SEEDED_BUG(kRequestBeforeOwnTermCommit)) return false;
+  const Configuration& configuration = state.configuration();
+  const auto in_pair = [&](NodeId voter) -> uint64_t {
+    return voter == state.config.id || voter == sender ? 1 : 0;
+  };
+  if (SEEDED_BUG(kLearnerRequestConfirms) && configuration.IsLearner(sender)) return true;
+  if (SEEDED_BUG(kRequestConfirmsMinority) && configuration.IsVoter(sender)) return true;
+  if (SEEDED_BUG(kRequestIgnoresOldVoters)) {
+    return MajorityValue({.voters = configuration.voters, .outgoing = {}, .learners = {}}, in_pair);
+  }
+  return MajorityValue(configuration, in_pair) == 1;
 }
 
 }  // namespace
@@ -80,7 +104,12 @@ void OnReadIndexRequest(CoreState& state, NodeId from, Term term, const ReadInde
     SIM_REACHED("raft.read.refused_not_leader");
     return RefuseRead(state, read);
   }
-  AddRead(leader->rounds, read);
+  if (!RequestConfirmsLeader(state, *leader, from)) return AddRead(leader->rounds, read);
+  SIM_REACHED("raft.read.confirmed_by_request");
+  AnswerRead(state, read, state.commit);
+  if (Peer* peer = leader->Find(from); peer != nullptr && SEEDED_BUG(kRequestConfirmsOtherReads)) {
+    OnRoundEcho(state, *leader, *peer, peer->round_sent);
+  }
 }
 
 void OnReadIndexResponse(CoreState& state, const ReadIndexResponse& response) {
@@ -99,20 +128,21 @@ void OnReadIndexResponse(CoreState& state, const ReadIndexResponse& response) {
 
 void StartRound(CoreState& state, Leader& leader) {
   ReadRounds& rounds = leader.rounds;
+  if (rounds.waiting.empty()) return;
+  CHECK(rounds.running.size() <= state.config.read_rounds_max);
+  if (rounds.running.size() == state.config.read_rounds_max) {
+    SIM_REACHED("raft.read.waits_for_next_round");
+    return;
+  }
   // Before the term's first commit the leader may not know the last entries that others committed
   // (thesis 6.4).
-  if (rounds.under_way || rounds.waiting.empty()) return;
   if (state.commit < leader.term_start && !SEEDED_BUG(kReadBeforeOwnTermCommit)) {
     SIM_REACHED("raft.read.waits_for_own_term");
     return;
   }
-  CHECK(rounds.reads.empty());
-  ++rounds.round;
-  CHECK(!rounds.under_way);
-  rounds.under_way = true;
-  rounds.index = state.commit;
-  rounds.reads.swap(rounds.waiting);
-  FinishRound(state, leader);  // at once if this member is a quorum by itself
+  if (!rounds.running.empty()) SIM_REACHED("raft.read.rounds_overlap");
+  rounds.running.push_back({++rounds.round, state.commit, std::exchange(rounds.waiting, {})});
+  FinishRounds(state, leader);  // at once if this member is a quorum by itself
 }
 
 void OnRoundEcho(CoreState& state, Leader& leader, Peer& peer, uint64_t round) {
@@ -120,12 +150,12 @@ void OnRoundEcho(CoreState& state, Leader& leader, Peer& peer, uint64_t round) {
   if (round < peer.round_echoed) SIM_REACHED("raft.read.late_echo");
   peer.round_echoed =
       std::max(peer.round_echoed, SEEDED_BUG(kStaleEchoCounted) ? peer.round_sent : round);
-  if (leader.rounds.under_way) FinishRound(state, leader);
+  FinishRounds(state, leader);
 }
 
 void RecountRound(CoreState& state, Leader& leader) {
   CHECK(state.leader() == &leader);
-  if (leader.rounds.under_way) FinishRound(state, leader);
+  FinishRounds(state, leader);
 }
 
 void FailReads(CoreState& state) {
@@ -135,11 +165,12 @@ void FailReads(CoreState& state) {
   }
   Leader* leader = state.leader();
   if (leader == nullptr) return;
-  if (leader->rounds.under_way) SIM_REACHED("raft.read.failed_on_step_down");
-  for (const WaitingRead& read : std::exchange(leader->rounds.reads, {})) RefuseRead(state, read);
+  for (const RunningRound& round : std::exchange(leader->rounds.running, {})) {
+    SIM_REACHED("raft.read.failed_on_step_down");
+    for (const WaitingRead& read : round.reads) RefuseRead(state, read);
+  }
   for (const WaitingRead& read : std::exchange(leader->rounds.waiting, {})) RefuseRead(state, read);
-  leader->rounds.under_way = false;
-  CHECK(leader->rounds.reads.empty() && leader->rounds.waiting.empty());
+  CHECK(leader->rounds.running.empty() && leader->rounds.waiting.empty());
 }
 
 void ExpireReads(CoreState& state) {

@@ -70,7 +70,7 @@ void SendAppends(CoreState& state, NodeId id, Peer& peer) {
 // Its answer does not wait for the peer's disk, so it goes out by the clock whatever else was sent.
 void SendHeartbeat(CoreState& state, NodeId id, Peer& peer) {
   const Leader& leader = *state.leader();
-  CHECK(leader.heartbeat_due || leader.rounds.under_way);
+  CHECK(leader.heartbeat_due || !leader.rounds.running.empty());
   if (leader.heartbeat_due) peer.progress.HeartbeatSent(state.log.last_index());
   CHECK(peer.round_sent <= leader.rounds.round);
   peer.round_sent = leader.rounds.round;
@@ -176,7 +176,8 @@ void SendToPeers(CoreState& state) {
   state.everywhere = HeldEverywhere(state);
   for (auto& [id, peer] : leader->peers) {
     SendAppends(state, id, peer);
-    const bool round_owed = leader->rounds.under_way && peer.round_sent < leader->rounds.round &&
+    const bool round_owed = !leader->rounds.running.empty() &&
+                            peer.round_sent < leader->rounds.round &&
                             state.configuration().IsVoter(id);
     if (leader->heartbeat_due || round_owed) SendHeartbeat(state, id, peer);
   }

@@ -51,14 +51,19 @@ struct WaitingRead {
   friend bool operator==(const WaitingRead&, const WaitingRead&) = default;
 };
 
-// The leader's quorum rounds (thesis 6.4). One is under way at a time; reads that come meanwhile
-// ride the next.
+// A quorum round that a quorum has not echoed yet.
+struct RunningRound {
+  uint64_t number = 0;
+  LogIndex index;                  // the commit index when it began
+  std::vector<WaitingRead> reads;  // all arrived before it began
+  friend bool operator==(const RunningRound&, const RunningRound&) = default;
+};
+
+// The leader's quorum rounds (thesis 6.4). They overlap, up to CoreConfig::read_rounds_max.
 struct ReadRounds {
-  uint64_t round = 0;  // number of the latest
-  bool under_way = false;
-  LogIndex index;                    // the commit index when it began
-  std::vector<WaitingRead> reads;    // of the round under way
-  std::vector<WaitingRead> waiting;  // for the next
+  uint64_t round = 0;                 // number of the latest
+  std::vector<RunningRound> running;  // oldest first
+  std::vector<WaitingRead> waiting;   // for the next
   friend bool operator==(const ReadRounds&, const ReadRounds&) = default;
 };
 

@@ -18,6 +18,7 @@ TestCluster::Options RandomOptions(Random& random, uint64_t seed) {
   options.learners = random.OneIn(3) ? 1 : 0;
   options.config.append_entries_max = random.Between(1, 5);
   options.config.inflight_appends_max = random.Between(1, 6);
+  options.config.read_rounds_max = options.config.inflight_appends_max;
   options.config.inflight_bytes_max = random.Between(1, 10) * 100;
   options.config.apply_bytes_max = random.Between(1, 5) * 60;
   options.config.uncommitted_bytes_max = random.Between(10, 100) * 40;

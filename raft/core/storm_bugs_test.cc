@@ -69,7 +69,9 @@ INSTANTIATE_TEST_SUITE_P(
                     kMatchOnSend, kLearnerCounted, kLostAppendNotResent, kApplyBeforeDurable,
                     kCompactionTermLost, kReadWithoutRound, kReadJoinsRoundUnderWay,
                     kReadBeforeOwnTermCommit, kStaleEchoCounted, kSecondChangeEarly,
-                    kManyVotersAtOnce, kJointLeftEarly, kMatchingLogDropped, kLostEntriesForgotten),
+                    kManyVotersAtOnce, kJointLeftEarly, kMatchingLogDropped, kLostEntriesForgotten,
+                    kEchoConfirmsLaterRounds, kRequestConfirmsOtherReads,
+                    kRequestBeforeOwnTermCommit),
     [](const testing::TestParamInfo<SeededBug>& param) {
       return fmt::format("Bug{}", static_cast<int>(param.param));
     });

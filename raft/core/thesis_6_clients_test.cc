@@ -94,7 +94,8 @@ TEST_F(ClientThesisTest, Thesis_6_4_ReadsOfOneDrainShareARound) {
 TEST_F(ClientThesisTest, Thesis_6_4_AReadIsNotAnsweredByARoundThatBeganBeforeIt) {
   cluster_.Read(k1);
   const ReadId late = cluster_.Read(k1);
-  cluster_.Exchange(k1, k2);
+  cluster_.Deliver(k1, k2);
+  cluster_.Deliver(k2, k1);
   EXPECT_THAT(cluster_.reads_ready, ElementsAre(Field(&ReadReady::read, late - 1)));
   cluster_.Exchange(k1, k2);
   EXPECT_THAT(cluster_.reads_ready, ElementsAre(Field(&ReadReady::read, late)));

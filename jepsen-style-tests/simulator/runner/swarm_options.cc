@@ -30,6 +30,7 @@ void DrawRaft(Random random, MemberOptions& member) {
   core.append_bytes_max = OneOf<size_t>(random, {256, 4 << 10, 64 << 10, 1 << 20});
   core.append_entries_max = OneOf<size_t>(random, {1, 3, 16, 4096});
   core.inflight_appends_max = OneOf<size_t>(random, {1, 2, 8, 64});
+  core.read_rounds_max = core.inflight_appends_max;
   core.inflight_bytes_max = OneOf<size_t>(random, {1 << 10, 64 << 10, 8 << 20});
   core.uncommitted_bytes_max = OneOf<size_t>(random, {2 << 10, 1 << 20, 64 << 20, 64 << 20});
   core.apply_bytes_max = OneOf<size_t>(random, {128, 4 << 10, 4 << 20});

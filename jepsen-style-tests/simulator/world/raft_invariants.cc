@@ -200,7 +200,9 @@ void RaftInvariants::CheckReleased(NodeId member, const Member& of, const raft::
 }
 
 void RaftInvariants::OnSent(const raft::Message& message) {
-  checker_.OnSent(message, At(message.from).mirror.disk());
+  const MirroredMember& sender = At(message.from).mirror;
+  checker_.OnSent(message, sender.disk());
+  reads_.OnSent(message, sender.configuration(), sender.log(), committed());
   if (const auto* response = std::get_if<raft::AppendResponse>(&message.body)) {
     if (response->accepted) CheckAccepted(message, *response);
   }
@@ -281,6 +283,7 @@ void RaftInvariants::CheckRevision(NodeId member, uint64_t index, int64_t revisi
 void RaftInvariants::AfterEvent(NodeId member, const raft::Core& core) {
   const std::optional<std::string> broken = core.CheckInvariants();
   findings_.Expect(!broken.has_value(), "core: {}: {}", member.value(), broken.value_or(""));
+  reads_.AfterEvent(member, At(member).mirror.configuration());
   OnView(member, {.term = core.term(),
                   .leading = core.leading(),
                   .log_starts_anew = core.log_starts_anew(),

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "jepsen-style-tests/simulator/world/mirrored_member.h"
+#include "jepsen-style-tests/simulator/world/read_confirmations.h"
 #include "kvstore/store.h"
 #include "raft/core/cluster_checker.h"
 #include "raft/core/core.h"
@@ -95,7 +96,7 @@ class RaftInvariants {
 
   // Each begins with the name of the rule that is broken: "election safety", "one vote per term",
   // "log matching", "leader completeness", "state machine safety", "commit without quorum", "left
-  // before durable", "durability", "monotone", "transfer", "membership", or "core" for an invariant
+  // before durable", "durability", "monotone", "transfer", "membership", "read index", or "core" for an invariant
   // of one core alone (raft/core/invariants.h).
   const std::vector<std::string>& problems() const { return findings_.problems(); }
   // How many times a rule was looked at.
@@ -152,6 +153,7 @@ class RaftInvariants {
 
   raft::Findings findings_;
   raft::ClusterChecker checker_{&findings_};
+  ReadConfirmations reads_{&findings_};
   std::map<raft::NodeId, Member> members_;
   std::vector<int64_t> revisions_;  // after each index; 0 where not known
   // Of the committed entries up to `looked_at_`, from the one that all members begin with.

@@ -1,0 +1,50 @@
+// Checks the read indexes that leaders send to other members, from the messages alone. A stale read
+// needs a rare partition to show in a history, but an index that no quorum confirmed shows at once.
+// Owned by RaftInvariants. Simulation only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "raft/core/configuration.h"
+#include "raft/core/disk.h"
+#include "raft/core/findings.h"
+#include "raft/core/message.h"
+
+namespace conclave::sim {
+
+class ReadConfirmations {
+ public:
+  explicit ReadConfirmations(raft::Findings* findings) : findings_(*findings) {}
+
+  // Records a message. `configuration` and `log` are its sender's, and `committed` is the highest
+  // index that any member knows to be committed.
+  void OnSent(const raft::Message& message, const raft::Configuration& configuration,
+              const raft::Disk& log, raft::LogIndex committed);
+  // Reports the member's answers that are not confirmed in its current configuration either. A
+  // leader sends its messages before it writes a configuration that it appended in the same event.
+  void AfterEvent(raft::NodeId member, const raft::Configuration& configuration);
+
+ private:
+  struct Request {
+    uint64_t sent = 0;  // a value of `messages_`
+    raft::LogIndex committed;
+  };
+  struct Answer {
+    raft::NodeId reader;
+    std::set<raft::NodeId> witnesses;  // were in the leader's term after the request was sent
+  };
+
+  raft::Findings& findings_;
+  uint64_t messages_ = 0;
+  // The last message by recipient, term and sender.
+  std::map<std::tuple<raft::NodeId, raft::Term, raft::NodeId>, uint64_t> last_sent_;
+  std::map<std::pair<raft::NodeId, raft::ReadId>, Request> requests_;
+  std::map<raft::NodeId, std::vector<Answer>> unconfirmed_;  // by leader
+};
+
+}  // namespace conclave::sim
