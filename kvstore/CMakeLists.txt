@@ -22,7 +22,7 @@ conclave_test(conclave_kvstore_test
   APART members_test.cc range_test.cc validate_test.cc
   APART txn_read_test.cc
   DEPS conclave_kvstore conclave_kv_store_oracle SLOW_UNDER_TSAN)
-conclave_test(kv_large_command_test SOURCES large_command_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
+conclave_test(kv_large_command_test SOURCES large_command_test.cc revoke_batch_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
 # The same code with the bugs that can be switched on.
 conclave_test(kvstore_seeded_bugs_test
   SOURCES large_values_faults_test.cc store_seeded_bugs_test.cc

@@ -292,9 +292,11 @@ absl::Status MvccStore::RevokeLease(int64_t id) {
   cold_ = !may_wait_ && is_session && tree_.HasDeletedStep();
   if (cold_) return absl::OkStatus();
   if (!keys_->drain.empty()) SIM_REACHED("lease.revoked_amid_drain");
-  if (!SEEDED_BUG(kRevokeMissesDrain)) {
-    WriteOut();  // the lessor reads the attached keys from the engine
-  }
+  // Keys that are not known are read from the engine. Leases that expire together usually have none
+  // in the batch, and so share one write.
+  std::optional<std::vector<std::string>> known = is_session ? std::nullopt : lessor_.KnownKeys(id);
+  const bool reads_batch = is_session || (!known && lessor_.HasPendingKeys(id));
+  if (reads_batch && !SEEDED_BUG(kRevokeMissesDrain)) WriteOut();
   WriteTxn write(keys_.get(), &lessor_);
   if (is_session && !tree_.EndSession(id, write)) {
     write.Finish();
@@ -303,13 +305,14 @@ absl::Status MvccStore::RevokeLease(int64_t id) {
   }
   const bool may_defer = !may_wait_ && !is_session;
   const size_t limit = may_defer ? options_.large_delete_keys : SIZE_MAX;
-  const std::vector<std::string> keys = lessor_.Keys(id, {}, limit);
+  const std::vector<std::string> keys = known ? *std::move(known) : lessor_.Keys(id, {}, limit);
   if (may_defer && DeferDelete(DeletesMany(keys, limit), id)) return absl::OkStatus();
   for (const std::string& key : keys) {
     if (!tree_.enabled() || !tree::OverlapsTree(KeySpan::Of(key, ""))) write.DeleteKey(key);
   }
   write.Finish();
-  return lessor_.Revoke(id, keys_->drain.batch());
+  lessor_.Revoke(id, keys, keys_->drain.batch());
+  return absl::OkStatus();
 }
 
 // Also without space: it makes nothing grow, and a renewal may wait for it.

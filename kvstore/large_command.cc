@@ -148,6 +148,7 @@ std::optional<ApplyResult> MvccStore::FinishLarge(uint64_t index, bool want_resp
     SIM_REACHED("kv.apply.large_revoke");
     lessor_.Forget(*large->revoked_lease);
   }
+  if (!SEEDED_BUG(kLargeDeleteKeepsLeaseKey)) lessor_.ForgetKnownKeys();
   keys_->counts += large->counts;
   if (large->revision != keys_->revision) {
     keys_->revision = large->revision;

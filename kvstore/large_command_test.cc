@@ -103,6 +103,20 @@ Bytes RandomCommand(RandomRequests& requests, const Store& store) {
   }
 }
 
+TEST(LargeCommand, ARevokeDoesNotDeleteAKeyThatHasLeftItsLease) {
+  TestStore store(EngineKind::kLevelDb, WithLimit(kLimit));
+  ASSERT_TRUE(store.Grant(kLease).ok());
+  Fill(store, "a", kLimit);
+  ASSERT_TRUE(store.Put("a/leased", "v", kLease).ok());
+  ASSERT_FALSE(Try(store, DeleteOf("a")).has_value());
+  ASSERT_TRUE(RunDeferred(store, DeleteOf("a")));
+  ASSERT_TRUE(Finish(store, DeleteOf("a")).status.ok());
+  store->Commit();
+  ASSERT_TRUE(store.Put("a/leased", "without a lease").ok());
+  ASSERT_TRUE(store.Revoke(kLease).ok());
+  EXPECT_EQ(store.Read("a/leased"), "a/leased=without a lease");
+}
+
 TEST(LargeCommand, WaitsForTheFlushOfALargeBuffer) {
   LevelDbOptions engine = TestEngineOptions();
   engine.write_buffer_bytes = 64 << 20;

@@ -291,6 +291,7 @@ void MvccStore::WriteOut() {
   FinishBatch();
   keys_->drain.WriteOut(*engine_, keys_->cache);
   keys_->latest.OnWritten();
+  lessor_.OnWritten();
   entry_begin_ = 0;
   written_index_ = position_.index;
   BalanceTotals(*keys_);

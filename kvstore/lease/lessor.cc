@@ -41,6 +41,9 @@ constexpr Duration kTimerStepMax = Seconds(30);
 // looked at last are put off, which is to take no longer than this.
 constexpr size_t kLooksPerCheckpoint = 8;
 
+// Bounds the memory that a lease takes for its only key.
+constexpr size_t kKnownKeyBytesMax = 256;
+
 // The last instant a lease can run out at; kNever means that its clock stands still.
 constexpr Instant kLatestExpiry = kNever - Duration(1);
 
@@ -135,6 +138,8 @@ absl::Status Lessor::Grant(int64_t id, int64_t ttl_seconds, uint64_t index, Writ
   Lease& lease = leases_[id];
   lease.ttl_seconds = ttl_seconds;
   lease.granted_at = index;
+  lease.keys_known = true;
+  lease.keys_changed_in = batch_number_;  // the batch may detach those of an earlier lease
   newest_grant_ = index;
   if (promoted_) not_started_.push_back(id);
   Write(id, lease, batch);
@@ -143,10 +148,14 @@ absl::Status Lessor::Grant(int64_t id, int64_t ttl_seconds, uint64_t index, Writ
 
 absl::Status Lessor::Revoke(int64_t id, WriteBatch& batch) {
   if (!leases_.contains(id)) return ErrLeaseNotFound();
-  for (const std::string& key : Keys(id)) Detach(id, key, batch);
+  Revoke(id, Keys(id), batch);
+  return absl::OkStatus();
+}
+
+void Lessor::Revoke(int64_t id, const std::vector<std::string>& keys, WriteBatch& batch) {
+  for (const std::string& key : keys) Detach(id, key, batch);
   Forget(id);
   batch.Delete(LeaseKey(id));
-  return absl::OkStatus();
 }
 
 void Lessor::Forget(int64_t id) {
@@ -166,11 +175,23 @@ void Lessor::Expire(int64_t id, WriteBatch& batch) {
 
 void Lessor::Attach(int64_t id, std::string_view key, WriteBatch& batch) {
   CHECK(Exists(id));
+  Lease& lease = leases_.at(id);
+  lease.keys_changed_in = batch_number_;
+  lease.keys_known &= lease.only_key.empty() && !key.empty() && key.size() <= kKnownKeyBytesMax;
+  lease.only_key = lease.keys_known ? key : "";
   batch.Put(AttachmentKey(id, key), {});
 }
 
 void Lessor::Detach(int64_t id, std::string_view key, WriteBatch& batch) {
   batch.Delete(AttachmentKey(id, key));
+  const auto found = leases_.find(id);
+  if (found == leases_.end()) return;
+  found->second.keys_changed_in = batch_number_;
+  if (found->second.only_key == key) found->second.only_key.clear();
+}
+
+void Lessor::ForgetKnownKeys() {
+  for (auto& [id, lease] : leases_) lease.keys_known = false;
 }
 
 void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) {
@@ -202,6 +223,12 @@ bool Lessor::Exists(int64_t id) const {
   if (found == leases_.end()) return false;
   // A lease that this member's clock has ended is due again only later.
   return !SEEDED_BUG(kLocalTimeInApply) || found->second.due == found->second.expiry;
+}
+
+std::optional<std::vector<std::string>> Lessor::KnownKeys(int64_t id) const {
+  const Lease& lease = leases_.at(id);
+  if (!lease.keys_known) return std::nullopt;
+  return std::vector<std::string>(lease.only_key.empty() ? 0 : 1, lease.only_key);
 }
 
 std::vector<std::string> Lessor::Keys(int64_t id, std::string_view from, size_t limit) const {

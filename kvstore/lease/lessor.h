@@ -87,6 +87,8 @@ class Lessor {
   // Forgets the lease and its attachments; the caller deletes the keys first. Error: lease not
   // found. Sees attachments as Keys does.
   absl::Status Revoke(int64_t id, WriteBatch& batch);
+  // Does the same for an existing lease, of which the caller has read all `keys`.
+  void Revoke(int64_t id, const std::vector<std::string>& keys, WriteBatch& batch);
   // Drops an existing lease from memory, for a caller that deletes its rows in another way.
   void Forget(int64_t id);
   // Makes an existing lease run out for good, also under later leaders. So the leader proposes
@@ -97,8 +99,18 @@ class Lessor {
   // What the next Promote gives these leases. Skips those that are gone, also if granted anew.
   void Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch);
 
+  // Notes that the engine holds all batches so far.
+  void OnWritten() { ++batch_number_; }
+  // Notes that keys may have been attached or detached without this object.
+  void ForgetKnownKeys();
+
   // ---- Reads. ----
 
+  // Returns the keys of an existing lease, pending batches included, if they are known without the
+  // engine. They are for most leases, which are short-lived and have one key at most.
+  std::optional<std::vector<std::string>> KnownKeys(int64_t id) const;
+  // Returns true if a pending batch may change the keys of this existing lease.
+  bool HasPendingKeys(int64_t id) const { return leases_.at(id).keys_changed_in == batch_number_; }
   bool Exists(int64_t id) const;
   // Up to `limit` keys attached to the lease, ascending, beginning at `from`. Sees only what the
   // engine holds: commit pending batches first.
@@ -166,11 +178,14 @@ class Lessor {
     int64_t ttl_seconds = 0;
     int64_t checkpoint_seconds = 0;  // what a Promote gives it; 0: the TTL
     uint64_t granted_at = 0;         // log index
+    uint64_t keys_changed_in = 0;    // a value of batch_number_
     Instant expiry = kNever;         // kNever while not promoted or not yet started
     // Its expiry without what this Promote has added, which the next one adds again: else a lease
     // would gain with every change of leaders. Checkpoints tell how long it is until then.
     Instant end = kNever;
     bool taken_over = false;  // from the last leader, and nobody has renewed it since
+    bool keys_known = false;  // `only_key` is all that is attached
+    std::string only_key;     // empty if there is none
     // When TakeExpired has to look at it next, its place in by_due_: the expiry; once handed out
     // kNever, or the time to do it again.
     Instant due = kNever;
@@ -198,6 +213,7 @@ class Lessor {
   CheckpointPace pace_;
   Instant promoted_at_;
   uint64_t newest_grant_ = 0;
+  uint64_t batch_number_ = 1;  // of the pending batch
   bool promoted_ = false;
 };
 

@@ -26,12 +26,11 @@ struct LeaseStageOptions {
   uint64_t first_id = 0;
   // Added to every lease by a new leader: the old one may have renewed it until it was deposed.
   Duration extend_on_promotion = Seconds(1);
-  // Together 1,000 a second, as etcd's, but evenly: each costs as much as a put or more. When
-  // 100,000 leases ran out at once, 500 in 100 ms had the p99 of puts rise from 5 to 17 ms, and 20
-  // in 10 ms from 9 to 11; with 5 in 5 ms it did not rise.
-  size_t revokes_per_scan_max = 5;
+  // Together at most 12,000 a second, evenly, because each costs as much as a put. The revokes of a
+  // scan share one write to the log.
+  size_t revokes_per_scan_max = 60;
   Duration scan_interval_min = Milliseconds(5);
-  size_t revokes_under_way_max = 64;
+  size_t revokes_under_way_max = 1024;        // sustains that rate up to a round trip of 85 ms
   Duration revoke_retry = Milliseconds(200);  // after a revoke that certainly came to nothing
   // A lease that has lost less of its TTL since its last checkpoint needs no other. Leases this
   // short have none. CheckpointPace says when that does not hold.
