@@ -136,6 +136,16 @@ TEST_F(ConnectionLimitsTest, PingsAmongCallsAreFine) {
   EXPECT_FALSE(client->goaway().has_value());
 }
 
+TEST_F(ConnectionLimitsTest, APingForEachResponseIsNoFlood) {
+  http2_.flood_pings_max = 5;
+  auto client = NewClient();
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(RunUntilClosed(*client, client->Call(kEcho, "x")));
+    client->Ping();
+  }
+  EXPECT_FALSE(client->goaway().has_value());
+}
+
 TEST_F(ConnectionLimitsTest, FloodsAreToldToCalmDown) {
   http2_.flood_settings_max = 50;
   RawClient client(loop_.get(), Connect());

@@ -17,10 +17,14 @@ class FrameMeter {
 
   // False once a kind has come more often within an interval than allowed.
   [[nodiscard]] bool Count(const Frame& frame, Instant now);
+  // Notes a frame of a response, which allows one more PING and one more RST_STREAM. grpc-go pings
+  // whenever data arrives, to estimate the bandwidth, and resets each stream that it stops reading.
+  void OnSent() { ++sent_; }
 
  private:
   const Http2Options& options_;
   Instant interval_start_{};
+  uint64_t sent_ = 0;
   uint32_t settings_ = 0;
   uint32_t pings_ = 0;
   uint32_t resets_ = 0;

@@ -42,6 +42,21 @@ TEST(FrameMeter, FloodsEndTheConnectionAndOrdinaryTrafficDoesNot) {
   }
 }
 
+TEST(FrameMeter, EachResponseFrameAllowsOnePingAndOneReset) {
+  Http2Options options;
+  options.flood_pings_max = options.flood_resets_max = 0;
+  for (const FrameType type : {FrameType::kPing, FrameType::kReset}) {
+    FrameMeter meter(options);
+    const Frame frame = FrameWith(type, 0, "1234");
+    EXPECT_TRUE(meter.Count(FrameWith(FrameType::kData, 0, "x"), kStart));
+    for (int i = 0; i < 100; ++i) meter.OnSent();
+    for (int i = 0; i < 100; ++i) EXPECT_TRUE(meter.Count(frame, kStart));
+    EXPECT_FALSE(meter.Count(frame, kStart));
+    for (int i = 0; i < 100; ++i) meter.OnSent();
+    EXPECT_FALSE(meter.Count(frame, kStart + options.flood_interval)) << "nothing carries over";
+  }
+}
+
 TEST(FrameMeter, CountsAnewInEveryInterval) {
   Http2Options options;
   options.flood_pings_max = 10;

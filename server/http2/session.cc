@@ -224,13 +224,14 @@ void Session::SendData(StreamCall* call, size_t bytes) {
   connection_->Write(frame_);
   connection_->Write(call->output().Front(bytes));
   ping_policy_.OnSent();
+  meter_.OnSent();
   call->stream.send_window -= static_cast<int64_t>(bytes);
   send_window_ -= static_cast<int64_t>(bytes);
   // Told later: a handler must not send from within this.
   if (call->TakeOutput(bytes)) writable_.push_back(call->stream_id());
 }
 
-void Session::SendHeaderBlock(int32_t stream_id, uint8_t flags) {
+[[gnu::flatten]] void Session::SendHeaderBlock(int32_t stream_id, uint8_t flags) {
   std::string_view rest = block_;
   FrameType type = FrameType::kHeaders;
   do {
@@ -246,6 +247,7 @@ void Session::SendHeaderBlock(int32_t stream_id, uint8_t flags) {
   } while (!rest.empty());
   block_.clear();
   ping_policy_.OnSent();
+  meter_.OnSent();
 }
 
 void Session::EndStream(StreamCall* call) {
