@@ -29,6 +29,7 @@ void WriteBuffer::Add(std::shared_ptr<const SortedRun> run, size_t bytes, size_t
   std::lock_guard lock(mutex_);
   open_bytes_ += bytes;
   open_discount_ += discount;
+  open_keys_.Add(*run);
   size_t merged = 0;
   for (; merged < open_.size() && ShouldMerge(*run, *open_[merged]); ++merged) {
     run = std::make_shared<const SortedRun>(*run, *open_[merged]);
@@ -42,6 +43,7 @@ bool WriteBuffer::Seal() {
   CHECK_MSG(sealed_.empty(), "a write buffer sealed before the last one was flushed");
   if (open_.empty()) return false;
   sealed_ = std::exchange(open_, {});
+  sealed_keys_ = std::exchange(open_keys_, {});
   sealed_bytes_ = std::exchange(open_bytes_, 0);
   open_discount_ = 0;
   return true;
@@ -75,6 +77,7 @@ void WriteBuffer::DropSealed() {
   // Under the same lock, because the old spans hold only for readers that have the sealed run.
   dead_spans_->OnFlushed(std::move(spans));
   sealed_.clear();
+  sealed_keys_ = {};
   sealed_bytes_ = 0;
 }
 
@@ -91,8 +94,8 @@ size_t WriteBuffer::size_bytes() const {
 WriteBuffer::Found WriteBuffer::Get(std::string_view key, std::string* value) const {
   std::lock_guard lock(mutex_);
   std::string_view bytes;
-  Found found = FindIn(open_, key, &bytes);
-  if (found == Found::kNothing) found = FindIn(sealed_, key, &bytes);
+  Found found = open_keys_.MayHave(key) ? FindIn(open_, key, &bytes) : Found::kNothing;
+  if (found == Found::kNothing && sealed_keys_.MayHave(key)) found = FindIn(sealed_, key, &bytes);
   if (found == Found::kValue) value->assign(bytes);
   return found;
 }

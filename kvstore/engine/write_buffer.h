@@ -17,6 +17,7 @@
 
 #include "kvstore/engine/dead_spans.h"
 #include "kvstore/engine/engine.h"
+#include "kvstore/engine/key_filter.h"
 #include "kvstore/engine/sorted_run.h"
 
 namespace conclave::kv {
@@ -61,7 +62,9 @@ class WriteBuffer {
   RunList open_;  // guarded by mutex_, like all below
   size_t open_bytes_ = 0;
   size_t open_discount_ = 0;
+  KeyFilter open_keys_;
   RunList sealed_;
+  KeyFilter sealed_keys_;
   size_t sealed_bytes_ = 0;
 };
 

@@ -5,11 +5,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "kvstore/engine/engine_steps.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/merged_iterator.h"
 #include "raft/base/random.h"
@@ -242,6 +245,27 @@ TEST_F(WriteBufferTest, RunsAreFewAndNoneIsMergedBeyondABound) {
   const WriteBuffer::Runs view = buffer_.View();
   EXPECT_LE(view.size(), 20u);
   for (const auto& run : view) EXPECT_LE(run->size(), 16u << 10);
+}
+
+TEST(WriteBufferFilterTest, LookupsFindEveryKeyAndRarelySearchForOthers) {
+  for (const int keys : {1000, 40'000}) {  // the second is too large to be filtered
+    WriteBatch batch;
+    for (int i = 0; i < keys; ++i) batch.Put(std::to_string(2 * i), "v");
+    WriteBuffer buffer;
+    buffer.Add(std::move(batch));
+    for (const bool sealed : {false, true}) {
+      if (sealed) buffer.Seal();
+      std::string value;
+      int searches = 0;
+      for (int i = 0; i < 1000; ++i) {
+        ASSERT_EQ(buffer.Get(std::to_string(2 * i), &value), WriteBuffer::Found::kValue);
+        const uint64_t steps = engine_steps;
+        ASSERT_EQ(buffer.Get(std::to_string(2 * i + 1), &value), WriteBuffer::Found::kNothing);
+        searches += engine_steps > steps ? 1 : 0;
+      }
+      EXPECT_EQ(searches < 20, keys == 1000) << searches;
+    }
+  }
 }
 
 TEST_F(WriteBufferTest, CountsTheBytesOfBothParts) {
