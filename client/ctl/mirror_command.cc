@@ -237,7 +237,7 @@ class MakeMirror : public Command {
     flags.Switch("--no-dest-prefix", no_destination_prefix_, "remove --prefix at the destination");
     flags.Text("--dest-cacert", destination_.ca_file,
                "CA certificate that verifies the destination");
-    flags.Text("--dest-cert", destination_.cert_file, "client certificate for the source");
+    flags.Text("--dest-cert", destination_.cert_file, "client certificate for the destination");
     flags.Text("--dest-key", destination_.key_file, "the key of --dest-cert");
     flags.Switch("--dest-insecure-transport", destination_.insecure_transport,
                  "=false: use TLS even if the destination has no https scheme");

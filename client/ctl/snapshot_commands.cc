@@ -188,7 +188,7 @@ class SnapshotSalvage : public Command {
     const std::vector<std::string> all = words.All();
     if (all.size() != 1 || output_.empty()) {
       throw Failure(kBadArguments, "snapshot salvage requires one data directory and --output",
-                    "conclavectl snapshot salvage /var/lib/conclave --output salvaged.db");
+                    "conclavectl snapshot salvage /var/lib/conclave/data --output salvaged.db");
     }
     ExecuteSibling(kProgram,
                    {"salvage", all[0], "--output=" + output_, "--wal-dir=" + wal_directory_});
