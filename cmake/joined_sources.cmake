@@ -1,5 +1,6 @@
 # Unity builds. Most of the time to compile a source goes into its headers and their templates, which are much the same in all sources
 # of a target. So a target's sources are compiled as one unit. The debug preset goes without: each must also compile by itself.
+# GCC inlines less in a joined unit, where fewer functions have a single caller. Hot functions therefore have the attribute gnu::flatten.
 option(CONCLAVE_JOINED_SOURCES "Compile the sources of a target together" ON)
 
 # In a joined source, GCC takes a class of an anonymous namespace for a part of a header, and warns if a coroutine's frame holds it.

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstddef>
 
+#include "raft/base/coding.h"
 #include "raft/base/hash64.h"
 
 namespace conclave::kv {
@@ -17,10 +18,7 @@ uint64_t NextChain(uint64_t chain, const Outcome& outcome) {
                                                   outcome.replaced_sum,
                                                   Hash64(outcome.effects)};
   std::array<char, kNumbers * sizeof(uint64_t)> bytes;
-  char* at = bytes.data();
-  for (const uint64_t number : numbers) {
-    for (int shift = 0; shift < 64; shift += 8) *at++ = static_cast<char>(number >> shift);
-  }
+  for (size_t i = 0; i < kNumbers; ++i) StoreFixed64(&bytes[i * sizeof(uint64_t)], numbers[i]);
   return Hash64({bytes.data(), bytes.size()});
 }
 

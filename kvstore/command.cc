@@ -102,7 +102,7 @@ CommandKind KindOf(std::string_view payload) {
   return static_cast<CommandKind>(static_cast<uint8_t>(payload.front()) & kKindMask);
 }
 
-absl::StatusOr<Command> DecodeCommand(std::string_view payload) {
+[[gnu::flatten]] absl::StatusOr<Command> DecodeCommand(std::string_view payload) {
   if (payload.size() < kCommandHeaderBytes) {
     return absl::DataLossError(
         fmt::format("command of {} bytes is shorter than its header", payload.size()));
@@ -137,6 +137,11 @@ absl::StatusOr<Command> DecodeCommand(std::string_view payload) {
 }
 
 bool ParseNested(std::string_view bytes, int nested_max, google::protobuf::MessageLite& message) {
+  // Parsing an array is faster, but always has the library's default limit.
+  if (nested_max >= google::protobuf::io::CodedInputStream::GetDefaultRecursionLimit() &&
+      message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return true;
+  }
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
                                             static_cast<int>(bytes.size()));
   in.SetRecursionLimit(nested_max);

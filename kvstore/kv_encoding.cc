@@ -4,6 +4,8 @@
 #include <bit>
 #include <cstring>
 
+#include "raft/base/coding.h"
+
 namespace conclave::kv {
 namespace {
 
@@ -75,10 +77,18 @@ void AppendFields(Head& head, std::string_view key, const RecordView& record, st
 
 }  // namespace
 
-void AppendVarint(uint64_t value, std::string& out) {
+void AppendVarint(uint64_t value, std::string& out) { PutVarint(out, value); }
+
+[[gnu::flatten]] void AppendResponseHeader(const ResponseHeaderFields& header, std::string& out) {
   Head head;
-  head.Varint(value);
+  head.Length(WireTag(1, kLengthDelimitedWire), 0);
+  head.Number(WireTag(1, kVarintWire), static_cast<int64_t>(header.cluster_id));
+  head.Number(WireTag(2, kVarintWire), static_cast<int64_t>(header.member_id));
+  head.Number(WireTag(3, kVarintWire), header.revision);
+  head.Number(WireTag(4, kVarintWire), static_cast<int64_t>(header.raft_term));
+  const size_t begin = out.size() + 2;
   head.AppendTo(out);
+  out[begin - 1] = static_cast<char>(out.size() - begin);  // at most 44, so one byte
 }
 
 size_t NumberFieldSize(int64_t value) {
@@ -116,8 +126,8 @@ void AppendKeyValue(std::string_view key, const RecordView& record, std::string&
   AppendFields(head, key, record, out);
 }
 
-void AppendKeyValueField(char tag, std::string_view key, const RecordView& record,
-                         std::string& out) {
+[[gnu::flatten]] void AppendKeyValueField(char tag, std::string_view key, const RecordView& record,
+                                          std::string& out) {
   Head head;
   head.Length(tag, KeyValueSize(key, record));
   AppendFields(head, key, record, out);

@@ -29,6 +29,15 @@ void AppendNumberField(char tag, int64_t value, std::string& out);
 size_t BytesFieldSize(size_t size);
 void AppendBytesField(char tag, std::string_view bytes, std::string& out);
 
+struct ResponseHeaderFields {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  int64_t revision = 0;
+  uint64_t raft_term = 0;
+};
+// Appends an etcdserverpb.ResponseHeader as field 1, which it is in every response.
+void AppendResponseHeader(const ResponseHeaderFields& header, std::string& out);
+
 // Of the message without tag and length.
 size_t KeyValueSize(std::string_view key, const RecordView& record);
 void AppendKeyValue(std::string_view key, const RecordView& record, std::string& out);

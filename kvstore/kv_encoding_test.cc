@@ -55,6 +55,20 @@ TEST(KvEncodingTest, NumbersOfAnySize) {
                    {.create_revision = kMost, .mod = {.main = kMost}, .lease = kMost, .value = {}});
 }
 
+TEST(KvEncodingTest, ResponseHeadersMatchProtobuf) {
+  for (const uint64_t number : {uint64_t{0}, uint64_t{127}, uint64_t{128}, UINT64_MAX}) {
+    etcdserverpb::RangeResponse expected;
+    expected.mutable_header()->set_cluster_id(number);
+    expected.mutable_header()->set_member_id(number / 2);
+    expected.mutable_header()->set_revision(static_cast<int64_t>(number / 3));
+    expected.mutable_header()->set_raft_term(number / 4);
+    std::string encoded = "before";
+    AppendResponseHeader({number, number / 2, static_cast<int64_t>(number / 3), number / 4},
+                         encoded);
+    EXPECT_EQ(encoded, "before" + expected.SerializeAsString());
+  }
+}
+
 TEST(KvEncodingTest, RandomOnes) {
   Random random(1);
   const auto number = [&random] { return static_cast<int64_t>(random.Next() >> random.Below(64)); };

@@ -82,14 +82,15 @@ def verdict(measured: int, recorded: int | None) -> str:
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--short", action="store_true", help="measure only puts and linearizable gets")
     parser.add_argument("--record", action="store_true", help="write this run's figures down")
 
 
 def main(options: argparse.Namespace) -> int:
     with open(RECORDED, encoding="utf-8") as file:
         recorded = json.load(file)
-    figures, failed = {}, False
-    for load in LOADS:
+    figures, failed = dict(recorded), False
+    for load in LOADS[:2] if options.short else LOADS:
         figures[load.what] = measure(load)
         said = verdict(figures[load.what], recorded.get(load.what))
         failed |= said.startswith("more")

@@ -108,6 +108,7 @@ add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "
 
 # ---- tier 2 ----
 
+add("instructions_short", "e2e ci load", "benchmarks.instructions", BENCH, "valgrind", arguments="--short")
 add("ctl_guard", "e2e ci", "e2e.client.ctl.guard_test", "conclave-guard-player")
 for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
     add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
@@ -218,7 +219,7 @@ add("production_systemd", "e2e slow full packaging", "e2e.compat.systemd.product
 add_variant("config_rate_limits_full", "e2e full", "config_rate_limits", arguments="")
 add("ofrep_provider", "e2e full", "e2e.client.config.ofrep_provider_test", CTL)
 add_variant("ctl_differential_newest", "e2e full", "ctl_differential", arguments="--newest")
-add("instructions", "e2e full load", "benchmarks.instructions", BENCH, "valgrind")
+add_variant("instructions", "e2e full load", "instructions_short", arguments="")
 add_variant("hostile_lanes", "e2e full", "hostile")
 add_variant("differential_lanes", "e2e full", "differential")
 add_variant("differential_random_fresh", "e2e full", "differential_random", arguments="--requests 4000")

@@ -38,7 +38,7 @@ class SeparatedReader::RestoringIterator : public Iterator {
     stored_->SeekForPrev(target);
     LoadBackward();
   }
-  void Next() override {
+  [[gnu::flatten]] void Next() override {
     stored_->Next();
     Load();
   }
@@ -49,10 +49,10 @@ class SeparatedReader::RestoringIterator : public Iterator {
   void SetBounds(std::string_view begin, std::string_view end) override {
     stored_->SetBounds(begin, end);
   }
-  std::string_view value_or_pointer() const override {
+  [[gnu::flatten]] std::string_view value_or_pointer() const override {
     return reader_->WithoutFormatPrefix(key(), stored_->value());
   }
-  std::string_view value() const override {
+  [[gnu::flatten]] std::string_view value() const override {
     const std::string_view stored = value_or_pointer();
     if (!reader_->IsPointer(key(), stored)) return stored;
     if (!restored_) restored_ = reader_->Succeeded(reader_->Follow(sources_, key(), stored, row_));
@@ -145,7 +145,7 @@ std::optional<std::string> SeparatedReader::Restore(std::string_view key,
 
 std::string_view SeparatedReader::WithoutFormatPrefix(std::string_view key,
                                                       std::string_view stored) const {
-  const bool prefixed = stored.starts_with(kValueFilesFormatPrefix) && key == layout_->format_key;
+  const bool prefixed = key == layout_->format_key && stored.starts_with(kValueFilesFormatPrefix);
   return prefixed ? stored.substr(kValueFilesFormatPrefix.size()) : stored;
 }
 

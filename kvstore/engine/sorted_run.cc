@@ -116,7 +116,7 @@ SortedRun::SortedRun(WriteBatch batch) {
   FindLastKind();
 }
 
-SortedRun::SortedRun(const SortedRun& newer, const SortedRun& older) {
+[[gnu::flatten]] SortedRun::SortedRun(const SortedRun& newer, const SortedRun& older) {
   rows_.reserve(newer.size() + older.size());
   keys_.reserve(newer.keys_.size() + older.keys_.size());
   size_t i = 0;
@@ -175,14 +175,14 @@ size_t SortedRun::SkipDeletes(size_t row, bool forward) const {
   return row;
 }
 
-void SortedRun::Append(const SortedRun& from, size_t row) {
+[[gnu::flatten]] void SortedRun::Append(const SortedRun& from, size_t row) {
   Row copy = from.rows_[row];
   copy.key = keys_.size();
   rows_.push_back(copy);
   keys_.append(from.key(row));
 }
 
-void SortedRun::AppendRows(const SortedRun& from, size_t begin, size_t end) {
+[[gnu::flatten]] void SortedRun::AppendRows(const SortedRun& from, size_t begin, size_t end) {
   if (begin == end) return;
   const size_t keys_begin = from.rows_[begin].key;
   const size_t keys_end = end < from.size() ? from.rows_[end].key : from.keys_.size();

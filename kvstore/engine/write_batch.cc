@@ -23,7 +23,8 @@ void AppendHeader(std::string& encoded, uint8_t kind, std::string_view key, size
 
 size_t WriteBatch::Put(std::string_view key, std::string_view value) { return Put(key, value, {}); }
 
-size_t WriteBatch::Put(std::string_view key, std::string_view head, std::string_view tail) {
+[[gnu::flatten]] size_t WriteBatch::Put(std::string_view key, std::string_view head,
+                                        std::string_view tail) {
   const size_t place = encoded_.size();
   AppendHeader(encoded_, kPut, key, head.size() + tail.size());
   encoded_.append(head).append(tail);
@@ -46,7 +47,7 @@ void WriteBatch::Clear() {
   count_ = 0;
 }
 
-void WriteBatch::Operations::iterator::Load() {
+[[gnu::flatten]] void WriteBatch::Operations::iterator::Load() {
   if (rest_.empty()) return;
   const size_t key_size = LoadFixed32(rest_.data() + 1);
   const uint32_t value_size = LoadFixed32(rest_.data() + 5);

@@ -87,7 +87,7 @@ void ReadPiece(const RangePieceSource& source, const RangeRequest& request,
   if (piece.last) piece.count = progress.more && !filtered ? source.count() : progress.met;
 }
 
-void AppendRangeEnd(int64_t count, bool more, std::string& response) {
+[[gnu::flatten]] void AppendRangeEnd(int64_t count, bool more, std::string& response) {
   AppendNumberField(kMoreTag, more ? 1 : 0, response);
   AppendNumberField(kCountTag, count, response);
 }

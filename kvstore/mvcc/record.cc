@@ -74,14 +74,14 @@ void SetEvent(const EventView& event, std::string& out) {
   if (!event.is_delete) out.append(event.record.value);
 }
 
-void SetRecordHead(const RecordView& record, std::string& out) {
+[[gnu::flatten]] void SetRecordHead(const RecordView& record, std::string& out) {
   out.clear();
   PutNumber(out, record.mod.main);
   PutNumber(out, record.mod.sub);
   AppendState(record, out);
 }
 
-void SetEventHead(const EventView& event, std::string& out) {
+[[gnu::flatten]] void SetEventHead(const EventView& event, std::string& out) {
   out.clear();
   PutByte(out, event.is_delete ? kDelete : kPut);
   PutNumber(out, event.previous.main);
@@ -102,7 +102,7 @@ std::optional<EventView> ParseEvent(std::string_view bytes, Revision revision) {
   return ParseInto(bytes, revision, event) ? std::optional(event) : std::nullopt;
 }
 
-RecordView ReadRecord(std::string_view bytes, std::string_view key) {
+[[gnu::flatten]] RecordView ReadRecord(std::string_view bytes, std::string_view key) {
   RecordView record;
   if (!ParseInto(WithoutPointer(bytes, record), record)) {
     EndForCorruptEntry("key", key, "revisions, a version and a lease before its value");

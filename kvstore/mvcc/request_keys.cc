@@ -82,7 +82,7 @@ RequestKeys KeysOf(const RangeRequest& request) { return KeysOfOne(request); }
 RequestKeys KeysOf(const PutRequest& request) { return KeysOfOne(request); }
 RequestKeys KeysOf(const DeleteRangeRequest& request) { return KeysOfOne(request); }
 
-RequestKeys KeysOf(const TxnRequest& request) {
+[[gnu::flatten]] RequestKeys KeysOf(const TxnRequest& request) {
   RequestKeys keys;
   AddTxn(request, 0, keys);
   return keys;

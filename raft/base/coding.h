@@ -24,6 +24,7 @@ inline void PutFixed64(std::string& out, uint64_t value) {
 inline void PutByte(std::string& out, uint8_t value) { out.push_back(static_cast<char>(value)); }
 
 inline void PutVarint(std::string& out, uint64_t value) {
+  if (value < 0x80) return out.push_back(static_cast<char>(value));
   constexpr size_t kBytesMax = 10;
   char bytes[kBytesMax];
   size_t size = 0;

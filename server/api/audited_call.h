@@ -36,6 +36,9 @@ class AuditedCall final : public Call {
   bool open() const override { return call_->open(); }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view message) override { call_->SendBytes(message); }
+  void SendJoined(std::string_view head, std::string_view tail) override {
+    call_->SendJoined(head, tail);
+  }
   void BeginMessage(size_t bytes) override { call_->BeginMessage(bytes); }
   void SendPart(std::string part) override { call_->SendPart(std::move(part)); }
   void Finish(const absl::Status& status) override;

@@ -1,5 +1,6 @@
 // The KV service: Range, Put, DeleteRange, Txn, Compact (etcd-v3-behaviour.md section 3).
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -74,7 +75,11 @@ void WaitThenReply(const ApiContext& context, const CallRef& call, const Request
 void ReplyRange(const ApiContext& context, const CallRef& call, const RangeRequest& request,
                 const Attempt& attempt) {
   const kv::Store& store = context.node->store();
+  // Most responses fit, and so are not copied as they grow.
+  constexpr size_t kOneKeyBytes = 1000;
+  constexpr size_t kRangeBytes = 32 << 10;
   std::string response;
+  response.reserve(request.range_end().empty() ? kOneKeyBytes : kRangeBytes);
   AppendHeader(context, store.revision(), response);
   absl::StatusOr<bool> whole = false;
   bool cold = false;
@@ -132,15 +137,16 @@ void ReadThenReply(const ApiContext& context, const CallRef& call, Request& requ
     serializable = true;
   }
   if (serializable) return reply(context, call, request, {});
-  context.node->Read(
-      [context, call, reply, request = std::move(request)](const absl::Status& status) {
-        if (!call->open()) {
-          SIM_REACHED("api.read.client_gone");
-          return;
-        }
-        if (!status.ok()) return call->Finish(status);
-        ReplyIfAllowed(context, call, request, reply, {});
-      });
+  // Moving a message is expensive, and the callback is moved again.
+  context.node->Read([context, call, reply, kept = std::make_unique<Request>(std::move(request))](
+                         const absl::Status& status) {
+    if (!call->open()) {
+      SIM_REACHED("api.read.client_gone");
+      return;
+    }
+    if (!status.ok()) return call->Finish(status);
+    ReplyIfAllowed(context, call, *kept, reply, {});
+  });
 }
 
 void Range(const ApiContext& context, const CallRef& call, RangeRequest& request,

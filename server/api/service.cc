@@ -16,10 +16,8 @@ namespace conclave::server {
 
 absl::Status ParseWithinLimits(std::string_view bytes, google::protobuf::Message& request,
                                size_t max_txn_ops) {
-  absl::Status status = CheckElementCount(*request.GetDescriptor(), bytes, max_txn_ops);
+  absl::Status status = CheckElementCount(request, bytes, max_txn_ops);
   if (!status.ok()) return status;
-  if (request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return absl::OkStatus();
-  // The faster way in has a bound of its own.
   if (kv::ParseNested(bytes, kv::kNestedInRequestMax, request)) return absl::OkStatus();
   return absl::InternalError(fmt::format(
       "grpc: error unmarshalling request: malformed {}, or more than {} levels of nested messages",
@@ -61,13 +59,12 @@ absl::Status CheckSize(const ApiContext& context, std::string_view request) {
 }
 
 void AppendHeader(const ApiContext& context, int64_t revision, std::string& response) {
-  constexpr char kHeaderTag = kv::WireTag(1, kv::kLengthDelimitedWire);
-  etcdserverpb::ResponseHeader header;
-  context.node->FillHeader(&header);
-  header.set_revision(revision);
-  response.push_back(kHeaderTag);
-  kv::AppendVarint(header.ByteSizeLong(), response);
-  header.AppendToString(&response);
+  const Node& node = *context.node;
+  kv::AppendResponseHeader({.cluster_id = node.options().cluster_id,
+                            .member_id = node.id().value(),
+                            .revision = revision,
+                            .raft_term = node.role().term.value()},
+                           response);
 }
 
 absl::Status AnswerNotMade(int64_t revision) {

@@ -126,7 +126,7 @@ void ProposeAndReply(const ApiContext& context, const CallRef& call, kv::Command
   Node* node = context.node;
   node->Propose(
       kind, request,
-      [node, call, grant](kv::ApplyResult result) {
+      [node, call, grant](kv::ApplyResult&& result) {
         if (grant != nullptr) grant->Release();
         if (!result.status.ok()) return call->Finish(result.status);
         R& response = std::get<R>(result.response);

@@ -74,7 +74,6 @@ std::string GoErrorText(const absl::Status& status) {
 constexpr const char* kPath = "/etcdserverpb.Watch/Watch";
 
 // WatchResponse's fields.
-constexpr char kHeaderTag = kv::WireTag(1, kv::kLengthDelimitedWire);
 constexpr char kWatchIdTag = kv::WireTag(2, kv::kVarintWire);
 constexpr char kCreatedTag = kv::WireTag(3, kv::kVarintWire);
 constexpr char kCanceledTag = kv::WireTag(4, kv::kVarintWire);
@@ -240,9 +239,8 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
       SendParts(bytes_);
       return SendParts(events);
     }
-    bytes_ += events;
-    call_->SendBytes(bytes_);
-    memory_.OnSent(bytes_.size());
+    call_->SendJoined(bytes_, events);
+    memory_.OnSent(bytes_.size() + events.size());
   }
 
   void SendParts(std::string_view bytes) {
@@ -292,11 +290,8 @@ class WatchCall : public StreamHandler, private kv::WatchSink {
   void KeepOnlyHeader(int64_t revision) {
     const uint64_t term = context_.node->role().term.value();
     if (revision == header_revision_ && term == header_term_) return bytes_.resize(header_bytes_);
-    etcdserverpb::ResponseHeader header;
-    context_.node->FillHeader(&header);
-    header.set_revision(revision);
     bytes_.clear();
-    kv::AppendBytesField(kHeaderTag, header.SerializeAsString(), bytes_);
+    AppendHeader(context_, revision, bytes_);
     header_bytes_ = bytes_.size();
     header_revision_ = revision;
     header_term_ = term;

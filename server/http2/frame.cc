@@ -50,7 +50,7 @@ void AppendFrameHeader(FrameType type, uint8_t flags, int32_t stream_id, size_t 
   to->append(header, sizeof(header));
 }
 
-FrameReader::Result FrameReader::Next(Frame* frame) {
+[[gnu::flatten]] FrameReader::Result FrameReader::Next(Frame* frame) {
   const std::string_view header = input_.Front(kFrameHeaderBytes);
   if (header.size() < kFrameHeaderBytes) return Result::kNeedMore;
   const size_t payload_bytes = PayloadBytes(header);

@@ -35,7 +35,7 @@ absl::Status CheckPrefix(std::string_view prefix, size_t message_bytes_max) {
 
 }  // namespace
 
-MessageDecoder::Result MessageDecoder::Next(std::string_view* message) {
+[[gnu::flatten]] MessageDecoder::Result MessageDecoder::Next(std::string_view* message) {
   if (!status_.ok()) return Result::kError;
   const std::string_view prefix = input_.Front(kMessagePrefixBytes);
   if (prefix.size() < kMessagePrefixBytes) return Result::kNeedMore;

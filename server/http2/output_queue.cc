@@ -53,8 +53,12 @@ size_t OutputQueue::Append(const google::protobuf::MessageLite& message) {
   return AppendFramed([&](std::string& to) { CHECK(message.AppendToString(&to)); });
 }
 
-size_t OutputQueue::Append(std::string_view message) {
+[[gnu::flatten]] size_t OutputQueue::Append(std::string_view message) {
   return AppendFramed([&](std::string& to) { to.append(message); });
+}
+
+[[gnu::flatten]] size_t OutputQueue::Append(std::string_view head, std::string_view tail) {
+  return AppendFramed([&](std::string& to) { to.append(head).append(tail); });
 }
 
 void OutputQueue::AppendPrefix(size_t size) {

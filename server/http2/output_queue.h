@@ -20,6 +20,7 @@ class OutputQueue {
   // Each returns the size of the message without its prefix, in bytes.
   size_t Append(const google::protobuf::MessageLite& message);
   size_t Append(std::string_view message);
+  size_t Append(std::string_view head, std::string_view tail);
   // A message of `size` bytes, whose bytes follow as parts.
   void AppendPrefix(size_t size);
   void AppendPart(std::string part);

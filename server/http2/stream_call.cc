@@ -173,7 +173,7 @@ void StreamCall::AfterDelivery() {
   ReportHeld();
 }
 
-void StreamCall::ReportHeld() {
+[[gnu::flatten]] void StreamCall::ReportHeld() {
   HeldInput held = http_ != nullptr ? http_->held_input() : HeldInput();
   (paused_ ? held.other : held.partial) += decoder_.held_bytes();
   if (http_ != nullptr) {
@@ -215,6 +215,10 @@ void StreamCall::Send(const google::protobuf::MessageLite& message) {
 
 void StreamCall::SendBytes(std::string_view message) {
   if (open()) AfterSend(output_.Append(message));
+}
+
+void StreamCall::SendJoined(std::string_view head, std::string_view tail) {
+  if (open()) AfterSend(output_.Append(head, tail));
 }
 
 void StreamCall::AfterSend(size_t message_bytes) {

@@ -36,6 +36,7 @@ class StreamCall final : public Call, public std::enable_shared_from_this<Stream
   bool open() const override { return !finished_ && !closed_; }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view message) override;
+  void SendJoined(std::string_view head, std::string_view tail) override;
   void BeginMessage(size_t bytes) override;
   void SendPart(std::string part) override;
   void Finish(const absl::Status& status) override;

@@ -64,11 +64,12 @@ void RelayedCall::Send(const google::protobuf::MessageLite& message) {
   AfterOutput(kMessagePrefixBytes + size);
 }
 
-void RelayedCall::SendBytes(std::string_view message) {
+void RelayedCall::SendJoined(std::string_view head, std::string_view tail) {
   if (!open()) return;
-  AppendPiece(Piece::kMessage, message.size());
-  answer_.messages.append(message);
-  AfterOutput(kMessagePrefixBytes + message.size());
+  const size_t size = head.size() + tail.size();
+  AppendPiece(Piece::kMessage, size);
+  answer_.messages.append(head).append(tail);
+  AfterOutput(kMessagePrefixBytes + size);
 }
 
 void RelayedCall::BeginMessage(size_t bytes) {

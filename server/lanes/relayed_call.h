@@ -63,7 +63,8 @@ class RelayedCall final : public Call,
   Instant deadline() const override { return client_->deadline(); }
   bool open() const override { return !finished_ && !closed_; }
   void Send(const google::protobuf::MessageLite& message) override;
-  void SendBytes(std::string_view message) override;
+  void SendBytes(std::string_view message) override { SendJoined(message, {}); }
+  void SendJoined(std::string_view head, std::string_view tail) override;
   void BeginMessage(size_t bytes) override;
   void SendPart(std::string part) override;
   void Finish(const absl::Status& status) override;

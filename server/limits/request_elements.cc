@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "google/protobuf/descriptor.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/wire_format_lite.h"
 #include "kvstore/command.h"
@@ -99,13 +100,15 @@ class ElementCounter {
 
 }  // namespace
 
-absl::Status CheckElementCount(const Descriptor& type, std::string_view bytes, size_t max_txn_ops) {
+absl::Status CheckElementCount(const google::protobuf::Message& type, std::string_view bytes,
+                               size_t max_txn_ops) {
   if (bytes.size() <= kUnexaminedBytesMax) return absl::OkStatus();
-  const bool is_txn = &type == etcdserverpb::TxnRequest::descriptor();
+  const Descriptor& descriptor = *type.GetDescriptor();
+  const bool is_txn = &descriptor == etcdserverpb::TxnRequest::descriptor();
   // Bounded by the request's size, so that the product cannot overflow.
   const size_t ops_max = is_txn ? std::min(max_txn_ops, bytes.size()) : 0;
   ElementCounter counter(std::max(kElementsMax, kElementsPerTxnOp * ops_max));
-  if (counter.Fits(type, bytes, ops_max, /*depth=*/0)) return absl::OkStatus();
+  if (counter.Fits(descriptor, bytes, ops_max, /*depth=*/0)) return absl::OkStatus();
   return is_txn ? kv::ErrTooManyOps() : kv::ErrRequestTooLarge();
 }
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "google/protobuf/descriptor.h"
+#include "google/protobuf/message.h"
 
 namespace conclave::server {
 
@@ -15,7 +15,7 @@ namespace conclave::server {
 // (limits.md): ErrTooManyOps for a transaction, and ErrRequestTooLarge for other requests.
 // Stops at the first excess. OK does not mean that the request is valid: a short request is not
 // examined, and malformed bytes are left to the parser.
-absl::Status CheckElementCount(const google::protobuf::Descriptor& type, std::string_view bytes,
+absl::Status CheckElementCount(const google::protobuf::Message& type, std::string_view bytes,
                                size_t max_txn_ops);
 
 }  // namespace conclave::server

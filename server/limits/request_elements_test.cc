@@ -32,7 +32,7 @@ std::string InTxn(const std::string& inner) { return WireField(2, WireField(4, i
 
 template <typename Request>
 absl::Status CountOf(const std::string& bytes, size_t max_txn_ops = 128) {
-  return CheckElementCount(*Request::descriptor(), bytes, max_txn_ops);
+  return CheckElementCount(Request::default_instance(), bytes, max_txn_ops);
 }
 
 TEST(RequestElementsTest, EachListOfATransactionMayHaveMaxTxnOpsEntries) {

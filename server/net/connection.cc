@@ -47,7 +47,7 @@ Connection::~Connection() {
   CloseSocket();
 }
 
-void Connection::Write(std::string_view bytes) {
+[[gnu::flatten]] void Connection::Write(std::string_view bytes) {
   if (!AdmitOutput(bytes.size())) return;
   const bool full = output_.size() + bytes.size() > output_.capacity();
   if (sent_ >= kCompactBytes && sent_ >= output_.size() / 2 && full) {

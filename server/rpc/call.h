@@ -94,6 +94,10 @@ class Call {
   virtual void Send(const google::protobuf::MessageLite& message) = 0;
   // Likewise, for a message that is already bytes.
   virtual void SendBytes(std::string_view message) = 0;
+  // Likewise, for a message that consists of `head` and `tail`. Saves a copy where it can.
+  virtual void SendJoined(std::string_view head, std::string_view tail) {
+    SendBytes(std::string(head).append(tail));
+  }
   // Queues one response message in parts, for one that is never in memory as a whole: its size in
   // bytes first, then SendPart until that many have come, none of them empty, and nothing else in
   // between but Finish.

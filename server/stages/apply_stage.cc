@@ -222,7 +222,7 @@ bool ApplyStage::ApplyCommand(const raft::Entry& entry, bool may_wait) {
       may_wait ? store_->Apply(index, term, command, waiting.has_value())
                : store_->ApplyIfCached(index, term, command, waiting.has_value());
   if (!result) return false;
-  if (waiting) results_.push_back({*waiting, *std::move(result)});
+  if (waiting) results_.emplace_back(*waiting, *std::move(result));
   return true;
 }
 
@@ -237,7 +237,7 @@ void ApplyStage::ApplyConfiguration(const raft::Entry& entry) {
   kv::ApplyResult result = store_->ApplyConfiguration(
       entry.index.value(), entry.term.value(), raft::EncodeConfiguration(change->configuration),
       change->context, waiting.has_value());
-  if (waiting) results_.push_back({*waiting, std::move(result)});
+  if (waiting) results_.emplace_back(*waiting, std::move(result));
 }
 
 std::optional<kv::CommandHeader> ApplyStage::WaitingFor(const raft::Entry& entry,

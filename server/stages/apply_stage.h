@@ -120,6 +120,9 @@ class ApplyStage {
     absl::AnyInvocable<void()> done;
   };
   struct Result {
+    Result(const kv::CommandHeader& of, kv::ApplyResult&& made)
+        : header(of), result(std::move(made)) {}
+
     kv::CommandHeader header;
     kv::ApplyResult result;
   };

@@ -250,7 +250,7 @@ bool Proposer::Waits(const kv::CommandHeader& header) const {
   return header.proposer == options_.member.value() && requests_.contains(header.request_id);
 }
 
-void Proposer::Complete(const kv::CommandHeader& header, kv::ApplyResult result) {
+void Proposer::Complete(const kv::CommandHeader& header, kv::ApplyResult&& result) {
   if (!Waits(header)) return;
   auto node = requests_.extract(header.request_id);
   Request& request = node.mapped();

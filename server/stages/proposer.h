@@ -76,7 +76,7 @@ class Proposer {
 
   // The apply stage's side: is anybody waiting for this command, and what came of it.
   bool Waits(const kv::CommandHeader& header) const;
-  void Complete(const kv::CommandHeader& header, kv::ApplyResult result);
+  void Complete(const kv::CommandHeader& header, kv::ApplyResult&& result);
   // An entry of `term` was applied and every result up to it handed over: attempts of earlier terms
   // are void.
   void OnAppliedTerm(raft::Term term);
