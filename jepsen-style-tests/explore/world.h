@@ -43,12 +43,13 @@ struct World {
   size_t members = 3;      // 1, 2, ...
   size_t voters = 3;       // the first so many; those after the learners have yet to be added
   size_t learners = 0;     // the next so many after the voters
-  raft::NodeId reader = raft::kNoNode;  // the only member that gets reads, if there is one
   bool led = false;        // begins with member 1 as the leader of term 1, and all at rest
   uint64_t terms = 2;      // nobody campaigns for a later one
   bool passed_on = false;  // commands also come to followers, who pass them on
-  // Keeps a world of four members small: once member 1 leads, only member 2 times out. Members 1 and 4
-  // receive nothing of a later term, and member 3 receives nothing from member 1.
+  // The only member that gets reads, if there is one.
+  raft::NodeId reader = raft::kNoNode;
+  // Keeps a world of four members small: once member 1 leads, only member 2 times out. Members 1
+  // and 4 receive nothing of a later term, and member 3 receives nothing from member 1.
   bool narrowed = false;
   // By Act: how often in all.
   std::array<uint8_t, kBoundedActs> limits = {};

@@ -69,6 +69,7 @@ void FinishRounds(CoreState& state, Leader& leader) {
 // any other read, which may have arrived after the request was sent.
 bool RequestConfirmsLeader(const CoreState& state, const Leader& leader, NodeId sender) {
   CHECK(sender != state.config.id);
+  CHECK(state.leader() == &leader);
   if (state.commit < leader.term_start && !SEEDED_BUG(kRequestBeforeOwnTermCommit)) return false;
   const Configuration& configuration = state.configuration();
   const auto in_pair = [&](NodeId voter) -> uint64_t {

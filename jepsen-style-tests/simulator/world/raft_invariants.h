@@ -96,8 +96,8 @@ class RaftInvariants {
 
   // Each begins with the name of the rule that is broken: "election safety", "one vote per term",
   // "log matching", "leader completeness", "state machine safety", "commit without quorum", "left
-  // before durable", "durability", "monotone", "transfer", "membership", "read index", or "core" for an invariant
-  // of one core alone (raft/core/invariants.h).
+  // before durable", "durability", "monotone", "transfer", "membership", "read index", or "core"
+  // for an invariant of one core alone (raft/core/invariants.h).
   const std::vector<std::string>& problems() const { return findings_.problems(); }
   // How many times a rule was looked at.
   uint64_t checked() const { return findings_.checked(); }
