@@ -25,6 +25,9 @@ constexpr size_t kEntriesReadAhead = 256;
 // Entries whose records the processor fetches together: enough for the waits to overlap, few enough
 // to be in its nearest cache still when they are applied.
 constexpr size_t kEntriesPrefetched = 16;
+// Entries that one turn of the main event loop applies. A member that catches up may have tens of
+// thousands of small ones, such as revokes, and must keep answering its peers and clients.
+constexpr size_t kSliceEntriesMax = 512;
 
 }  // namespace
 
@@ -51,11 +54,13 @@ ApplyStage::~ApplyStage() {
 void ApplyStage::Apply(std::vector<raft::Entry> entries) {
   CHECK(!entries.empty());
   given_ = entries.back().index;
-  if (!holding_ && held_.empty() && HasRoom()) return ApplyNow(std::move(entries), Waits::kNone);
+  const bool next = !holding_ && held_.empty() && HasRoom();
+  if (next && entries.size() <= kSliceEntriesMax) return ApplyNow(std::move(entries), Waits::kNone);
   for (raft::Entry& entry : entries) {
     held_bytes_ += raft::EntryBytes(entry);
     held_.push_back(std::move(entry));
   }
+  if (next) ScheduleSlice();
 }
 
 bool ApplyStage::HasRoom() {
@@ -105,12 +110,12 @@ void ApplyStage::ApplySlice() {
   ScheduleSlice();
 }
 
-// As much at a time as raft hands over: there may be very much.
+// One slice at a time, because there may be very much.
 void ApplyStage::ApplyHeld(Waits waits) {
   constexpr size_t kSliceBytesMax = 4 << 20;
   std::vector<raft::Entry> slice;
   size_t bytes = 0;
-  while (!held_.empty() && (slice.empty() || bytes < kSliceBytesMax)) {
+  while (!held_.empty() && bytes < kSliceBytesMax && slice.size() < kSliceEntriesMax) {
     bytes += raft::EntryBytes(held_.front());
     slice.push_back(std::move(held_.front()));
     held_.pop_front();

@@ -178,6 +178,21 @@ TEST_F(ApplyStageTest, ManyRemovedRevisionsAreToldOfTogether) {
   EXPECT_EQ(removed_, 2);
 }
 
+TEST_F(ApplyStageTest, OtherWorkRunsBetweenTheSlicesOfALongBacklog) {
+  std::vector<raft::Entry> backlog;
+  backlog.reserve(1200);
+  for (int i = 0; i < 1200; ++i) backlog.push_back(Next(raft::EntryKind::kNoop, {}));
+  stage_.Apply(std::move(backlog));
+  stage_.Apply({NextPut("a")});
+  uint64_t seen_by_other_work = 0;
+  lane_.Post([&] { seen_by_other_work = store_->applied_index(); });
+  lane_.Advance(Duration::zero());
+  EXPECT_EQ(seen_by_other_work, 512u);
+  EXPECT_THAT(applied_,
+              ElementsAre(raft::LogIndex(512), raft::LogIndex(1024), raft::LogIndex(1201)));
+  EXPECT_THAT(answers_, SizeIs(1));
+}
+
 TEST_F(ApplyStageTest, EntriesAreHeldUntilThereIsRoomForThem) {
   engine_.SetBehind(true);
   stage_.Apply({NextPut("a")});
