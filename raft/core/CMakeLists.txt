@@ -6,7 +6,7 @@ conclave_library(conclave_raft_core
   DEPS conclave_base absl::function_ref absl::inlined_vector absl::status absl::statusor)
 
 conclave_library(conclave_raft_core_checker
-  SOURCES cluster_checker.cc disk.cc
+  SOURCES cluster_checker.cc disk.cc read_confirmations.cc
   DEPS conclave_raft_core absl::function_ref absl::inlined_vector fmt::fmt)
 
 conclave_library(conclave_raft_core_testing

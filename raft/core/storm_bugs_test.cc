@@ -71,7 +71,7 @@ INSTANTIATE_TEST_SUITE_P(
                     kReadBeforeOwnTermCommit, kStaleEchoCounted, kSecondChangeEarly,
                     kManyVotersAtOnce, kJointLeftEarly, kMatchingLogDropped, kLostEntriesForgotten,
                     kEchoConfirmsLaterRounds, kRequestConfirmsOtherReads,
-                    kRequestBeforeOwnTermCommit),
+                    kRequestBeforeOwnTermCommit, kLearnerRequestConfirms, kRequestConfirmsMinority),
     [](const testing::TestParamInfo<SeededBug>& param) {
       return fmt::format("Bug{}", static_cast<int>(param.param));
     });

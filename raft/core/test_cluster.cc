@@ -5,6 +5,7 @@
 
 #include "fmt/format.h"
 #include "raft/base/check.h"
+#include "raft/core/state.h"
 
 namespace conclave::raft {
 
@@ -74,6 +75,8 @@ void TestCluster::CarryOut(NodeId member, Output output) {
   Node& node = nodes_.at(member);
   if (output.role_change || !output.reads_failed.empty() || !output.apply.empty()) ++said_;
   Send(member, output.messages);
+  node.configuration = core(member).state().configuration();
+  confirmations_.AfterEvent(member, node.configuration);
   if (output.append) {
     node.log.Write(*output.append);
     checker_.OnWritten(member, node.log, output.append->entries);
@@ -274,6 +277,7 @@ void TestCluster::Send(NodeId from, const std::vector<Message>& messages) {
   for (const Message& message : messages) {
     CHECK(message.from == from);
     checker_.OnSent(message, disk(from));
+    confirmations_.OnSent(message, nodes_.at(from).configuration, log(from), checker_.committed());
     ++said_;
     if (on_sent) on_sent(message);
     if (!cut_.contains({from, message.to})) links_[{from, message.to}].push_back(message);

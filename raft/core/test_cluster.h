@@ -18,6 +18,7 @@
 #include "raft/core/core.h"
 #include "raft/core/disk.h"
 #include "raft/core/findings.h"
+#include "raft/core/read_confirmations.h"
 #include "raft/core/request_checker.h"
 
 namespace conclave::raft {
@@ -180,6 +181,7 @@ class TestCluster {
     std::vector<Disk> damaged;          // until then, as it was before each damage
     LogIndex applied;                   // what the state machine holds durably,
     size_t durable_commands = 0;        // and how many commands that are
+    Configuration configuration;        // after its last take
     Instant deadline = kNever;
     uint64_t runs = 0;
   };
@@ -208,6 +210,7 @@ class TestCluster {
   Findings findings_;
   ClusterChecker checker_{&findings_};
   RequestChecker requests_{&checker_, &findings_};
+  ReadConfirmations confirmations_{&findings_};
 };
 
 }  // namespace conclave::raft

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "jepsen-style-tests/simulator/world/mirrored_member.h"
-#include "jepsen-style-tests/simulator/world/read_confirmations.h"
+#include "raft/core/read_confirmations.h"
 #include "kvstore/store.h"
 #include "raft/core/cluster_checker.h"
 #include "raft/core/core.h"
@@ -153,7 +153,7 @@ class RaftInvariants {
 
   raft::Findings findings_;
   raft::ClusterChecker checker_{&findings_};
-  ReadConfirmations reads_{&findings_};
+  raft::ReadConfirmations reads_{&findings_};
   std::map<raft::NodeId, Member> members_;
   std::vector<int64_t> revisions_;  // after each index; 0 where not known
   // Of the committed entries up to `looked_at_`, from the one that all members begin with.

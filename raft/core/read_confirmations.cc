@@ -1,31 +1,31 @@
-#include "jepsen-style-tests/simulator/world/read_confirmations.h"
+#include "raft/core/read_confirmations.h"
 
 #include <variant>
 
 #include "raft/core/cluster_checker.h"
 
-namespace conclave::sim {
+namespace conclave::raft {
 namespace {
 
-bool AreQuorum(const std::set<raft::NodeId>& members, const raft::Configuration& configuration) {
-  return raft::IsQuorum(configuration, [&](raft::NodeId id) { return members.contains(id); });
+bool AreQuorum(const std::set<NodeId>& members, const Configuration& configuration) {
+  return IsQuorum(configuration, [&](NodeId id) { return members.contains(id); });
 }
 
 }  // namespace
 
-void ReadConfirmations::OnSent(const raft::Message& message,
-                               const raft::Configuration& configuration, const raft::Disk& log,
-                               raft::LogIndex committed) {
+void ReadConfirmations::OnSent(const Message& message,
+                               const Configuration& configuration, const Disk& log,
+                               LogIndex committed) {
   last_sent_[{message.to, message.term, message.from}] = ++messages_;
-  if (const auto* request = std::get_if<raft::ReadIndexRequest>(&message.body)) {
+  if (const auto* request = std::get_if<ReadIndexRequest>(&message.body)) {
     requests_[{message.from, request->read}] = {.sent = messages_, .committed = committed};
   }
-  const auto* response = std::get_if<raft::ReadIndexResponse>(&message.body);
+  const auto* response = std::get_if<ReadIndexResponse>(&message.body);
   if (response == nullptr) return;
   const auto request = requests_.extract({message.to, response->read});
   if (request.empty() || !response->ok) return;
 
-  const raft::LogIndex index = response->index;
+  const LogIndex index = response->index;
   findings_.Expect(index >= request.mapped().committed,
                    "read index: {} gives {} the index {}, but {} was committed before it asked",
                    message.from.value(), message.to.value(), index.value(),
@@ -35,8 +35,8 @@ void ReadConfirmations::OnSent(const raft::Message& message,
                    message.from.value(), message.to.value(), message.term.value());
 
   Answer answer{.reader = message.to, .witnesses = {message.from}};
-  const auto end = last_sent_.lower_bound({message.from, message.term.Next(), raft::kNoNode});
-  for (auto it = last_sent_.lower_bound({message.from, message.term, raft::kNoNode}); it != end;
+  const auto end = last_sent_.lower_bound({message.from, message.term.Next(), kNoNode});
+  for (auto it = last_sent_.lower_bound({message.from, message.term, kNoNode}); it != end;
        ++it) {
     if (it->second >= request.mapped().sent) answer.witnesses.insert(std::get<2>(it->first));
   }
@@ -44,7 +44,7 @@ void ReadConfirmations::OnSent(const raft::Message& message,
   unconfirmed_[message.from].push_back(std::move(answer));
 }
 
-void ReadConfirmations::AfterEvent(raft::NodeId member, const raft::Configuration& configuration) {
+void ReadConfirmations::AfterEvent(NodeId member, const Configuration& configuration) {
   const auto answers = unconfirmed_.extract(member);
   if (answers.empty()) return;
   for (const Answer& answer : answers.mapped()) {
@@ -54,4 +54,4 @@ void ReadConfirmations::AfterEvent(raft::NodeId member, const raft::Configuratio
   }
 }
 
-}  // namespace conclave::sim
+}  // namespace conclave::raft

@@ -1,6 +1,6 @@
 // Checks the read indexes that leaders send to other members, from the messages alone. A stale read
 // needs a rare partition to show in a history, but an index that no quorum confirmed shows at once.
-// Owned by RaftInvariants. Simulation only.
+// Fed by TestCluster and by the simulator. Tests and simulation only.
 #pragma once
 
 #include <cstdint>
@@ -15,36 +15,36 @@
 #include "raft/core/findings.h"
 #include "raft/core/message.h"
 
-namespace conclave::sim {
+namespace conclave::raft {
 
 class ReadConfirmations {
  public:
-  explicit ReadConfirmations(raft::Findings* findings) : findings_(*findings) {}
+  explicit ReadConfirmations(Findings* findings) : findings_(*findings) {}
 
   // Records a message. `configuration` and `log` are its sender's, and `committed` is the highest
   // index that any member knows to be committed.
-  void OnSent(const raft::Message& message, const raft::Configuration& configuration,
-              const raft::Disk& log, raft::LogIndex committed);
+  void OnSent(const Message& message, const Configuration& configuration,
+              const Disk& log, LogIndex committed);
   // Reports the member's answers that are not confirmed in its current configuration either. A
   // leader sends its messages before it writes a configuration that it appended in the same event.
-  void AfterEvent(raft::NodeId member, const raft::Configuration& configuration);
+  void AfterEvent(NodeId member, const Configuration& configuration);
 
  private:
   struct Request {
     uint64_t sent = 0;  // a value of `messages_`
-    raft::LogIndex committed;
+    LogIndex committed;
   };
   struct Answer {
-    raft::NodeId reader;
-    std::set<raft::NodeId> witnesses;  // were in the leader's term after the request was sent
+    NodeId reader;
+    std::set<NodeId> witnesses;  // were in the leader's term after the request was sent
   };
 
-  raft::Findings& findings_;
+  Findings& findings_;
   uint64_t messages_ = 0;
   // The last message by recipient, term and sender.
-  std::map<std::tuple<raft::NodeId, raft::Term, raft::NodeId>, uint64_t> last_sent_;
-  std::map<std::pair<raft::NodeId, raft::ReadId>, Request> requests_;
-  std::map<raft::NodeId, std::vector<Answer>> unconfirmed_;  // by leader
+  std::map<std::tuple<NodeId, Term, NodeId>, uint64_t> last_sent_;
+  std::map<std::pair<NodeId, ReadId>, Request> requests_;
+  std::map<NodeId, std::vector<Answer>> unconfirmed_;  // by leader
 };
 
-}  // namespace conclave::sim
+}  // namespace conclave::raft
