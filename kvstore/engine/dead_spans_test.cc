@@ -171,6 +171,8 @@ class AgedLockTest : public DeadSpansTest, public ::testing::WithParamInterface<
       const std::string key = Numbered("lock/", lease);
       EXPECT_TRUE(store_.Grant(lease).ok() && store_.Put(key, "", lease).ok());
       EXPECT_EQ(store_.Read("lock/", "lock0"), key + "=");
+      // A revoke searches like this if the lease has several keys, or is older than the process.
+      EXPECT_EQ(store_->lessor().Keys(lease).size(), 1U);
       EXPECT_TRUE(store_.Revoke(lease).ok());
     }
     return (engine_steps - start) / times;

@@ -13,9 +13,8 @@ bool AreQuorum(const std::set<NodeId>& members, const Configuration& configurati
 
 }  // namespace
 
-void ReadConfirmations::OnSent(const Message& message,
-                               const Configuration& configuration, const Disk& log,
-                               LogIndex committed) {
+void ReadConfirmations::OnSent(const Message& message, const Configuration& configuration,
+                               const Disk& log, LogIndex committed) {
   last_sent_[{message.to, message.term, message.from}] = ++messages_;
   if (const auto* request = std::get_if<ReadIndexRequest>(&message.body)) {
     requests_[{message.from, request->read}] = {.sent = messages_, .committed = committed};
@@ -36,8 +35,7 @@ void ReadConfirmations::OnSent(const Message& message,
 
   Answer answer{.reader = message.to, .witnesses = {message.from}};
   const auto end = last_sent_.lower_bound({message.from, message.term.Next(), kNoNode});
-  for (auto it = last_sent_.lower_bound({message.from, message.term, kNoNode}); it != end;
-       ++it) {
+  for (auto it = last_sent_.lower_bound({message.from, message.term, kNoNode}); it != end; ++it) {
     if (it->second >= request.mapped().sent) answer.witnesses.insert(std::get<2>(it->first));
   }
   if (AreQuorum(answer.witnesses, configuration)) return;

@@ -23,8 +23,8 @@ class ReadConfirmations {
 
   // Records a message. `configuration` and `log` are its sender's, and `committed` is the highest
   // index that any member knows to be committed.
-  void OnSent(const Message& message, const Configuration& configuration,
-              const Disk& log, LogIndex committed);
+  void OnSent(const Message& message, const Configuration& configuration, const Disk& log,
+              LogIndex committed);
   // Reports the member's answers that are not confirmed in its current configuration either. A
   // leader sends its messages before it writes a configuration that it appended in the same event.
   void AfterEvent(NodeId member, const Configuration& configuration);

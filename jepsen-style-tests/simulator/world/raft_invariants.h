@@ -17,11 +17,11 @@
 #include <vector>
 
 #include "jepsen-style-tests/simulator/world/mirrored_member.h"
-#include "raft/core/read_confirmations.h"
 #include "kvstore/store.h"
 #include "raft/core/cluster_checker.h"
 #include "raft/core/core.h"
 #include "raft/core/findings.h"
+#include "raft/core/read_confirmations.h"
 #include "raft/wal/wal.h"
 
 namespace conclave::sim {
