@@ -64,10 +64,10 @@ def who_is_refused(binary: Binary, directory: str) -> None:
         member = cluster.members[0]
 
         def refusal(name: str, own_port: int) -> str:
-            """The line about a connection from this port; empty if there is none."""
+            """The complete line about a connection from this port; empty if there is none yet."""
             begin = f"rejected {name} connection from 127.0.0.1:{own_port}: "
             with open(member.log_path, encoding="utf-8") as log:
-                return next((line for line in log if begin in line), "")
+                return next((line for line in log if begin in line and line.endswith("\n")), "")
 
         def expect_refusal(name: str, shown: Pair | None, reason: str) -> None:
             own_port = knock(listeners[name], authority.cert, shown)
