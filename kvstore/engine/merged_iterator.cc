@@ -166,7 +166,7 @@ class MergedIterator : public Iterator {
   }
   void Seek(std::string_view target) override { SeekAll<true>(target); }
   void SeekForPrev(std::string_view target) override { SeekAll<false>(target); }
-  [[gnu::flatten]] void Next() override {
+  void Next() override {
     if (!forward_) Seek(std::string(key()));
     if (Valid()) Step<true>();
   }
