@@ -44,6 +44,7 @@ TEST(LeaseKeeperTest, AFollowerPassesTheQuestionOn) {
   api.Grant(10, 60);
   const size_t follower = api.follower();
   const auto renewed = KeepAlive(api, follower, 10);
+  api.Run(Milliseconds(100));
   const auto remaining = TimeToLive(api, follower, 10);
   const auto unknown = KeepAlive(api, follower, 77);
   const auto unknown_time = TimeToLive(api, follower, 77);

@@ -214,7 +214,7 @@ TEST_F(LeaseStageTest, RevokeWhoseEntryMayStillBeAppliedIsNotRepeated) {
 TEST_F(LeaseStageTest, ManyThatRunOutTogetherAreRevokedAFewAtATime) {
   Lead(1);
   stage_.OnApplied(Term(1));
-  constexpr size_t kLeases = 5000;
+  constexpr size_t kLeases = 12'000;
   for (size_t id = 1; id <= kLeases; ++id) Grant(static_cast<int64_t>(id), 10);
   stage_.OnApplied(Term(1));
   lane_.Advance(Milliseconds(9999));
@@ -223,23 +223,23 @@ TEST_F(LeaseStageTest, ManyThatRunOutTogetherAreRevokedAFewAtATime) {
   while (lessor_.size() > 0 && taken < Seconds(10)) {
     lane_.Advance(Milliseconds(5));
     taken += Milliseconds(5);
-    ASSERT_LE(CommitProposals(1), 5u) << "whatever is proposed beside them waits for no more";
+    ASSERT_LE(CommitProposals(1), 60u) << "whatever is proposed beside them waits for no more";
   }
   EXPECT_EQ(lessor_.size(), 0u);
-  EXPECT_GE(taken, Milliseconds(4990)) << "1,000 a second";
-  EXPECT_LE(taken, Milliseconds(5100));
+  EXPECT_GE(taken, Milliseconds(990)) << "12,000 a second";
+  EXPECT_LE(taken, Milliseconds(1020));
 }
 
 TEST_F(LeaseStageTest, RevokesWaitWhileManyAreNotAppliedYet) {
   Lead(1);
   stage_.OnApplied(Term(1));
-  for (int64_t id = 1; id <= 500; ++id) Grant(id, 10);
+  for (int64_t id = 1; id <= 2000; ++id) Grant(id, 10);
   stage_.OnApplied(Term(1));
   lane_.Advance(Seconds(14));
-  EXPECT_EQ(proposer_.pending(), 64u);
-  EXPECT_EQ(CommitProposals(1), 64u);
+  EXPECT_EQ(proposer_.pending(), 1024u);
+  EXPECT_EQ(CommitProposals(1), 1024u);
   lane_.Advance(Milliseconds(5));
-  EXPECT_EQ(proposer_.pending(), 5u) << "and they go on";
+  EXPECT_EQ(proposer_.pending(), 60u) << "and they go on";
 }
 
 // ---- Checkpoints. ----
