@@ -20,6 +20,7 @@ include(precompiled)
 enable_testing()
 include(GoogleTest)
 
+add_subdirectory(base)
 add_subdirectory(raft)
 add_subdirectory(kvstore)
 add_subdirectory(server)

@@ -60,11 +60,11 @@ class TidyTest(unittest.TestCase):
 class Includes(TidyTest):
     def test_folders_depend_one_way(self):
         for path, header in (
-            ("raft/base/a.cc", "raft/core/core.h"),
+            ("base/a.cc", "raft/core/core.h"),
             ("raft/core/a.cc", "raft/wal/wal.h"),
             ("raft/wal/a.cc", "raft/transport/codec.h"),
             ("raft/core/a_test.cc", "kvstore/store.h"),
-            ("raft/transport/a.cc", "server/net/socket.h"),
+            ("raft/transport/a.cc", "base/net/socket.h"),
             ("kvstore/a.cc", "raft/core/core.h"),
             ("kvstore/a.cc", "server/api/kv.h"),
             ("server/a.cc", "client/client.h"),
@@ -76,10 +76,10 @@ class Includes(TidyTest):
 
     def test_what_may_be_included(self):
         for path, header in (
-            ("raft/core/a.cc", "raft/base/types.h"),
+            ("raft/core/a.cc", "base/types.h"),
             ("raft/wal/a.cc", "raft/core/entry.h"),
             ("kvstore/a.cc", "kvstore/proto/kv.pb.h"),
-            ("kvstore/a.cc", "raft/base/bytes.h"),
+            ("kvstore/a.cc", "base/bytes.h"),
             ("server/a.cc", "raft/transport/codec.h"),
             ("client/a.cc", "kvstore/proto/rpc.pb.h"),
             ("jepsen-style-tests/a.cc", "server/stages/apply_stage.h"),
@@ -93,7 +93,7 @@ class Includes(TidyTest):
         self.check("includes", "kvstore/a.cc", '#include "../raft/core/core.h"\n')
 
     def test_a_commented_include_binds_nothing(self):
-        self.passes("raft/base/a.cc", '/* An example:\n#include "server/main.h"\n*/\n')
+        self.passes("base/a.cc", '/* An example:\n#include "server/main.h"\n*/\n')
 
 
 class ThirdParty(TidyTest):
@@ -105,7 +105,7 @@ class ThirdParty(TidyTest):
             ("kvstore/mvcc/a.cc", "leveldb/db.h"),
             ("raft/wal/a.cc", "spdlog/spdlog.h"),
             ("kvstore/a.cc", "openssl/evp.h"),
-            ("raft/base/a.cc", "yaml-cpp/yaml.h"),
+            ("base/a.cc", "yaml-cpp/yaml.h"),
             ("raft/wal/a.cc", "unistd.h"),
             ("server/stages/a.cc", "sys/stat.h"),
             ("raft/core/a.cc", "kvstore/proto/rpc.pb.h"),
@@ -120,8 +120,8 @@ class ThirdParty(TidyTest):
             ("kvstore/engine/a.cc", "leveldb/db.h"),
             ("server/a.cc", "CLI/CLI.hpp"),
             ("server/main.cc", "unistd.h"),
-            ("server/net/a.cc", "sys/epoll.h"),
-            ("raft/base/posix_file_system.cc", "fcntl.h"),
+            ("base/net/a.cc", "sys/epoll.h"),
+            ("base/posix_file_system.cc", "fcntl.h"),
             ("raft/wal/a_test.cc", "sys/stat.h"),
         ):
             self.passes(path, f"#include <{header}>\n")
@@ -133,19 +133,19 @@ class Determinism(TidyTest):
             ("raft/wal/a.cc", "auto t = std::chrono::steady_clock::now();"),
             ("kvstore/a.cc", "auto t = time(nullptr);"),
             ("kvstore/a.cc", "auto t = absl::Now();"),
-            ("raft/base/a.cc", "std::random_device device;"),
+            ("base/a.cc", "std::random_device device;"),
             ("raft/core/a.cc", "int r = rand();"),
             ("server/stages/a.cc", "std::uniform_int_distribution<int> d;"),
             ("server/api/a.cc", "std::mt19937 generator;"),
             ("raft/transport/a.cc", "std::jthread thread;"),
-            ("raft/base/a_test.cc", "auto id = std::this_thread::get_id();"),
-            ("raft/base/a.cc", "int p = getpid();"),
+            ("base/a_test.cc", "auto id = std::this_thread::get_id();"),
+            ("base/a.cc", "int p = getpid();"),
         ):
             self.check("determinism", path, code + "\n")
 
     def test_elsewhere_and_lookalikes_pass(self):
-        self.passes("server/net/a.cc", "auto t = std::chrono::steady_clock::now();\n")
-        self.passes("raft/base/posix_clock.cc", "auto t = std::chrono::steady_clock::now();\n")
+        self.passes("base/net/a.cc", "auto t = std::chrono::steady_clock::now();\n")
+        self.passes("base/posix_clock.cc", "auto t = std::chrono::steady_clock::now();\n")
         self.passes("kvstore/a.cc", "int a = x.time(0) + lifetime(0) + operand();\n")
         self.passes("kvstore/a.cc", '// std::thread is not for us.\nauto s = "absl::Now()";\n')
 
@@ -180,7 +180,7 @@ class Bans(TidyTest):
     def test_marks_of_the_simulator_stay_in_sources(self):
         self.check("banned", "kvstore/a.h", HEADER + 'inline void F() { SIM_REACHED("a"); }\n', line=4)
         self.passes("kvstore/a.cc", 'void F() { SIM_REACHED("a"); }\n')
-        self.passes("raft/base/probe.h", HEADER + "#if CONCLAVE_SIMULATION\n#endif\n")
+        self.passes("base/probe.h", HEADER + "#if CONCLAVE_SIMULATION\n#endif\n")
 
     def test_machine_paths(self):
         self.check("words", "docs/a.md", "See /wo" + "rk/main.\n")

@@ -36,14 +36,16 @@ if(TARGET gRPC::grpc_cpp_plugin)
 endif()
 
 if(NOT PROJECT_IS_TOP_LEVEL)
+  # Its include path is the repository's root. As a system path, it comes after the program's own, which may have a base folder too.
+  if(TARGET conclave_client)
+    set_target_properties(conclave_client PROPERTIES SYSTEM ON)
+  endif()
   return()  # other programs' builds need no more
 endif()
 
 conclave_test(client_test SOURCES client_test.cc DEPS conclave_client SLOW_UNDER_TSAN)
 
-conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc APART backup/segment_reader_test.cc
-  DEPS conclave_client_threads conclave_backup_archive SLOW_UNDER_TSAN)
+conclave_test(client_threads_test SOURCES core/callbacks_test.cc core/threads_test.cc DEPS conclave_client_threads SLOW_UNDER_TSAN)
 
 add_subdirectory(examples)
 add_subdirectory(ctl)
-add_subdirectory(backup)

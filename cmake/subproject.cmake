@@ -10,12 +10,13 @@ if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE)
 endif()
 add_compile_options(-w)  # the program's -Werror is for the program's code
 set(CONCLAVE_PRECOMPILED_HEADERS OFF)
+include_directories(BEFORE "${PROJECT_SOURCE_DIR}")  # the program may have a folder called base too
 
 include(subproject_dependencies)
 include(targets)
 include(tests)
 include(precompiled)
-add_subdirectory(raft/base EXCLUDE_FROM_ALL)
+add_subdirectory(base EXCLUDE_FROM_ALL)
 add_subdirectory(kvstore/proto EXCLUDE_FROM_ALL)
 add_subdirectory(client EXCLUDE_FROM_ALL)
 include(client_library)

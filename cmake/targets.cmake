@@ -3,7 +3,7 @@ include(joined_sources)
 # conclave_library(<name> SOURCES a.cc ... DEPS lib ... [OWN lib ...]): a static library whose includes start at the repository root.
 # SOURCES may contain APART (cmake/joined_sources.cmake).
 # <name>_sim is the same library for the simulator, with the seeded bugs and probes that do not exist in production
-# (raft/base/seeded_bug.h, raft/base/probe.h). It is built only where something links it, and links the _sim form of each
+# (base/seeded_bug.h, base/probe.h). It is built only where something links it, and links the _sim form of each
 # dependency that has one, so a program holds either form of all of them and never a mix. OWN is what its headers do not show. With SIMULATION the plain form,
 # too, is built only where something links it.
 function(conclave_library name)
@@ -48,7 +48,7 @@ function(conclave_split_sources two_forms one_form)
   set(two "")
   set(one "")
   foreach(source IN LISTS ARGN)
-    file(STRINGS "${source}" marks REGEX "raft/base/(seeded_bug|probe)\\.h|CONCLAVE_SIMULATION" LIMIT_COUNT 1)
+    file(STRINGS "${source}" marks REGEX "base/(seeded_bug|probe)\\.h|CONCLAVE_SIMULATION" LIMIT_COUNT 1)
     if(marks AND NOT CONCLAVE_ONE_FORM)
       list(APPEND two ${source})
     else()

@@ -119,7 +119,7 @@ function(conclave_has_suite ending variable)
 endfunction()
 
 # conclave_long_test(<name> PROGRAM test FILTER tests SCALE n): runs random tests of a program n times as long
-# (raft/base/test_scale.h), which is a million operations of each module or more. Too slow under a sanitizer.
+# (base/test_scale.h), which is a million operations of each module or more. Too slow under a sanitizer.
 function(conclave_long_test name)
   cmake_parse_arguments(ARG "" "PROGRAM;FILTER;SCALE" "" ${ARGN})
   if(CONCLAVE_SANITIZE)

@@ -1,4 +1,4 @@
-# Writes the source that defines the functions of raft/base/version.h. An unchanged file is not touched.
+# Writes the source that defines the functions of base/version.h. An unchanged file is not touched.
 #
 #   cmake -DSOURCE_DIR=<checkout> -DVERSION=<version> -DOUTPUT=<file> -P write_version.cmake
 
@@ -24,7 +24,7 @@ if(NOT changes STREQUAL "")
 endif()
 
 file(CONFIGURE OUTPUT "${OUTPUT}" @ONLY CONTENT [[
-#include "raft/base/version.h"
+#include "base/version.h"
 
 std::string_view conclave::ConclaveVersion() { return "@VERSION@"; }
 std::string_view conclave::ConclaveCommit() { return "@commit@"; }

@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
+#include "base/coding.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 

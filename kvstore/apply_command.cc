@@ -6,6 +6,9 @@
 #include <array>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/command_check.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
@@ -16,9 +19,6 @@
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/validate.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/probe.h"
 #include "kvstore/mvcc_store.h"
 #include "kvstore/tree/layout.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,8 +3,8 @@
 #include <array>
 #include <cstddef>
 
-#include "raft/base/coding.h"
-#include "raft/base/hash64.h"
+#include "base/coding.h"
+#include "base/hash64.h"
 
 namespace conclave::kv {
 

@@ -4,9 +4,9 @@
 
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -15,10 +15,10 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "base/bytes.h"
 #include "google/protobuf/message_lite.h"
 #include "kvstore/principal.h"
 #include "kvstore/request_identity.h"
-#include "raft/base/bytes.h"
 
 namespace conclave::kv {
 

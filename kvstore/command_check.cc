@@ -2,13 +2,13 @@
 
 #include <string>
 
+#include "base/coding.h"
 #include "fmt/format.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/tree/tree_command.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,11 +3,11 @@
 
 #include <string>
 
+#include "base/text.h"
 #include "gtest/gtest.h"
 #include "kvstore/command.h"
 #include "kvstore/random_requests.h"
 #include "kvstore/tree/tree_command.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,9 +3,9 @@
 
 #include <string>
 
+#include "base/text.h"
 #include "gtest/gtest.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <string_view>
 
+#include "base/text.h"
 #include "gtest/gtest.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

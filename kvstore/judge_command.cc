@@ -4,9 +4,9 @@
 
 #include <set>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/mvcc_store.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 

@@ -4,7 +4,7 @@
 #include <bit>
 #include <cstring>
 
-#include "raft/base/coding.h"
+#include "base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,8 +7,8 @@
 #include <limits>
 #include <string>
 
+#include "base/random.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -5,13 +5,13 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/mvcc/key_change.h"
 #include "kvstore/mvcc_store.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,11 +6,11 @@
 #include <memory>
 #include <string>
 
+#include "base/check.h"
+#include "base/crash_images.h"
+#include "base/with_seeded_bug.h"
 #include "kvstore/engine/scrubber.h"
 #include "kvstore/large_values_fixture.h"
-#include "raft/base/check.h"
-#include "raft/base/crash_images.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

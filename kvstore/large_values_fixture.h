@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 

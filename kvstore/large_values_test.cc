@@ -9,13 +9,13 @@
 #include <string>
 
 #include "absl/time/clock.h"
+#include "base/posix_clock.h"
+#include "base/posix_executor.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/large_values_fixture.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/record.h"
-#include "raft/base/posix_clock.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::kv {
 namespace {

@@ -4,12 +4,12 @@
 #include <memory>
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

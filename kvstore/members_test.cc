@@ -12,12 +12,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

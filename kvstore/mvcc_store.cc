@@ -6,6 +6,11 @@
 #include <array>
 #include <utility>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/chain.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corrupt_entry.h"
@@ -23,11 +28,6 @@
 #include "kvstore/mvcc/write_txn.h"
 #include "kvstore/store_state.h"
 #include "kvstore/validate.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,13 +7,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/random.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/store.h"
-#include "raft/base/bytes.h"
-#include "raft/base/check.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 

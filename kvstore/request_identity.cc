@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "raft/base/crc32c.h"
+#include "base/crc32c.h"
 
 namespace conclave::kv {
 

@@ -5,12 +5,12 @@
 #include <optional>
 #include <string_view>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/mvcc/compaction.h"
 #include "kvstore/mvcc/key_space.h"
 #include "kvstore/store_state.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,13 +6,13 @@
 #include <utility>
 #include <variant>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

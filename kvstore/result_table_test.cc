@@ -8,13 +8,13 @@
 #include <string>
 #include <vector>
 
+#include "base/coding.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/random_requests.h"
 #include "kvstore/test_store.h"
 #include "kvstore/validate.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

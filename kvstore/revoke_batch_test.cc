@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string>
 
+#include "base/random.h"
 #include "kvstore/engine/engine_steps.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,6 +6,7 @@
 
 #include <functional>
 
+#include "base/test_scale.h"
 #include "kvstore/errors.h"
 #include "kvstore/kept_history.h"
 #include "kvstore/mvcc/kept_bytes.h"
@@ -16,7 +17,6 @@
 #include "kvstore/store_oracle.h"
 #include "kvstore/test_store.h"
 #include "kvstore/validate.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,12 +7,12 @@
 #include <string>
 #include <utility>
 
+#include "base/with_seeded_bug.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/errors.h"
 #include "kvstore/kept_history.h"
 #include "kvstore/test_store.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <optional>
 
+#include "base/coding.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 

@@ -10,8 +10,8 @@
 #include <tuple>
 #include <vector>
 
+#include "base/random.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/seeded_bug.h"
 #include "kvstore/errors.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -1,4 +1,3 @@
-add_subdirectory(base)
 add_subdirectory(core)
 add_subdirectory(wal)
 add_subdirectory(transport)

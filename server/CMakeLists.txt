@@ -1,5 +1,4 @@
 add_subdirectory(proto)
-add_subdirectory(net)
 add_subdirectory(tls)
 add_subdirectory(rpc)
 add_subdirectory(auth)
@@ -24,18 +23,16 @@ add_subdirectory(api)
 
 # What a member has on disk: opened by the server, made by a restore.
 conclave_library(conclave_storage
-  SOURCES new_cluster.cc offline_log.cc recovered_store.cc storage.cc
-  DEPS conclave_bootstrap conclave_config conclave_kvstore conclave_net conclave_raft_core conclave_raft_wal conclave_stages fmt::fmt)
-add_subdirectory(restore)
-add_subdirectory(forming)
+  SOURCES offline_log.cc recovered_store.cc storage.cc
+  DEPS conclave_bootstrap conclave_config conclave_kvstore conclave_net conclave_new_cluster conclave_raft_core conclave_raft_wal
+    conclave_stages fmt::fmt)
+add_subdirectory(membership)
+add_subdirectory(backup/restore)
+add_subdirectory(backup/agent)
 
 conclave_program(conclave
-  SOURCES allocator.cc join.cc main.cc main_signals.cc security.cc server_options.cc telemetry.cc root_reset.cc
+  SOURCES allocator.cc main.cc main_signals.cc security.cc server_options.cc telemetry.cc root_reset.cc
   APART server.cc tls_vitals.cc
   DEPS
-    conclave_api conclave_audit conclave_auth conclave_bootstrap conclave_config conclave_console conclave_forming conclave_gateway conclave_http2 conclave_kvstore conclave_lanes conclave_limits conclave_logging conclave_metrics conclave_net
+    conclave_api conclave_audit conclave_auth conclave_bootstrap conclave_config conclave_console conclave_forming conclave_gateway conclave_http2 conclave_join conclave_kvstore conclave_lanes conclave_limits conclave_logging conclave_metrics conclave_net
     conclave_ofrep conclave_peer conclave_raft_core conclave_raft_transport conclave_raft_wal conclave_stages conclave_storage conclave_tls conclave_zookeeper_port)
-
-conclave_test(conclave_join_test
-  SOURCES join.cc join_test.cc
-  DEPS conclave_bootstrap conclave_config conclave_logging conclave_net conclave_peer conclave_peer_protos SLOW_UNDER_TSAN)

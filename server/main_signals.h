@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::server {
 

@@ -3,7 +3,7 @@
 #include <future>
 #include <utility>
 
-#include "raft/base/posix_executor.h"
+#include "base/posix_executor.h"
 
 namespace conclave::server {
 

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "absl/status/status.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 #include "raft/core/core.h"
 #include "raft/wal/wal.h"
 

@@ -3,14 +3,14 @@
 #include <sstream>
 #include <utility>
 
+#include "base/net/private_file.h"
+#include "base/text.h"
 #include "client/credentials/files.h"
 #include "fmt/format.h"
 #include "kvstore/auth/auth_store.h"
 #include "kvstore/errors.h"
-#include "raft/base/text.h"
 #include "server/config/url.h"
 #include "server/logging/log.h"
-#include "server/net/private_file.h"
 
 namespace conclave::server {
 namespace {

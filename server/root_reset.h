@@ -6,8 +6,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "server/audit/audit_log.h"
 #include "server/stages/node.h"
 

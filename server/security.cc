@@ -6,12 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/net/this_host.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/config/check_tls.h"
 #include "server/config/join_flags.h"
 #include "server/logging/log.h"
-#include "server/net/this_host.h"
 #include "server/tls/certificates.h"
 #include "server/tls/member_certificate.h"
 #include "server/tls/self_signed.h"

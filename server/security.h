@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/clock.h"
-#include "raft/base/file_system.h"
+#include "base/clock.h"
+#include "base/file_system.h"
+#include "base/net/transport_security.h"
 #include "server/config/config.h"
-#include "server/net/transport_security.h"
 #include "server/tls/expiry.h"
 #include "server/tls/handshake_lane.h"
 #include "server/tls/security.h"

@@ -9,22 +9,22 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/clock.h"
-#include "raft/base/executor.h"
+#include "base/clock.h"
+#include "base/executor.h"
+#include "base/net/connection_limit.h"
+#include "base/net/descriptors.h"
+#include "base/net/event_loop.h"
+#include "server/api/common/service.h"
 #include "server/api/member.h"
-#include "server/api/service.h"
 #include "server/audit/audit_log.h"
 #include "server/bootstrap/last_members.h"
 #include "server/config/config.h"
-#include "server/forming/member_locator.h"
-#include "server/forming/rollback_guard.h"
 #include "server/http2/server.h"
 #include "server/lanes/io_lanes.h"
 #include "server/limits/limits_file.h"
 #include "server/limits/rate_limits.h"
-#include "server/net/connection_limit.h"
-#include "server/net/descriptors.h"
-#include "server/net/event_loop.h"
+#include "server/membership/startup/member_locator.h"
+#include "server/membership/startup/rollback_guard.h"
 #include "server/peer/peer_network.h"
 #include "server/root_reset.h"
 #include "server/stages/node.h"
@@ -45,9 +45,10 @@ class ServerSecurity;
 
 // What whoever started the server is told; each at most once, in a task of its own.
 struct ServerEvents {
-  Task ready;         // clients are served
-  Task removed;       // this member was removed from its cluster and should stop
-  Task disqualified;  // its data has got a mark (server/forming/data_marks.h), and it must stop
+  Task ready;    // clients are served
+  Task removed;  // this member was removed from its cluster and should stop
+  Task
+      disqualified;  // its data has got a mark (server/membership/startup/data_marks.h), and it must stop
 };
 
 class Server : private NodeObserver {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/net/memory_limit.h"
 #include "server/audit/audit_output.h"
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
@@ -14,7 +15,6 @@
 #include "server/config/validate.h"
 #include "server/limits/limits_file.h"
 #include "server/logging/log.h"
-#include "server/net/memory_limit.h"
 #include "server/zookeeper/port.h"
 
 namespace conclave::server {

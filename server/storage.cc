@@ -8,14 +8,14 @@
 #include <optional>
 #include <utility>
 
+#include "base/net/descriptors.h"
+#include "base/posix_clock.h"
+#include "base/random.h"
+#include "base/text.h"
 #include "kvstore/engine/leveldb_home.h"
-#include "raft/base/posix_clock.h"
-#include "raft/base/random.h"
-#include "raft/base/text.h"
 #include "raft/wal/reserve.h"
 #include "server/config/join_flags.h"
-#include "server/net/descriptors.h"
-#include "server/new_cluster.h"
+#include "server/membership/startup/new_cluster.h"
 #include "server/offline_log.h"
 #include "server/recovered_store.h"
 

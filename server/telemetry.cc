@@ -5,11 +5,11 @@
 #include <string>
 #include <utility>
 
-#include "raft/base/version.h"
-#include "server/api/autopilot.h"
+#include "base/version.h"
 #include "server/config/validate.h"
 #include "server/logging/log.h"
 #include "server/logging/log_session.h"
+#include "server/membership/leader/autopilot.h"
 #include "server/metrics/process_metrics.h"
 
 namespace conclave::server {

@@ -7,9 +7,9 @@
 #include <functional>
 #include <string_view>
 
+#include "base/executor.h"
 #include "kvstore/proto/diagnosis.pb.h"
-#include "raft/base/executor.h"
-#include "server/api/service.h"
+#include "server/api/common/service.h"
 #include "server/config/config.h"
 #include "server/http2/http_route.h"
 #include "server/http2/request_memory.h"

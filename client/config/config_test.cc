@@ -9,9 +9,9 @@
 #include <thread>
 #include <vector>
 
+#include "base/posix_file_system.h"
 #include "client/config/last_good.h"
 #include "client/transport/silent_port.h"
-#include "raft/base/posix_file_system.h"
 
 namespace conclave {
 namespace {

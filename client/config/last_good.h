@@ -19,9 +19,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/file_system.h"
+#include "base/time.h"
 #include "client/documents/texts.h"
-#include "raft/base/file_system.h"
-#include "raft/base/time.h"
 
 namespace conclave::config {
 

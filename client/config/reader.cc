@@ -7,13 +7,13 @@
 #include <optional>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/config/core_backend.h"
 #include "client/config/reader_state.h"
 #include "client/core/patience.h"
 #include "client/documents/keys.h"
 #include "client/documents/schema/secrets.h"
 #include "client/recipes/key_watch.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::config {
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::core {
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <thread>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::core {
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/rate_limit_wait.h"
@@ -9,7 +10,6 @@
 #include "client/proto/features.pb.h"
 #include "client/proto/rpc.pb.h"
 #include "client/transport/endpoint.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/random.h"
 #include "client/core/call_spec.h"
 #include "client/core/endpoints.h"
 #include "client/core/environment.h"
 #include "client/core/sign_in.h"
 #include "client/core/stream.h"
 #include "conclave/client.h"
-#include "raft/base/random.h"
 
 namespace conclave::core {
 

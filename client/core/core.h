@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/co.h"
 #include "client/core/calls.h"
 #include "client/core/environment.h"
 #include "client/core/follow_members.h"
@@ -23,7 +24,6 @@
 #include "client/core/shared_keepalive_stream.h"
 #include "client/core/shared_watch_stream.h"
 #include "conclave/client.h"
-#include "raft/base/co.h"
 
 namespace conclave::core {
 

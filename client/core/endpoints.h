@@ -17,12 +17,12 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/random.h"
 #include "client/core/lane_tools.h"
 #include "client/core/link.h"
 #include "client/core/member_check.h"
 #include "client/core/patience.h"
 #include "client/transport/transport.h"
-#include "raft/base/random.h"
 
 namespace conclave::core {
 

@@ -7,10 +7,10 @@
 #include <memory>
 
 #include "absl/functional/function_ref.h"
+#include "base/clock.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "client/transport/transport.h"
-#include "raft/base/clock.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::core {
 

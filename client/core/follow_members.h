@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "base/co.h"
 #include "client/proto/rpc.pb.h"
 #include "conclave/client.h"
-#include "raft/base/co.h"
 
 namespace conclave::core {
 

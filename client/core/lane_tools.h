@@ -7,9 +7,9 @@
 #include <optional>
 #include <utility>
 
-#include "raft/base/after.h"
-#include "raft/base/co.h"
-#include "raft/base/executor.h"
+#include "base/after.h"
+#include "base/co.h"
+#include "base/executor.h"
 
 namespace conclave::core {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/wire.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::core {
 namespace {

@@ -10,9 +10,9 @@
 #include <string>
 #include <utility>
 
+#include "base/executor.h"
+#include "base/time.h"
 #include "client/transport/transport.h"
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
 
 namespace conclave::core {
 

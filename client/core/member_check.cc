@@ -6,11 +6,11 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "client/core/lane_tools.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "base/executor.h"
 #include "client/transport/transport.h"
-#include "raft/base/executor.h"
 
 namespace conclave::core {
 

@@ -4,9 +4,9 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
 #include "client/core/core.h"
 #include "client/core/patience.h"
-#include "raft/base/check.h"
 
 namespace conclave::internal {
 

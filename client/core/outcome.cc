@@ -3,9 +3,9 @@
 #include <string_view>
 
 #include "absl/strings/cord.h"
+#include "base/text.h"
 #include "client/core/patience.h"
 #include "conclave/client.h"
-#include "raft/base/text.h"
 
 namespace conclave {
 namespace {

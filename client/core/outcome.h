@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::core {
 

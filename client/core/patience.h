@@ -6,7 +6,7 @@
 #include <chrono>
 #include <utility>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::core {
 

@@ -6,10 +6,10 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "client/core/core.h"
 #include "client/core/outcome.h"
 #include "client/core/runtime.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

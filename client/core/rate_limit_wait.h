@@ -5,8 +5,8 @@
 #include <functional>
 
 #include "absl/status/status.h"
+#include "base/time.h"
 #include "conclave/client.h"
-#include "raft/base/time.h"
 
 namespace conclave::core {
 

@@ -7,11 +7,11 @@
 #include <string_view>
 #include <utility>
 
+#include "base/after.h"
 #include "client/core/key_calls.h"
 #include "client/core/runtime.h"
 #include "client/core/wire.h"
 #include "conclave/client.h"
-#include "raft/base/after.h"
 
 namespace conclave {
 namespace core {

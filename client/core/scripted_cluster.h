@@ -14,11 +14,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
 #include "client/core/begin.h"
 #include "client/core/lane_tools.h"
 #include "client/proto/rpc.pb.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::core {
 

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "base/co.h"
 #include "client/core/lane_tools.h"
-#include "raft/base/co.h"
 
 namespace conclave::core {
 

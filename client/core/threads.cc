@@ -5,12 +5,12 @@
 #include <atomic>
 #include <random>
 
+#include "base/check.h"
+#include "base/posix_file_system.h"
 #include "client/core/callbacks.h"
 #include "client/transport/boot_clock.h"
 #include "client/transport/grpc_loop.h"
 #include "client/transport/grpc_transport.h"
-#include "raft/base/check.h"
-#include "raft/base/posix_file_system.h"
 
 namespace conclave::core {
 namespace {

@@ -6,10 +6,10 @@
 
 #include <array>
 
+#include "base/check.h"
 #include "client/credentials/x509.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/check.h"
 
 namespace conclave::credentials {
 namespace {

@@ -8,10 +8,10 @@
 #include <algorithm>
 #include <memory>
 
+#include "base/check.h"
 #include "client/credentials/x509.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/check.h"
 
 namespace conclave::credentials {
 namespace {

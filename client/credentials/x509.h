@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/pem.h"
+#include "base/pem.h"
 
 namespace conclave::credentials {
 

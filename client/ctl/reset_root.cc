@@ -13,10 +13,10 @@
 #include <random>
 #include <thread>
 
+#include "base/posix_file_system.h"
+#include "base/text.h"
 #include "client/credentials/files.h"
 #include "client/ctl/failure.h"
-#include "raft/base/posix_file_system.h"
-#include "raft/base/text.h"
 
 namespace conclave::ctl {
 namespace {

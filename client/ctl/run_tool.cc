@@ -10,6 +10,7 @@
 #include <optional>
 
 #include <CLI/CLI.hpp>
+#include "base/version.h"
 #include "client/ctl/backup_flags.h"
 #include "client/ctl/cert_commands.h"
 #include "client/ctl/choose_command.h"
@@ -22,7 +23,6 @@
 #include "client/ctl/sibling_program.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
-#include "raft/base/version.h"
 
 namespace conclave::ctl {
 namespace {

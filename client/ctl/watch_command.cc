@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "absl/strings/str_join.h"
+#include "base/text.h"
 #include "client/core/follow_members.h"
 #include "client/core/outcome.h"
 #include "client/core/restore_detector.h"
@@ -25,7 +26,6 @@
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/typed_lines.h"
 #include "client/ctl/watch_stream.h"
-#include "raft/base/text.h"
 
 extern char** environ;
 #include <CLI/CLI.hpp>

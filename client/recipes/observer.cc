@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/core/key_calls.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::core {
 namespace {

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "base/seeded_bug.h"
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/recipes/late_key.h"
 #include "client/recipes/step_down.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::core {
 namespace {

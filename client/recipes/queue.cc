@@ -5,11 +5,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/seeded_bug.h"
 #include "client/core/key_calls.h"
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/wire.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::core {
 namespace {

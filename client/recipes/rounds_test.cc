@@ -10,12 +10,12 @@
 #include <string>
 #include <thread>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "client/core/fake_store.h"
 #include "client/transport/silent_port.h"
 #include "conclave/election.h"
 #include "conclave/locks.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave {
 namespace {

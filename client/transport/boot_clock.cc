@@ -2,8 +2,8 @@
 
 #include <time.h>
 
-#include "raft/base/check.h"
-#include "raft/base/posix_clock.h"
+#include "base/check.h"
+#include "base/posix_clock.h"
 
 namespace conclave::core {
 

@@ -3,7 +3,7 @@
 // Executor.
 #pragma once
 
-#include "raft/base/clock.h"
+#include "base/clock.h"
 
 namespace conclave::core {
 

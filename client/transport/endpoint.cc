@@ -5,9 +5,9 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
+#include "base/text.h"
 #include "conclave/client.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

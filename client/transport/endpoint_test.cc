@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/text.h"
 #include "conclave/client.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

@@ -8,7 +8,7 @@
 #include <list>
 #include <optional>
 
-#include "raft/base/posix_clock.h"
+#include "base/posix_clock.h"
 
 namespace conclave::core {
 namespace {

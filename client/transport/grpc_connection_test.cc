@@ -5,10 +5,10 @@
 
 #include <functional>
 
+#include "base/text.h"
 #include "client/transport/generic_test_server.h"
 #include "client/transport/silent_port.h"
 #include "client/transport/transport_for_test.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

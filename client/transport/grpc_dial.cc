@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::core {
 namespace {

@@ -9,9 +9,9 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+#include "base/posix_clock.h"
 #include "client/transport/blocked_signals.h"
-#include "raft/base/check.h"
-#include "raft/base/posix_clock.h"
 
 namespace conclave::core {
 namespace {

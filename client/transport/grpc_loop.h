@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace grpc {
 class Alarm;

@@ -7,7 +7,7 @@
 #include <future>
 #include <latch>
 
-#include "raft/base/posix_clock.h"
+#include "base/posix_clock.h"
 
 namespace conclave::core {
 namespace {

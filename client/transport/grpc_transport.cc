@@ -5,11 +5,11 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "client/transport/grpc_call.h"
 #include "client/transport/grpc_channel.h"
 #include "client/transport/grpc_dial.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

@@ -4,11 +4,11 @@
 
 #include <memory>
 
+#include "base/executor.h"
 #include "client/transport/grpc_loop.h"
 #include "client/transport/resolver.h"
 #include "client/transport/transport.h"
 #include "conclave/client.h"
-#include "raft/base/executor.h"
 
 namespace conclave::core {
 

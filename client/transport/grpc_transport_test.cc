@@ -3,10 +3,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/posix_executor.h"
 #include "client/transport/generic_test_server.h"
 #include "client/transport/grpc_channel.h"
 #include "client/transport/transport_for_test.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::core {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/time/time.h"
+#include "base/text.h"
 #include "client/credentials/files.h"
 #include "client/transport/endpoint.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::core {
 

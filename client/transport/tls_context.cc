@@ -4,9 +4,9 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "base/check.h"
 #include "client/transport/tls_files.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 
 namespace conclave::core {
 namespace {

@@ -12,10 +12,10 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
+#include "base/pem.h"
+#include "base/wildcard_name.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/pem.h"
-#include "raft/base/wildcard_name.h"
 
 namespace conclave::core {
 namespace {

@@ -11,9 +11,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/text.h"
 #include "client/transport/silent_port.h"
 #include "client/transport/transport_for_test.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 namespace {

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "client/transport/grpc_transport.h"
-#include "raft/base/text.h"
 
 namespace conclave::core {
 

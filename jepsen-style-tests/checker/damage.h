@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "gtest/gtest.h"
 #include "jepsen-style-tests/checker/generated_history.h"
 #include "jepsen-style-tests/checker/verdict.h"
-#include "raft/base/random.h"
 
 namespace conclave::checker {
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <utility>
 
+#include "base/text.h"
 #include "kvstore/random_requests.h"
 #include "kvstore/store_oracle.h"
 #include "kvstore/validate.h"
-#include "raft/base/text.h"
 
 namespace conclave::checker {
 namespace {

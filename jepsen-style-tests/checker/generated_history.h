@@ -6,13 +6,13 @@
 #include <set>
 #include <vector>
 
+#include "base/random.h"
 #include "jepsen-style-tests/checker/durability.h"
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "jepsen-style-tests/checker/lease_rules.h"
 #include "jepsen-style-tests/checker/lock_rules.h"
 #include "jepsen-style-tests/checker/revision_oracle.h"
 #include "jepsen-style-tests/checker/watch_rules.h"
-#include "raft/base/random.h"
 
 namespace conclave::checker {
 

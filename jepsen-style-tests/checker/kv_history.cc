@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/report_draft.h"
-#include "raft/base/check.h"
 
 namespace conclave::checker {
 namespace {

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/register_anomalies.h"
 #include "jepsen-style-tests/checker/register_search.h"
-#include "raft/base/check.h"
 
 namespace conclave::checker {
 namespace {

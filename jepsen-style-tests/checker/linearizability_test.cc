@@ -7,7 +7,7 @@
 #include <array>
 #include <functional>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::checker {
 namespace {

@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "jepsen-style-tests/checker/valid_histories.h"
 #include "jepsen-style-tests/checker/verdict.h"
-#include "raft/base/random.h"
 
 namespace conclave::checker {
 

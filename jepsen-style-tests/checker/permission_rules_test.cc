@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "gtest/gtest.h"
-#include "raft/base/random.h"
 
 namespace conclave::checker {
 namespace {

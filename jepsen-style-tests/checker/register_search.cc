@@ -26,7 +26,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::checker {
 namespace {

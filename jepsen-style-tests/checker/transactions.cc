@@ -6,9 +6,9 @@
 #include <tuple>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/dependency_graph.h"
 #include "jepsen-style-tests/checker/list_order.h"
-#include "raft/base/check.h"
 
 namespace conclave::checker {
 namespace {

@@ -7,10 +7,10 @@
 #include <cstddef>
 #include <vector>
 
+#include "base/random.h"
 #include "jepsen-style-tests/checker/bank.h"
 #include "jepsen-style-tests/checker/register_operation.h"
 #include "jepsen-style-tests/checker/transactions.h"
-#include "raft/base/random.h"
 
 namespace conclave::checker {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::checker {
 

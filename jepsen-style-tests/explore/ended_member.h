@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::explore {
 

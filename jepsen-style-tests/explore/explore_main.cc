@@ -18,11 +18,11 @@
 #include <string>
 #include <vector>
 
+#include "base/seeded_bug.h"
 #include "client/ctl/help/option_help.h"
 #include "jepsen-style-tests/explore/ended_member.h"
 #include "jepsen-style-tests/explore/narration.h"
 #include "jepsen-style-tests/explore/search.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::explore {
 namespace {

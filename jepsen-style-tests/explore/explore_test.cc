@@ -5,10 +5,10 @@
 #include <string_view>
 #include <vector>
 
+#include "base/seeded_bug.h"
 #include "jepsen-style-tests/explore/ended_member.h"
 #include "jepsen-style-tests/explore/narration.h"
 #include "jepsen-style-tests/explore/search.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::explore {
 namespace {

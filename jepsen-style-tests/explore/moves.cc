@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "absl/hash/hash.h"
+#include "base/hash64.h"
 #include "jepsen-style-tests/explore/useless_mail.h"
-#include "raft/base/hash64.h"
 
 namespace conclave::explore {
 namespace {

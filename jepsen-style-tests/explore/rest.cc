@@ -1,6 +1,6 @@
 #include "jepsen-style-tests/explore/rest.h"
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::explore {
 namespace {

@@ -12,7 +12,7 @@
 // from what is still under way. Chance chooses nothing but election timeouts.
 #pragma once
 
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "raft/core/state.h"
 
 namespace conclave::explore {

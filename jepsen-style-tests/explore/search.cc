@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "absl/container/flat_hash_set.h"
-#include "raft/base/hash64.h"
+#include "base/hash64.h"
 
 namespace conclave::explore {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::explore {
 namespace {

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "jepsen-style-tests/fuzz/restore_file.h"
 #include "jepsen-style-tests/fuzz/take_message.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/request_identity.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/api/test_api.h"
 
 namespace conclave::fuzz::api_calls {

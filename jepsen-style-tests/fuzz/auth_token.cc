@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "base/check.h"
+#include "base/manual_executor.h"
+#include "base/text.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/text.h"
 #include "server/auth/jwt_tokens.h"
 
 namespace conclave::fuzz::auth_token {

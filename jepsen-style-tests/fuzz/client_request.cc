@@ -1,12 +1,12 @@
 // The message of a client's request: parsed, and judged before it may reach the log.
 #include <string>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/request_identity.h"
 #include "kvstore/validate.h"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::client_request {
 namespace {

@@ -2,11 +2,11 @@
 // of a configuration, and the records beside its documents, which anybody may have put.
 #include <string>
 
+#include "base/check.h"
 #include "client/config/last_good.h"
 #include "client/documents/records.h"
 #include "conclave/fence.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::client_texts {
 namespace {

@@ -3,12 +3,12 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "client/documents/text/diff.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/edit/set_value.h"
 #include "client/documents/text/format.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::config_document {
 namespace {

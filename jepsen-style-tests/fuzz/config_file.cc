@@ -4,8 +4,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 #include "server/config/config_file.h"
 #include "server/config/flags.h"
 

@@ -2,11 +2,11 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "client/documents/schema/schema.h"
 #include "client/documents/schema/warnings.h"
 #include "client/documents/text/document.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::config_schema {
 namespace {

@@ -4,13 +4,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "client/documents/flags/flag_document.h"
 #include "client/documents/flags/flag_set.h"
 #include "client/documents/flags/place.h"
 #include "client/documents/flags/rule_compiler.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::flag_document {
 namespace {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::fuzz {
 

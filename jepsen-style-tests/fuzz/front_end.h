@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/net/test_loop.h"
 #include "server/http2/server.h"
-#include "server/net/test_loop.h"
 #include "server/rpc/dispatch.h"
 
 namespace conclave::fuzz {

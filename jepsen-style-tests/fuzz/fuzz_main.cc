@@ -11,8 +11,8 @@
 #include <fstream>
 #include <string>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 
 namespace {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/check.h"
 #include "server/gateway/json_messages.h"
 #include "server/gateway/json_pieces.h"
 #include "server/gateway/web_socket_test_frames.h"

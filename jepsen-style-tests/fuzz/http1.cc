@@ -1,9 +1,9 @@
 // What a client says in HTTP/1. What it hears must not depend on how the network cuts its bytes.
 #include <string>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/front_end.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::http1 {
 namespace {

@@ -1,10 +1,10 @@
 // The files of a data directory that say who the member is and whom it knew last.
 #include <string>
 
+#include "base/check.h"
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
 #include "server/bootstrap/identity.h"
 #include "server/bootstrap/last_members.h"
 

@@ -2,8 +2,8 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 #include "server/limits/limit_rules.h"
 #include "server/limits/rate_limits.h"
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/take_message.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/command_check.h"
@@ -16,7 +17,6 @@
 #include "kvstore/store.h"
 #include "kvstore/tree/test_requests.h"
 #include "kvstore/tree/tree_command.h"
-#include "raft/base/check.h"
 
 namespace conclave::fuzz::log_commands {
 namespace {

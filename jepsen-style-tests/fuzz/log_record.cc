@@ -3,8 +3,8 @@
 #include <string>
 #include <variant>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 #include "raft/core/overloaded.h"
 #include "raft/wal/record.h"
 #include "raft/wal/wal_world.h"

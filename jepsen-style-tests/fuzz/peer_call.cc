@@ -2,8 +2,8 @@
 // encoding is our own.
 #include <string>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 #include "server/stages/chain_wire.h"
 #include "server/stages/snapshot_wire.h"
 

@@ -2,9 +2,9 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 #include "server/peer/frame.h"
 
 namespace conclave::fuzz::peer_frames {

@@ -2,10 +2,10 @@
 #include <optional>
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
 #include "server/peer/handshake.h"
 
 namespace conclave::fuzz::peer_handshake {

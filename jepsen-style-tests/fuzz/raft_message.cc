@@ -3,10 +3,10 @@
 #include <variant>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/check.h"
 #include "raft/core/core.h"
 #include "raft/transport/codec.h"
 #include "server/stages/payload_check.h"

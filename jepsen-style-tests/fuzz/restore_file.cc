@@ -3,13 +3,13 @@
 #include <memory>
 #include <string>
 
+#include "base/check.h"
+#include "base/memory_file_system.h"
 #include "kvstore/backup/bolt_reader.h"
 #include "kvstore/backup/restore_store.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/store.h"
-#include "raft/base/check.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::fuzz {
 namespace {

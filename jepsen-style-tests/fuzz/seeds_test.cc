@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -2,12 +2,12 @@
 #include <memory>
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/snapshot.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
 
 namespace conclave::fuzz::snapshot {
 namespace {

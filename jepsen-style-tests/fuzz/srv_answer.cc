@@ -1,8 +1,8 @@
 // What a name server says of the members of a new cluster.
 #include <string>
 
+#include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
 #include "server/bootstrap/srv_records.h"
 
 namespace conclave::fuzz::srv_answer {

@@ -5,12 +5,12 @@
 // engine holds when a store opens is judged by the target store_state.
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/record.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 
 namespace conclave::fuzz::store_record {
 namespace {

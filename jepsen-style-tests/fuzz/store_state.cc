@@ -8,14 +8,14 @@
 #include <memory>
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/store.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 
 namespace conclave::fuzz::store_state {
 namespace {

@@ -4,9 +4,9 @@
 #include <optional>
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::fuzz::whole_log {

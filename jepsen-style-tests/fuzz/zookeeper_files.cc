@@ -5,14 +5,14 @@
 #include <memory>
 #include <string>
 
+#include "base/check.h"
+#include "base/memory_file_system.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/backup/restore_store.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/check.h"
-#include "raft/base/memory_file_system.h"
-#include "server/restore/digest.h"
-#include "server/restore/zookeeper/import.h"
-#include "server/restore/zookeeper/test_files.h"
+#include "server/backup/restore/digest.h"
+#include "server/backup/restore/zookeeper/import.h"
+#include "server/backup/restore/zookeeper/test_files.h"
 
 namespace conclave::fuzz::zookeeper_files {
 namespace {

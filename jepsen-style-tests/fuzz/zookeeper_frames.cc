@@ -6,14 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/net/test_loop.h"
+#include "base/text.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/backup/tree_check.h"
 #include "kvstore/tree/test_requests.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/api/test_api.h"
 #include "server/http2/server.h"
-#include "server/net/test_loop.h"
 #include "server/zookeeper/service.h"
 #include "server/zookeeper/socket_session.h"
 #include "server/zookeeper/words.h"

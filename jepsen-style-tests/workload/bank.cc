@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/bank.h"
 #include "jepsen-style-tests/workload/portable_workloads.h"
 #include "jepsen-style-tests/workload/requests.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 

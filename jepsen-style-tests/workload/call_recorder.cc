@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "base/text.h"
 #include "client/core/outcome.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/text.h"
 
 namespace conclave::sim {
 

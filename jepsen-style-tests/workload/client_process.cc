@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "client/core/runtime.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 

@@ -7,6 +7,8 @@
 #include <memory>
 #include <vector>
 
+#include "base/memory_file_system.h"
+#include "base/random.h"
 #include "client/core/environment.h"
 #include "client/transport/transport.h"
 #include "conclave/client.h"
@@ -16,8 +18,6 @@
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/library_process.h"
 #include "jepsen-style-tests/workload/process_lane.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

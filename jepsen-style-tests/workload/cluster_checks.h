@@ -6,13 +6,13 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/co.h"
 #include "jepsen-style-tests/checker/durability.h"
 #include "jepsen-style-tests/checker/lease_rules.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
 
 namespace conclave::sim {
 

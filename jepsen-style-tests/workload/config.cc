@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_file_system.h"
 #include "conclave/config.h"
 #include "conclave/config_store.h"
 #include "jepsen-style-tests/checker/config_rules.h"
@@ -15,7 +16,6 @@
 #include "jepsen-style-tests/workload/library_process.h"
 #include "jepsen-style-tests/workload/portable_workloads.h"
 #include "kvstore/proto/rollout.pb.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::sim {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::sim {
 

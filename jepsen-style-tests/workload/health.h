@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "base/co.h"
+#include "base/random.h"
 #include "jepsen-style-tests/checker/lease_rules.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

@@ -4,8 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/request_replay.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 

@@ -7,10 +7,10 @@
 #include <functional>
 #include <memory>
 
+#include "base/file_system.h"
+#include "base/random.h"
 #include "conclave/client.h"
 #include "jepsen-style-tests/simulator/world/network.h"
-#include "raft/base/file_system.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

@@ -12,10 +12,10 @@
 #include <string>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "jepsen-style-tests/checker/report_draft.h"
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "kvstore/errors.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::sim {
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/key_versions.h"
 #include "jepsen-style-tests/checker/report_draft.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 

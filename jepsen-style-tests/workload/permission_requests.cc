@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 namespace {

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "jepsen-style-tests/checker/permission_rules.h"
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "jepsen-style-tests/workload/permission_requests.h"
@@ -22,7 +23,6 @@
 #include "jepsen-style-tests/workload/shared_request_ids.h"
 #include "jepsen-style-tests/workload/watch_stream.h"
 #include "kvstore/errors.h"
-#include "raft/base/text.h"
 
 namespace conclave::sim {
 

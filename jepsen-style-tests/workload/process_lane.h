@@ -7,8 +7,8 @@
 #include <map>
 #include <utility>
 
+#include "base/executor.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
-#include "raft/base/executor.h"
 
 namespace conclave::sim {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::sim {
 

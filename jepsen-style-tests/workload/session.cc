@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 
 namespace conclave::sim {
 

@@ -10,12 +10,12 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "base/co.h"
+#include "base/random.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/co.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

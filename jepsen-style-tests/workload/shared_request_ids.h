@@ -5,10 +5,10 @@
 #include <functional>
 #include <vector>
 
+#include "base/co.h"
 #include "jepsen-style-tests/checker/exactly_once.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
 
 namespace conclave::sim {
 

@@ -5,9 +5,9 @@
 #include <functional>
 #include <utility>
 
+#include "base/co.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
-#include "raft/base/co.h"
 
 namespace conclave::sim {
 

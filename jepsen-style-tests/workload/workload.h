@@ -18,13 +18,13 @@
 #include <string_view>
 #include <vector>
 
+#include "base/co.h"
+#include "base/random.h"
 #include "jepsen-style-tests/checker/evidence.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

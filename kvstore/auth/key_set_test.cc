@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
+#include "base/random.h"
+#include "base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

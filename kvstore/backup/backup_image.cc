@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "absl/status/status.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/command.h"
@@ -20,7 +21,6 @@
 #include "kvstore/mvcc/record.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/proto/lease.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

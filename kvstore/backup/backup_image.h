@@ -1,8 +1,8 @@
 // The store at one revision as the database that etcd would have: what a snapshot file holds before
-// its digest (docs/reference/etcd-v3-snapshot-file.md). Made piece by piece out of the entries of a
-// view, with keys, history that is not compacted, leases, users and roles; not with members and
-// alarms, which are those of one cluster. Used by server/api/snapshot_service.cc; its functions
-// wait for the disk. One lane at a time.
+// its digest (docs/internals/etcd/etcd-v3-snapshot-file.md). Made piece by piece out of the entries
+// of a view, with keys, history that is not compacted, leases, users and roles; not with members
+// and alarms, which are those of one cluster. Used by server/api/maintenance/snapshot_service.cc;
+// its functions wait for the disk. One lane at a time.
 #pragma once
 
 #include <cstddef>

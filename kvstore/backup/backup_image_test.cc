@@ -7,12 +7,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/walk_image.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/proto/lease.pb.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -1,5 +1,5 @@
 // Numbers and layouts of a bbolt database, the file in which etcd keeps its store and which a
-// snapshot is (docs/reference/etcd-v3-snapshot-file.md section 2). Shared by who writes one
+// snapshot is (docs/internals/etcd/etcd-v3-snapshot-file.md section 2). Shared by who writes one
 // (bolt_writer.h) and who reads one. Pure functions, any lane.
 #pragma once
 
@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "raft/base/coding.h"
+#include "base/coding.h"
 
 namespace conclave::kv {
 

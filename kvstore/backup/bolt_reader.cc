@@ -7,8 +7,8 @@
 #include <optional>
 #include <utility>
 
-#include "raft/base/coding.h"
-#include "raft/base/text.h"
+#include "base/coding.h"
+#include "base/text.h"
 
 namespace conclave::kv {
 namespace {

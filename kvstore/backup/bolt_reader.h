@@ -13,8 +13,8 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/file_system.h"
 #include "kvstore/backup/bolt_format.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::kv {
 

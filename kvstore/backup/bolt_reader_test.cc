@@ -8,9 +8,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/memory_file_system.h"
+#include "base/text.h"
 #include "kvstore/backup/bolt_writer.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::kv {
 namespace {

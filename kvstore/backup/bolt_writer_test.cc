@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
+#include "base/random.h"
 #include "kvstore/backup/walk_image.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

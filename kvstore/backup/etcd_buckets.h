@@ -1,6 +1,6 @@
 // What the buckets of etcd's store are called, and the keys in them that have a name or a form
-// (docs/reference/etcd-v3-snapshot-file.md sections 4 and 5). Numbers in them are big-endian. Pure
-// functions, any lane.
+// (docs/internals/etcd/etcd-v3-snapshot-file.md sections 4 and 5). Numbers in them are big-endian.
+// Pure functions, any lane.
 #pragma once
 
 #include <cstddef>

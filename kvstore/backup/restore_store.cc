@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
 #include "kvstore/backup/store_builder.h"
@@ -14,7 +15,6 @@
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/proto/lease.pb.h"
 #include "kvstore/restored_revision.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

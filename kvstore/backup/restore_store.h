@@ -1,5 +1,5 @@
 // Makes a store of ours out of a snapshot of etcd's, or of ours in the same form
-// (docs/reference/etcd-v3-snapshot-file.md sections 4, 5 and 7). Kept are keys with all their
+// (docs/internals/etcd/etcd-v3-snapshot-file.md sections 4, 5 and 7). Kept are keys with all their
 // history and revisions, leases, users, roles and the ZooKeeper tree; members and alarms were the
 // former cluster's. Blocks.
 #pragma once

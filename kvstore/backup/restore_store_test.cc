@@ -7,6 +7,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/memory_file_system.h"
+#include "base/random.h"
+#include "base/text.h"
 #include "kvstore/backup/backup_image.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/backup/snapshot_status.h"
@@ -14,9 +17,6 @@
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
 #include "kvstore/test_store.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,12 +8,12 @@
 #include <set>
 
 #include "absl/strings/escaping.h"
+#include "base/coding.h"
+#include "base/text.h"
 #include "kvstore/backup/store_builder.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/record.h"
-#include "raft/base/coding.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
+#include "base/crc32c.h"
+#include "base/hash64.h"
 #include "kvstore/backup/etcd_buckets.h"
 #include "kvstore/proto/kv.pb.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/hash64.h"
 
 namespace conclave::kv {
 namespace {

@@ -1,5 +1,5 @@
 // What a snapshot file holds, in the numbers that `etcdutl snapshot status` prints
-// (docs/reference/etcd-v3-snapshot-file.md section 6): computed by reading all of it. Blocks.
+// (docs/internals/etcd/etcd-v3-snapshot-file.md section 6): computed by reading all of it. Blocks.
 #pragma once
 
 #include <cstdint>

@@ -6,6 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/hash64.h"
 #include "kvstore/backup/tree_check.h"
 #include "kvstore/members.h"
 #include "kvstore/mvcc/compaction.h"
@@ -15,9 +18,6 @@
 #include "kvstore/store_state.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/records.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/hash64.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,10 +8,10 @@
 #include <string_view>
 
 #include "absl/strings/escaping.h"
+#include "base/text.h"
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/records.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -1,6 +1,6 @@
 #include "kvstore/engine/cached_only.h"
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::kv {
 

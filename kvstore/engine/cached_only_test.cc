@@ -9,9 +9,9 @@
 #include <optional>
 #include <string>
 
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
 #include "kvstore/engine/leveldb_engine.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::kv {
 namespace {

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "absl/strings/numbers.h"
+#include "base/check.h"
 #include "kvstore/engine/leveldb_compaction.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "absl/strings/escaping.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 
 namespace conclave::kv {
 

@@ -9,10 +9,10 @@
 #include <string>
 #include <utility>
 
+#include "base/random.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/engine_steps.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

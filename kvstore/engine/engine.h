@@ -15,7 +15,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "raft/base/coding.h"
+#include "base/coding.h"
 
 namespace conclave::kv {
 

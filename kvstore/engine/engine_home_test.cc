@@ -7,10 +7,10 @@
 #include <memory>
 #include <string>
 
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
 #include "kvstore/engine/leveldb_home.h"
 #include "kvstore/engine/memory_home.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::kv {
 namespace {

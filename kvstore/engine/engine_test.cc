@@ -8,12 +8,12 @@
 #include <map>
 #include <thread>
 
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "kvstore/engine/leveldb_engine.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

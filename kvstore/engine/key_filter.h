@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/hash64.h"
 #include "kvstore/engine/sorted_run.h"
-#include "raft/base/hash64.h"
 
 namespace conclave::kv {
 

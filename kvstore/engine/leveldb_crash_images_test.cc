@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "base/crash_images.h"
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
 #include "kvstore/engine/leveldb_engine.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/crash_images.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

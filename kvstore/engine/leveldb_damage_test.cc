@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
 #include "kvstore/engine/leveldb_home.h"
-#include "raft/base/check.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,6 +7,10 @@
 #include <mutex>
 #include <utility>
 
+#include "base/check.h"
+#include "base/posix_executor.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/compaction_gate.h"
 #include "kvstore/engine/leveldb_compaction.h"
 #include "kvstore/engine/leveldb_env.h"
@@ -25,10 +29,6 @@
 #include "leveldb/db.h"
 #include "leveldb/filter_policy.h"
 #include "leveldb/write_batch.h"
-#include "raft/base/check.h"
-#include "raft/base/posix_executor.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

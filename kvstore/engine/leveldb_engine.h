@@ -11,10 +11,10 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "base/file_system.h"
+#include "base/time.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/engine/value_pointer.h"
-#include "raft/base/file_system.h"
-#include "raft/base/time.h"
 
 namespace conclave::kv {
 

@@ -14,9 +14,9 @@
 #include <thread>
 #include <vector>
 
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
 
 namespace conclave::kv {
 namespace {

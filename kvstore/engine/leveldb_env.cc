@@ -11,12 +11,12 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
+#include "base/check.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/leveldb_manifest.h"
 #include "kvstore/engine/table_file.h"
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 

@@ -24,11 +24,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/file_system.h"
+#include "base/posix_executor.h"
 #include "kvstore/engine/read_ahead.h"
 #include "kvstore/engine/read_repair.h"
 #include "leveldb/env.h"
-#include "raft/base/file_system.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::kv {
 

@@ -9,10 +9,10 @@
 #include <memory>
 #include <string>
 
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
+#include "base/posix_executor.h"
 #include "kvstore/engine/leveldb_engine.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::kv {
 namespace {

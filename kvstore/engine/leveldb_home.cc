@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -12,9 +12,9 @@
 #include <memory>
 #include <string>
 
+#include "base/file_system.h"
 #include "kvstore/engine/engine_home.h"
 #include "kvstore/engine/leveldb_engine.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::kv {
 

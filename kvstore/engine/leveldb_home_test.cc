@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/crash_images.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
-#include "raft/base/text.h"
+#include "base/crash_images.h"
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
+#include "base/text.h"
 
 namespace conclave::kv {
 namespace {

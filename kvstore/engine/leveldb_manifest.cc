@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/merged_iterator.h"
 #include "kvstore/engine/table_iterator.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {

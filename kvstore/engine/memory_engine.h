@@ -8,9 +8,9 @@
 #include <memory>
 #include <string>
 
+#include "base/random.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/engine/persistent_map.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::kv {
 

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <memory>
 
+#include "base/random.h"
 #include "kvstore/engine/engine_home.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 

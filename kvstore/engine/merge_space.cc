@@ -4,7 +4,7 @@
 #include <sstream>
 #include <string>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::kv {
 

@@ -1,6 +1,6 @@
 #include "kvstore/engine/persistent_map.h"
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::kv {
 namespace {

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/bytes.h"
+#include "base/bytes.h"
 
 namespace conclave::kv {
 

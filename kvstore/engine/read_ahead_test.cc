@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,13 +7,13 @@
 #include <string_view>
 #include <utility>
 
+#include "base/hash64.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/table_file.h"
-#include "raft/base/hash64.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

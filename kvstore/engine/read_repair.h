@@ -13,9 +13,9 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "base/file_system.h"
 #include "kvstore/engine/value_files.h"
 #include "kvstore/engine/value_pointer.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::kv {
 

@@ -6,11 +6,11 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "base/check.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "leveldb/db.h"
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

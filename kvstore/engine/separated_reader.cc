@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hash64.h"
+#include "base/probe.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/merged_iterator.h"
 #include "kvstore/engine/table_iterator.h"
-#include "raft/base/hash64.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 

@@ -4,11 +4,11 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

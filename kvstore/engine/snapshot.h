@@ -5,7 +5,7 @@
 // the last key written. Works on every Engine. Used by the server's snapshot stage; reading and
 // writing block, for as long as a chunk is large.
 //
-// A chunk, numbers little-endian (raft/base/coding.h):
+// A chunk, numbers little-endian (base/coding.h):
 //
 //   crc32c of all that follows (4)
 //   kind (1): 0 more follow, 1 the last one

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "base/locked_file_system.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
 #include "kvstore/engine/leveldb_engine.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,8 +6,8 @@
 #include <cstring>
 #include <span>
 
+#include "base/seeded_bug.h"
 #include "kvstore/engine/engine_steps.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -14,6 +14,8 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/file_system.h"
+#include "base/posix_executor.h"
 #include "kvstore/engine/compaction_gate.h"
 #include "kvstore/engine/dead_spans.h"
 #include "kvstore/engine/engine.h"
@@ -21,8 +23,6 @@
 #include "kvstore/engine/table_merger.h"
 #include "kvstore/engine/value_collector.h"
 #include "kvstore/engine/value_files.h"
-#include "raft/base/file_system.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::kv {
 

@@ -6,8 +6,8 @@
 #include <bit>
 #include <utility>
 
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
 
 namespace conclave::kv {
 namespace {

@@ -12,7 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 
 namespace conclave::kv {
 

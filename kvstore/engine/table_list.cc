@@ -6,8 +6,8 @@
 #include <optional>
 #include <sstream>
 
+#include "base/check.h"
 #include "leveldb/table.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {

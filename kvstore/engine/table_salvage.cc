@@ -8,12 +8,12 @@
 #include <span>
 
 #include "absl/status/statusor.h"
+#include "base/coding.h"
+#include "base/hash64.h"
+#include "base/text.h"
 #include "kvstore/engine/leveldb_manifest.h"
 #include "kvstore/engine/table_file.h"
 #include "kvstore/engine/value_file.h"
-#include "raft/base/coding.h"
-#include "raft/base/hash64.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

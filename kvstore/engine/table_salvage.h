@@ -11,9 +11,9 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "base/file_system.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/engine/value_pointer.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::kv {
 

@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/engine/separated_reader.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

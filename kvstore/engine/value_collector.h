@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/posix_executor.h"
 #include "kvstore/engine/leveldb_reader.h"
 #include "kvstore/engine/value_files.h"
 #include "kvstore/engine/value_pointer.h"
 #include "kvstore/engine/write_buffer.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::kv {
 

@@ -7,12 +7,12 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
+#include "base/hash64.h"
+#include "base/seeded_bug.h"
 #include "kvstore/engine/cached_only.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/hash64.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

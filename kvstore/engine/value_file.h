@@ -17,10 +17,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/file_system.h"
 #include "kvstore/engine/read_ahead.h"
 #include "kvstore/engine/value_pointer.h"
 #include "leveldb/cache.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::kv {
 

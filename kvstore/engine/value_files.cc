@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <set>
 
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/file_system.h"
 #include "kvstore/engine/value_file.h"
 #include "leveldb/cache.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::kv {
 

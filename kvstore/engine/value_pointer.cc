@@ -1,7 +1,7 @@
 #include "kvstore/engine/value_pointer.h"
 
-#include "raft/base/coding.h"
-#include "raft/base/hash64.h"
+#include "base/coding.h"
+#include "base/hash64.h"
 
 namespace conclave::kv {
 

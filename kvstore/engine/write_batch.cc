@@ -1,8 +1,8 @@
 #include <limits>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "kvstore/engine/engine.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

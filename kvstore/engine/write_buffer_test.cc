@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "kvstore/engine/engine_steps.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/merged_iterator.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

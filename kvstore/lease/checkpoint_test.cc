@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/lease/lessor.h"
 #include "kvstore/proto/timer_lease.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -4,12 +4,12 @@
 #include <memory>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/timer_lease.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

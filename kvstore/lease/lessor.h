@@ -23,8 +23,8 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/time.h"
 #include "kvstore/engine/engine.h"
-#include "raft/base/time.h"
 
 namespace conclave::kv {
 

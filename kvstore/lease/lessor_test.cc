@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

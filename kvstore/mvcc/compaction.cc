@@ -4,13 +4,13 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/kept_bytes.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

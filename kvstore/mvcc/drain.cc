@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <array>
 
+#include "base/seeded_bug.h"
 #include "kvstore/mvcc/record.h"
 #include "kvstore/mvcc/value_layout.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 

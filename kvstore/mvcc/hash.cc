@@ -3,11 +3,11 @@
 #include <memory>
 #include <string>
 
+#include "base/coding.h"
+#include "base/crc32c.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/past.h"
 #include "kvstore/mvcc/record.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
 
 namespace conclave::kv {
 namespace {

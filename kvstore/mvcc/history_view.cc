@@ -8,11 +8,11 @@
 #include <string>
 #include <utility>
 
+#include "base/probe.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/mvcc/past.h"
 #include "kvstore/mvcc/pointed_keys.h"
 #include "kvstore/mvcc/span_rows.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <string>
 
+#include "base/seeded_bug.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/kept_bytes.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -4,9 +4,9 @@
 #include <iterator>
 #include <memory>
 
+#include "base/check.h"
+#include "base/coding.h"
 #include "kvstore/engine/corrupt_entry.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <map>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

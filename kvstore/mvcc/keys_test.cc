@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <memory>
 
+#include "base/check.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/value_pointer.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,15 +6,15 @@
 #include <memory>
 #include <string>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/mvcc/event_cursor.h"
 #include "kvstore/mvcc/pointed_keys.h"
 #include "kvstore/mvcc/span_rows.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

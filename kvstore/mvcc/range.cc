@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/check.h"
+#include "base/probe.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/range_piece.h"
 #include "kvstore/mvcc/request_keys.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {

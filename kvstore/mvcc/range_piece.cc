@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "base/seeded_bug.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/range.h"
 #include "kvstore/mvcc/request_keys.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

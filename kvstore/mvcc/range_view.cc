@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+#include "base/probe.h"
 #include "kvstore/kv_encoding.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {

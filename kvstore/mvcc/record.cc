@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "base/coding.h"
+#include "base/hash64.h"
 #include "kvstore/engine/corrupt_entry.h"
 #include "kvstore/engine/value_pointer.h"
-#include "raft/base/coding.h"
-#include "raft/base/hash64.h"
 
 namespace conclave::kv {
 namespace {

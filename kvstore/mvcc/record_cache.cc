@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/hash/hash.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
+#include "base/check.h"
+#include "base/probe.h"
 
 namespace conclave::kv {
 namespace {

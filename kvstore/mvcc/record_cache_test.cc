@@ -4,8 +4,8 @@
 
 #include <map>
 
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
+#include "base/random.h"
+#include "base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

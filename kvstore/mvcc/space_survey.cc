@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "absl/functional/function_ref.h"
+#include "base/coding.h"
 #include "kvstore/mvcc/kept_bytes.h"
 #include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/past.h"
 #include "kvstore/mvcc/record.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/range.h"
 #include "kvstore/mvcc/request_keys.h"
 #include "kvstore/mvcc/write_txn.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {

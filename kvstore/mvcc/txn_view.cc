@@ -1,7 +1,7 @@
 #include "kvstore/mvcc/txn_view.h"
 
+#include "base/check.h"
 #include "kvstore/mvcc/request_keys.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/coding.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/drain.h"
 #include "kvstore/mvcc/key_totals.h"
 #include "kvstore/mvcc/latest.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv {
 namespace {

@@ -4,11 +4,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/key_change.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/coding.h"
 #include "kvstore/tree/protocol.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv::tree {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "base/coding.h"
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/jute.h"
-#include "raft/base/coding.h"
 
 namespace conclave::kv::tree {
 namespace {

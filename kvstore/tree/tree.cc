@@ -4,12 +4,12 @@
 #include <iterator>
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "fmt/format.h"
 #include "kvstore/mvcc/range.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/writes.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv::tree {
 namespace {

@@ -3,13 +3,13 @@
 
 #include <gtest/gtest.h>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "kvstore/backup/tree_check.h"
 #include "kvstore/proto/auth_change.pb.h"
 #include "kvstore/test_store.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/test_requests.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv::tree {
 namespace {

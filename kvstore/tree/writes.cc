@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "base/seeded_bug.h"
 #include "fmt/format.h"
 #include "kvstore/tree/jute.h"
 #include "kvstore/tree/layout.h"
 #include "kvstore/tree/requests.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv::tree {
 namespace {

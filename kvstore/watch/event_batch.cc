@@ -1,9 +1,9 @@
 #include "kvstore/watch/event_batch.h"
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/watch/hub_stream.h"
 #include "kvstore/watch/work.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 

@@ -2,8 +2,8 @@
 
 #include <cstdint>
 
+#include "base/check.h"
 #include "kvstore/kv_encoding.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 namespace {

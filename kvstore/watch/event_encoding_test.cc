@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "gtest/gtest.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "base/probe.h"
 #include "kvstore/watch/event_encoding.h"
 #include "kvstore/watch/work.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {

@@ -11,12 +11,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "kvstore/mvcc/history.h"
 #include "kvstore/mvcc/history_view.h"
 #include "kvstore/watch/key_range.h"
 #include "kvstore/watch/recent_events.h"
 #include "kvstore/watch/watch_hub.h"
-#include "raft/base/time.h"
 
 namespace conclave::kv {
 

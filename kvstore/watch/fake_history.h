@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "kvstore/mvcc/history.h"
 #include "kvstore/mvcc/history_view.h"
 #include "kvstore/watch/event_encoding.h"
 #include "kvstore/watch/watch_hub.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 

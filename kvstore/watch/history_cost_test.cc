@@ -11,11 +11,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "gtest/gtest.h"
 #include "kvstore/engine/engine_steps.h"
 #include "kvstore/mvcc/history_view.h"
 #include "kvstore/test_store.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 namespace {

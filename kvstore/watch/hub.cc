@@ -5,10 +5,10 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/watch/event_encoding.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -10,6 +10,7 @@
 #include <set>
 #include <vector>
 
+#include "base/random.h"
 #include "kvstore/watch/event_batch.h"
 #include "kvstore/watch/event_source.h"
 #include "kvstore/watch/hub_stream.h"
@@ -20,7 +21,6 @@
 #include "kvstore/watch/watch_hub.h"
 #include "kvstore/watch/watcher.h"
 #include "kvstore/watch/watcher_index.h"
-#include "raft/base/random.h"
 
 namespace conclave::kv {
 

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
 #include "kvstore/watch/event_encoding.h"
 #include "kvstore/watch/hub.h"
 #include "kvstore/watch/work.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 namespace {

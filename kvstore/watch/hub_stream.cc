@@ -3,12 +3,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
 #include "kvstore/watch/event_encoding.h"
 #include "kvstore/watch/hub.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::kv {
 namespace {

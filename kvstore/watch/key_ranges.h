@@ -12,8 +12,8 @@
 #include <tuple>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/random.h"
+#include "base/check.h"
+#include "base/random.h"
 
 namespace conclave::kv {
 

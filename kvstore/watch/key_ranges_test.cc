@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/test_scale.h"
 #include "gtest/gtest.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
 #include "kvstore/watch/work.h"
-#include "raft/base/probe.h"
 
 namespace conclave::kv {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "raft/base/after.h"
+#include "base/after.h"
 
 namespace conclave::kv {
 namespace {

@@ -9,8 +9,8 @@
 #include <set>
 #include <utility>
 
-#include "raft/base/random.h"
-#include "raft/base/time.h"
+#include "base/random.h"
+#include "base/time.h"
 
 namespace conclave::kv {
 

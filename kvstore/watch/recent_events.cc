@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
+#include "base/check.h"
+#include "base/probe.h"
 
 namespace conclave::kv {
 

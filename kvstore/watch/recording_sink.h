@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/watch/watch_hub.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 

@@ -3,9 +3,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/watch/work.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::kv {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "kvstore/watch/scan_groups.h"
-#include "raft/base/check.h"
 
 namespace conclave::kv {
 

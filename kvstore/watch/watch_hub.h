@@ -14,11 +14,11 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "base/random.h"
+#include "base/time.h"
 #include "kvstore/mvcc/event.h"
 #include "kvstore/mvcc/history.h"
 #include "kvstore/watch/key_range.h"
-#include "raft/base/random.h"
-#include "raft/base/time.h"
 
 namespace conclave::kv {
 

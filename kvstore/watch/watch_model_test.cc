@@ -11,13 +11,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "gtest/gtest.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/watch/fake_history.h"
 #include "kvstore/watch/key_range.h"
 #include "kvstore/watch/watch_hub.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

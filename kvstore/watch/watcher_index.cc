@@ -1,7 +1,7 @@
 #include "kvstore/watch/watcher_index.h"
 
-#include "raft/base/check.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 
 namespace conclave::kv {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "gtest/gtest.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::kv {
 namespace {

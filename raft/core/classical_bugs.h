@@ -1,6 +1,6 @@
 // How the tests of classical Raft bugs are run. Each builds by hand the interleaving of events in
 // which an implementation with that bug loses data or elects two leaders, and expects that ours
-// does not. Where the bug can be switched on (raft/base/seeded_bug.h) the same interleaving is run
+// does not. Where the bug can be switched on (base/seeded_bug.h) the same interleaving is run
 // with it, in a process of its own, and must be noticed: so that the test is known to be able to
 // fail. Tests only.
 #pragma once
@@ -12,7 +12,7 @@
 #include <functional>
 #include <string>
 
-#include "raft/base/seeded_bug.h"
+#include "base/seeded_bug.h"
 #include "raft/core/driven_cluster.h"
 
 namespace conclave::raft {

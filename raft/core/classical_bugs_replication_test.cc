@@ -1,6 +1,6 @@
 // Classical bugs of the log: entries that replace committed ones, holes, and answers that say more
 // than is true.
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/core/classical_bugs.h"
 
 namespace conclave::raft {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
+#include "base/check.h"
+#include "base/probe.h"
 #include "raft/core/replication.h"
 
 namespace conclave::raft {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
+#include "base/check.h"
+#include "base/coding.h"
 
 namespace conclave::raft {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/types.h"
+#include "base/types.h"
 
 namespace conclave::raft {
 

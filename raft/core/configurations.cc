@@ -1,6 +1,6 @@
 #include "raft/core/configurations.h"
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::raft {
 

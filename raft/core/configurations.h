@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "raft/core/configuration.h"
 #include "raft/core/entry.h"
 

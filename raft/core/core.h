@@ -23,8 +23,8 @@
 #include <variant>
 #include <vector>
 
-#include "raft/base/time.h"
-#include "raft/base/types.h"
+#include "base/time.h"
+#include "base/types.h"
 #include "raft/core/configuration.h"
 #include "raft/core/entry.h"
 #include "raft/core/message.h"

@@ -4,9 +4,9 @@
 #include <iterator>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 

@@ -7,8 +7,8 @@
 #include <deque>
 #include <vector>
 
+#include "base/random.h"
 #include "fmt/format.h"
-#include "raft/base/random.h"
 #include "raft/core/core.h"
 #include "raft/core/disk.h"
 

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "raft/base/bytes.h"
-#include "raft/base/types.h"
+#include "base/bytes.h"
+#include "base/types.h"
 
 namespace conclave::raft {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "raft/core/durability.h"
 #include "raft/core/follower.h"
 #include "raft/core/proposals.h"

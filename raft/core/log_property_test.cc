@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "fmt/format.h"
-#include "raft/base/random.h"
 #include "raft/core/configurations.h"
 #include "raft/core/memory_log.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <iterator>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "raft/core/follower.h"
 #include "raft/core/proposals.h"
 #include "raft/core/reads.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 

@@ -15,8 +15,8 @@
 #include <deque>
 #include <limits>
 
-#include "raft/base/check.h"
-#include "raft/base/types.h"
+#include "base/check.h"
+#include "base/types.h"
 
 namespace conclave::raft {
 

@@ -10,8 +10,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/random.h"
 #include "fmt/format.h"
-#include "raft/base/random.h"
 
 namespace conclave::raft {
 namespace {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 namespace {

@@ -5,7 +5,7 @@
 #include <map>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::raft {
 namespace {

@@ -1,6 +1,6 @@
 #include "raft/core/request_checker.h"
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::raft {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::raft {
 

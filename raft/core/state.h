@@ -11,7 +11,7 @@
 #include <variant>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/core/configurations.h"
 #include "raft/core/core.h"
 #include "raft/core/memory_log.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/core/test_cluster.h"
 
 namespace conclave::raft {

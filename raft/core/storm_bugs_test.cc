@@ -1,4 +1,4 @@
-// The storm can fail: each seeded bug of raft/core (raft/base/seeded_bug.h) makes it, within so
+// The storm can fail: each seeded bug of raft/core (base/seeded_bug.h) makes it, within so
 // many seeds. Bugs of what the storm does not have (clients, leases, real disks) are the
 // simulator's, and two that need one rare interleaving are driven by hand.
 #include <gtest/gtest.h>
@@ -6,9 +6,9 @@
 #include <optional>
 #include <string>
 
+#include "base/check.h"
+#include "base/seeded_bug.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
 #include "raft/core/storm.h"
 
 namespace conclave::raft {

@@ -14,7 +14,7 @@
 #include <set>
 #include <string>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/core/core.h"
 
 namespace conclave::raft {

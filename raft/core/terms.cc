@@ -1,8 +1,8 @@
 #include "raft/core/terms.h"
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "raft/core/follower.h"
 #include "raft/core/overloaded.h"
 #include "raft/core/proposals.h"

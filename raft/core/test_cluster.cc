@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 #include "raft/core/state.h"
 
 namespace conclave::raft {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
+#include "base/check.h"
+#include "base/coding.h"
 
 namespace conclave::raft {
 namespace {

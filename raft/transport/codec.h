@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "raft/base/bytes.h"
+#include "base/bytes.h"
 #include "raft/core/message.h"
 
 namespace conclave::raft {

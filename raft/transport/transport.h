@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "raft/base/types.h"
+#include "base/types.h"
 #include "raft/core/message.h"
 
 namespace conclave::raft {

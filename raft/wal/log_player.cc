@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/probe.h"
-#include "raft/base/text.h"
+#include "base/probe.h"
+#include "base/text.h"
 #include "raft/wal/segment.h"
 
 namespace conclave::raft {

@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/bytes.h"
+#include "base/bytes.h"
 #include "raft/wal/log_scan.h"
 #include "raft/wal/replay.h"
 

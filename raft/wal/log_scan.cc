@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "raft/base/coding.h"
+#include "base/coding.h"
 #include "raft/wal/segment.h"
 
 namespace conclave::raft {

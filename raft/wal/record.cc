@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <initializer_list>
 
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 namespace {

@@ -6,8 +6,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
 #include "raft/wal/segment.h"
 
 namespace conclave::raft {

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "raft/wal/log_player.h"
 #include "raft/wal/log_scan.h"
 #include "raft/wal/reserve.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 #include "raft/wal/record.h"
 #include "raft/wal/wal.h"
 

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "raft/base/coding.h"
-#include "raft/base/probe.h"
-#include "raft/base/random.h"
+#include "base/coding.h"
+#include "base/probe.h"
+#include "base/random.h"
 
 namespace conclave::raft {
 namespace {

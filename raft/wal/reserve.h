@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 
 namespace conclave::raft {
 

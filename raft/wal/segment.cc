@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <charconv>
 
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 
 namespace conclave::raft {
 

@@ -4,7 +4,7 @@
 #include <array>
 #include <optional>
 
-#include "raft/base/seeded_bug.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::raft {
 namespace {

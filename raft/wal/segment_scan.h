@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 #include "raft/wal/record.h"
 
 namespace conclave::raft {

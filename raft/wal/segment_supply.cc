@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/text.h"
 #include "raft/wal/reserve.h"
 #include "raft/wal/segment.h"
 

@@ -10,8 +10,8 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "raft/wal/wal.h"
 
 namespace conclave::raft {

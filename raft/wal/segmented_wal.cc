@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 
 namespace conclave::raft {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "raft/wal/record.h"
 #include "raft/wal/recovery.h"
 #include "raft/wal/reserve.h"

@@ -12,8 +12,8 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "raft/core/core.h"
 #include "raft/core/entry.h"
 

@@ -6,8 +6,8 @@
 #include <cstdio>
 #include <memory>
 
-#include "raft/base/crash_images.h"
-#include "raft/base/random.h"
+#include "base/crash_images.h"
+#include "base/random.h"
 #include "raft/wal/wal_workload.h"
 
 namespace conclave::raft {

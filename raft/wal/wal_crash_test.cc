@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/wal/wal_workload.h"
 
 namespace conclave::raft {

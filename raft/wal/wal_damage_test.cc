@@ -7,7 +7,7 @@
 #include <functional>
 #include <map>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/wal/wal_stored_log.h"
 
 namespace conclave::raft {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 #include "raft/wal/log_player.h"
 #include "raft/wal/log_scan.h"
 #include "raft/wal/segment.h"

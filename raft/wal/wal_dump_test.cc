@@ -12,8 +12,8 @@
 #include <latch>
 #include <nlohmann/json.hpp>
 
-#include "raft/base/posix_executor.h"
-#include "raft/base/posix_file_system.h"
+#include "base/posix_executor.h"
+#include "base/posix_file_system.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {

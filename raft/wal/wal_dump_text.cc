@@ -3,7 +3,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 #include "raft/wal/wal_dump.h"
 
 namespace conclave::raft {

@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/wal/wal_workload.h"
 
 namespace conclave::raft {

@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "raft/base/posix_file_system.h"
-#include "raft/base/text.h"
+#include "base/posix_file_system.h"
+#include "base/text.h"
 #include "raft/wal/wal_dump.h"
 
 namespace {

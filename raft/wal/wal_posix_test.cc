@@ -3,8 +3,8 @@
 
 #include <latch>
 
-#include "raft/base/posix_executor.h"
-#include "raft/base/posix_file_system.h"
+#include "base/posix_executor.h"
+#include "base/posix_file_system.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "raft/wal/segment_scan.h"
 #include "raft/wal/wal_world.h"
 

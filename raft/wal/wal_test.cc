@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 #include "raft/wal/wal_world.h"
 
 namespace conclave::raft {

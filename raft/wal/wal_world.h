@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
+#include "base/text.h"
 #include "raft/wal/record.h"
 #include "raft/wal/segment.h"
 #include "raft/wal/wal.h"

@@ -1,18 +1,23 @@
 conclave_library(conclave_api
   SOURCES
-    audited_call.cc auth_service.cc authentication.cc configuration_messages.cc downgrade.cc election_service.cc features_service.cc
-    health_service.cc http_query.cc http_routes.cc inner_call.cc key_changes.cc leader_guard.cc lease_keeper.cc lease_service.cc
-    lock_service.cc member.cc member_keeper.cc member_statuses.cc probes.cc queues.cc reply_admission.cc reconfiguration_check.cc
-    snapshot_stream.cc autopilot.cc autopilot_rules.cc diagnosis_service.cc configuration_backend.cc flag_cache.cc flag_service.cc stale_read.cc
-    roster_service.cc peer_features.cc backup_service.cc
+    common/audited_call.cc auth/auth_service.cc common/authentication.cc configuration/configuration_messages.cc maintenance/downgrade.cc
+    locks/election_service.cc maintenance/features_service.cc maintenance/health_service.cc maintenance/http_query.cc
+    maintenance/http_routes.cc common/inner_call.cc locks/key_changes.cc common/leader_guard.cc leases/lease_keeper.cc
+    leases/lease_service.cc locks/lock_service.cc member.cc maintenance/member_statuses.cc maintenance/probes.cc locks/queues.cc
+    common/reply_admission.cc maintenance/snapshot_stream.cc maintenance/diagnosis_service.cc configuration/configuration_backend.cc
+    configuration/flag_cache.cc configuration/flag_service.cc configuration/stale_read.cc maintenance/roster_service.cc
+    maintenance/backup_service.cc
   APART
-    admission.cc kv_service.cc paced_answer.cc paced_range.cc place_in_queue.cc range_reply.cc service.cc snapshot_service.cc txn_reply.cc
-    watch_service.cc cluster_service.cc maintenance_service.cc observation.cc usage_service.cc configuration_masking.cc
-    znode_service.cc
+    common/admission.cc kv/kv_service.cc common/paced_answer.cc common/paced_range.cc locks/place_in_queue.cc common/range_reply.cc
+    common/service.cc maintenance/snapshot_service.cc kv/txn_reply.cc kv/watch_service.cc maintenance/cluster_service.cc
+    maintenance/maintenance_service.cc locks/observation.cc kv/usage_service.cc configuration/configuration_masking.cc kv/znode_service.cc
   APART  # these use the client's Txn, which other sources have as a function
-    configuration_service.cc rollout_backend.cc rollout_handover.cc rollout_run.cc rollout_supervisor.cc rollout_watch.cc
-    staged_rollouts.cc
-  DEPS conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes conclave_diagnosis conclave_kv_backup conclave_limits conclave_peer_protos conclave_stages conclave_rpc conclave_zookeeper nlohmann_json::nlohmann_json
+    configuration/configuration_service.cc configuration/rollout_backend.cc configuration/rollout_handover.cc configuration/rollout_run.cc
+    configuration/rollout_supervisor.cc configuration/rollout_watch.cc configuration/staged_rollouts.cc
+  DEPS
+    conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes
+    conclave_diagnosis conclave_kv_backup conclave_limits conclave_membership conclave_peer_protos conclave_stages conclave_rpc
+    conclave_zookeeper nlohmann_json::nlohmann_json
   OWN OpenSSL::Crypto absl::time)
 
 conclave_library(conclave_api_testing SIMULATION
@@ -21,18 +26,18 @@ conclave_library(conclave_api_testing SIMULATION
 
 conclave_test(conclave_api_test
   SOURCES
-    admission_test.cc cluster_service_test.cc configuration_service_test.cc http_routes_test.cc kv_service_test.cc leader_guard_test.cc
-    lease_keeper_test.cc maintenance_service_test.cc member_statuses_test.cc probes_test.cc
-    reconfiguration_check_test.cc watch_service_test.cc auth_service_test.cc configuration_backend_test.cc downgrade_test.cc
-    election_service_test.cc lock_service_test.cc snapshot_service_test.cc flag_cache_test.cc stream_admission_test.cc
-    autopilot_rules_test.cc
-  APART lease_service_test.cc audited_call_test.cc member_keeper_test.cc txn_reply_test.cc
-  APART range_reply_test.cc
-  APART request_identity_test.cc rollout_service_test.cc
+    common/admission_test.cc maintenance/cluster_service_test.cc configuration/configuration_service_test.cc maintenance/http_routes_test.cc
+    kv/kv_service_test.cc common/leader_guard_test.cc leases/lease_keeper_test.cc maintenance/maintenance_service_test.cc
+    maintenance/member_statuses_test.cc maintenance/probes_test.cc kv/watch_service_test.cc auth/auth_service_test.cc
+    configuration/configuration_backend_test.cc maintenance/downgrade_test.cc locks/election_service_test.cc locks/lock_service_test.cc
+    maintenance/snapshot_service_test.cc configuration/flag_cache_test.cc common/stream_admission_test.cc
+  APART leases/lease_service_test.cc common/audited_call_test.cc kv/txn_reply_test.cc
+  APART common/range_reply_test.cc
+  APART common/request_identity_test.cc configuration/rollout_service_test.cc
   DEPS conclave_api_testing ONE_THREAD)
-conclave_test(reply_admission_test SOURCES reply_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
+conclave_test(reply_admission_test SOURCES common/reply_admission_test.cc DEPS conclave_api_testing ONE_THREAD)
 # The same code with the bugs that can be switched on.
 conclave_test(api_seeded_bugs_test
-  SOURCES fenced_seeded_bugs_test.cc membership_seeded_bugs_test.cc range_seeded_bugs_test.cc snapshot_seeded_bugs_test.cc
+  SOURCES maintenance/fenced_seeded_bugs_test.cc maintenance/membership_seeded_bugs_test.cc kv/range_seeded_bugs_test.cc maintenance/snapshot_seeded_bugs_test.cc
   DEPS conclave_api_testing_sim
   ONE_THREAD)

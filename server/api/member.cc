@@ -3,11 +3,11 @@
 #include <functional>
 #include <utility>
 
-#include "server/api/backup_service.h"
-#include "server/api/rollout_supervisor.h"
-#include "server/api/roster_service.h"
-#include "server/api/usage_service.h"
-#include "server/api/znode_service.h"
+#include "server/api/configuration/rollout_supervisor.h"
+#include "server/api/kv/usage_service.h"
+#include "server/api/kv/znode_service.h"
+#include "server/api/maintenance/backup_service.h"
+#include "server/api/maintenance/roster_service.h"
 #include "server/zookeeper/service.h"
 
 namespace conclave::server {

@@ -13,10 +13,10 @@
 #include <thread>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 #include "server/audit/audit_record.h"
 #include "server/audit/audit_requests.h"
 #include "server/audit/hide_secrets.h"

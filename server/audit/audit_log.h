@@ -15,9 +15,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/clock.h"
+#include "base/time.h"
 #include "google/protobuf/message.h"
-#include "raft/base/clock.h"
-#include "raft/base/time.h"
 #include "server/audit/audit_output.h"
 #include "server/audit/audit_result.h"
 #include "server/limits/call_source.h"

@@ -18,13 +18,13 @@
 #include <thread>
 #include <vector>
 
+#include "base/manual_executor.h"
+#include "base/net/address.h"
+#include "base/net/scoped_fd.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/manual_executor.h"
-#include "server/net/address.h"
-#include "server/net/scoped_fd.h"
 
 namespace conclave::server {
 namespace {

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/net/followed_file.h"
+#include "base/net/journal.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
-#include "server/net/followed_file.h"
-#include "server/net/journal.h"
 
 namespace conclave::server {
 namespace {

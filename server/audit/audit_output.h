@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "server/net/journal.h"
+#include "base/net/journal.h"
 
 namespace conclave::server {
 

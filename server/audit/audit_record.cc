@@ -6,9 +6,9 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/escaping.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/chrono.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/audit/hide_secrets.h"
 #include "server/limits/printable.h"
 #include "server/metrics/grpc_metrics.h"

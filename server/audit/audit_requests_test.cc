@@ -7,14 +7,14 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "base/manual_executor.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "google/protobuf/text_format.h"
 #include "kvstore/proto/election.pb.h"
 #include "kvstore/proto/lock.pb.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/manual_executor.h"
-#include "raft/base/text.h"
 #include "server/audit/audit_log.h"
 #include "server/audit/audit_transaction.h"
 

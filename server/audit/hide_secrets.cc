@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

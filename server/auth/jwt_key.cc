@@ -14,10 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/pem.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/pem.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

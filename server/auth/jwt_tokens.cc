@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/escaping.h"
+#include "base/manual_executor.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/text.h"
 #include "server/auth/jwt_samples.h"
 
 namespace conclave::server {

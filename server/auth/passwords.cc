@@ -7,9 +7,9 @@
 #include <cstring>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
 
 namespace conclave::server {
 namespace {

@@ -7,8 +7,8 @@
 #include <cstring>
 #include <iterator>
 
-#include "raft/base/check.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 
 namespace conclave::server {
 namespace {

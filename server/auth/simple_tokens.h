@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "absl/container/flat_hash_map.h"
-#include "raft/base/clock.h"
+#include "base/clock.h"
 #include "server/auth/tokens.h"
 
 namespace conclave::server {

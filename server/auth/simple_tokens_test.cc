@@ -7,9 +7,9 @@
 #include <map>
 #include <set>
 
+#include "base/manual_executor.h"
+#include "base/random.h"
 #include "fmt/format.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/random.h"
 
 namespace conclave::server {
 namespace {

@@ -3,9 +3,9 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
-#include "raft/base/text.h"
 #include "server/auth/jwt_tokens.h"
 #include "server/auth/simple_tokens.h"
 #include "server/config/duration.h"

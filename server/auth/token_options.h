@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/clock.h"
-#include "raft/base/file_system.h"
-#include "raft/base/time.h"
+#include "base/clock.h"
+#include "base/file_system.h"
+#include "base/time.h"
 #include "server/auth/tokens.h"
 
 namespace conclave::server {

@@ -3,10 +3,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/text.h"
 #include "server/auth/jwt_samples.h"
 
 namespace conclave::server {

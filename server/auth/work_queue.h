@@ -11,7 +11,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::server {
 

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/manual_executor.h"
+#include "base/posix_executor.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/posix_executor.h"
 
 namespace conclave::server {
 namespace {

@@ -1,9 +1,7 @@
 conclave_library(conclave_bootstrap
-  SOURCES data_dir.cc identity.cc joining.cc last_members.cc srv_discovery.cc srv_records.cc
+  SOURCES data_dir.cc identity.cc last_members.cc srv_discovery.cc srv_records.cc
   DEPS conclave_base conclave_config conclave_peer_protos absl::status absl::statusor fmt::fmt
   OWN nlohmann_json::nlohmann_json OpenSSL::Crypto resolv)
 
-conclave_test(bootstrap_test SOURCES data_dir_test.cc identity_test.cc joining_test.cc last_members_test.cc DEPS conclave_bootstrap ONE_THREAD)
+conclave_test(bootstrap_test SOURCES data_dir_test.cc identity_test.cc last_members_test.cc DEPS conclave_bootstrap ONE_THREAD)
 conclave_test(srv_discovery_test SOURCES srv_discovery_test.cc DEPS conclave_bootstrap SLOW_UNDER_TSAN)
-# The same code with the bugs that can be switched on.
-conclave_test(bootstrap_seeded_bugs_test SOURCES joining_seeded_bugs_test.cc DEPS conclave_bootstrap_sim ONE_THREAD)

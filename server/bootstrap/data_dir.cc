@@ -6,9 +6,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/config/validate.h"
 
 namespace conclave::server {

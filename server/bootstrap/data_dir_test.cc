@@ -1,10 +1,10 @@
 #include "server/bootstrap/data_dir.h"
-#include "raft/base/text.h"
+#include "base/text.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "raft/base/memory_file_system.h"
+#include "base/memory_file_system.h"
 #include "server/config/command_line.h"
 
 namespace conclave::server {

@@ -8,10 +8,10 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/config/flags.h"
 
 namespace conclave::server {

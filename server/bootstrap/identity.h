@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/types.h"
+#include "base/types.h"
 #include "server/config/config.h"
 
 namespace conclave::server {

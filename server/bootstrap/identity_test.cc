@@ -1,5 +1,5 @@
 #include "server/bootstrap/identity.h"
-#include "raft/base/text.h"
+#include "base/text.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "server/bootstrap/identity.h"
 
 namespace conclave::server {

@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
 
 namespace conclave::server {
 namespace {

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
+#include "base/version.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
-#include "raft/base/version.h"
 #include "server/config/check_auth.h"
 #include "server/config/check_tls.h"
 #include "server/config/config_file.h"

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "raft/base/version.h"
+#include "base/version.h"
 #include "server/config/flags.h"
 
 namespace conclave::server {

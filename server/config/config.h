@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/config/url.h"
 
 namespace conclave::server {

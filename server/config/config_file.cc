@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/config/config_text.h"
 #include "server/config/flags.h"
 #include "server/config/load_yaml.h"

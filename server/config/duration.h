@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

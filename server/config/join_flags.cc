@@ -5,9 +5,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/roster.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

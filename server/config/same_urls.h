@@ -1,7 +1,7 @@
 // Whether two lists of URLs lead to the same places, as etcd asks it of --initial-cluster and of
 // the member list: "http://[0:0::1]:2380" is "http://[::1]:2380", and a name is any of its
-// addresses. Used at start-up by validate.cc and server/bootstrap/joining.cc, on a thread that may
-// block.
+// addresses. Used at start-up by validate.cc and server/membership/startup/joining.cc, on a thread
+// that may block.
 #pragma once
 
 #include <functional>

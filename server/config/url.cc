@@ -6,8 +6,8 @@
 #include <charconv>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

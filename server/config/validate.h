@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/config/config.h"
 #include "server/config/problems.h"
 #include "server/config/same_urls.h"

@@ -1,5 +1,5 @@
 // A member's diagnosis: the checks of client/health, and those that need the members' vitals. They
-// are pure functions of the facts that server/api/diagnosis_service.h collects.
+// are pure functions of the facts that server/api/maintenance/diagnosis_service.h collects.
 #pragma once
 
 #include <string>

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 #include "server/gateway/certificate_user.h"
 #include "server/gateway/gateway_errors.h"
 #include "server/gateway/json_messages.h"

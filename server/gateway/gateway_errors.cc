@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/gateway/json_messages.h"
 #include "server/http2/http_router.h"
 #include "server/rpc/retry_after.h"

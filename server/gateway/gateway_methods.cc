@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "base/text.h"
 #include "google/protobuf/descriptor.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

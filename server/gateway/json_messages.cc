@@ -4,12 +4,12 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/util/json_util.h"
 #include "google/protobuf/util/type_resolver_util.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

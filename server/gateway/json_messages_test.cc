@@ -4,8 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/text.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

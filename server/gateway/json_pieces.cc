@@ -5,11 +5,11 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/stubs/logging.h"
 #include "google/protobuf/wire_format_lite.h"
-#include "raft/base/check.h"
 #include "server/gateway/json_messages.h"
 
 namespace conclave::server {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::server {
 

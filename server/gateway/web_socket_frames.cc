@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "google/protobuf/stubs/common.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/http2/chunked_input.h"
 
 namespace conclave::server {

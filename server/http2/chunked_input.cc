@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 

@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "server/net/connection.h"
+#include "base/net/connection.h"
 #include "server/rpc/call.h"
 
 namespace conclave::server {

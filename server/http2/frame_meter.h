@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/http2/frame.h"
 #include "server/http2/options.h"
 

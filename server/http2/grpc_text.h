@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

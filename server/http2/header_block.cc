@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 

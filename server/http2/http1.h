@@ -6,13 +6,13 @@
 #include <memory>
 #include <string_view>
 
+#include "base/net/connection.h"
 #include "server/http2/http1_parser.h"
 #include "server/http2/http1_response.h"
 #include "server/http2/http_router.h"
 #include "server/http2/protocol_handler.h"
 #include "server/http2/request_account.h"
 #include "server/http2/server_context.h"
-#include "server/net/connection.h"
 
 namespace conclave::server {
 

@@ -6,7 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
-#include "raft/base/text.h"
+#include "base/text.h"
 #include "server/http2/chunked_input.h"
 
 namespace conclave::server {

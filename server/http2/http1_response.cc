@@ -2,8 +2,8 @@
 
 #include <iterator>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 #include "server/http2/http_router.h"
 
 namespace conclave::server {

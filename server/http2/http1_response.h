@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
+#include "base/net/connection.h"
 #include "server/http2/http_response_writer.h"
-#include "server/net/connection.h"
 
 namespace conclave::server {
 

@@ -3,8 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 #include "server/http2/chunked_input.h"
 #include "server/http2/http1_parser.h"
 #include "server/http2/http_response_writer.h"

@@ -1,8 +1,8 @@
 #include "server/http2/listen_urls.h"
 
+#include "base/net/address.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
-#include "server/net/address.h"
 
 namespace conclave::server {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "raft/base/after.h"
+#include "base/after.h"
 
 namespace conclave::server {
 

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
+#include "base/executor.h"
+#include "base/time.h"
 #include "server/http2/options.h"
 
 namespace conclave::server {

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "raft/base/manual_executor.h"
+#include "base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

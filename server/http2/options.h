@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

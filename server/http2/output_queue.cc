@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "server/http2/message_decoder.h"
 
 namespace conclave::server {

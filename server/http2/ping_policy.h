@@ -3,7 +3,7 @@
 // connection, on its lane.
 #pragma once
 
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/http2/options.h"
 
 namespace conclave::server {

@@ -7,10 +7,10 @@
 #include <memory>
 #include <string_view>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
+#include "base/net/connection.h"
 #include "server/http2/held_input.h"
 #include "server/http2/request_memory.h"
-#include "server/net/connection.h"
 
 namespace conclave::server {
 

@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/http2/field_rules.h"
 #include "server/rpc/dispatch.h"
 

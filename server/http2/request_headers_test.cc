@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::server {
 namespace {

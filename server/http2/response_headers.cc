@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "absl/strings/ascii.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "server/http2/grpc_text.h"
 
 namespace conclave::server {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "server/http2/server_connection.h"
 
 namespace conclave::server {

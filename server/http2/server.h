@@ -12,12 +12,12 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
+#include "base/net/address.h"
+#include "base/net/connection_limit.h"
+#include "base/net/listener.h"
+#include "base/net/transport_security.h"
 #include "server/http2/server_context.h"
-#include "server/net/address.h"
-#include "server/net/connection_limit.h"
-#include "server/net/listener.h"
-#include "server/net/transport_security.h"
 
 namespace conclave::server {
 

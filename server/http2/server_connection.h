@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "base/net/connection.h"
+#include "base/net/connection_limit.h"
 #include "server/http2/protocol_handler.h"
 #include "server/http2/server_context.h"
-#include "server/net/connection.h"
-#include "server/net/connection_limit.h"
 
 namespace conclave::server {
 

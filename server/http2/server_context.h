@@ -7,14 +7,14 @@
 #include <memory>
 #include <vector>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
+#include "base/net/connection.h"
+#include "base/net/connection_limit.h"
+#include "base/net/event_loop.h"
 #include "server/http2/http_route.h"
 #include "server/http2/options.h"
 #include "server/http2/protocol_handler.h"
 #include "server/http2/request_memory.h"
-#include "server/net/connection.h"
-#include "server/net/connection_limit.h"
-#include "server/net/event_loop.h"
 #include "server/rpc/dispatch.h"
 #include "server/rpc/rpc_observer.h"
 

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/net/test_loop.h"
 #include "server/http2/server.h"
 #include "server/http2/test_client.h"
-#include "server/net/test_loop.h"
 
 namespace conclave::server {
 

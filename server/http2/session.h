@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "base/net/connection.h"
 #include "server/http2/frame.h"
 #include "server/http2/frame_meter.h"
 #include "server/http2/header_block.h"
@@ -24,7 +25,6 @@
 #include "server/http2/server_context.h"
 #include "server/http2/stream_call.h"
 #include "server/http2/unfinished_streams.h"
-#include "server/net/connection.h"
 
 namespace conclave::server {
 

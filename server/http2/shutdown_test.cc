@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/net/connector.h"
 #include "server/http2/server_test_fixture.h"
-#include "server/net/connector.h"
 
 namespace conclave::server {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "server/http2/held_input.h"
 #include "server/http2/http_stream.h"
 #include "server/http2/message_decoder.h"

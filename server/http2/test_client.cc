@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "server/http2/message_decoder.h"
 
 namespace conclave::server {

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/net/connection.h"
-#include "server/net/event_loop.h"
+#include "base/net/connection.h"
+#include "base/net/event_loop.h"
 
 struct nghttp2_session;
 
@@ -110,7 +110,7 @@ class RawClient : public ConnectionHandler {
 
   void Write(std::string_view bytes) { connection_->Write(bytes); }
   void Disconnect() { connection_.reset(); }
-  // For EndOutput of server/net/test_loop.h.
+  // For EndOutput of base/net/test_loop.h.
   int socket() const { return socket_; }
   // What comes from now on stays in the kernel, and then with the server.
   void StopReading() { connection_->PauseReading(); }

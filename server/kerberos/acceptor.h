@@ -8,7 +8,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::server::kerberos {
 

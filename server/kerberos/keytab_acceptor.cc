@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "raft/base/posix_executor.h"
+#include "base/posix_executor.h"
 #include "server/kerberos/keytab.h"
 
 namespace conclave::server::kerberos {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::server {
 

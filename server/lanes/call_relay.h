@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
+#include "base/net/event_loop.h"
 #include "server/http2/http_route.h"
 #include "server/lanes/mailbox.h"
 #include "server/lanes/relayed_call.h"
-#include "server/net/event_loop.h"
 #include "server/rpc/dispatch.h"
 #include "server/rpc/rpc_observer.h"
 

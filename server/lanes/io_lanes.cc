@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/posix_scheduling.h"
+#include "base/check.h"
+#include "base/posix_scheduling.h"
 
 namespace conclave::server {
 

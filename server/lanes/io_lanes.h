@@ -8,11 +8,11 @@
 #include <thread>
 #include <vector>
 
-#include "raft/base/clock.h"
+#include "base/clock.h"
+#include "base/net/connection_limit.h"
+#include "base/net/event_loop.h"
 #include "server/http2/server.h"
 #include "server/lanes/call_relay.h"
-#include "server/net/connection_limit.h"
-#include "server/net/event_loop.h"
 
 namespace conclave::server {
 

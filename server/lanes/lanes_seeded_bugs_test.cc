@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "raft/base/with_seeded_bug.h"
+#include "base/with_seeded_bug.h"
 #include "server/http2/server_test_fixture.h"
 #include "server/lanes/relayed_call_test_service.h"
 

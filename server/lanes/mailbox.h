@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/executor.h"
-#include "server/net/event_loop.h"
+#include "base/executor.h"
+#include "base/net/event_loop.h"
 
 namespace conclave::server {
 

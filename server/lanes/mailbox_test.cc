@@ -9,9 +9,9 @@
 #include <string>
 #include <thread>
 
-#include "raft/base/posix_clock.h"
-#include "raft/base/posix_executor.h"
-#include "server/net/test_loop.h"
+#include "base/net/test_loop.h"
+#include "base/posix_clock.h"
+#include "base/posix_executor.h"
 
 namespace conclave::server {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/seeded_bug.h"
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/seeded_bug.h"
 #include "server/http2/message_decoder.h"
 
 namespace conclave::server {

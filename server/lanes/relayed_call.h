@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/remote_output.h"
 

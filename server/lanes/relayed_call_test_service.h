@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/net/test_loop.h"
 #include "server/lanes/relayed_call.h"
-#include "server/net/test_loop.h"
 #include "server/rpc/fake_call.h"
 
 namespace conclave::server {

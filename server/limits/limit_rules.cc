@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/text.h"
 #include "server/config/config_text.h"
 #include "server/config/load_yaml.h"
 #include "server/limits/limited_methods.h"

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/time.h"
 #include "kvstore/ip_network.h"
-#include "raft/base/time.h"
 
 namespace conclave::server {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "server/limits/limit_rules.h"
 #include "server/limits/rate_limits.h"
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
 
 namespace conclave::server {
 namespace {

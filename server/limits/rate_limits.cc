@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/container/inlined_vector.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/limits/rule_counts.h"
 #include "server/rpc/retry_after.h"
 

@@ -13,7 +13,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/limits/call_source.h"
 #include "server/limits/limit_rules.h"
 

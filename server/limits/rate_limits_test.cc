@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "fmt/format.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 #include "server/rpc/retry_after.h"
 
 namespace conclave::server {

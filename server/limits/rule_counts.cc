@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/text.h"
 #include "server/limits/printable.h"
 
 namespace conclave::server {

@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "absl/container/inlined_vector.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/limits/limit_rules.h"
 
 namespace conclave::server {

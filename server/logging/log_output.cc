@@ -4,11 +4,11 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/net/followed_file.h"
+#include "base/net/service_manager.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/logging/rotating_file.h"
-#include "server/net/followed_file.h"
-#include "server/net/service_manager.h"
 
 namespace conclave::server {
 namespace {

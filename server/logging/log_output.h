@@ -9,9 +9,9 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "base/net/journal.h"
 #include "server/logging/log.h"
 #include "server/logging/log_rotation.h"
-#include "server/net/journal.h"
 
 namespace conclave::server {
 

@@ -8,8 +8,8 @@
 #include <fstream>
 #include <iterator>
 
-#include "server/net/address.h"
-#include "server/net/scoped_fd.h"
+#include "base/net/address.h"
+#include "base/net/scoped_fd.h"
 
 namespace conclave::server {
 namespace {

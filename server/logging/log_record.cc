@@ -4,9 +4,9 @@
 #include <cstring>
 #include <type_traits>
 
+#include "base/check.h"
 #include "fmt/chrono.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/check.h"
 
 namespace conclave::server {
 namespace {

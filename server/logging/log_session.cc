@@ -9,7 +9,7 @@
 #include <mutex>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "server/logging/log_record.h"
 #include "spdlog/async_logger.h"
 #include "spdlog/details/thread_pool.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/logging/log.h"
 #include "server/logging/log_output.h"
 #include "server/logging/log_rotation.h"
@@ -29,7 +29,7 @@ struct LogOptions {
 
 class LogSession {
  public:
-  // Opens the outputs and becomes the process's log; a failed CHECK or Fatal (raft/base/check.h) is
+  // Opens the outputs and becomes the process's log; a failed CHECK or Fatal (base/check.h) is
   // from then on logged and flushed before the process ends. InvalidArgument if an output cannot be
   // opened.
   static absl::StatusOr<std::unique_ptr<LogSession>> Start(const LogOptions& options);

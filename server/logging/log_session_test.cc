@@ -10,7 +10,7 @@
 #include <mutex>
 #include <thread>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 namespace {

@@ -10,9 +10,9 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "raft/base/posix_executor.h"
+#include "base/net/followed_file.h"
+#include "base/posix_executor.h"
 #include "server/logging/log_rotation.h"
-#include "server/net/followed_file.h"
 
 namespace conclave::server {
 

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 namespace {

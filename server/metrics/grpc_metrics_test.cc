@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "raft/base/manual_executor.h"
+#include "base/manual_executor.h"
 #include "server/metrics/slow_warnings.h"
 
 namespace conclave::server {

@@ -1,5 +1,6 @@
 // How often each check of /livez and /readyz passed and failed, and how it went last, in the series
-// that etcd has of them. Filled by the probes (server/api/probes.h); on the registry's lane.
+// that etcd has of them. Filled by the probes (server/api/maintenance/probes.h); on the registry's
+// lane.
 #pragma once
 
 #include <map>

@@ -5,8 +5,8 @@
 #include <set>
 #include <variant>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 
 namespace conclave::server {
 namespace {

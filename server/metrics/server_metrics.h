@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/time.h"
-#include "raft/base/types.h"
+#include "base/time.h"
+#include "base/types.h"
 #include "server/metrics/registry.h"
 
 namespace conclave::server {

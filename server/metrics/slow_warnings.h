@@ -7,8 +7,8 @@
 #include <string_view>
 #include <utility>
 
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
+#include "base/executor.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

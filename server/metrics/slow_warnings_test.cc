@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "fmt/format.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

@@ -1,4 +1,4 @@
-// The metrics of a node that is not a member yet, for server/forming/waiting_node.
+// The metrics of a node that is not a member yet, for server/membership/startup/waiting_node.
 // On the registry's executor.
 #pragma once
 

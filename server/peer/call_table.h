@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/executor.h"
-#include "raft/base/types.h"
+#include "base/executor.h"
+#include "base/types.h"
 #include "server/peer/peer_calls.h"
 
 namespace conclave::server {

@@ -4,10 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

@@ -3,11 +3,11 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/text.h"
 #include "raft/transport/codec.h"
 
 namespace conclave::server {

@@ -14,7 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/bytes.h"
+#include "base/bytes.h"
 #include "raft/core/message.h"
 #include "server/peer/peer_calls.h"
 

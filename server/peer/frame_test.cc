@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
+#include "base/coding.h"
+#include "base/random.h"
+#include "base/text.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "raft/base/coding.h"
-#include "raft/base/random.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

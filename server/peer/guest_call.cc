@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 #include "server/peer/peer_calls.h"
 
 namespace conclave::server {

@@ -1,6 +1,6 @@
 // A question to a member by one that is none (yet): who is in the cluster. Dials as a guest, asks,
 // and goes on dialling and asking for as long as it lives, since a member that has just started may
-// know too little. Used at start-up by server/join.cc. On the loop's lane.
+// know too little. Used at start-up by server/membership/startup/join.cc. On the loop's lane.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "raft/base/random.h"
+#include "base/random.h"
 #include "server/peer/peer_calls.h"
 #include "server/peer/peer_link.h"
 #include "server/peer/peer_options.h"

@@ -4,12 +4,12 @@
 #include <charconv>
 #include <utility>
 
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/crc32c.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/types.h"
+#include "base/types.h"
 
 namespace conclave::server {
 

@@ -2,10 +2,10 @@
 
 #include <string>
 
+#include "base/coding.h"
+#include "base/text.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "raft/base/coding.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

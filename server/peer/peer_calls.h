@@ -11,8 +11,8 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "raft/base/time.h"
-#include "raft/base/types.h"
+#include "base/time.h"
+#include "base/types.h"
 
 namespace conclave::server {
 

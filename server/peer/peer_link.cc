@@ -5,10 +5,10 @@
 #include <utility>
 #include <variant>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

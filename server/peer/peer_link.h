@@ -12,10 +12,10 @@
 #include <string_view>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/net/address.h"
+#include "base/net/connector.h"
+#include "base/random.h"
 #include "raft/core/message.h"
-#include "server/net/address.h"
-#include "server/net/connector.h"
 #include "server/peer/handshake.h"
 #include "server/peer/peer_options.h"
 #include "server/peer/peer_stream.h"

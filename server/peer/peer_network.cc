@@ -6,11 +6,11 @@
 #include <thread>
 #include <utility>
 
+#include "base/net/address.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "kvstore/errors.h"
-#include "raft/base/text.h"
-#include "server/net/address.h"
 #include "server/peer/handshake.h"
 
 namespace conclave::server {

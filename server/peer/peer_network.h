@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/random.h"
+#include "base/net/event_loop.h"
+#include "base/net/listener.h"
+#include "base/random.h"
 #include "raft/transport/transport.h"
-#include "server/net/event_loop.h"
-#include "server/net/listener.h"
 #include "server/peer/call_table.h"
 #include "server/peer/peer_calls.h"
 #include "server/peer/peer_link.h"

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/coding.h"
-#include "raft/base/random.h"
+#include "base/coding.h"
+#include "base/random.h"
 #include "server/peer/peer_network.h"
 #include "server/peer/peer_test_members.h"
 

@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
-#include "raft/base/types.h"
-#include "server/net/event_loop.h"
-#include "server/net/transport_security.h"
+#include "base/executor.h"
+#include "base/net/event_loop.h"
+#include "base/net/transport_security.h"
+#include "base/time.h"
+#include "base/types.h"
 #include "server/peer/handshake.h"
 
 namespace conclave::server {

@@ -3,8 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

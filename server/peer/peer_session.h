@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "base/net/byte_stream.h"
 #include "raft/core/message.h"
-#include "server/net/byte_stream.h"
 #include "server/peer/handshake.h"
 #include "server/peer/peer_options.h"
 #include "server/peer/peer_stream.h"

@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/coding.h"
+#include "base/check.h"
+#include "base/coding.h"
 
 namespace conclave::server {
 namespace {

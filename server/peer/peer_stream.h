@@ -11,8 +11,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "raft/base/time.h"
-#include "server/net/connection.h"
+#include "base/net/connection.h"
+#include "base/time.h"
 #include "server/peer/frame.h"
 #include "server/peer/peer_options.h"
 

@@ -10,14 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
+#include "base/manual_executor.h"
+#include "base/net/connection.h"
+#include "base/net/connector.h"
+#include "base/net/event_loop.h"
+#include "base/net/listener.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "raft/base/clock.h"
-#include "raft/base/manual_executor.h"
-#include "server/net/connection.h"
-#include "server/net/connector.h"
-#include "server/net/event_loop.h"
-#include "server/net/listener.h"
 #include "server/peer/frame.h"
 #include "server/peer/handshake.h"
 #include "server/peer/peer_network.h"

@@ -14,9 +14,9 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "base/time.h"
 #include "google/protobuf/message_lite.h"
 #include "kvstore/principal.h"
-#include "raft/base/time.h"
 
 namespace conclave::server {
 
@@ -74,8 +74,8 @@ class Call {
     static const CallPeer unknown;
     return unknown;
   }
-  // Whom admission has found the client to be (server/api/admission.h); nobody before that, and
-  // while users are not asked for. Points into the call.
+  // Whom admission has found the client to be (server/api/common/admission.h); nobody before that,
+  // and while users are not asked for. Points into the call.
   kv::Principal principal() const { return {.user = user_, .revision = principal_revision_}; }
   void SetPrincipal(std::string user, uint64_t revision) {
     user_ = std::move(user);

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

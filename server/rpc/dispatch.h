@@ -25,7 +25,8 @@ struct Method {
   std::function<void(const CallRef& call, std::string_view request)> on_request;
   // Bidirectional: called when the headers are in; sets a StreamHandler.
   std::function<void(const CallRef& call)> on_start;
-  // Its calls pass admission (server/api/admission.h). Without one, anybody may do what it does.
+  // Its calls pass admission (server/api/common/admission.h). Without one, anybody may do what it
+  // does.
   bool has_policy = false;
 };
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::server {
 namespace {

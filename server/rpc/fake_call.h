@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "raft/base/check.h"
+#include "base/check.h"
 #include "server/rpc/call.h"
 #include "server/rpc/dispatch.h"
 

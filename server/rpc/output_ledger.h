@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/rpc/call.h"
 
 namespace conclave::server {

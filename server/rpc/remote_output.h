@@ -2,7 +2,7 @@
 // thread from a client that does not read. On the main event loop.
 #pragma once
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

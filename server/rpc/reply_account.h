@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/output_ledger.h"
 #include "server/rpc/reply_budget.h"

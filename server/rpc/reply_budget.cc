@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
 #include "server/rpc/remote_output.h"
 
 namespace conclave::server {

@@ -15,7 +15,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/output_ledger.h"
 

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "base/manual_executor.h"
+#include "base/random.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/random.h"
 #include "server/rpc/fake_call.h"
 #include "server/rpc/remote_output.h"
 #include "server/rpc/reply_account.h"

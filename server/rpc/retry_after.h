@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

@@ -6,7 +6,7 @@
 #include <cstddef>
 
 #include "absl/status/status.h"
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/rpc/dispatch.h"
 
 namespace conclave::server {

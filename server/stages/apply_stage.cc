@@ -6,12 +6,12 @@
 #include <array>
 #include <utility>
 
+#include "base/after.h"
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/after.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "server/stages/advice.h"
 

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "base/clock.h"
+#include "base/executor.h"
 #include "kvstore/store.h"
-#include "raft/base/clock.h"
-#include "raft/base/executor.h"
 #include "raft/core/entry.h"
 #include "server/stages/disk_reads.h"
 #include "server/stages/proposer.h"

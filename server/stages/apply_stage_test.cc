@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/manual_executor.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <deque>
 
+#include "base/executor.h"
 #include "kvstore/mvcc/history.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "server/stages/proposer.h"
 

@@ -7,9 +7,9 @@
 #include <memory>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

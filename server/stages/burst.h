@@ -7,7 +7,7 @@
 
 #include <cstddef>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

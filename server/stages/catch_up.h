@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "absl/functional/any_invocable.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "server/stages/read_gate.h"
 
 namespace conclave::server {

@@ -4,8 +4,8 @@
 
 #include <utility>
 
+#include "base/manual_executor.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {

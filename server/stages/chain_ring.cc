@@ -1,6 +1,6 @@
 #include "server/stages/chain_ring.h"
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 

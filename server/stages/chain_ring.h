@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "raft/base/types.h"
+#include "base/types.h"
 
 namespace conclave::server {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "raft/base/types.h"
+#include "base/types.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {

@@ -1,6 +1,6 @@
 #include "server/stages/chain_wire.h"
 
-#include "raft/base/coding.h"
+#include "base/coding.h"
 
 namespace conclave::server {
 

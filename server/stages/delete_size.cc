@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 
+#include "base/text.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

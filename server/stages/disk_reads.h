@@ -7,8 +7,8 @@
 #include <memory>
 #include <vector>
 
+#include "base/executor.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
 #include "server/stages/read_lanes.h"
 
 namespace conclave::server {

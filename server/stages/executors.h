@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::server {
 

@@ -6,9 +6,9 @@
 #include <utility>
 #include <variant>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/command.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 #include "server/stages/proposer.h"
 
 namespace conclave::server {

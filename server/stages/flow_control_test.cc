@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/with_seeded_bug.h"
 #include "kvstore/errors.h"
-#include "raft/base/with_seeded_bug.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "raft/base/with_seeded_bug.h"
+#include "base/with_seeded_bug.h"
 #include "server/stages/spoiled_value.h"
 #include "server/stages/test_cluster.h"
 

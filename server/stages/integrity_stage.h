@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "server/peer/peer_calls.h"
 #include "server/stages/chain_ring.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/probe.h"
 #include "kvstore/errors.h"
-#include "raft/base/probe.h"
 
 namespace conclave::server {
 

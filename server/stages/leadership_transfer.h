@@ -6,7 +6,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "raft/core/core.h"
 #include "server/stages/raft_stage.h"
 

@@ -12,8 +12,8 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "base/executor.h"
 #include "kvstore/lease/lessor.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "server/stages/proposer.h"
 

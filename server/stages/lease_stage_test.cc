@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "base/manual_executor.h"
+#include "base/random.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/random.h"
 
 namespace conclave::server {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::server {
 

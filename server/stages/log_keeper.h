@@ -9,9 +9,9 @@
 #include <optional>
 
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
+#include "base/types.h"
 #include "kvstore/engine/engine.h"
-#include "raft/base/executor.h"
-#include "raft/base/types.h"
 #include "raft/core/core.h"
 
 namespace conclave::server {

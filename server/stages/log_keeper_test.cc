@@ -4,8 +4,8 @@
 
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <string>
 
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
+#include "base/executor.h"
+#include "base/time.h"
 
 namespace conclave::server {
 

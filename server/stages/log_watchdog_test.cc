@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "raft/base/manual_executor.h"
+#include "base/manual_executor.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "server/stages/advice.h"
 

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/executor.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "server/stages/node_observer.h"
 #include "server/stages/proposer.h"
@@ -47,7 +47,7 @@ class MemberList {
   // the log are applied, and so is an entry of the current term.
   bool IsSettled() const { return unapplied_.empty() && applied_term_ == parts_.role->term; }
   // Returns true if the member list marks this member as a learner. A member that was added as a
-  // voter is not one, even before Raft gives it a vote (server/api/member_keeper.h).
+  // voter is not one, even before Raft gives it a vote (server/membership/leader/member_keeper.h).
   bool IsLearner() const { return is_learner_; }
   // Returns true if this member is a read replica. The member list shows it as a learner.
   bool IsReplica() const { return parts_.store->roster().replicas.contains(parts_.member.value()); }

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/executor.h"
+#include "base/file_system.h"
 #include "kvstore/engine/engine_home.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
 #include "raft/wal/wal.h"
 #include "server/stages/recovery.h"
 

@@ -4,12 +4,12 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/random.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/random.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 #include "server/stages/advice.h"
 #include "server/stages/pressure_compactor.h"
 #include "server/stages/repair_stage.h"

@@ -1,6 +1,6 @@
 // One member of the cluster, put together: core, log, state machine and the stages that drive them.
 // This is what the services of server/api talk to, and all of a member that a simulation runs:
-// everything outside comes in through the seams of raft/base, raft/transport and server/peer. On
+// everything outside comes in through the seams of base, raft/transport and server/peer. On
 // the raft lane.
 #pragma once
 
@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "base/clock.h"
+#include "base/executor.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/store.h"
-#include "raft/base/clock.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "raft/transport/transport.h"
 #include "server/stages/apply_stage.h"

@@ -3,9 +3,9 @@
 #include <string_view>
 #include <variant>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/command_check.h"
-#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "kvstore/command.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "server/stages/test_cluster.h"
 

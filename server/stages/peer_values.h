@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/executor.h"
 #include "kvstore/engine/read_repair.h"
-#include "raft/base/executor.h"
 #include "server/peer/peer_calls.h"
 
 namespace conclave::server {

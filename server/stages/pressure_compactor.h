@@ -8,10 +8,10 @@
 #include <optional>
 
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
+#include "base/time.h"
 #include "kvstore/mvcc/space_survey.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
 #include "server/stages/auto_compactor.h"
 #include "server/stages/proposer.h"
 #include "server/stages/store_space.h"

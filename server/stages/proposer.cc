@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/errors.h"
 #include "kvstore/tree/tree_command.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::server {
 

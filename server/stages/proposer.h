@@ -14,9 +14,9 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
 #include "kvstore/command.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 
 namespace conclave::server {

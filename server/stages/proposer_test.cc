@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

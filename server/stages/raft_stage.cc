@@ -3,8 +3,8 @@
 #include <utility>
 #include <variant>
 
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "server/stages/payload_check.h"
 
 namespace conclave::server {

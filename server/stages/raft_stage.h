@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "raft/core/core.h"
 #include "raft/transport/transport.h"
 #include "raft/wal/wal.h"

@@ -4,9 +4,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/errors.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::server {
 

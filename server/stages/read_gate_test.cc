@@ -6,8 +6,8 @@
 
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "kvstore/errors.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

@@ -6,8 +6,8 @@
 #include <memory>
 #include <vector>
 
+#include "base/executor.h"
 #include "kvstore/engine/engine.h"
-#include "raft/base/executor.h"
 
 namespace conclave::server {
 

@@ -6,8 +6,8 @@
 #include <memory>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

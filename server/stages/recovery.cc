@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/text.h"
 #include "kvstore/engine/memory_engine.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {

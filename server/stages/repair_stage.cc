@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
 #include "kvstore/engine/scrubber.h"
 #include "kvstore/errors.h"
-#include "raft/base/probe.h"
 #include "server/proto/peer.pb.h"
 
 namespace conclave::server {

@@ -4,12 +4,12 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/store.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

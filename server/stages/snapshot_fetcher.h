@@ -13,8 +13,8 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "base/executor.h"
 #include "kvstore/engine/engine_home.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "server/peer/peer_calls.h"
 #include "server/stages/snapshot_wire.h"

@@ -12,15 +12,15 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/locked_file_system.h"
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
 #include "kvstore/engine/leveldb_home.h"
 #include "kvstore/engine/memory_home.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/errors.h"
 #include "kvstore/store.h"
-#include "raft/base/check.h"
-#include "raft/base/locked_file_system.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::server {
 namespace {

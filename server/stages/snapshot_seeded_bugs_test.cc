@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "raft/base/with_seeded_bug.h"
+#include "base/with_seeded_bug.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {

@@ -6,11 +6,11 @@
 #include <iterator>
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/corruption_guard.h"
 #include "kvstore/engine/snapshot.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 

@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
+#include "base/manual_executor.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/proto/roster.pb.h"
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::server {
 namespace {

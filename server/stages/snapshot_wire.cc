@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/coding.h"
+#include "base/coding.h"
 
 namespace conclave::server {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::server {
 namespace {

@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
+#include "base/file_system.h"
+#include "base/time.h"
+#include "base/types.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
-#include "raft/base/file_system.h"
-#include "raft/base/time.h"
-#include "raft/base/types.h"
 #include "server/stages/proposer.h"
 
 namespace conclave::server {

@@ -5,9 +5,9 @@
 #include <optional>
 #include <string>
 
+#include "base/check.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/mvcc/keys.h"
-#include "raft/base/check.h"
 
 namespace conclave::server {
 

@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
 #include "raft/core/core.h"
 #include "server/stages/apply_stage.h"
 #include "server/stages/snapshot_fetcher.h"

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/space_survey.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

@@ -12,10 +12,10 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "base/executor.h"
+#include "base/time.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/store.h"
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
 #include "server/stages/long_reads.h"
 
 namespace conclave::server {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "raft/transport/codec.h"
 
 namespace conclave::server {

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
 #include "kvstore/engine/memory_home.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {

@@ -4,10 +4,10 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
+#include "base/text.h"
 #include "kvstore/command.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
-#include "raft/base/text.h"
 #include "raft/core/configuration.h"
 #include "server/stages/advice.h"
 

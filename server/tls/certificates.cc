@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/pem.h"
+#include "base/wildcard_name.h"
 #include "fmt/format.h"
-#include "raft/base/pem.h"
-#include "raft/base/wildcard_name.h"
 #include "server/tls/java_name.h"
 
 namespace conclave::server {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "server/net/byte_stream.h"
+#include "base/net/byte_stream.h"
 #include "server/tls/openssl.h"
 
 namespace conclave::server {

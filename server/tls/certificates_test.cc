@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/pem.h"
+#include "base/pem.h"
 #include "server/tls/java_name.h"
 #include "server/tls/test_authority.h"
 

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/tls/certificates.h"
 
 namespace conclave::server {

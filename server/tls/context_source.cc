@@ -3,9 +3,9 @@
 #include <ctime>
 #include <utility>
 
+#include "base/pem.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/pem.h"
-#include "raft/base/text.h"
 #include "server/tls/member_certificate.h"
 #include "server/tls/revocation.h"
 

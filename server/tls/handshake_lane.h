@@ -12,9 +12,9 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "raft/base/clock.h"
-#include "raft/base/posix_executor.h"
-#include "server/net/event_loop.h"
+#include "base/clock.h"
+#include "base/net/event_loop.h"
+#include "base/posix_executor.h"
 #include "server/tls/stream.h"
 
 namespace conclave::server {

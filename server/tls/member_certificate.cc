@@ -4,11 +4,11 @@
 #include <sstream>
 #include <utility>
 
+#include "base/pem.h"
+#include "base/text.h"
 #include "client/credentials/files.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/pem.h"
-#include "raft/base/text.h"
 
 namespace conclave::server {
 namespace {

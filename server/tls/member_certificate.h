@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/file_system.h"
 #include "client/credentials/issuer.h"
-#include "raft/base/file_system.h"
 #include "server/tls/context.h"
 
 namespace conclave::server {

@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "raft/base/posix_file_system.h"
+#include "base/posix_file_system.h"
 #include "server/tls/certificates.h"
 #include "server/tls/expiry.h"
 

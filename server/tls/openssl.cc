@@ -2,7 +2,7 @@
 
 #include <openssl/err.h>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 

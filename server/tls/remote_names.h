@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "server/net/address.h"
-#include "server/net/byte_stream.h"
+#include "base/net/address.h"
+#include "base/net/byte_stream.h"
 
 namespace conclave::server {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/pem.h"
+#include "base/check.h"
+#include "base/pem.h"
 #include "server/tls/trust.h"
 
 namespace conclave::server {

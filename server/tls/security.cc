@@ -5,9 +5,9 @@
 #include <set>
 #include <utility>
 
+#include "base/net/address.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
-#include "server/net/address.h"
 #include "server/tls/context_source.h"
 #include "server/tls/remote_names.h"
 

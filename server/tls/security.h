@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "raft/base/file_system.h"
-#include "server/net/transport_security.h"
+#include "base/file_system.h"
+#include "base/net/transport_security.h"
 #include "server/tls/context.h"
 #include "server/tls/expiry.h"
 #include "server/tls/handshake_lane.h"

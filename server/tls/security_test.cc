@@ -10,10 +10,10 @@
 #include <optional>
 #include <sstream>
 
-#include "raft/base/posix_file_system.h"
-#include "server/net/connector.h"
-#include "server/net/listener.h"
-#include "server/net/test_loop.h"
+#include "base/net/connector.h"
+#include "base/net/listener.h"
+#include "base/net/test_loop.h"
+#include "base/posix_file_system.h"
 #include "server/tls/remote_names.h"
 #include "server/tls/self_signed.h"
 #include "server/tls/test_authority.h"

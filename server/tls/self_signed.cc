@@ -4,10 +4,10 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include "base/check.h"
+#include "base/net/address.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/check.h"
-#include "server/net/address.h"
 #include "server/tls/openssl.h"
 
 namespace conclave::server {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 
 namespace conclave::server {
 

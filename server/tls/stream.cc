@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/tls/certificates.h"
 
 namespace conclave::server {

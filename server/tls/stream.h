@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "server/net/byte_stream.h"
+#include "base/net/byte_stream.h"
 #include "server/tls/context.h"
 #include "server/tls/openssl.h"
 

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "server/net/connection.h"
+#include "base/net/connection.h"
 #include "server/tls/test_ends.h"
 
 namespace conclave::server {

@@ -4,7 +4,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server {
 

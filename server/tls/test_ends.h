@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "server/net/test_loop.h"
+#include "base/net/test_loop.h"
 #include "server/tls/context.h"
 #include "server/tls/stream.h"
 #include "server/tls/test_authority.h"

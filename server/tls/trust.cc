@@ -5,9 +5,9 @@
 #include <array>
 #include <memory>
 
+#include "base/check.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "raft/base/check.h"
 
 namespace conclave::server {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "kvstore/tree/requests.h"
-#include "raft/base/seeded_bug.h"
 #include "server/limits/limited_methods.h"
 #include "server/zookeeper/audit.h"
 #include "server/zookeeper/error_codes.h"

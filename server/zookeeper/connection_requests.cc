@@ -4,10 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/errors.h"
 #include "kvstore/tree/requests.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 #include "server/zookeeper/audit.h"
 #include "server/zookeeper/connection.h"
 #include "server/zookeeper/error_codes.h"

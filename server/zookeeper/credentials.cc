@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "base/text.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/zookeeper/audit.h"
 #include "server/zookeeper/digests.h"
 #include "server/zookeeper/sasl.h"

@@ -9,9 +9,9 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "base/executor.h"
 #include "kvstore/tree/acl.h"
 #include "kvstore/tree/jute.h"
-#include "raft/base/executor.h"
 #include "server/kerberos/acceptor.h"
 #include "server/limits/call_source.h"
 #include "server/rpc/call.h"

@@ -3,7 +3,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::server::zookeeper {
 namespace {

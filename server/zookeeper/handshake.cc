@@ -4,9 +4,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/probe.h"
 #include "kvstore/restored_revision.h"
 #include "kvstore/tree/jute.h"
-#include "raft/base/probe.h"
 #include "server/zookeeper/digests.h"
 
 namespace conclave::server::zookeeper {

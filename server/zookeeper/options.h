@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 #include "server/kerberos/acceptor.h"
 
 namespace conclave::server::zookeeper {

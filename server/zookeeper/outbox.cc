@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 #include "kvstore/tree/jute.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::server::zookeeper {
 namespace {

@@ -4,10 +4,10 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
+#include "base/version.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
-#include "raft/base/version.h"
 #include "server/config/check_tls.h"
 #include "server/http2/listen_urls.h"
 #include "server/logging/log.h"

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 #include "server/config/config.h"
 #include "server/http2/server.h"
 #include "server/metrics/registry.h"

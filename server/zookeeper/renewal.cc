@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
+#include "base/probe.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::server::zookeeper {
 namespace {

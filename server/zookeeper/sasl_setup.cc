@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
+#include "base/text.h"
 #include "client/documents/text/encoding.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 #include "server/kerberos/keytab_acceptor.h"
 #include "server/zookeeper/jaas.h"
 

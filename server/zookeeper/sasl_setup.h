@@ -3,7 +3,7 @@
 #pragma once
 
 #include "absl/status/status.h"
-#include "raft/base/file_system.h"
+#include "base/file_system.h"
 #include "server/config/config.h"
 #include "server/zookeeper/options.h"
 

@@ -2,11 +2,11 @@
 
 #include <string>
 
+#include "base/probe.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/tree/layout.h"
-#include "raft/base/probe.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/text.h"
 #include "server/zookeeper/error_codes.h"
 
 namespace conclave::server::zookeeper {

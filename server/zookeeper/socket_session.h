@@ -8,8 +8,8 @@
 #include <memory>
 #include <string_view>
 
+#include "base/net/connection.h"
 #include "server/http2/protocol_handler.h"
-#include "server/net/connection.h"
 #include "server/rpc/dispatch.h"
 #include "server/zookeeper/word_answer.h"
 

@@ -9,8 +9,8 @@
 #include <optional>
 #include <string_view>
 
+#include "base/time.h"
 #include "kvstore/tree/protocol.h"
-#include "raft/base/time.h"
 
 namespace conclave::server::zookeeper {
 

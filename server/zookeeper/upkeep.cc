@@ -3,10 +3,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/tree/layout.h"
-#include "raft/base/probe.h"
-#include "raft/base/text.h"
 
 namespace conclave::server::zookeeper {
 namespace {

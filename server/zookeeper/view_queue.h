@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "absl/status/status.h"
-#include "raft/base/executor.h"
+#include "base/executor.h"
 #include "server/stages/node.h"
 
 namespace conclave::server::zookeeper {

@@ -5,10 +5,10 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "kvstore/mvcc/range_view.h"
 #include "kvstore/tree/layout.h"
-#include "raft/base/text.h"
 #include "server/metrics/process_metrics.h"
 #include "server/zookeeper/connection_lines.h"
 #include "server/zookeeper/credentials.h"

@@ -11,10 +11,10 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "client/credentials/issuer.h"
 #include "client/ctl/render/file_set.h"
 #include "client/ctl/tool.h"
-#include "raft/base/text.h"
 
 namespace conclave::ctl {
 namespace {

@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "base/posix_file_system.h"
 #include "client/core/descriptor.h"
 #include "client/credentials/files.h"
 #include "client/credentials/inventory.h"
-#include "raft/base/posix_file_system.h"
 
 namespace conclave::ctl {
 

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/text.h"
 #include "client/ctl/config/texts.h"
 #include "client/documents/schema/bundle.h"
 #include "client/documents/schema/index.h"
@@ -21,7 +22,6 @@
 #include "client/documents/text/document.h"
 #include "client/documents/text/fault.h"
 #include "client/documents/text/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::ctl {
 namespace {

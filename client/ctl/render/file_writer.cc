@@ -6,9 +6,9 @@
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "base/text.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/tool.h"
-#include "raft/base/text.h"
 
 namespace conclave::ctl {
 namespace {

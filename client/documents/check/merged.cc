@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/documents/check/sources.h"
 #include "client/documents/flags/flag_document.h"
 #include "client/documents/flags/flag_set.h"
@@ -15,7 +16,6 @@
 #include "client/documents/schema/secrets.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/fault.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::config {
 namespace {

@@ -4,10 +4,10 @@
 #include <string_view>
 #include <vector>
 
+#include "base/random.h"
+#include "base/test_scale.h"
 #include "client/documents/flags/flag_set.h"
 #include "gtest/gtest.h"
-#include "raft/base/random.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::flags {
 namespace {

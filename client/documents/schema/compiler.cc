@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "client/documents/schema/uri.h"
 #include "client/documents/schema/values.h"
 #include "client/documents/text/fault.h"
 #include "fmt/format.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

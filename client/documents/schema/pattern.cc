@@ -12,9 +12,9 @@
 #include <string>
 #include <unordered_map>
 
+#include "base/check.h"
 #include "client/documents/schema/pattern_syntax.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 
 namespace conclave::config {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::config {
 namespace {

@@ -6,7 +6,7 @@
 #include <ctime>
 #include <string>
 
-#include "raft/base/text.h"
+#include "base/text.h"
 
 namespace conclave::config {
 namespace {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/core/patience.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
@@ -15,7 +16,6 @@
 #include "client/documents/store/stage_choice.h"
 #include "client/documents/store/tally.h"
 #include "client/documents/store/version_txn.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::config {
 namespace {

@@ -6,9 +6,9 @@
 #include <charconv>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/documents/keys.h"
 #include "client/documents/murmur3.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::config {
 namespace {

@@ -11,11 +11,11 @@
 #include <string_view>
 #include <vector>
 
+#include "base/time.h"
 #include "client/documents/records.h"
 #include "client/documents/store/stage_choice.h"
 #include "conclave/config_store.h"
 #include "conclave/watch.h"
-#include "raft/base/time.h"
 
 namespace conclave::config {
 

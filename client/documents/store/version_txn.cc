@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
+#include "base/seeded_bug.h"
 #include "client/documents/keys.h"
 #include "client/documents/store/history.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::config {
 namespace {

@@ -6,8 +6,8 @@
 #include <chrono>
 #include <string>
 
+#include "base/text.h"
 #include "client/documents/text/merge.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "base/text.h"
 #include "client/documents/text/document.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "base/text.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/format.h"
 #include "client/documents/text/toml_reader.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

@@ -4,8 +4,8 @@
 #include <ctime>
 #include <string>
 
+#include "base/text.h"
 #include "client/documents/text/document.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

@@ -1,7 +1,7 @@
 #include "jepsen-style-tests/simulator/forming/disk_image.h"
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim::forming {
 

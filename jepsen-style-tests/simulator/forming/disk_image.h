@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/file_system.h"
 #include "kvstore/engine/memory_home.h"
-#include "raft/base/file_system.h"
 
 namespace conclave::sim::forming {
 

@@ -9,14 +9,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/probe.h"
+#include "base/test_scale.h"
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/forming/check.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
 #include "jepsen-style-tests/simulator/forming/links.h"
 #include "jepsen-style-tests/simulator/forming/random_run.h"
 #include "jepsen-style-tests/simulator/forming/test_steps.h"
-#include "raft/base/probe.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::sim::forming {
 namespace {

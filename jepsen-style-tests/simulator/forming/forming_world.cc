@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "jepsen-style-tests/simulator/forming/check.h"
 #include "kvstore/proto/roster.pb.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/config/command_line.h"
 
 namespace conclave::sim::forming {

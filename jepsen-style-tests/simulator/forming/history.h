@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::sim::forming {
 

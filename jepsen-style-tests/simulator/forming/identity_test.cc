@@ -6,9 +6,9 @@
 #include <numeric>
 #include <vector>
 
+#include "base/test_scale.h"
 #include "jepsen-style-tests/simulator/forming/check.h"
 #include "jepsen-style-tests/simulator/forming/test_steps.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::sim::forming {
 namespace {

@@ -15,8 +15,8 @@
 #include "jepsen-style-tests/simulator/world/links_base.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "raft/transport/transport.h"
-#include "server/forming/stored_membership.h"
-#include "server/peer/join_transport.h"
+#include "server/membership/join_transport.h"
+#include "server/membership/startup/stored_membership.h"
 #include "server/peer/peer_calls.h"
 
 namespace conclave::sim::forming {

@@ -4,16 +4,16 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
 #include "jepsen-style-tests/simulator/world/process_parts.h"
-#include "raft/base/text.h"
 #include "server/api/member.h"
 #include "server/config/join_flags.h"
-#include "server/forming/data_marks.h"
-#include "server/forming/joiner.h"
-#include "server/forming/member_locator.h"
-#include "server/forming/rollback_guard.h"
+#include "server/membership/startup/data_marks.h"
+#include "server/membership/startup/joiner.h"
+#include "server/membership/startup/member_locator.h"
+#include "server/membership/startup/rollback_guard.h"
 #include "server/storage.h"
 
 namespace conclave::sim::forming {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/with_seeded_bug.h"
 #include "jepsen-style-tests/simulator/forming/forming_world.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::sim::forming {
 

@@ -3,10 +3,10 @@
 // wrong. Failures are reported to the world as "scrub: ...". One thread.
 #pragma once
 
+#include "base/co.h"
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

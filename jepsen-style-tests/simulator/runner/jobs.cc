@@ -10,7 +10,7 @@
 #include <memory>
 #include <vector>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::sim {
 

@@ -35,7 +35,7 @@ Kills FindKills(const MutantSettings& settings) {
   return kills;
 }
 
-// Some bugs only unit tests can show; the story of each says which (raft/base/seeded_bug.cc).
+// Some bugs only unit tests can show; the story of each says which (base/seeded_bug.cc).
 bool IsForSimulation(const SeededBugEntry& bug) { return !bug.checker.starts_with("unit test: "); }
 
 // The seeds tried from one kill to the next; the middle one.

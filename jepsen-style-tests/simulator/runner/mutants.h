@@ -1,4 +1,4 @@
-// Does the simulator find what it is there to find? Each seeded bug (raft/base/seeded_bug.h) is
+// Does the simulator find what it is there to find? Each seeded bug (base/seeded_bug.h) is
 // switched on, and seeds are run until one fails: by which checker, and after how many. A bug that
 // only a unit test finds is listed with that test, and tried if it is asked for by name.
 #pragma once
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/seeded_bug.h"
+#include "base/seeded_bug.h"
 
 namespace conclave::sim {
 

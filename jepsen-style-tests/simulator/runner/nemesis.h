@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/runner/swarm_options.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

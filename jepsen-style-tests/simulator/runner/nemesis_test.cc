@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 namespace {

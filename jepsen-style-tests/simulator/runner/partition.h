@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::sim {
 

@@ -4,10 +4,10 @@
 
 #include <cstddef>
 
+#include "base/co.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
 
 namespace conclave::sim {
 

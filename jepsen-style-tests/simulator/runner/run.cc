@@ -9,6 +9,8 @@
 #include <set>
 #include <utility>
 
+#include "base/check.h"
+#include "base/probe.h"
 #include "jepsen-style-tests/simulator/runner/bit_rot.h"
 #include "jepsen-style-tests/simulator/runner/divergence.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
@@ -19,8 +21,6 @@
 #include "jepsen-style-tests/workload/all_workloads.h"
 #include "jepsen-style-tests/workload/cluster_checks.h"
 #include "jepsen-style-tests/workload/health.h"
-#include "raft/base/check.h"
-#include "raft/base/probe.h"
 
 namespace conclave::sim {
 

@@ -16,12 +16,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/seeded_bug.h"
+#include "base/with_seeded_bug.h"
 #include "jepsen-style-tests/simulator/runner/divergence.h"
 #include "jepsen-style-tests/simulator/runner/swarm_options.h"
 #include "jepsen-style-tests/workload/test_world.h"
-#include "raft/base/check.h"
-#include "raft/base/seeded_bug.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::sim {
 namespace {
@@ -300,7 +300,7 @@ TEST_F(DivergenceDrillTest, AReadMayBeServedBetweenTwoQuarantines) {
 std::set<std::string> TestsInTheTree() {
   namespace fs = std::filesystem;
   std::set<std::string> tests;
-  for (const char* folder : {"client", "jepsen-style-tests", "kvstore", "raft", "server"}) {
+  for (const char* folder : {"base", "client", "jepsen-style-tests", "kvstore", "raft", "server"}) {
     for (const auto& file :
          fs::recursive_directory_iterator(fs::path(CONCLAVE_SOURCE_DIR) / folder)) {
       if (!file.path().string().ends_with("_test.cc")) continue;

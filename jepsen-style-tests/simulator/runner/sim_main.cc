@@ -17,13 +17,13 @@
 #include <string>
 #include <vector>
 
+#include "base/seeded_bug.h"
 #include "client/ctl/help/option_help.h"
 #include "jepsen-style-tests/simulator/runner/mutants.h"
 #include "jepsen-style-tests/simulator/runner/result_json.h"
 #include "jepsen-style-tests/simulator/runner/run.h"
 #include "jepsen-style-tests/simulator/runner/swarm.h"
 #include "jepsen-style-tests/workload/all_workloads.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::sim {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "jepsen-style-tests/workload/requests.h"
 #include "kvstore/errors.h"
-#include "raft/base/text.h"
 
 namespace conclave::sim {
 

@@ -7,12 +7,12 @@
 #include <cstdint>
 #include <string>
 
+#include "base/co.h"
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/runner/nemesis.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

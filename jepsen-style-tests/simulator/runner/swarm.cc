@@ -8,9 +8,9 @@
 #include <chrono>
 #include <nlohmann/json.hpp>
 
+#include "base/seeded_bug.h"
 #include "jepsen-style-tests/simulator/runner/jobs.h"
 #include "jepsen-style-tests/simulator/runner/result_json.h"
-#include "raft/base/seeded_bug.h"
 
 namespace conclave::sim {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "jepsen-style-tests/simulator/runner/run.h"
-#include "raft/base/time.h"
 
 namespace conclave::sim {
 

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <string>
 
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

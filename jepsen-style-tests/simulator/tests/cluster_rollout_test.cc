@@ -1,10 +1,10 @@
 // Rollouts that the cluster's leader advances, across changes of leader.
+#include "base/with_seeded_bug.h"
 #include "client/documents/store/rollout_state.h"
 #include "gmock/gmock.h"
 #include "jepsen-style-tests/checker/config_rules.h"
 #include "jepsen-style-tests/simulator/tests/config_fixture.h"
 #include "kvstore/proto/rollout.pb.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::sim {
 namespace {

@@ -7,10 +7,10 @@
 #include <string>
 #include <utility>
 
+#include "base/memory_file_system.h"
 #include "conclave/config.h"
 #include "conclave/config_store.h"
 #include "jepsen-style-tests/simulator/tests/recipe_test.h"
-#include "raft/base/memory_file_system.h"
 
 namespace conclave::sim {
 

@@ -1,9 +1,9 @@
 // The seeded bugs of configurations that no checker of a workload sees, each with it and without
 // it.
+#include "base/with_seeded_bug.h"
 #include "client/documents/store/reading.h"
 #include "jepsen-style-tests/checker/config_rules.h"
 #include "jepsen-style-tests/simulator/tests/config_fixture.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::sim {
 namespace {

@@ -1,8 +1,8 @@
 // The seeded bugs of elections that no checker of a workload sees, each with it and without it.
 #include <memory>
 
+#include "base/with_seeded_bug.h"
 #include "jepsen-style-tests/simulator/tests/election_fixture.h"
-#include "raft/base/with_seeded_bug.h"
 
 namespace conclave::sim {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "client/documents/store/reading.h"
 #include "gmock/gmock.h"
-#include "raft/base/random.h"
 
 namespace conclave::config {
 namespace {

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
+#include "base/check.h"
+#include "base/manual_executor.h"
 #include "raft/wal/log_scan.h"
 #include "raft/wal/segment.h"
 #include "raft/wal/segment_scan.h"

@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "raft/base/memory_file_system.h"
+#include "base/memory_file_system.h"
 #include "raft/core/disk.h"
 #include "raft/wal/record.h"
 #include "raft/wal/wal.h"

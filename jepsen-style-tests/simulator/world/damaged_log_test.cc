@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "raft/base/manual_executor.h"
-#include "raft/base/random.h"
+#include "base/manual_executor.h"
+#include "base/random.h"
 #include "raft/wal/wal_stored_log.h"
 
 namespace conclave::sim {

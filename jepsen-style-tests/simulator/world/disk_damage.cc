@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/coding.h"
 #include "jepsen-style-tests/simulator/world/sim_disk.h"
-#include "raft/base/coding.h"
 #include "raft/wal/record.h"
 #include "raft/wal/segment.h"
 #include "raft/wal/segment_scan.h"

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "jepsen-style-tests/simulator/world/fault_atlas.h"
 #include "jepsen-style-tests/simulator/world/sim_disk.h"
-#include "raft/base/manual_executor.h"
 #include "raft/wal/wal.h"
 
 namespace conclave::sim {

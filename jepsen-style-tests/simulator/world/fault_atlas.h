@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "raft/base/random.h"
+#include "base/random.h"
 
 namespace conclave::sim {
 

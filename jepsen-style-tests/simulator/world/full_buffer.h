@@ -5,8 +5,8 @@
 #include <cstdint>
 
 #include "absl/functional/any_invocable.h"
-#include "raft/base/executor.h"
-#include "raft/base/random.h"
+#include "base/executor.h"
+#include "base/random.h"
 
 namespace conclave::sim {
 

@@ -7,9 +7,9 @@
 #include <set>
 #include <string>
 
+#include "base/locked_file_system.h"
 #include "jepsen-style-tests/simulator/world/sim_disk.h"
 #include "kvstore/engine/leveldb_engine.h"
-#include "raft/base/locked_file_system.h"
 
 namespace conclave::sim {
 namespace {

@@ -4,14 +4,14 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "jepsen-style-tests/simulator/world/member_links.h"
 #include "jepsen-style-tests/simulator/world/observed_store.h"
 #include "jepsen-style-tests/simulator/world/observed_wal.h"
 #include "jepsen-style-tests/simulator/world/process_parts.h"
 #include "jepsen-style-tests/simulator/world/world.h"
 #include "kvstore/engine/leveldb_home.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/api/member.h"
 #include "server/proto/peer.pb.h"
 #include "server/zookeeper/service.h"

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/locked_file_system.h"
 #include "jepsen-style-tests/simulator/world/full_buffer.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "jepsen-style-tests/simulator/world/network.h"
@@ -17,11 +18,10 @@
 #include "jepsen-style-tests/simulator/world/sim_disk.h"
 #include "kvstore/engine/memory_home.h"
 #include "kvstore/store.h"
-#include "raft/base/locked_file_system.h"
 #include "raft/core/configuration.h"
 #include "raft/wal/wal.h"
-#include "server/api/member_keeper.h"
-#include "server/api/service.h"
+#include "server/api/common/service.h"
+#include "server/membership/leader/member_keeper.h"
 #include "server/peer/peer_calls.h"
 #include "server/stages/node.h"
 

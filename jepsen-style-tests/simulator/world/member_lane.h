@@ -10,9 +10,9 @@
 #include <string>
 
 #include "absl/functional/any_invocable.h"
+#include "base/clock.h"
+#include "base/executor.h"
 #include "jepsen-style-tests/simulator/world/scheduler.h"
-#include "raft/base/clock.h"
-#include "raft/base/executor.h"
 
 namespace conclave::sim {
 

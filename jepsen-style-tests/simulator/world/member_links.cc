@@ -2,11 +2,11 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "fmt/format.h"
 #include "jepsen-style-tests/simulator/world/garbled.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "raft/transport/codec.h"
 
 namespace conclave::sim {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/simulator/world/world.h"
-#include "raft/base/check.h"
 #include "raft/core/cluster_checker.h"
 #include "server/stages/node.h"
 

@@ -10,8 +10,8 @@
 #include <memory>
 #include <utility>
 
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/world/scheduler.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim {
 

@@ -9,14 +9,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/manual_executor.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/world/observed_store.h"
 #include "jepsen-style-tests/simulator/world/observed_wal.h"
 #include "jepsen-style-tests/simulator/world/raft_invariants.h"
 #include "kvstore/engine/memory_home.h"
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
 #include "raft/transport/transport.h"
 #include "server/stages/node.h"
 

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "kvstore/command.h"
 #include "kvstore/kept_history.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "kvstore/proto/auth_change.pb.h"
-#include "raft/base/check.h"
 #include "server/auth/cheap_hash.h"
 
 namespace conclave::sim {

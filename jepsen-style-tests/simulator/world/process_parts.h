@@ -6,9 +6,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
-#include "raft/base/random.h"
-#include "server/api/authentication.h"
+#include "server/api/common/authentication.h"
 #include "server/auth/cheap_hash.h"
 #include "server/auth/simple_tokens.h"
 

@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
 
 namespace conclave::sim {
 

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
+#include "base/executor.h"
+#include "base/time.h"
 
 namespace conclave::sim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "raft/base/crc32c.h"
+#include "base/crc32c.h"
 
 namespace conclave::sim {
 namespace {

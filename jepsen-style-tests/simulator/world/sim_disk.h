@@ -1,4 +1,4 @@
-// The disk of one simulated member: the disk in memory (raft/base/memory_file_system.h says what a
+// The disk of one simulated member: the disk in memory (base/memory_file_system.h says what a
 // crash takes), which also takes its time, fails, fills up, hangs, rots, and can die in the middle
 // of what the process is doing. It belongs to the machine and outlives the member's processes. One
 // thread, and the same calls give the same outcome; for LevelDB, which has a thread of its own, put
@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
+#include "base/time.h"
 #include "jepsen-style-tests/simulator/world/fault_atlas.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
-#include "raft/base/time.h"
 
 namespace conclave::sim {
 

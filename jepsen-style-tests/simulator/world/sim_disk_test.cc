@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "raft/base/manual_executor.h"
+#include "base/manual_executor.h"
 
 namespace conclave::sim {
 namespace {

@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/executor.h"
+#include "base/time.h"
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "jepsen-style-tests/checker/lease_rules.h"
 #include "jepsen-style-tests/simulator/world/network.h"
-#include "raft/base/executor.h"
-#include "raft/base/time.h"
 
 namespace conclave::sim {
 

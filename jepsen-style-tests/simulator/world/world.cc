@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/crash_images.h"
+#include "base/manual_executor.h"
+#include "base/text.h"
 #include "jepsen-style-tests/simulator/world/permission_change.h"
 #include "kvstore/command.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/crash_images.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/text.h"
 
 namespace conclave::sim {
 

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "jepsen-style-tests/checker/kv_history.h"
 #include "jepsen-style-tests/checker/lease_rules.h"
 #include "jepsen-style-tests/checker/permission_rules.h"
@@ -30,7 +31,6 @@
 #include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/simulator/world/trace.h"
 #include "kvstore/mvcc/event.h"
-#include "raft/base/random.h"
 #include "server/zookeeper/options.h"
 
 namespace conclave::sim {

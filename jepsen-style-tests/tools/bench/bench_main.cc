@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <fstream>
 
+#include "base/text.h"
 #include "jepsen-style-tests/tools/bench/bench_options.h"
 #include "jepsen-style-tests/tools/bench/bench_page.h"
 #include "jepsen-style-tests/tools/bench/bench_report.h"
@@ -17,7 +18,6 @@
 #include "jepsen-style-tests/tools/bench/verify_workload.h"
 #include "jepsen-style-tests/tools/bench/watch_load.h"
 #include "jepsen-style-tests/tools/bench/zookeeper_load.h"
-#include "raft/base/text.h"
 
 namespace conclave::client {
 namespace {

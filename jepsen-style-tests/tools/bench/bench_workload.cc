@@ -4,8 +4,8 @@
 
 #include <random>
 
+#include "base/text.h"
 #include "jepsen-style-tests/tools/bench/first_calls.h"
-#include "raft/base/text.h"
 
 namespace conclave::client {
 namespace {

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
+#include "base/text.h"
 #include "jepsen-style-tests/tools/bench/bench_workload.h"
 #include "jepsen-style-tests/tools/bench/load/unary_load.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::client {
 namespace {

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "base/text.h"
 #include "jepsen-style-tests/tools/bench/load/unary_load.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::client {
 namespace {

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/text.h"
 #include "jepsen-style-tests/tools/bench/load/zookeeper_client.h"
 #include "kvstore/tree/jute.h"
 #include "kvstore/tree/protocol.h"
-#include "raft/base/text.h"
 
 namespace conclave::client {
 namespace {

@@ -5,10 +5,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/escaping.h"
+#include "base/text.h"
+#include "base/time.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/text.h"
-#include "raft/base/time.h"
 
 namespace conclave::links {
 

@@ -9,10 +9,10 @@
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
+#include "base/net/event_loop.h"
+#include "base/random.h"
+#include "base/time.h"
 #include "jepsen-style-tests/tools/links/link.h"
-#include "raft/base/random.h"
-#include "raft/base/time.h"
-#include "server/net/event_loop.h"
 
 namespace conclave::links {
 

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 
-#include "raft/base/random.h"
-#include "raft/base/time.h"
+#include "base/random.h"
+#include "base/time.h"
 
 namespace conclave::links {
 

@@ -8,11 +8,11 @@
 #include <thread>
 #include <utility>
 
+#include "base/net/descriptors.h"
+#include "base/net/event_loop.h"
+#include "base/posix_clock.h"
 #include "jepsen-style-tests/tools/links/commands.h"
 #include "jepsen-style-tests/tools/links/relay.h"
-#include "raft/base/posix_clock.h"
-#include "server/net/descriptors.h"
-#include "server/net/event_loop.h"
 
 int main() {
   using namespace conclave;

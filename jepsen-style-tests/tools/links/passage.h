@@ -7,13 +7,13 @@
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
+#include "base/executor.h"
+#include "base/net/event_loop.h"
+#include "base/net/scoped_fd.h"
+#include "base/random.h"
 #include "jepsen-style-tests/tools/links/flow.h"
 #include "jepsen-style-tests/tools/links/handshake.h"
 #include "jepsen-style-tests/tools/links/link.h"
-#include "raft/base/executor.h"
-#include "raft/base/random.h"
-#include "server/net/event_loop.h"
-#include "server/net/scoped_fd.h"
 
 namespace conclave::links {
 

@@ -15,14 +15,14 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "base/net/address.h"
+#include "base/net/connector.h"
+#include "base/net/event_loop.h"
+#include "base/net/listener.h"
+#include "base/net/scoped_fd.h"
+#include "base/random.h"
 #include "jepsen-style-tests/tools/links/link.h"
 #include "jepsen-style-tests/tools/links/passage.h"
-#include "raft/base/random.h"
-#include "server/net/address.h"
-#include "server/net/connector.h"
-#include "server/net/event_loop.h"
-#include "server/net/listener.h"
-#include "server/net/scoped_fd.h"
 
 namespace conclave::links {
 

@@ -12,10 +12,10 @@
 #include <memory>
 #include <string>
 
+#include "base/net/test_loop.h"
+#include "base/random.h"
 #include "jepsen-style-tests/tools/links/commands.h"
 #include "jepsen-style-tests/tools/links/handshake.h"
-#include "raft/base/random.h"
-#include "server/net/test_loop.h"
 
 namespace conclave::links {
 namespace {

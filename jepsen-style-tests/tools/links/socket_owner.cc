@@ -17,7 +17,7 @@
 #include <system_error>
 
 #include "absl/strings/numbers.h"
-#include "server/net/scoped_fd.h"
+#include "base/net/scoped_fd.h"
 
 namespace conclave::links {
 

@@ -4,11 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "base/text.h"
 #include "client/core/begin.h"
 #include "client/core/runtime.h"
 #include "jepsen-style-tests/tools/testkit/fake_environment.h"
 #include "jepsen-style-tests/tools/testkit/fake_store.h"
-#include "raft/base/text.h"
 
 namespace conclave::testing {
 namespace {

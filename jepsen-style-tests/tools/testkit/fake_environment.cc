@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "raft/base/check.h"
-#include "raft/base/random.h"
+#include "base/check.h"
+#include "base/random.h"
 
 namespace conclave::testing {
 

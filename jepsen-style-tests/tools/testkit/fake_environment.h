@@ -9,11 +9,11 @@
 #include <mutex>
 #include <string>
 
+#include "base/posix_file_system.h"
 #include "client/core/callbacks.h"
 #include "client/core/environment.h"
 #include "client/transport/transport.h"
 #include "jepsen-style-tests/tools/testkit/fake_store.h"
-#include "raft/base/posix_file_system.h"
 
 namespace conclave::testing {
 

@@ -6,9 +6,9 @@
 #include <condition_variable>
 #include <deque>
 
-#include "raft/base/after.h"
-#include "raft/base/check.h"
-#include "raft/base/posix_clock.h"
+#include "base/after.h"
+#include "base/check.h"
+#include "base/posix_clock.h"
 
 namespace conclave::testing {
 namespace {

@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
-#include "raft/base/clock.h"
-#include "raft/base/executor.h"
+#include "base/clock.h"
+#include "base/executor.h"
 
 namespace conclave::testing {
 

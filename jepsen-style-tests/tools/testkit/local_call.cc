@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/tools/testkit/local_network.h"
-#include "raft/base/check.h"
 
 namespace conclave::testing {
 namespace {

@@ -11,9 +11,9 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "base/executor.h"
 #include "client/transport/transport.h"
 #include "jepsen-style-tests/tools/testkit/local_call.h"
-#include "raft/base/executor.h"
 #include "server/rpc/dispatch.h"
 
 namespace conclave::testing {

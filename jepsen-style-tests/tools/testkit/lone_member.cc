@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "kvstore/errors.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 #include "server/auth/cheap_hash.h"
 #include "server/auth/simple_tokens.h"
 

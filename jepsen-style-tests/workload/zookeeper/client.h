@@ -10,8 +10,8 @@
 #include <string>
 #include <utility>
 
+#include "base/random.h"
 #include "jepsen-style-tests/workload/zookeeper/link.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim::zk {
 

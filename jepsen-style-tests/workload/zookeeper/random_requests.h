@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "jepsen-style-tests/workload/zookeeper/frames.h"
-#include "raft/base/random.h"
 
 namespace conclave::sim::zk {
 

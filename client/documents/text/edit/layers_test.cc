@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/text.h"
 #include "client/documents/text/document.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

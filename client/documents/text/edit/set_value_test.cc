@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
+#include "base/text.h"
 #include "client/documents/text/document.h"
-#include "raft/base/random.h"
-#include "raft/base/text.h"
 
 namespace conclave::config {
 namespace {

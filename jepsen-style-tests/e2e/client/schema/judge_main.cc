@@ -5,9 +5,9 @@
 #include <iostream>
 #include <string>
 
+#include "base/text.h"
 #include "client/documents/schema/schema.h"
 #include "nlohmann/json.hpp"
-#include "raft/base/text.h"
 
 int main() {
   using conclave::config::Schema;

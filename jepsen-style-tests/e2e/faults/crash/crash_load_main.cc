@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "jepsen-style-tests/e2e/faults/crash/journal.h"
 #include "jepsen-style-tests/e2e/faults/crash/write_check.h"
@@ -28,7 +29,6 @@
 #include "jepsen-style-tests/tools/bench/load/request_template.h"
 #include "jepsen-style-tests/tools/bench/load/unary_load.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::crash {
 namespace {

@@ -13,7 +13,7 @@
 #include <cstring>
 #include <utility>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::client {
 namespace {

@@ -7,8 +7,8 @@
 #include <charconv>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/tools/bench/load/http2_client.h"
-#include "raft/base/check.h"
 
 namespace conclave::client {
 

@@ -4,7 +4,7 @@
 #include <bit>
 #include <cmath>
 
-#include "raft/base/check.h"
+#include "base/check.h"
 
 namespace conclave::client {
 namespace {

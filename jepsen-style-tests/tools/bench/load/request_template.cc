@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/check.h"
 
 namespace conclave::client {
 namespace {

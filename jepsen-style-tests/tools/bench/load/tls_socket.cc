@@ -9,10 +9,10 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/check.h"
+#include "base/text.h"
 #include "client/transport/tls_context.h"
 #include "fmt/format.h"
-#include "raft/base/check.h"
-#include "raft/base/text.h"
 
 namespace conclave::client {
 

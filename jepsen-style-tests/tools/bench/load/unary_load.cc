@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "jepsen-style-tests/tools/bench/load/zookeeper_client.h"
-#include "raft/base/check.h"
 
 namespace conclave::client {
 namespace {

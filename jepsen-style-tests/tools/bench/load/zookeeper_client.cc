@@ -6,9 +6,9 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
 #include "kvstore/tree/jute.h"
 #include "kvstore/tree/protocol.h"
-#include "raft/base/check.h"
 
 namespace conclave::client {
 namespace {

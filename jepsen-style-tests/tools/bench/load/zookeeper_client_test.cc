@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
+#include "base/check.h"
 #include "kvstore/tree/jute.h"
-#include "raft/base/check.h"
 
 namespace conclave::client {
 namespace {

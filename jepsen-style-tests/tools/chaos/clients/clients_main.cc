@@ -18,6 +18,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/co.h"
+#include "base/posix_executor.h"
+#include "base/text.h"
 #include "jepsen-style-tests/tools/chaos/clients/compare.h"
 #include "jepsen-style-tests/tools/chaos/clients/history_file.h"
 #include "jepsen-style-tests/tools/chaos/clients/judge.h"
@@ -25,9 +28,6 @@
 #include "jepsen-style-tests/tools/chaos/clients/load.h"
 #include "jepsen-style-tests/tools/chaos/clients/run.h"
 #include "jepsen-style-tests/tools/chaos/clients/zookeeper_call.h"
-#include "raft/base/co.h"
-#include "raft/base/posix_executor.h"
-#include "raft/base/text.h"
 
 namespace conclave::chaos {
 namespace {

@@ -4,6 +4,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/manual_executor.h"
 #include "gtest/gtest.h"
 #include "jepsen-style-tests/tools/chaos/clients/compare.h"
 #include "jepsen-style-tests/tools/chaos/clients/inner_lane.h"
@@ -11,7 +12,6 @@
 #include "jepsen-style-tests/tools/chaos/clients/load.h"
 #include "jepsen-style-tests/tools/chaos/clients/meter.h"
 #include "jepsen-style-tests/tools/chaos/clients/rate_limit.h"
-#include "raft/base/manual_executor.h"
 
 namespace conclave::chaos {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "jepsen-style-tests/checker/report_draft.h"
-#include "raft/base/text.h"
 
 namespace conclave::chaos {
 

@@ -8,13 +8,13 @@
 #include <string>
 #include <vector>
 
+#include "base/co.h"
+#include "base/executor.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/tools/chaos/clients/meter.h"
 #include "jepsen-style-tests/tools/chaos/clients/real_site.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/co.h"
-#include "raft/base/executor.h"
 
 namespace conclave::chaos {
 

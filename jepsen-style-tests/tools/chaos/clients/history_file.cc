@@ -16,9 +16,9 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "jepsen-style-tests/tools/chaos/clients/history_fields.h"
 #include "jepsen-style-tests/tools/chaos/clients/load.h"
-#include "raft/base/crc32c.h"
 
 namespace conclave::chaos {
 

@@ -7,9 +7,9 @@
 #include <sstream>
 #include <string>
 
+#include "base/crc32c.h"
+#include "base/text.h"
 #include "gtest/gtest.h"
-#include "raft/base/crc32c.h"
-#include "raft/base/text.h"
 
 namespace conclave::chaos {
 namespace {

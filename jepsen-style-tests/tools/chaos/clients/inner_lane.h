@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "raft/base/executor.h"
+#include "base/executor.h"
 
 namespace conclave::chaos {
 

@@ -7,10 +7,10 @@
 #include <chrono>
 #include <functional>
 
+#include "base/test_scale.h"
 #include "gtest/gtest.h"
 #include "jepsen-style-tests/tools/chaos/clients/memory_site.h"
 #include "jepsen-style-tests/workload/portable_workloads.h"
-#include "raft/base/test_scale.h"
 
 namespace conclave::chaos {
 namespace {

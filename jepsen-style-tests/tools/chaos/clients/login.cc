@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::chaos {
 

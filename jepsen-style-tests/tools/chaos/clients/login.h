@@ -7,9 +7,9 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "base/executor.h"
 #include "client/transport/transport.h"
 #include "conclave/client.h"
-#include "raft/base/executor.h"
 
 namespace conclave::chaos {
 

@@ -3,9 +3,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "client/transport/grpc_transport.h"
 #include "jepsen-style-tests/workload/session.h"
-#include "raft/base/text.h"
 
 namespace conclave::chaos {
 

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "base/executor.h"
 #include "client/transport/transport.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/tools/chaos/clients/login.h"
-#include "raft/base/executor.h"
 
 namespace conclave::chaos {
 

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
+#include "base/manual_executor.h"
+#include "base/random.h"
 #include "jepsen-style-tests/simulator/world/site.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "raft/base/check.h"
-#include "raft/base/manual_executor.h"
-#include "raft/base/random.h"
 
 namespace conclave::chaos {
 

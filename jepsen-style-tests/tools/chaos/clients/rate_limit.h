@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "raft/base/time.h"
+#include "base/time.h"
 
 namespace conclave::chaos {
 

@@ -8,15 +8,15 @@
 #include <string>
 #include <vector>
 
+#include "base/executor.h"
+#include "base/memory_file_system.h"
+#include "base/random.h"
 #include "client/core/environment.h"
 #include "client/transport/boot_clock.h"
 #include "client/transport/transport.h"
 #include "conclave/client.h"
 #include "jepsen-style-tests/tools/chaos/clients/inner_lane.h"
 #include "jepsen-style-tests/workload/library_process.h"
-#include "raft/base/executor.h"
-#include "raft/base/memory_file_system.h"
-#include "raft/base/random.h"
 
 namespace conclave::chaos {
 

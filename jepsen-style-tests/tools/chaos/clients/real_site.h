@@ -11,13 +11,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/executor.h"
 #include "conclave/client.h"
 #include "jepsen-style-tests/simulator/world/site.h"
 #include "jepsen-style-tests/tools/chaos/clients/members.h"
 #include "jepsen-style-tests/tools/chaos/clients/meter.h"
 #include "jepsen-style-tests/tools/chaos/clients/rate_limit.h"
 #include "jepsen-style-tests/tools/chaos/clients/store_history.h"
-#include "raft/base/executor.h"
 
 namespace conclave::chaos {
 

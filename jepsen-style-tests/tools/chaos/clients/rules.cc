@@ -7,10 +7,10 @@
 #include <set>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/key_versions.h"
 #include "jepsen-style-tests/checker/linearizability.h"
 #include "jepsen-style-tests/checker/zookeeper/rules.h"
-#include "raft/base/check.h"
 
 namespace conclave::chaos {
 

@@ -7,11 +7,11 @@
 #include <random>
 #include <utility>
 
+#include "base/text.h"
 #include "jepsen-style-tests/tools/chaos/clients/lines.h"
 #include "jepsen-style-tests/tools/chaos/clients/real_process.h"
 #include "jepsen-style-tests/workload/requests.h"
 #include "kvstore/proto/features.pb.h"
-#include "raft/base/text.h"
 
 namespace conclave::chaos {
 

@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/co.h"
+#include "base/executor.h"
 #include "jepsen-style-tests/tools/chaos/clients/event_recorder.h"
 #include "jepsen-style-tests/tools/chaos/clients/history_file.h"
 #include "jepsen-style-tests/tools/chaos/clients/judge.h"
@@ -19,8 +21,6 @@
 #include "jepsen-style-tests/tools/chaos/clients/real_site.h"
 #include "jepsen-style-tests/workload/history.h"
 #include "jepsen-style-tests/workload/workload.h"
-#include "raft/base/co.h"
-#include "raft/base/executor.h"
 
 namespace conclave::chaos {
 

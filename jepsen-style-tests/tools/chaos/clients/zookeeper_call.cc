@@ -11,10 +11,10 @@
 #include <thread>
 #include <utility>
 
+#include "base/check.h"
 #include "jepsen-style-tests/checker/zookeeper/history.h"
 #include "jepsen-style-tests/tools/chaos/clients/real_site.h"
 #include "kvstore/tree/jute.h"
-#include "raft/base/check.h"
 
 namespace conclave::chaos {
 namespace {

@@ -10,9 +10,9 @@
 #include <optional>
 #include <string_view>
 
+#include "base/executor.h"
 #include "jepsen-style-tests/checker/verdict.h"
 #include "jepsen-style-tests/simulator/world/site.h"
-#include "raft/base/executor.h"
 
 namespace conclave::chaos {
 

@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/random.h"
 #include "conclave/client.h"
 #include "jepsen-style-tests/e2e/client/services/stress/any_future.h"
 #include "jepsen-style-tests/e2e/client/services/stress/audit.h"
 #include "jepsen-style-tests/e2e/client/services/stress/timers.h"
-#include "raft/base/random.h"
 
 namespace conclave::stress {
 

@@ -1,0 +1,73 @@
+#include "server/api/configuration/configuration_masking.h"
+
+#include <cstddef>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/documents/json_text.h"
+#include "client/documents/schema/secrets.h"
+#include "client/documents/store/background.h"
+#include "client/documents/text/document.h"
+#include "fmt/format.h"
+
+namespace conclave::server {
+
+namespace {
+
+// Two versions of a document with 100 layers.
+constexpr int kMaskedTextsMax = 202;
+constexpr size_t kMaskedBytesMax = 2'000'000;
+
+absl::StatusOr<std::string> MaskedValue(const config::Secrets& secrets,
+                                        const conclavepb::ConfigurationMaskRequest& request) {
+  const absl::StatusOr<config::Document> value = config::ParseDocument("value", request.value());
+  if (!value.ok()) {
+    return absl::InvalidArgumentError(
+        "cannot mask the value: " + secrets.MaskSyntaxError(std::string(value.status().message())));
+  }
+  std::vector<nlohmann::json> sources;
+  for (const auto& [name, text] : request.after()) {
+    absl::StatusOr<config::Document> source =
+        config::ParseDocument(name, text, request.after_format());
+    if (source.ok()) sources.push_back(std::move(source->value));
+  }
+  return config::JsonText(secrets.MaskValue(value->value, sources));
+}
+
+absl::StatusOr<conclavepb::ConfigurationMaskResponse> MaskTexts(
+    const conclavepb::ConfigurationMaskRequest& request) {
+  const config::Secrets secrets(request.schema());
+  std::map<std::string, std::string> before(request.before().begin(), request.before().end());
+  std::map<std::string, std::string> after(request.after().begin(), request.after().end());
+  secrets.MaskChange(before, request.before_format(), after, request.after_format());
+  conclavepb::ConfigurationMaskResponse response;
+  response.set_has_secrets(!secrets.empty());
+  response.mutable_before()->insert(before.begin(), before.end());
+  response.mutable_after()->insert(after.begin(), after.end());
+  if (request.value().empty()) return response;
+  absl::StatusOr<std::string> value = MaskedValue(secrets, request);
+  if (!value.ok()) return value.status();
+  response.set_value(*std::move(value));
+  return response;
+}
+
+}  // namespace
+
+Co<absl::StatusOr<conclavepb::ConfigurationMaskResponse>> MaskConfiguration(
+    config::Backend& backend, conclavepb::ConfigurationMaskRequest request) {
+  const int texts = request.before_size() + request.after_size();
+  const size_t bytes = request.ByteSizeLong();
+  if (texts > kMaskedTextsMax || bytes > kMaskedBytesMax) {
+    co_return absl::InvalidArgumentError(
+        fmt::format("cannot mask {} texts with {} bytes; the limits are {} texts and {} bytes",
+                    texts, bytes, kMaskedTextsMax, kMaskedBytesMax));
+  }
+  auto mask = config::InBackground<conclavepb::ConfigurationMaskResponse>(
+      backend, [wanted = std::move(request)] { return MaskTexts(wanted); });
+  absl::StatusOr<conclavepb::ConfigurationMaskResponse> response = co_await mask;
+  co_return response;
+}
+
+}  // namespace conclave::server

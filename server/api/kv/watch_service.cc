@@ -1,0 +1,332 @@
+// The Watch service: one bidirectional stream carries many watchers (etcd-v3-behaviour.md section
+// 6).
+#include <fmt/format.h>
+
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/probe.h"
+#include "base/text.h"
+#include "kvstore/errors.h"
+#include "kvstore/kv_encoding.h"
+#include "kvstore/watch/key_range.h"
+#include "kvstore/watch/watch_hub.h"
+#include "server/api/common/service.h"
+#include "server/rpc/reply_account.h"
+
+namespace conclave::server {
+
+namespace {
+
+using etcdserverpb::WatchCreateRequest;
+using etcdserverpb::WatchRequest;
+using etcdserverpb::WatchResponse;
+
+kv::WatchCreate FromRequest(WatchCreateRequest& request) {
+  kv::WatchCreate create;
+  create.key = std::move(*request.mutable_key());
+  create.range_end = std::move(*request.mutable_range_end());
+  create.start_revision = request.start_revision();
+  create.progress_notify = request.progress_notify();
+  create.prev_kv = request.prev_kv();
+  create.fragment = request.fragment();
+  create.watch_id = request.watch_id();
+  for (int filter : request.filters()) {
+    create.no_put |= filter == WatchCreateRequest::NOPUT;
+    create.no_delete |= filter == WatchCreateRequest::NODELETE;
+  }
+  return create;
+}
+
+kv::KeySpan WatchedSpan(const kv::KeyRange& range) {
+  return {.begin = range.begin,
+          .end = range.end,
+          .single = range.single_key,
+          .unbounded = !range.single_key && range.end.empty()};
+}
+
+// The range that is judged is the one that is watched: an empty key means the smallest.
+absl::Status JudgeWatch(const ApiContext& context, Call& call, const kv::WatchCreate& create) {
+  if (!AsksForUsers(context)) return absl::OkStatus();
+  const kv::KeyRange range = kv::WatchedRange(create.key, create.range_end);
+  return JudgeKeys(
+      context, call,
+      {.uses = {{.span = WatchedSpan(range), .use = kv::KeyUse::kGet}}, .parents = {0}});
+}
+
+// Of the caller, and not because the question could not be answered.
+bool IsRefusal(const absl::Status& verdict) {
+  return absl::IsPermissionDenied(verdict) || absl::IsUnauthenticated(verdict) ||
+         absl::IsInvalidArgument(verdict);
+}
+
+// As Go's clients expect a refusal in a response: they find its code in there.
+std::string GoErrorText(const absl::Status& status) {
+  std::string_view code = "InvalidArgument";
+  if (absl::IsPermissionDenied(status)) code = "PermissionDenied";
+  if (absl::IsUnauthenticated(status)) code = "Unauthenticated";
+  if (absl::IsResourceExhausted(status)) code = "ResourceExhausted";
+  return fmt::format("rpc error: code = {} desc = {}", code, MessageOf(status));
+}
+
+constexpr const char* kPath = "/etcdserverpb.Watch/Watch";
+
+// WatchResponse's fields.
+constexpr char kWatchIdTag = kv::WireTag(2, kv::kVarintWire);
+constexpr char kCreatedTag = kv::WireTag(3, kv::kVarintWire);
+constexpr char kCanceledTag = kv::WireTag(4, kv::kVarintWire);
+constexpr char kCompactRevisionTag = kv::WireTag(5, kv::kVarintWire);
+constexpr char kCancelReasonTag = kv::WireTag(6, kv::kLengthDelimitedWire);
+constexpr char kFragmentTag = kv::WireTag(7, kv::kVarintWire);
+
+// A watch is authorized when it is created, and again after every change of users or permissions.
+// While a creation is being authorized, later messages wait, because they are answered in order.
+class WatchCall : public StreamHandler, private kv::WatchSink {
+ public:
+  WatchCall(const ApiContext& context, CallRef call)
+      : context_(context),
+        call_(std::move(call)),
+        memory_(context.reply_budget, call_),
+        stream_(context.node->store().watches().NewStream(this)) {}
+
+  void OnMessage(std::string_view bytes) override {
+    WatchRequest request;
+    if (!ParseRequest(call_, bytes, request)) return;
+    if (judging_) return waiting_.push_back({std::move(request), bytes.size()});
+    Handle(request, bytes.size());
+  }
+
+  void OnWritable() override {
+    if (!judging_) call_->ResumeReading();
+    stream_->Resume();
+    context_.node->apply().WakeWatches();
+  }
+
+  void OnClosed() override {
+    *alive_ = false;
+    ReleaseGrant();
+    stream_.reset();
+    call_.reset();
+  }
+
+ private:
+  static constexpr size_t kFreeCancelBytes = 64;
+  // Larger events are sent in parts, which the transport frees one by one.
+  static constexpr size_t kWholeEventBytesMax = 16 << 10;
+  static constexpr size_t kPartBytes = 256 << 10;
+  // The watcher that has waited for a grant may be gone.
+  static constexpr Duration kGrantLifetime = Seconds(1);
+
+  void Handle(WatchRequest& request, size_t bytes) {
+    switch (request.request_union_case()) {
+      case WatchRequest::kCreateRequest:
+        CreateWithinLimits(FromRequest(*request.mutable_create_request()), bytes);
+        break;
+      case WatchRequest::kCancelRequest:
+        stream_->Cancel(request.cancel_request().watch_id());
+        // A real cancellation is a few bytes long and is always allowed.
+        if (bytes > kFreeCancelBytes) CheckRate(context_, call_, kPath, bytes);
+        break;
+      case WatchRequest::kProgressRequest:
+        // The protocol cannot reject this request, but allows it to go unanswered.
+        if (CountMessage(context_, *call_, kPath, bytes).ok()) stream_->RequestProgress();
+        break;
+      case WatchRequest::REQUEST_UNION_NOT_SET:
+        CheckRate(context_, call_, kPath, bytes);  // ignored otherwise
+        break;
+    }
+    // Answers to requests are always queued, so a client that does not read them may not send more.
+    if (call_ != nullptr && !call_->Writable()) {
+      SIM_REACHED("api.watch.reading_paused");
+      call_->PauseReading();
+    }
+    context_.node->apply().WakeWatches();
+  }
+
+  // Opening the stream has counted as a request, which covers the stream's first watch.
+  void CreateWithinLimits(const kv::WatchCreate& create, size_t bytes) {
+    const bool first = !std::exchange(any_create_, true);
+    const absl::Status status = CountMessage(context_, *call_, kPath, bytes, /*bytes_only=*/first);
+    status.ok() ? CreateIfAllowed(create) : Reject(create, status);
+  }
+
+  // Authorizes after a linearizable read, because a lagging member would otherwise send events to a
+  // user who has already lost the permission.
+  void CreateIfAllowed(const kv::WatchCreate& create) {
+    if (!AsksForUsers(context_)) return OnAllowed(create);
+    judging_ = true;
+    call_->PauseReading();
+    JudgeAgain(
+        context_, call_, JudgeWatch(context_, *call_, create),
+        [context = context_, call = call_, create] { return JudgeWatch(context, *call, create); },
+        [this, alive = alive_, create](const absl::Status& verdict) {
+          if (*alive) OnJudged(create, verdict);
+        });
+  }
+
+  void OnAllowed(const kv::WatchCreate& create) {
+    WriteDown(create, absl::OkStatus());
+    stream_->Create(create);
+  }
+
+  void Reject(const kv::WatchCreate& create, const absl::Status& status) {
+    WriteDown(create, status);
+    stream_->Refuse(GoErrorText(status));
+  }
+
+  void OnPermissionsChanged() override {
+    if (!call_->open()) return;
+    if (!ReauthorizeUser(context_, *call_).ok()) {
+      // A stream's token is fixed. On Unavailable, clients open a new stream with a new token and
+      // resume their watches. A client without valid credentials gets its error there.
+      SIM_REACHED("api.watch.identity_lost");
+      return call_->Finish(absl::UnavailableError(
+          "conclave: the watch stream has no valid credentials: authenticate and watch again"));
+    }
+    static const std::string reason = GoErrorText(kv::ErrPermissionDenied());
+    stream_->CancelUnless(
+        [this](const kv::KeyRange& range) {
+          return ReauthorizeRead(context_, *call_, WatchedSpan(range)).ok();
+        },
+        reason);
+  }
+
+  void WriteDown(const kv::WatchCreate& create, const absl::Status& verdict) {
+    if (context_.audit_log == nullptr) return;
+    WatchRequest request;
+    request.mutable_create_request()->set_key(create.key);
+    request.mutable_create_request()->set_range_end(create.range_end);
+    context_.audit_log->Write(SourceOf(*call_, kPath), &request, verdict, Duration::zero());
+  }
+
+  void OnJudged(const kv::WatchCreate& create, const absl::Status& verdict) {
+    if (verdict.ok()) {
+      OnAllowed(create);
+    } else if (IsRefusal(verdict)) {
+      Reject(create, verdict);
+    } else {  // nobody could say: the client asks again elsewhere
+      return call_->Finish(verdict);
+    }
+    judging_ = false;
+    while (!judging_ && !waiting_.empty()) {
+      auto [next, bytes] = std::move(waiting_.front());
+      waiting_.pop_front();
+      Handle(next, bytes);
+    }
+    if (!judging_ && call_->Writable()) call_->ResumeReading();
+    context_.node->apply().WakeWatches();
+  }
+
+  void Send(kv::WatchMessage message) override {
+    if (call_ == nullptr || !call_->open()) return;
+    if (message.bytes_before > 0) return SendParts(message.encoded_events);
+    // Field by field into one buffer, for there may be a thousand of these for each put. The events
+    // are encoded once for all watchers, and are the last field.
+    KeepOnlyHeader(message.header_revision);
+    kv::AppendNumberField(kWatchIdTag, message.watch_id, bytes_);
+    if (message.event_count == 0) {
+      kv::AppendNumberField(kCreatedTag, message.created, bytes_);
+      kv::AppendNumberField(kCanceledTag, message.canceled, bytes_);
+      kv::AppendNumberField(kCompactRevisionTag, message.compact_revision, bytes_);
+      kv::AppendBytesField(kCancelReasonTag, message.cancel_reason, bytes_);
+    }
+    kv::AppendNumberField(kFragmentTag, message.fragment, bytes_);
+    const std::string_view events = message.encoded_events;
+    if (message.bytes_after > 0 || events.size() > kWholeEventBytesMax) {
+      call_->BeginMessage(bytes_.size() + events.size() + message.bytes_after);
+      SendParts(bytes_);
+      return SendParts(events);
+    }
+    call_->SendJoined(bytes_, events);
+    memory_.OnSent(bytes_.size() + events.size());
+  }
+
+  void SendParts(std::string_view bytes) {
+    for (size_t at = 0; at < bytes.size(); at += kPartBytes) {
+      call_->SendPart(std::string(bytes.substr(at, kPartBytes)));
+    }
+    memory_.OnSent(bytes.size());
+  }
+
+  void Abort() override {
+    call_->Finish(
+        absl::UnavailableError("conclave: the revision being sent was compacted; watch again"));
+  }
+
+  bool Admit(size_t bytes) override {
+    if (memory_.waiting()) return false;
+    if (memory_.Allows(bytes)) {
+      if (grant_timer_ != 0 && bytes >= awaited_bytes_) ReleaseGrant();
+      return true;
+    }
+    CancelGrantTimer();
+    awaited_bytes_ = bytes;
+    memory_.Wait(bytes, [this] { OnGranted(); });
+    return false;
+  }
+
+  void OnGranted() {
+    Executor* const lane = context_.node->lane();
+    grant_timer_ = lane->RunAt(lane->Now() + kGrantLifetime, [this] {
+      grant_timer_ = 0;
+      ReleaseGrant();
+    });
+    stream_->Resume();
+    context_.node->apply().WakeWatches();
+  }
+
+  void ReleaseGrant() {
+    CancelGrantTimer();
+    memory_.Release();
+  }
+
+  void CancelGrantTimer() {
+    if (grant_timer_ != 0) context_.node->lane()->CancelTimer(std::exchange(grant_timer_, 0));
+  }
+
+  // Sets bytes_ to the header field. Most messages have the same as the one before.
+  void KeepOnlyHeader(int64_t revision) {
+    const uint64_t term = context_.node->role().term.value();
+    if (revision == header_revision_ && term == header_term_) return bytes_.resize(header_bytes_);
+    bytes_.clear();
+    AppendHeader(context_, revision, bytes_);
+    header_bytes_ = bytes_.size();
+    header_revision_ = revision;
+    header_term_ = term;
+  }
+
+  bool Writable() const override {
+    return call_ != nullptr && call_->Writable() && !memory_.waiting();
+  }
+
+  const ApiContext context_;
+  CallRef call_;
+  ReplyAccount memory_;
+  size_t awaited_bytes_ = 0;  // of the events that last had to wait
+  TimerId grant_timer_ = 0;
+  std::unique_ptr<kv::WatchStream> stream_;
+  bool judging_ = false;
+  bool any_create_ = false;
+  // Requests that arrived while judging_, before reading paused, with their sizes in bytes.
+  std::deque<std::pair<WatchRequest, size_t>> waiting_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::string bytes_;        // scratch
+  size_t header_bytes_ = 0;  // at the start of bytes_
+  int64_t header_revision_ = -1;
+  uint64_t header_term_ = 0;
+};
+
+}  // namespace
+
+void AddWatchService(DispatchTable& table, const ApiContext& context) {
+  AddStream<WatchRequest>(table, kPath, context, [](const ApiContext& c, const CallRef& call) {
+    call->SetHandler(std::make_unique<WatchCall>(c, call));
+    c.node->WhenFenced(call, [watch = std::weak_ptr(call)] {
+      if (const CallRef open = watch.lock()) open->Finish(kv::ErrCorrupt());
+    });
+  });
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,27 @@
+// /livez and /readyz, by which Kubernetes decides whether a member is started anew and whether it
+// gets requests (etcd-v3-wire.md section 8.2). Each check also has a path of its own. On the raft
+// lane.
+#pragma once
+
+#include <functional>
+#include <string_view>
+#include <vector>
+
+#include "server/api/common/service.h"
+#include "server/http2/http_route.h"
+
+namespace conclave::server {
+
+// Told of every check that was made: "readyz", "non_learner" and whether it passed.
+using ProbeObserver =
+    std::function<void(std::string_view type, std::string_view name, bool passed)>;
+
+// The routes, for ServerContext. What `context` points to must outlive them.
+std::vector<HttpRoute> ProbeRoutes(const ApiContext& context, ProbeObserver observer);
+
+// Returns the route /readyz/zookeeper, which reports `check_serving`. It is no part of /readyz,
+// because a member that serves no ZooKeeper client can still serve etcd's.
+HttpRoute ZooKeeperProbeRoute(const ApiContext& context, const ProbeObserver& observer,
+                              std::function<absl::Status()> check_serving);
+
+}  // namespace conclave::server

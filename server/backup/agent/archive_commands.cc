@@ -1,0 +1,294 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <system_error>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
+#include "base/text.h"
+#include "client/ctl/go_text.h"
+#include "client/ctl/snapshot_file.h"
+#include "server/backup/agent/commands.h"
+#include "server/backup/agent/restore_point.h"
+#include "server/backup/agent/restore_revision.h"
+#include "server/backup/agent/restore_time.h"
+#include "server/backup/agent/verify.h"
+#include "server/backup/restore/restore_member.h"
+#include "server/bootstrap/data_dir.h"
+#include "server/config/command_line.h"
+
+namespace conclave::backup {
+namespace {
+
+// Returns all timelines, or the one that the command line names.
+std::vector<Timeline> NamedTimelines(ObjectStore& store, const Invocation& invocation) {
+  std::vector<Timeline> all = Require(ListTimelines(store));
+  if (invocation.flags.timeline.empty()) return all;
+  return {*Require(ChooseTimeline(all, invocation.flags.timeline))};
+}
+
+// Returns why the newest revision cannot be restored, as far as a listing shows, or "".
+std::string ListedDamage(const Timeline& timeline) {
+  if (!timeline.CanRestore(timeline.LastRevision())) {
+    return fmt::format("no snapshot leads to the newest revision, {}", timeline.LastRevision());
+  }
+  const std::optional<Name> truncated = timeline.FindTruncated(timeline.snapshots.back());
+  if (!truncated) return "";
+  return fmt::format("object {} is truncated, so restores that need it fail",
+                     timeline.KeyOf(*truncated));
+}
+
+nlohmann::ordered_json JsonOf(const Timeline& timeline) {
+  nlohmann::ordered_json ranges = nlohmann::ordered_json::array();
+  for (const RevisionRange& range : timeline.Restorable()) {
+    ranges.push_back({{"first", range.first}, {"last", range.last}});
+  }
+  nlohmann::ordered_json snapshots = nlohmann::ordered_json::array();
+  for (const Name& snapshot : timeline.snapshots) {
+    snapshots.push_back({{"revision", snapshot.last},
+                         {"time", TimeText(snapshot.to_ms)},
+                         {"verified", timeline.IsVerified(snapshot)}});
+  }
+  return {{"name", timeline.name()},
+          {"cluster_id", HexId(timeline.cluster_id)},
+          {"last_revision", timeline.LastRevision()},
+          {"last_time", timeline.LastTime() / 1000},
+          {"verified_time", timeline.verified.empty() ? 0 : timeline.verified.back().to_ms / 1000},
+          {"restorable", ListedDamage(timeline).empty()},
+          {"revisions", ranges},
+          {"snapshots", snapshots},
+          {"segments", timeline.segments.size()},
+          {"bytes", timeline.bytes}};
+}
+
+void PrintTimeline(const Timeline& timeline) {
+  fmt::print("{} ({} segments, {})\n", timeline.name(), timeline.segments.size(),
+             ctl::SizeText(timeline.bytes));
+  fmt::print("  revisions  {}\n", RangesText(timeline.Restorable()));
+  if (timeline.snapshots.empty()) return;
+  for (const TimeRange& range : RestorableTimes(timeline)) {
+    fmt::print("  times      {} to {}\n", TimeText(range.from_ms), TimeText(range.to_ms));
+  }
+  for (const Name& snapshot : timeline.snapshots) {
+    fmt::print("  snapshot   {}, revision {}, {}\n", TimeText(snapshot.to_ms), snapshot.last,
+               timeline.IsVerified(snapshot) ? "verified" : "not verified");
+  }
+  const std::string damage = ListedDamage(timeline);
+  if (!damage.empty()) fmt::print("  warning    {}\n", damage);
+}
+
+std::optional<int64_t> RevisionFlag(std::string_view flag, const std::string& text, int64_t least) {
+  if (text.empty()) return std::nullopt;
+  int64_t number = 0;
+  if (!absl::SimpleAtoi(text, &number) || number < least || number > kv::kRestoredRevisionMax) {
+    throw ctl::Failure(ctl::kBadArguments, fmt::format("{}: expected a number from {} to {}", flag,
+                                                       least, kv::kRestoredRevisionMax));
+  }
+  return number;
+}
+
+std::optional<int64_t> TimeFlag(const std::string& text) {
+  if (text.empty()) return std::nullopt;
+  const absl::StatusOr<int64_t> time_ms =
+      ParseRestoreTime(text, absl::Now(), absl::LocalTimeZone());
+  if (time_ms.ok()) return *time_ms;
+  throw ctl::Failure(ctl::kBadArguments, fmt::format("--time: {}", MessageOf(time_ms.status())));
+}
+
+// Rejects an output file that has content, because it may be another backup.
+void RequireNewOutput(const std::string& path) {
+  std::error_code error;
+  const uintmax_t size = std::filesystem::file_size(path, error);  // fails for pipes and devices
+  if (path == "-" || error || size == 0) return;
+  throw ctl::Failure(
+      ctl::kError,
+      fmt::format("cannot write {}: the file exists; remove it, or choose another --output", path));
+}
+
+// Returns the settings of the member to restore, or nothing with --output.
+std::optional<server::ServerConfig> MemberToRestore(const ctl::BackupFlags& flags, FileSystem& fs) {
+  std::vector<std::string> arguments;
+  for (size_t i = 0; i < flags.member.size(); ++i) {
+    if (flags.member[i].empty()) continue;
+    arguments.push_back(
+        fmt::format("{}={}", ctl::BackupFlags::kMemberFlags[i][0], flags.member[i]));
+  }
+  if (flags.output.empty() ? flags.member[0].empty() : !arguments.empty()) {
+    throw ctl::Failure(ctl::kBadArguments,
+                       "expected either --data-dir with the member's flags, or --output alone");
+  }
+  if (arguments.empty()) return std::nullopt;
+  server::ServerConfig config = Require(server::ParseCommandLine(arguments, {}, nullptr)).config;
+  // Rejects a directory that is in use before the download, which may take long.
+  Require(Require(server::DataDir::StartRestore(fs, config, ""))->Abandon());
+  return config;
+}
+
+// Returns the nearest existing folder above `path`, whose disk is meant for data of this size.
+std::string FolderNear(const std::string& path) {
+  if (path == "-" || path.starts_with("/dev/")) return "";
+  std::error_code ignored;
+  std::filesystem::path folder = std::filesystem::absolute(path, ignored);
+  while (!std::filesystem::is_directory(folder, ignored) && folder.has_relative_path()) {
+    folder = folder.parent_path();
+  }
+  return folder.string();
+}
+
+struct RestoredFile {
+  std::string content;  // a description
+  RestoreSubject subject;
+  int64_t final_revision = 0;
+};
+
+int64_t AutomaticRevision(ObjectStore& store, const std::vector<Timeline>& timelines,
+                          const RestoreSubject& subject) {
+  const kv::RaisedRevision raised =
+      Require(ChooseRestoredRevision(store, timelines, subject, absl::ToUnixMillis(absl::Now())));
+  if (!raised.warning.empty()) PrintLine("Warning: " + raised.warning);
+  return raised.revision;
+}
+
+// A read-only archive must still be restorable, so an error is only a warning.
+void RecordInArchive(const Invocation& invocation, const RestoredFile& file) {
+  if (file.final_revision == file.subject.revision) return;
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
+  const absl::Status status = RecordRestore(*store, file.subject, file.final_revision);
+  if (status.ok()) return;
+  PrintLine(fmt::format(
+      "Warning: cannot record this restore in the archive: {}; to start above this one, a later "
+      "restore of several members must use --output or --bootstrap-from",
+      MessageOf(status)));
+}
+
+// Writes the snapshot file of the restore point.
+RestoredFile RestoreToFile(const Invocation& invocation, const Workspace& workspace,
+                           const std::optional<server::ServerConfig>& member,
+                           const RestoreTarget& target, std::optional<int64_t> bump,
+                           const std::string& path) {
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
+  const std::vector<Timeline> timelines = Require(ListTimelines(*store));
+  const Timeline& timeline = *Require(ChooseTimeline(timelines, invocation.flags.timeline));
+  const RestorePoint point = Require(FindRestorePoint(*store, timeline, target));
+  if (bump.value_or(0) > kv::kRestoredRevisionMax - point.revision) {
+    throw ctl::Failure(ctl::kBadArguments, "--bump-revision: the revision would be too large");
+  }
+  RestoreSubject subject{.timeline = timeline.name(), .revision = point.revision};
+  if (member && member->initial_cluster.size() > 1) {
+    subject.member = member->name;
+    subject.cluster_size = member->initial_cluster.size();
+    subject.token = member->initial_cluster_token;
+  }
+  const int64_t final_revision =
+      bump ? point.revision + *bump : AutomaticRevision(*store, timelines, subject);
+  ctl::SnapshotFile file(path);
+  auto replay = Replay::Open(*store, timeline, workspace, point.snapshot);
+  const absl::Status status =
+      replay.ok() ? (*replay)->Advance(point.revision, point.time_limit_ms) : replay.status();
+  if (absl::IsDataLoss(status)) {
+    throw ctl::Failure(
+        ctl::kError,
+        fmt::format("cannot restore revision {} from {}: {}; nothing was restored", point.revision,
+                    timeline.KeyOf(point.snapshot), MessageOf(status)),
+        "Choose another target, or move the corrupt segment or that snapshot out of the archive. "
+        "`conclavectl backup list` then shows what the rest can restore.");
+  }
+  Require(status);
+  for (const std::string& line : (*replay)->warnings()) {
+    PrintLine(fmt::format("Warning: {}, but this restore does not need it", line));
+  }
+  const auto write = [&file](std::string_view bytes) {
+    file.Write(bytes);
+    return absl::OkStatus();
+  };
+  const RestoredCounts counts = Require((*replay)->Write(final_revision, write));
+  file.Finish();
+  if (!point.warning.empty()) PrintLine(fmt::format("Warning: {}", point.warning));
+  if (counts.users > 0) {
+    PrintLine("Warning: users have the passwords and permissions that they had at that revision");
+  }
+  const std::string content = fmt::format(
+      "revision {} of {}{}: {} keys, {} leases, {} users; the store continues at revision {}",
+      point.revision, timeline.name(),
+      point.marked_ms == 0 ? "" : fmt::format(" as of {}", TimeText(point.marked_ms)), counts.keys,
+      counts.leases, counts.users, final_revision);
+  return {content, subject, final_revision};
+}
+
+}  // namespace
+
+int ListArchive(const Invocation& invocation) {
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
+  const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
+  if (invocation.options.format == "json") {
+    nlohmann::ordered_json list = nlohmann::ordered_json::array();
+    for (const Timeline& timeline : timelines) list.push_back(JsonOf(timeline));
+    fmt::print("{}\n", nlohmann::ordered_json{{"timelines", list}}.dump());
+    return ctl::kDone;
+  }
+  if (timelines.empty()) fmt::print("The archive contains no backup\n");
+  std::ranges::for_each(timelines, PrintTimeline);
+  return ctl::kDone;
+}
+
+int VerifyArchive(const Invocation& invocation) {
+  const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
+  const Workspace workspace = invocation.MakeWorkspace(PrintLine);
+  const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
+  if (timelines.empty()) throw ctl::Failure(ctl::kError, "the archive contains no backup");
+  bool passed = true;
+  for (const Timeline& timeline : timelines) {
+    const Verification result = Require(VerifyTimeline(*store, timeline, workspace));
+    for (const std::string& problem : result.problems) fmt::print("{}\n", problem);
+    fmt::print("{}: {}: {} snapshots ({} equal to a replay), {} segments, revisions {}\n",
+               timeline.name(), result.problems.empty() ? "OK" : "FAILED",
+               timeline.snapshots.size(), result.comparisons, timeline.segments.size(),
+               RangesText(timeline.Restorable()));
+    passed = passed && result.problems.empty();
+  }
+  if (passed) return ctl::kDone;
+  throw ctl::Failure(
+      ctl::kError, "the archive has failed verification",
+      "Put back missing or corrupt objects if you have a copy. Otherwise keep `conclavectl backup "
+      "run` running: restores from its next snapshot do not need them. Verification fails until "
+      "they are pruned after --keep, or until you delete their timeline if it is an old one.");
+}
+
+int RestoreArchive(const Invocation& invocation) {
+  const ctl::BackupFlags& flags = invocation.flags;
+  const RestoreTarget target{.revision = RevisionFlag("--revision", flags.revision, 1),
+                             .time_ms = TimeFlag(flags.time)};
+  if (target.revision && target.time_ms) {
+    throw ctl::Failure(ctl::kBadArguments, "--revision and --time exclude each other");
+  }
+  const std::optional<int64_t> bump = RevisionFlag("--bump-revision", flags.bump_revision, 0);
+  PosixFileSystem fs;
+  const std::optional<server::ServerConfig> member = MemberToRestore(flags, fs);
+  const Workspace workspace =
+      invocation.MakeWorkspace(PrintLine, FolderNear(member ? member->data_dir : flags.output));
+  if (!member) {
+    RequireNewOutput(flags.output);
+    const RestoredFile file =
+        RestoreToFile(invocation, workspace, member, target, bump, flags.output);
+    RecordInArchive(invocation, file);
+    fmt::print("Wrote {} with {}\n", flags.output, file.content);
+    return ctl::kDone;
+  }
+  const auto folder = Require(ScratchFolder::Create(workspace.temporary_directory));
+  const std::string path = folder->PathOf("restored.db");
+  const RestoredFile file = RestoreToFile(invocation, workspace, member, target, bump, path);
+  Require(workspace.progress("creating the data directory", 0, 0));
+  const kv::RestoredStore restored =
+      Require(server::RestoreMember(fs, *member, {.snapshot = path}));
+  std::ranges::for_each(restored.notes, PrintLine);
+  RecordInArchive(invocation, file);
+  fmt::print("Restored member {} in {} with {}\n", member->name, member->data_dir, file.content);
+  return ctl::kDone;
+}
+
+}  // namespace conclave::backup

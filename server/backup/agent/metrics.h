@@ -1,0 +1,37 @@
+// The agent's metrics in the text format of Prometheus, and the HTTP listener that serves them
+// together with /livez (docs/operations/backup.md).
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <thread>
+
+#include "absl/status/statusor.h"
+#include "server/backup/agent/agent.h"
+
+namespace conclave::backup {
+
+// Returns the page /metrics.
+std::string MetricsPage(const Agent& agent);
+
+// Serves up to 64 connections on its own thread, with one request each. A further connection
+// replaces the oldest one.
+class MetricsListener {
+ public:
+  // Listens on "HOST:PORT". `agent` must outlive the listener. Fails with FailedPrecondition.
+  static absl::StatusOr<std::unique_ptr<MetricsListener>> Start(const std::string& address,
+                                                                const Agent& agent);
+  ~MetricsListener();
+
+ private:
+  MetricsListener(int socket, const Agent& agent);
+  void Serve();
+
+  const int socket_;
+  const Agent& agent_;
+  std::atomic<bool> stopping_ = false;
+  std::thread thread_;
+};
+
+}  // namespace conclave::backup

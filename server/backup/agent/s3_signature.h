@@ -1,0 +1,18 @@
+// Signs S3 requests with AWS Signature Version 4. libcurl can do that too, but its versions 8.14 to
+// 8.18 sign a "+" in a query wrongly, and Amazon's paging tokens contain it. Any thread.
+#pragma once
+
+#include <string_view>
+
+#include "absl/time/time.h"
+#include "server/backup/agent/s3_http.h"
+#include "server/backup/agent/s3_settings.h"
+
+namespace conclave::backup {
+
+// Adds the headers that authenticate the request. Its URL must be canonical: it has a path, is
+// encoded by PercentEncoded, and has sorted parameters.
+void SignS3Request(const S3Credentials& credentials, std::string_view region, absl::Time now,
+                   HttpRequest& request);
+
+}  // namespace conclave::backup

@@ -1,0 +1,62 @@
+// Saves snapshots to the timeline that the Recorder writes, verifies them, and prunes what is older
+// than the retention. It decides from a listing of the archive, so a restarted agent or a second
+// one does not repeat work, and a new snapshot heals a lost or corrupt segment. One thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "server/backup/agent/agent.h"
+#include "server/backup/agent/archive.h"
+#include "server/backup/agent/source.h"
+#include "server/backup/agent/workspace.h"
+
+namespace conclave::backup {
+
+class Snapshotter {
+ public:
+  // The arguments must outlive the snapshotter.
+  Snapshotter(Agent& agent, Source& source, ObjectStore& store, const Workspace& workspace)
+      : agent_(agent), source_(source), store_(store), workspace_(workspace) {}
+
+  // Does the next task that is due, which may take long, or returns at once. Call it several times
+  // a second. After an error it waits longer each time, from a second to five minutes.
+  absl::Status Step();
+
+ private:
+  absl::Status Maintain(const AgentStatus& status);
+  absl::Status DetectDamage(const Timeline& timeline, const Name& newest);
+  absl::Status ReadChangedSegments(const Timeline& timeline, const Name& newest);
+  int64_t TimeUntilSnapshotMs(const Name& newest) const;
+  int64_t TimeUntilListingMs(const Timeline& timeline) const;
+  absl::Status Save(const Timeline& timeline, int64_t archived_revision);
+  absl::Status Upload(const Timeline& timeline, const Name& name, File& file);
+  absl::Status Verify(const Timeline& timeline, const Name& newest);
+  absl::Status Prune(Timeline timeline);
+  absl::StatusOr<Timeline> List(const std::string& name);
+
+  Agent& agent_;
+  Source& source_;
+  ObjectStore& store_;
+  const Workspace& workspace_;
+
+  // The next step has work if the session changes, an outage of the store ends, `pause_ms_` passes,
+  // or the Recorder archives `awaited_revision_`.
+  uint64_t session_ = 0;
+  uint64_t outages_ = 0;
+  int64_t paused_ms_ = 0;
+  int64_t pause_ms_ = 0;
+  std::optional<int64_t> awaited_revision_;
+  int64_t backoff_ms_ = 0;
+  std::optional<Name> failed_;    // a snapshot whose verification has found a problem
+  std::optional<Name> unmarked_;  // a verified snapshot whose marker did not fit into the archive
+  std::vector<Name> abandoned_;   // the latest snapshots whose upload has failed
+  std::vector<Name> intact_;      // the segments of the last listing that showed no damage
+  int64_t unrestorable_ = 0;      // consecutive verifications that could not replay to the end
+  int64_t pruned_ms_ = 0;         // when this agent last began to prune
+  int64_t saved_ms_ = 0;          // when this agent last saved a snapshot
+};
+
+}  // namespace conclave::backup

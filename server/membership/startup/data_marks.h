@@ -1,0 +1,28 @@
+// Files in a data directory that record why its data must never act as its member again. A mark
+// holds the cluster ID, so --recover voids it. These functions block.
+#pragma once
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "base/file_system.h"
+#include "server/config/config.h"
+
+namespace conclave::server {
+
+enum class DataMark : uint8_t {
+  kRolledBack,  // the log lacks entries that the member has acknowledged
+  kCopy,        // another process has run as the same member
+};
+
+// Sets the mark durably. Returns the disk's error.
+absl::Status SetDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id,
+                         DataMark mark);
+
+// Returns true if the mark is set for this cluster, or exists and cannot be read.
+bool HasDataMark(FileSystem& fs, const ServerConfig& config, uint64_t cluster_id, DataMark mark);
+
+// Removes all marks, for --force-new-cluster. Returns the disk's error.
+absl::Status ClearDataMarks(FileSystem& fs, const ServerConfig& config);
+
+}  // namespace conclave::server

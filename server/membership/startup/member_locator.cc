@@ -1,0 +1,359 @@
+#include "server/membership/startup/member_locator.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/check.h"
+#include "base/seeded_bug.h"
+#include "base/text.h"
+#include "fmt/format.h"
+#include "fmt/ranges.h"
+#include "server/bootstrap/last_members.h"
+#include "server/config/join_flags.h"
+#include "server/membership/startup/data_marks.h"
+#include "server/membership/startup/start_check.h"
+
+namespace conclave::server {
+namespace {
+
+using peerpb::MemberProcess;
+
+constexpr Duration kLocatorTick = Milliseconds(500);
+// A member at its listed address starts after this many ticks without a response.
+constexpr int kStartTicksMax = 2;
+// Between the rounds of a member without a leader. Longer than an ordinary election.
+constexpr int kFindTicks = 6;
+constexpr Duration kDuplicateProbeTimeout = Milliseconds(500);
+// An accepted address excludes others for this long, so that two copies cannot both be accepted.
+constexpr Duration kMoveHeldFor = Seconds(6);
+
+template <typename Urls>
+PeerUrls ToPeerUrls(const Urls& urls) {
+  return {urls.begin(), urls.end()};
+}
+
+bool IsDefaultName(const std::string& name, const PeerUrls& urls, bool addresses_only) {
+  return std::ranges::any_of(urls, [&](const std::string& text) {
+    const absl::StatusOr<Url> url = ParseUrl(text);
+    return url.ok() && name == DefaultNameOf(url->host) && (!addresses_only || url->CanBind());
+  });
+}
+
+}  // namespace
+
+MemberLocator::MemberLocator(const Parts& parts)
+    : parts_(parts),
+      identity_(parts.data_dir->identity()),
+      own_urls_(ToStrings(parts.config->initial_advertise_peer_urls)),
+      join_urls_(ToStrings(JoinUrlsOf(*parts.config).value())),
+      last_members_(
+          LastMembers(parts.storage->file_system, parts.data_dir->last_members(), parts.executor)
+              .members()),
+      stored_(ReadStoredMembership(identity_, *parts.storage, last_members_)) {
+  const ServerConfig& config = *parts_.config;
+  const bool copy =
+      HasDataMark(*parts.storage->file_system, config, identity_.cluster_id, DataMark::kCopy);
+  process_.set_state(copy ? MemberProcess::COPY : MemberProcess::STARTING);
+  process_.set_cluster_id(identity_.cluster_id);
+  process_.set_instance(parts.instance);
+  process_.set_explicit_url(config.IsGiven("advertise-host"));
+  process_.set_replica(config.replica && !stored_.configuration.IsVoter(identity_.member_id));
+  const auto listed = stored_.urls.find(identity_.member_id);
+  if (uses_join() && listed != stored_.urls.end() && !ShareAddress(listed->second, own_urls_)) {
+    process_.set_moved(true);
+    // A name that comes from an IP address or from --advertise-host has to change with it.
+    const bool derived = !config.IsGiven("name") &&
+                         IsDefaultName(stored_.own_name, listed->second, !process_.explicit_url());
+    process_.set_renamed(!stored_.own_name.empty() && stored_.own_name != config.name && !derived);
+  }
+  const bool alone = stored_.configuration.Members() == std::vector{identity_.member_id};
+  const bool unused = stored_.last_index == 0 && !process_.moved();
+  may_start_ = (!copy && (alone || unused)) || SEEDED_BUG(kCopyActsAsMember);
+  if (!may_start_) StartRound();
+  timer_ = parts_.executor->RunAt(parts_.executor->Now() + kLocatorTick, [this] { Tick(); });
+}
+
+MemberLocator::~MemberLocator() {
+  *alive_ = false;
+  parts_.executor->CancelTimer(timer_);
+}
+
+std::string MemberLocator::Reason() const {
+  return process_.state() == MemberProcess::STARTING ? "" : ReasonToWait(OwnRequest());
+}
+
+// The node's member list lags behind the log until it has caught up.
+void MemberLocator::Attach(Node* node, PeerCalls* peers, Events events) {
+  node_ = node;
+  peers_ = peers;
+  events_ = std::move(events);
+  process_.set_state(MemberProcess::RUNNING);
+  process_.set_renamed(false);
+  for (const auto& [id, listed] : Listed()) {
+    const auto logged = stored_.urls.find(id);
+    if (logged == stored_.urls.end() || logged->second == listed) continue;
+    const Move move{
+        .from = {}, .to = logged->second, .seen = parts_.executor->Now() - kMoveHeldFor};
+    moves_.try_emplace(id, move).first->second.from = listed;
+  }
+}
+
+bool MemberLocator::HasLeader() const {
+  return node_ != nullptr && (node_->leading() || peers_->ConnectedSince(node_->role().leader));
+}
+
+peerpb::JoinRequest MemberLocator::OwnRequest() const {
+  peerpb::JoinRequest request;
+  request.set_locate(true);
+  request.set_id(identity_.member_id.value());
+  // Only --join limits these to the size of a request.
+  if (uses_join()) {
+    request.set_name(parts_.config->name);
+    request.set_token(parts_.config->initial_cluster_token);
+    for (const std::string& url : own_urls_) request.add_peer_urls(url);
+  }
+  MemberProcess& process = *request.mutable_process() = process_;
+  process.set_applied_index(parts_.storage->store->applied_index());
+  process.set_last_index(node_ == nullptr ? stored_.last_index
+                                          : node_->core().last_index().value());
+  process.set_has_leader(HasLeader());
+  return request;
+}
+
+// ---- The addresses of the other members. ----
+
+UrlsByMember MemberLocator::Listed() const {
+  if (node_ == nullptr) return stored_.urls;
+  return ListedUrls(node_->members().Known(), identity_, *parts_.storage, last_members_);
+}
+
+PeerUrls MemberLocator::MovedTo(raft::NodeId member, const PeerUrls& listed) const {
+  const auto move = moves_.find(member);
+  return move != moves_.end() && move->second.from == listed ? move->second.to : PeerUrls();
+}
+
+UrlsByMember MemberLocator::Urls() const {
+  UrlsByMember all = Listed();
+  if (!uses_join()) return all;
+  for (auto& [id, urls] : all) {
+    const PeerUrls moved = MovedTo(id, urls);
+    urls.insert(urls.begin(), moved.begin(), moved.end());
+  }
+  all[identity_.member_id] = own_urls_;
+  return all;
+}
+
+// An unlisted member has joined in a part of the log that this member does not have yet.
+bool MemberLocator::IsAccepted(raft::NodeId member, const PeerUrls& urls) const {
+  const UrlsByMember all = Urls();
+  const auto known = all.find(member);
+  return !uses_join() || known == all.end() || ShareAddress(known->second, urls);
+}
+
+// Old data that was left at a member's former address has not moved, and its log is behind.
+bool MemberLocator::MayBeFollowed(const MemberProcess& process) const {
+  return process.state() != MemberProcess::COPY && !process.renamed() &&
+         (process.moved() || process.last_index() >= parts_.storage->store->applied_index());
+}
+
+void MemberLocator::Accept(raft::NodeId member, const PeerUrls& urls) {
+  const UrlsByMember all = Listed();
+  const auto listed = all.find(member);
+  if (urls.empty() || listed == all.end() || ShareAddress(listed->second, urls)) return;
+  const Instant now = parts_.executor->Now();
+  const PeerUrls before = MovedTo(member, listed->second);
+  if (!before.empty() && before != urls && now - moves_[member].seen < kMoveHeldFor) return;
+  moves_[member] = {.from = listed->second, .to = urls, .seen = now};
+  if (node_ != nullptr && before != urls) events_.urls_changed();
+}
+
+std::string MemberLocator::ReasonToReject(raft::NodeId member, const PeerUrls& urls,
+                                          const PeerUrls& connected) {
+  if (!uses_join() || urls.empty() || SEEDED_BUG(kCopyActsAsMember)) return "";
+  if (!connected.empty() && !ShareAddress(connected, urls)) {
+    return fmt::format("member {} is already connected from {}, so {} may be a copy of it",
+                       HexId(member), connected.front(), urls.front());
+  }
+  if (IsAccepted(member, urls)) return "";
+  round_wanted_ = true;
+  return fmt::format(
+      "member {0} is not known at {1}; if it has moved and is not a copy, run conclavectl member "
+      "update {0} --peer-urls={1}",
+      HexId(member), fmt::join(urls, ","));
+}
+
+void MemberLocator::CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
+                                CallerCheck::Done done) {
+  const PeerUrls known = Urls()[member];
+  std::set<std::string> all(known.begin(), known.end());
+  all.insert(urls.begin(), urls.end());
+  caller_check_.Check(member, instance, all, std::move(done));
+}
+
+// ---- Responding. ----
+
+absl::StatusOr<std::string> MemberLocator::Answer(std::string_view bytes) {
+  peerpb::JoinRequest request;
+  if (!request.ParseFromString(std::string(bytes)) || !request.has_process()) {
+    return absl::FailedPreconditionError("it has the data of a member, and waits (see its log)");
+  }
+  peerpb::JoinResponse response;
+  response.mutable_cluster()->set_cluster_id(identity_.cluster_id);
+  response.set_member_id(identity_.member_id.value());
+  for (const std::string& url : own_urls_) response.add_peer_urls(url);
+  ConsiderCaller(request, response);
+  return response.SerializeAsString();
+}
+
+// A connection can outlive its process, so only a response proves that a duplicate runs.
+void MemberLocator::Locate(const peerpb::JoinRequest& request, peerpb::JoinResponse response,
+                           Located done) {
+  const raft::NodeId caller(request.id());
+  if (request.process().cluster_id() != identity_.cluster_id || !peers_->ConnectedSince(caller)) {
+    ConsiderCaller(request, response);
+    return done(response);
+  }
+  peerpb::JoinRequest probe;
+  probe.set_locate(true);
+  peers_->CallPeer(
+      caller, PeerMethod::kJoin, probe.SerializeAsString(), kDuplicateProbeTimeout,
+      [this, alive = alive_, request, response = std::move(response),
+       done = std::move(done)](const absl::StatusOr<std::string>& bytes) mutable {
+        if (!*alive) return;
+        peerpb::JoinResponse linked;
+        response.set_duplicate(bytes.ok() && linked.ParseFromString(*bytes) &&
+                               linked.process().instance() != request.process().instance());
+        ConsiderCaller(request, response);
+        done(response);
+      });
+}
+
+void MemberLocator::ConsiderCaller(const peerpb::JoinRequest& request,
+                                   peerpb::JoinResponse& response) {
+  *response.mutable_process() = OwnRequest().process();
+  const MemberProcess& caller = request.process();
+  if (caller.cluster_id() != identity_.cluster_id) return;
+  const raft::NodeId member(request.id());
+  const PeerUrls urls = ToPeerUrls(request.peer_urls());
+  if (request.through_join() && !response.duplicate() && MayBeFollowed(caller)) {
+    // --join does not list read replicas.
+    if (caller.explicit_url() || caller.replica()) Accept(member, urls);
+    response.set_address_accepted(IsAccepted(member, urls));
+    round_wanted_ |= !response.address_accepted();
+  }
+  const bool waits =
+      caller.state() == MemberProcess::WAITING || caller.state() == MemberProcess::COPY;
+  response.set_blocked(waits && !response.address_accepted() && !urls.empty());
+  if (response.blocked()) response.set_reason(ReasonToWait(request));
+}
+
+// ---- Asking. ----
+
+void MemberLocator::Tick() {
+  timer_ = parts_.executor->RunAt(parts_.executor->Now() + kLocatorTick, [this] { Tick(); });
+  ticks_ = HasLeader() ? 0 : ticks_ + 1;
+  if (process_.state() == MemberProcess::STARTING) {
+    may_start_ |= !process_.moved() && ticks_ >= kStartTicksMax;
+    return;
+  }
+  if (HasLeader() && (process_.moved() || !moves_.empty())) {
+    UrlsByMember listed = Listed();
+    if (ShareAddress(listed[identity_.member_id], own_urls_)) process_.set_moved(false);
+    std::erase_if(moves_, [&](const auto& move) { return move.second.from != listed[move.first]; });
+  }
+  const bool due =
+      round_wanted_ || ticks_ >= kFindTicks || process_.state() == MemberProcess::WAITING;
+  if (due && round_.pending == 0) StartRound();
+}
+
+void MemberLocator::StartRound() {
+  std::set<std::string> urls(join_urls_.begin(), join_urls_.end());
+  for (const auto& [id, listed] : Listed()) urls.insert(listed.begin(), listed.end());
+  round_ = {.pending = urls.size()};
+  round_wanted_ = false;
+  ticks_ = 0;
+  peerpb::JoinRequest request = OwnRequest();
+  for (const std::string& url : urls) {
+    const bool from_join = std::ranges::count(join_urls_, url) != 0;
+    request.set_through_join(from_join || identified_);
+    parts_.transport->Ask(url, request.SerializeAsString(),
+                          [this, alive = alive_, from_join](const auto& replies) {
+                            if (!*alive) return;
+                            for (const auto& reply : replies) OnReply(reply, from_join);
+                            if (--round_.pending == 0) FinishRound();
+                          });
+  }
+}
+
+void MemberLocator::OnReply(const JoinTransport::Reply& reply, bool from_join) {
+  peerpb::JoinResponse response;
+  if (!reply.response.ok() || !response.ParseFromString(*reply.response)) {
+    round_.join_incomplete |= from_join;
+    return;
+  }
+  const MemberProcess other = response.process();
+  if (response.cluster().cluster_id() != identity_.cluster_id) {
+    round_.other_cluster |= from_join && response.formed() && other.has_leader();
+    return;
+  }
+  if (process_.state() == MemberProcess::COPY) return;
+  const peerpb::JoinRequest own = OwnRequest();
+  if (ShowsDuplicate(own, response) && !SEEDED_BUG(kCopyActsAsMember)) return BecomeCopy();
+  if (response.member_id() == own.id()) return;
+  // Earlier releases accept a member at any address.
+  if (!response.has_process()) response.set_address_accepted(from_join || identified_);
+  const bool runs = other.state() == MemberProcess::RUNNING;
+  identified_ |= from_join && runs && !other.moved() && response.address_accepted();
+  if (uses_join()) LearnMoves(response, from_join);
+  if (runs && process_.state() == MemberProcess::STARTING && !process_.moved()) {
+    may_start_ = !uses_join() || !ShowsMovedAway(own, response);
+    if (!may_start_) process_.set_state(MemberProcess::WAITING);
+  }
+  round_.responses.push_back(std::move(response));
+}
+
+void MemberLocator::LearnMoves(const peerpb::JoinResponse& response, bool from_join) {
+  if (from_join && (!response.has_process() || MayBeFollowed(response.process()))) {
+    Accept(raft::NodeId(response.member_id()), ToPeerUrls(response.peer_urls()));
+  }
+  if (response.process().applied_index() <= OwnRequest().process().last_index()) return;
+  for (const etcdserverpb::Member& member : response.cluster().members()) {
+    Accept(raft::NodeId(member.id()), ToPeerUrls(member.peerurls()));
+  }
+}
+
+void MemberLocator::FinishRound() {
+  if (process_.state() == MemberProcess::COPY) return;
+  const auto& responses = round_.responses;
+  if (node_ != nullptr) {
+    const auto is_replica = [](const auto& response) { return response.process().replica(); };
+    if (process_.replica() && !HasLeader() && round_.other_cluster && !round_.join_incomplete &&
+        std::ranges::all_of(responses, is_replica)) {
+      events_.orphaned();
+    }
+    return;
+  }
+  const peerpb::JoinRequest own = OwnRequest();
+  removed_ |= !may_start_ && std::ranges::any_of(responses, &peerpb::JoinResponse::id_removed);
+  if (removed_) return;
+  may_start_ |= (process_.state() == MemberProcess::STARTING && !process_.moved()) ||
+                std::ranges::any_of(responses, std::bind_front(ConfirmsAddress, own)) ||
+                MayMove(own, stored_.configuration, responses);
+  if (!may_start_) process_.set_state(MemberProcess::WAITING);
+}
+
+// Without the mark, the copy could take the member's place while the original restarts.
+void MemberLocator::BecomeCopy() {
+  process_.set_state(MemberProcess::COPY);
+  may_start_ = false;
+  round_wanted_ = true;
+  const absl::Status status = SetDataMark(*parts_.storage->file_system, *parts_.config,
+                                          identity_.cluster_id, DataMark::kCopy);
+  if (!status.ok()) {
+    Fatal(fmt::format("{} (cannot record that: {})", Reason(), MessageOf(status)));
+  }
+  if (node_ != nullptr) events_.duplicated();
+}
+
+}  // namespace conclave::server

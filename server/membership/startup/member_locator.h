@@ -1,0 +1,135 @@
+// Keeps each member ID in one place. Before a member starts, the locator asks the other members
+// whether it is a copy or has moved (start_check.h). Later it finds the members that have moved,
+// and decides from which addresses a member may connect. The simulator runs it unchanged. On the
+// main event loop.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/executor.h"
+#include "server/bootstrap/data_dir.h"
+#include "server/config/config.h"
+#include "server/membership/join_transport.h"
+#include "server/membership/startup/caller_check.h"
+#include "server/membership/startup/stored_membership.h"
+#include "server/peer/peer_calls.h"
+#include "server/proto/peer.pb.h"
+#include "server/stages/node.h"
+
+namespace conclave::server {
+
+class MemberLocator {
+ public:
+  // All pointers must outlive the locator.
+  struct Parts {
+    const ServerConfig* config;
+    const DataDir* data_dir;
+    const MemberStorage* storage;
+    Executor* executor;
+    JoinTransport* transport;
+    uint64_t instance;  // must differ between any two starts
+  };
+  struct Events {
+    std::function<void()> urls_changed;  // Urls has a new result
+    std::function<void()> duplicated;    // this process is a copy, and must stop acting at once
+    std::function<void()> orphaned;      // another cluster has replaced that of this read replica
+  };
+  using Located = absl::AnyInvocable<void(const peerpb::JoinResponse& response)>;
+
+  // Starts the check. Blocks to read the data directory. No node may have taken the storage yet.
+  explicit MemberLocator(const Parts& parts);
+  ~MemberLocator();
+  MemberLocator(const MemberLocator&) = delete;
+  MemberLocator& operator=(const MemberLocator&) = delete;
+
+  JoinTransport* transport() const { return parts_.transport; }
+  // Returns the number that this process presents for CheckCaller, or 0 without --join.
+  uint64_t instance() const { return uses_join() ? parts_.instance : 0; }
+
+  // ---- Before the member starts. ----
+
+  bool may_start() const { return may_start_; }
+  // Returns true if the member may not start, and its cluster has removed it. The node can rejoin.
+  bool removed() const { return removed_; }
+  // Returns why the member may not start, or an empty string while the first round is in progress.
+  std::string Reason() const;
+  // Returns the response to PeerMethod::kJoin, or an error for a node without data.
+  absl::StatusOr<std::string> Answer(std::string_view bytes);
+  // Continues for the running member. Requires may_start(). The executor must run no more tasks
+  // once `node` or `peers` is destroyed.
+  void Attach(Node* node, PeerCalls* peers, Events events);
+
+  // ---- While it runs. ----
+
+  // Completes the response to a request with `locate`.
+  void Locate(const peerpb::JoinRequest& request, peerpb::JoinResponse response, Located done);
+  // Returns the URLs at which to dial each member, and those that this member announces.
+  UrlsByMember Urls() const;
+  // Returns why a member that announces `urls` may not connect, or else an empty string.
+  // `connected` has the URLs of its open connection, if any.
+  std::string ReasonToReject(raft::NodeId member, const PeerUrls& urls, const PeerUrls& connected);
+  // Dials back a member that announces `urls`. See CallerCheck.
+  void CheckCaller(raft::NodeId member, uint64_t instance, const PeerUrls& urls,
+                   CallerCheck::Done done);
+
+ private:
+  // An accepted address that is not in the member list yet.
+  struct Move {
+    PeerUrls from;  // the move is void once the member list no longer has these
+    PeerUrls to;
+    Instant seen;
+  };
+  struct Round {
+    size_t pending = 0;
+    std::vector<peerpb::JoinResponse> responses = {};  // of this cluster's other members
+    bool join_incomplete = false;                      // an address of --join did not respond
+    bool other_cluster = false;  // one that has a leader responded at an address of --join
+  };
+
+  bool uses_join() const { return !join_urls_.empty(); }
+  bool HasLeader() const;
+  UrlsByMember Listed() const;
+  // Returns the accepted new URLs of a member that is listed at `listed`, if it has any.
+  PeerUrls MovedTo(raft::NodeId member, const PeerUrls& listed) const;
+  bool IsAccepted(raft::NodeId member, const PeerUrls& urls) const;
+  bool MayBeFollowed(const peerpb::MemberProcess& process) const;
+  void Accept(raft::NodeId member, const PeerUrls& urls);
+  void ConsiderCaller(const peerpb::JoinRequest& request, peerpb::JoinResponse& response);
+  peerpb::JoinRequest OwnRequest() const;
+
+  void Tick();
+  void StartRound();
+  void OnReply(const JoinTransport::Reply& reply, bool from_join);
+  void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
+  void FinishRound();
+  void BecomeCopy();
+
+  const Parts parts_;
+  const Identity& identity_;
+  const PeerUrls own_urls_;
+  const PeerUrls join_urls_;
+  const std::vector<InitialMember> last_members_;
+  const StoredMembership stored_;
+  peerpb::MemberProcess process_;
+  bool may_start_ = false;
+  bool removed_ = false;
+  bool identified_ = false;  // --join has led to a voter that accepts this member's address
+  std::map<raft::NodeId, Move> moves_;
+  CallerCheck caller_check_{parts_.transport};
+  Round round_;
+  bool round_wanted_ = false;
+  int ticks_ = 0;  // since the last round began
+  Node* node_ = nullptr;
+  PeerCalls* peers_ = nullptr;
+  Events events_;
+  TimerId timer_ = 0;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::server
