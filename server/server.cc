@@ -25,6 +25,7 @@
 #include "server/security.h"
 #include "server/server_options.h"
 #include "server/stages/burst.h"
+#include "server/stages/etcd_errors.h"
 #include "server/tls_vitals.h"
 #include "server/zookeeper/service.h"
 
@@ -169,6 +170,7 @@ absl::Status Server::StartPeers(uint64_t seed) {
   };
   options.seed = seed;
   options.security = security_->peers();
+  options.errors = EtcdErrors();
   options.handshakes_max = descriptors_.peer_guests_max;
   options.reuse_port = config_.socket_reuse_port;
   options.from_ip = OwnPeerIp(config_);

@@ -1,7 +1,7 @@
 conclave_library(conclave_peer
   SOURCES
     call_table.cc frame.cc guest_call.cc handshake.cc peer_link.cc peer_network.cc peer_session.cc peer_stream.cc
-  DEPS conclave_base conclave_kv_common conclave_net conclave_raft_transport absl::any_invocable absl::status absl::statusor
+  DEPS conclave_base conclave_net conclave_raft_transport absl::any_invocable absl::status absl::statusor
     fmt::fmt)
 # The unit tests of the pieces, and the network over loopback.
 conclave_test(conclave_peer_test

@@ -3,8 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/errors.h"
-
 namespace conclave::server {
 
 CallTable::~CallTable() {
@@ -13,8 +11,8 @@ CallTable::~CallTable() {
 
 uint64_t CallTable::Add(raft::NodeId peer, Duration timeout, PeerCalls::Answer answer) {
   const uint64_t call = ++last_call_;
-  const TimerId timer = lane_->RunAt(lane_->Now() + timeout,
-                                     [this, peer, call] { Finish(peer, call, kv::ErrTimeout()); });
+  const TimerId timer =
+      lane_->RunAt(lane_->Now() + timeout, [this, peer, call] { Finish(peer, call, timeout_); });
   pending_.emplace(call, Pending{peer, timer, std::move(answer)});
   return call;
 }

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -18,14 +19,14 @@ namespace conclave::server {
 
 class CallTable {
  public:
-  explicit CallTable(Executor* lane) : lane_(lane) {}
+  CallTable(Executor* lane, absl::Status timeout) : lane_(lane), timeout_(std::move(timeout)) {}
   // The calls that wait are forgotten; their answers do not run.
   ~CallTable();
   CallTable(const CallTable&) = delete;
   CallTable& operator=(const CallTable&) = delete;
 
   // Returns the call's number, unique within this run of the process. After `timeout` it ends with
-  // ErrTimeout.
+  // the constructor's error.
   uint64_t Add(raft::NodeId peer, Duration timeout, PeerCalls::Answer answer);
   // Ends the call; nothing if it has ended already or was asked of somebody else.
   void Finish(raft::NodeId peer, uint64_t call, absl::StatusOr<std::string> answer);
@@ -42,6 +43,7 @@ class CallTable {
   };
 
   Executor* const lane_;
+  const absl::Status timeout_;
   std::map<uint64_t, Pending> pending_;
   uint64_t last_call_ = 0;
 };

@@ -7,7 +7,6 @@
 #include "base/manual_executor.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/errors.h"
 
 namespace conclave::server {
 namespace {
@@ -26,9 +25,9 @@ class CallTableTest : public ::testing::Test {
     });
   }
 
-  const std::string timeout_text_{kv::ErrTimeout().message()};
+  const std::string timeout_text_{"timed out"};
   ManualExecutor lane_;
-  CallTable table_{&lane_};
+  CallTable table_{&lane_, absl::DeadlineExceededError("timed out")};
   std::vector<std::string> ended_;
 };
 
@@ -36,7 +35,7 @@ TEST_F(CallTableTest, EachCallEndsOnce) {
   const uint64_t call = Add(kA, "one");
   table_.Finish(kA, call, std::string("yes"));
   table_.Finish(kA, call, std::string("again"));
-  table_.FailAll(kA, kv::ErrNoLeader());
+  table_.FailAll(kA, absl::UnavailableError("connection lost"));
   lane_.Advance(Seconds(5));
   EXPECT_THAT(ended_, ::testing::ElementsAre("one:yes"));
   EXPECT_EQ(table_.size(), 0u);

@@ -46,8 +46,8 @@ class PeerCalls {
   // Since when questions can be sent to `peer` without a break; nothing if they cannot now.
   virtual std::optional<Instant> ConnectedSince(raft::NodeId peer) const = 0;
 
-  // `answer` runs once: with the peer's answer, with ErrTimeout (errors table) after `timeout`, or
-  // with ErrNoLeader if the connection is not there or breaks. The request may have been carried
+  // `answer` runs once: with the peer's answer, with ErrorValues::timeout after `timeout`, or with
+  // peer_unreachable if the connection is not there or breaks. The request may have been carried
   // out in all cases.
   virtual void CallPeer(raft::NodeId peer, PeerMethod method, std::string request, Duration timeout,
                         Answer answer) = 0;

@@ -10,7 +10,6 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "kvstore/errors.h"
 #include "server/peer/handshake.h"
 
 namespace conclave::server {
@@ -40,7 +39,7 @@ PeerNetwork::PeerNetwork(EventLoop* loop, Executor* background, PeerNetworkOptio
       options_(std::move(options)),
       context_{.loop = loop, .background = background, .options = &options_},
       random_(options_.seed),
-      calls_(loop) {}
+      calls_(loop, options_.errors.timeout) {}
 
 PeerNetwork::~PeerNetwork() {
   *alive_ = false;
@@ -133,11 +132,11 @@ void PeerNetwork::CallPeer(raft::NodeId peer, PeerMethod method, std::string req
                            Duration timeout, Answer answer) {
   const auto found = peers_.find(peer);
   if (found == peers_.end() || !found->second.link->open()) {
-    FailSoon(std::move(answer), kv::ErrNoLeader());
+    FailSoon(std::move(answer), options_.errors.peer_unreachable);
   } else if (request.size() > options_.message_bytes_max) {
-    FailSoon(std::move(answer), kv::ErrRequestTooLarge());
+    FailSoon(std::move(answer), options_.errors.request_too_large);
   } else if (calls_.size() >= options_.calls_pending_max || !found->second.link->HasRoom()) {
-    FailSoon(std::move(answer), kv::ErrTooManyRequests());
+    FailSoon(std::move(answer), options_.errors.too_many_requests);
   } else {
     const uint64_t call = calls_.Add(peer, timeout, std::move(answer));
     found->second.link->SendCall({.call = call, .method = method, .request = request});
@@ -149,9 +148,9 @@ absl::StatusOr<std::string> PeerNetwork::CallPeerAndWait(raft::NodeId peer, Peer
                                                          Duration timeout) {
   constexpr Duration kPollPause = std::chrono::microseconds(200);
   const auto found = peers_.find(peer);
-  if (found == peers_.end() || !found->second.link->open()) return kv::ErrNoLeader();
+  if (found == peers_.end() || !found->second.link->open()) return options_.errors.peer_unreachable;
   PeerLink& link = *found->second.link;
-  if (awaited_call_ != 0) return kv::ErrTooManyRequests();
+  if (awaited_call_ != 0) return options_.errors.too_many_requests;
   std::optional<absl::StatusOr<std::string>> result;
   awaited_method_ = method;
   awaited_call_ = calls_.Add(peer, timeout, [&result](absl::StatusOr<std::string> answer) {
@@ -166,7 +165,7 @@ absl::StatusOr<std::string> PeerNetwork::CallPeerAndWait(raft::NodeId peer, Peer
   }
   std::ranges::copy(callers_input, loop_->read_buffer());
   calls_.Finish(peer, std::exchange(awaited_call_, 0),
-                link.open() ? kv::ErrTimeout() : kv::ErrNoLeader());
+                link.open() ? options_.errors.timeout : options_.errors.peer_unreachable);
   return *std::move(result);
 }
 
@@ -261,7 +260,7 @@ void PeerNetwork::RemovePeer(raft::NodeId id) {
   found->second.link->Stop();
   // Destroyed later, as the link may be what is calling.
   loop_->Post([this, alive = alive_, id, link = std::move(found->second.link)] {
-    if (*alive) calls_.FailAll(id, kv::ErrNoLeader());
+    if (*alive) calls_.FailAll(id, options_.errors.peer_unreachable);
   });
   peers_.erase(found);
 }
@@ -469,7 +468,7 @@ void PeerNetwork::TellUnreachable() {
   for (raft::NodeId peer : unreachable) {
     if (receiver_.unreachable) receiver_.unreachable(peer);
   }
-  for (raft::NodeId peer : calls_lost) calls_.FailAll(peer, kv::ErrNoLeader());
+  for (raft::NodeId peer : calls_lost) calls_.FailAll(peer, options_.errors.peer_unreachable);
 }
 
 void PeerNetwork::LogRefusal(const std::string& line) {

@@ -69,8 +69,8 @@ class PeerNetwork : public raft::Transport,
   void Send(std::vector<raft::Message> messages) override;
   void Refuse(raft::NodeId peer, std::string_view why) override;
 
-  // PeerCalls. ErrTooManyRequests if too many calls wait, ErrRequestTooLarge if the request does
-  // not fit a frame.
+  // PeerCalls. Of ErrorValues, too_many_requests if too many calls wait, and request_too_large if
+  // the request does not fit a frame.
   void SetHandler(PeerMethod method, Handler handler) override;
   std::optional<Instant> ConnectedSince(raft::NodeId peer) const override;
   void CallPeer(raft::NodeId peer, PeerMethod method, std::string request, Duration timeout,

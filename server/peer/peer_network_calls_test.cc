@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/errors.h"
 #include "server/peer/peer_network.h"
 #include "server/peer/peer_test_members.h"
 
@@ -26,7 +25,7 @@ class PeerCallsTest : public PeerNetworkTest {
             if (request == "hold") {
               held_.push_back(std::move(answer));
             } else if (request == "fail") {
-              answer(kv::ErrLeaseNotFound());
+              answer(absl::NotFoundError("no such lease"));
             } else {
               answer(std::string(request) + "/" + std::to_string(static_cast<int>(method)));
             }
@@ -61,7 +60,7 @@ TEST_F(PeerCallsTest, AWaitingMemberHandlesCallsOfTheSameMethodAndDefersOthers) 
                         [this](Result result) { results_.push_back(std::move(result)); });
   // The members share one loop, so neither runs while the other waits.
   EXPECT_EQ(b_->network->CallPeerAndWait(kA, PeerMethod::kValues, "", Milliseconds(1)).status(),
-            kv::ErrTimeout());
+            raft::ErrorValues().timeout);
   for (int i = 0; i < 60'000 && handled.empty(); ++i) {
     a_->network->CallPeerAndWait(kB, PeerMethod::kValues, "", Milliseconds(1)).IgnoreError();
   }
@@ -81,7 +80,7 @@ TEST_F(PeerCallsTest, AnswerComesBackWithTheMethodKnown) {
 TEST_F(PeerCallsTest, ErrorReachesTheCallerUnchanged) {
   Call("fail");
   RunUntilResults(1);
-  EXPECT_EQ(results_[0].status(), kv::ErrLeaseNotFound());
+  EXPECT_EQ(results_[0].status(), absl::NotFoundError("no such lease"));
 }
 
 TEST_F(PeerCallsTest, LaterAnswersMayOvertake) {
@@ -97,7 +96,7 @@ TEST_F(PeerCallsTest, LaterAnswersMayOvertake) {
 TEST_F(PeerCallsTest, TimeoutEndsTheCallAndALateAnswerIsIgnored) {
   Call("hold", Milliseconds(50));
   RunUntilResults(1);
-  EXPECT_EQ(results_[0].status(), kv::ErrTimeout());
+  EXPECT_EQ(results_[0].status(), raft::ErrorValues().timeout);
   held_.at(0)(std::string("late"));
   RunFor(Milliseconds(50));
   EXPECT_EQ(results_.size(), 1u);
@@ -109,8 +108,8 @@ TEST_F(PeerCallsTest, LostConnectionFailsTheCallsThatWait) {
   RunUntil([&] { return held_.size() == 2; });
   b_.reset();
   RunUntilResults(2);
-  EXPECT_EQ(results_[0].status(), kv::ErrNoLeader());
-  EXPECT_EQ(results_[1].status(), kv::ErrNoLeader());
+  EXPECT_EQ(results_[0].status(), raft::ErrorValues().peer_unreachable);
+  EXPECT_EQ(results_[1].status(), raft::ErrorValues().peer_unreachable);
   held_.at(0)(std::string("nobody is there"));  // after its network: nothing
 }
 
@@ -119,7 +118,7 @@ TEST_F(PeerCallsTest, RemovedPeerFailsTheCallsThatWait) {
   RunUntil([&] { return held_.size() == 1; });
   a_->network->RemovePeer(kB);
   RunUntilResults(1);
-  EXPECT_EQ(results_[0].status(), kv::ErrNoLeader());
+  EXPECT_EQ(results_[0].status(), raft::ErrorValues().peer_unreachable);
 }
 
 TEST_F(PeerCallsTest, WithoutConnectionItFailsSoonButNotWithinTheCall) {
@@ -128,7 +127,7 @@ TEST_F(PeerCallsTest, WithoutConnectionItFailsSoonButNotWithinTheCall) {
     Call("q", Seconds(5), nobody);
     EXPECT_TRUE(results_.empty());
     RunUntilResults(1);
-    EXPECT_EQ(results_[0].status(), kv::ErrNoLeader());
+    EXPECT_EQ(results_[0].status(), raft::ErrorValues().peer_unreachable);
   }
 }
 
@@ -154,7 +153,7 @@ TEST_F(PeerCallsTest, HandlerMayRemoveTheCallerBeforeItAnswers) {
                           });
   Call("q");
   RunUntilResults(1);
-  EXPECT_EQ(results_[0].status(), kv::ErrNoLeader());
+  EXPECT_EQ(results_[0].status(), raft::ErrorValues().peer_unreachable);
 }
 
 TEST_F(PeerCallsTest, AnswerMayCallAgain) {
@@ -177,7 +176,7 @@ TEST_F(PeerCallsTest, WaitingCallsAreLimitedInNumber) {
                          [this](Result result) { results_.push_back(std::move(result)); });
   }
   RunUntilResults(1);
-  EXPECT_EQ(results_[0].status(), kv::ErrTooManyRequests());
+  EXPECT_EQ(results_[0].status(), raft::ErrorValues().too_many_requests);
 }
 
 TEST_F(PeerCallsTest, OversizeIsAnErrorOnEitherWay) {
@@ -195,7 +194,7 @@ TEST_F(PeerCallsTest, OversizeIsAnErrorOnEitherWay) {
   c->network->CallPeer(kA, PeerMethod::kLeaseKeepAlive, std::string(1001, 'x'), Seconds(5),
                        [this](Result result) { results_.push_back(std::move(result)); });
   RunUntilResults(2);
-  EXPECT_EQ(results_[1].status(), kv::ErrRequestTooLarge());
+  EXPECT_EQ(results_[1].status(), raft::ErrorValues().request_too_large);
 }
 
 }  // namespace

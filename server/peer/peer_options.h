@@ -15,6 +15,7 @@
 #include "base/net/transport_security.h"
 #include "base/time.h"
 #include "base/types.h"
+#include "raft/transport/error_values.h"
 #include "server/peer/handshake.h"
 
 namespace conclave::server {
@@ -36,6 +37,7 @@ struct PeerNetworkOptions {
   uint64_t seed = 0;                     // of the pauses between attempts to connect
   // For https URLs, listened on and dialled; nullptr refuses them. Must outlive the network.
   TransportSecurity* security = nullptr;
+  raft::ErrorValues errors;  // of calls
 
   Duration election_timeout = Seconds(1);  // a peer silent for this long is taken for dead
   Duration connect_timeout = Seconds(1);

@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "base/probe.h"
-#include "kvstore/errors.h"
 
 namespace conclave::server {
 
 void LeadershipTransfer::MoveTo(raft::NodeId target, Done done) {
-  if (!leading()) return done(kv::ErrNotLeader());
+  if (!leading()) return done(parts_.errors->not_leader);
   const auto& voters = parts_.core->configuration().voters;
-  if (std::ranges::find(voters, target) == voters.end()) return done(kv::ErrBadLeaderTransferee());
+  if (std::ranges::find(voters, target) == voters.end()) return done(parts_.errors->bad_transferee);
   if (target == parts_.member) return done(absl::OkStatus());
   Start(target, parts_.request_timeout, std::move(done));
 }
@@ -32,12 +31,12 @@ void LeadershipTransfer::Poll(Instant deadline, raft::NodeId target, raft::Term 
   const raft::RoleChange& role = *parts_.role;
   if (role.leader != raft::kNoNode && role.term > term) {
     if (role.leader != target) SIM_REACHED("stages.transfer.another_leads");
-    return done(role.leader == target ? absl::OkStatus() : kv::ErrTimeoutLeaderTransfer());
+    return done(role.leader == target ? absl::OkStatus() : parts_.errors->transfer_timeout);
   }
   const Instant now = parts_.executor->Now();
   if (now >= deadline) {
     SIM_REACHED("stages.transfer.timed_out");
-    return done(kv::ErrTimeoutLeaderTransfer());
+    return done(parts_.errors->transfer_timeout);
   }
   parts_.executor->RunAt(now + Milliseconds(5), [this, alive = alive_, deadline, target, term,
                                                  done = std::move(done)]() mutable {

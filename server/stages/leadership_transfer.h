@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "base/executor.h"
 #include "raft/core/core.h"
+#include "raft/transport/error_values.h"
 #include "server/stages/raft_stage.h"
 
 namespace conclave::server {
@@ -24,6 +25,7 @@ class LeadershipTransfer {
     const raft::Core* core;
     const raft::RoleChange* role;  // the node's current role
     RaftStage* raft_stage;
+    const raft::ErrorValues* errors;
   };
 
   explicit LeadershipTransfer(const Parts& parts) : parts_(parts) {}
@@ -32,7 +34,7 @@ class LeadershipTransfer {
   LeadershipTransfer& operator=(const LeadershipTransfer&) = delete;
 
   // Transfers leadership to `target`, and calls `done` when this member sees a new leader. Fails
-  // with ErrNotLeader, ErrBadLeaderTransferee, or ErrTimeoutLeaderTransfer if `target` did not win.
+  // with not_leader, bad_transferee, or transfer_timeout if `target` did not win.
   void MoveTo(raft::NodeId target, Done done);
   // Transfers leadership to the best voter, if this member leads a cluster with other voters. Calls
   // `done` when there is a new leader, or after one election timeout.

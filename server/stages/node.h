@@ -23,6 +23,7 @@
 #include "server/stages/auto_compactor.h"
 #include "server/stages/backlog.h"
 #include "server/stages/catch_up.h"
+#include "server/stages/etcd_errors.h"
 #include "server/stages/executors.h"
 #include "server/stages/fenced_transport.h"
 #include "server/stages/flow_control.h"
@@ -154,6 +155,7 @@ class Node : private RaftStageOwner {
   raft::RoleChange RoleToAct() const;
 
   const NodeOptions options_;
+  const raft::ErrorValues errors_ = EtcdErrors();
   Executor* const lane_;
   Clock* const clock_;
   MemberStorage* const storage_;

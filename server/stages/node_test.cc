@@ -13,6 +13,7 @@
 #include "kvstore/errors.h"
 #include "kvstore/proto/roster.pb.h"
 #include "raft/core/configuration.h"
+#include "server/stages/etcd_errors.h"
 #include "server/stages/test_cluster.h"
 
 namespace conclave::server {
@@ -94,7 +95,7 @@ TEST(NodeTest, ReadsAreAnsweredAfterACleanRestartWithoutWrites) {
 
 TEST(NodeTest, ReadThatHasItsIndexButNeverGetsThatFarTimesOut) {
   ManualExecutor lane;
-  ReadGate gate({.timeout = Seconds(7)}, &lane, [] {});
+  ReadGate gate({.timeout = Seconds(7), .errors = EtcdErrors()}, &lane, [] {});
   gate.OnRoleChange(
       {.role = raft::RoleName::kFollower, .term = raft::Term(1), .leader = raft::NodeId(2)});
   Answer answer = Pending();

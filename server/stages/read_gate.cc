@@ -6,7 +6,6 @@
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
-#include "kvstore/errors.h"
 
 namespace conclave::server {
 
@@ -24,7 +23,7 @@ ReadGate::~ReadGate() {
 
 void ReadGate::Add(Done done, bool awaits_apply) {
   if (count_ >= options_.reads_max) {
-    done(kv::ErrTooManyRequests());
+    done(options_.errors.too_many_requests);
     return;
   }
   if (!refusal_.ok()) return done(refusal_);
@@ -137,7 +136,7 @@ void ReadGate::Tick() {
   for (auto& [index, batch] : ready_) TakeLate(batch.waiters, now, late);
   if (!late.empty()) SIM_REACHED("stages.read.timed_out");
   count_ -= late.size();
-  for (Waiter& waiter : late) waiter.done(kv::ErrTimeout());
+  for (Waiter& waiter : late) waiter.done(options_.errors.timeout);
   if (!waiting_.empty() && leader_known_) wake_raft_();
 }
 

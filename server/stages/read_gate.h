@@ -14,17 +14,19 @@
 #include "absl/status/status.h"
 #include "base/executor.h"
 #include "raft/core/core.h"
+#include "raft/transport/error_values.h"
 
 namespace conclave::server {
 
 struct ReadGateOptions {
-  Duration timeout = Seconds(7);  // then ErrTimeout
+  Duration timeout = Seconds(7);  // then errors.timeout
   Duration retry_after = Milliseconds(500);
   raft::LogIndex applied = {};  // what the state machine holds from the start
   // First read id of this run. Those of all runs must differ, so that a late answer to an earlier
   // run is not taken for one to this: a random number.
   uint64_t first_read_id = 1;
   size_t reads_max = 1 << 20;  // beyond it: too many requests
+  raft::ErrorValues errors = {};
 };
 
 class ReadGate {

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/manual_executor.h"
-#include "kvstore/errors.h"
 
 namespace conclave::server {
 namespace {
@@ -97,12 +96,12 @@ TEST_F(ReadGateTest, TimesOut) {
   lane_.Advance(Milliseconds(6900));
   EXPECT_TRUE(answers_.empty());
   lane_.Advance(Milliseconds(200));
-  EXPECT_EQ(answers_, std::vector<absl::Status>{kv::ErrTimeout()});
+  EXPECT_EQ(answers_, std::vector<absl::Status>{raft::ErrorValues().timeout});
 }
 
 TEST_F(ReadGateTest, BoundsTheReadsThatWait) {
   for (int i = 0; i < 5; ++i) Read();
-  EXPECT_EQ(answers_, std::vector<absl::Status>{kv::ErrTooManyRequests()});
+  EXPECT_EQ(answers_, std::vector<absl::Status>{raft::ErrorValues().too_many_requests});
 }
 
 }  // namespace
