@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
 #include "kvstore/command.h"
+#include "kvstore/command_check.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/core/core.h"
 #include "raft/transport/codec.h"
@@ -121,7 +122,7 @@ void Run(std::string_view input) {
   absl::StatusOr<Message> message = raft::DecodeMessage(Bytes::Copy(input));
   if (!message.ok()) return;
   MustLast(*message);
-  if (!server::CheckPayloads(*message).ok()) return;
+  if (!server::CheckPayloads(*message, kv::CheckCommand).ok()) return;
   // The connection has seen to that.
   message->from = kPeer;
   message->to = kSelf;

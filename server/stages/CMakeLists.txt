@@ -8,6 +8,7 @@ conclave_library(conclave_stages
     apply_stage.cc auto_compactor.cc backlog.cc burst.cc catch_up.cc chain_ring.cc chain_round.cc disk_reads.cc fenced_transport.cc flow_control.cc integrity_stage.cc
     leadership_transfer.cc lease_stage.cc log_keeper.cc log_watchdog.cc long_reads.cc member_list.cc member_storage.cc node.cc proposer.cc raft_stage.cc
     read_gate.cc read_lanes.cc recovery.cc snapshot_fetcher.cc snapshot_source.cc space_watch.cc state_rebuild.cc unapplied_members.cc
+    command_proposer.cc log_recovery.cc replica.cc store_machine.cc unapplied_revokes.cc
   APART delete_size.cc pressure_compactor.cc store_space.cc
   APART etcd_errors.cc peer_values.cc repair_stage.cc
   DEPS conclave_kvstore conclave_peer_protos conclave_raft_core conclave_raft_wal conclave_stages_wire fmt::fmt)

@@ -32,7 +32,7 @@ constexpr size_t kSliceEntriesMax = 512;
 }  // namespace
 
 ApplyStage::ApplyStage(const ApplyStageOptions& options, Executor* lane, const Clock* clock,
-                       kv::Store* store, DiskReads* disk_reads, Proposer* proposer,
+                       kv::Store* store, DiskReads* disk_reads, CommandProposer* proposer,
                        Observer observer)
     : options_(options),
       lane_(lane),

@@ -16,8 +16,8 @@
 #include "base/executor.h"
 #include "kvstore/store.h"
 #include "raft/core/entry.h"
+#include "server/stages/command_proposer.h"
 #include "server/stages/disk_reads.h"
-#include "server/stages/proposer.h"
 
 namespace conclave::server {
 
@@ -42,7 +42,7 @@ class ApplyStage {
 
   // Nothing is owned.
   ApplyStage(const ApplyStageOptions& options, Executor* lane, const Clock* clock, kv::Store* store,
-             DiskReads* disk_reads, Proposer* proposer, Observer observer);
+             DiskReads* disk_reads, CommandProposer* proposer, Observer observer);
   ~ApplyStage();
   ApplyStage(const ApplyStage&) = delete;
   ApplyStage& operator=(const ApplyStage&) = delete;
@@ -132,7 +132,7 @@ class ApplyStage {
   const Clock* const clock_;  // the lane's stands still within a turn
   kv::Store* const store_;
   DiskReads* const disk_reads_;
-  Proposer* const proposer_;
+  CommandProposer* const proposer_;
   Observer observer_;
 
   uint64_t slow_total_ = 0;

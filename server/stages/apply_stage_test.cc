@@ -18,6 +18,7 @@
 #include "kvstore/errors.h"
 #include "kvstore/mvcc/keys.h"
 #include "raft/core/configuration.h"
+#include "server/stages/etcd_errors.h"
 
 namespace conclave::server {
 namespace {
@@ -73,13 +74,13 @@ class SlowEngine : public kv::MemoryEngine {
 
 class ApplyStageTest : public ::testing::Test {
  protected:
-  ApplyStageTest() { proposer_.OnRoleChange({raft::RoleName::kLeader, raft::Term(3), kSelf}); }
+  ApplyStageTest() { queue_.OnRoleChange({raft::RoleName::kLeader, raft::Term(3), kSelf}); }
 
   // The command as this member's proposer hands it to raft, and waits for.
   Bytes Propose(kv::CommandKind kind, const std::string& request) {
     proposer_.Propose(kind, request,
                       [this](kv::ApplyResult result) { answers_.push_back(std::move(result)); });
-    return proposer_.TakeProposals(raft::Term(3), /*leading=*/true).at(0).payload;
+    return queue_.TakeProposals(raft::Term(3), /*leading=*/true).at(0).payload;
   }
   static std::string AddMember(uint64_t id) {
     etcdserverpb::Member member;
@@ -113,7 +114,8 @@ class ApplyStageTest : public ::testing::Test {
   SlowEngine engine_;
   std::shared_ptr<kv::Engine> shared_engine_{&engine_, [](kv::Engine*) {}};
   std::unique_ptr<kv::Store> store_ = *kv::Store::Open(&engine_, {}, {});
-  Proposer proposer_{{.member = kSelf}, &lane_, [] {}};
+  Proposer queue_{{.member = kSelf, .errors = EtcdErrors()}, &lane_, [] {}};
+  CommandProposer proposer_{&queue_};
   std::vector<raft::LogIndex> entries_;
   std::vector<raft::LogIndex> applied_;
   int removed_ = 0;
@@ -330,7 +332,7 @@ TEST_F(ApplyStageTest, AChangeOfMembershipIsAnsweredLikeAnyCommand) {
   ASSERT_TRUE(answers_[0].status.ok());
   EXPECT_EQ(std::get<etcdserverpb::MemberAddResponse>(answers_[0].response).member().id(), 9u);
   EXPECT_THAT(store_->Members(), SizeIs(1));
-  EXPECT_EQ(proposer_.pending(), 0u);
+  EXPECT_EQ(queue_.pending(), 0u);
 }
 
 TEST_F(ApplyStageTest, AChangeThatNobodyHereWaitsForIsAppliedToo) {

@@ -30,7 +30,7 @@ Duration BetweenTicks(const AutoCompactorOptions& options) {
 }  // namespace
 
 AutoCompactor::AutoCompactor(const AutoCompactorOptions& options, Executor* lane,
-                             const kv::History* history, Proposer* proposer)
+                             const kv::History* history, CommandProposer* proposer)
     : options_(options),
       between_compactions_(BetweenCompactions(options)),
       between_ticks_(BetweenTicks(options)),

@@ -10,7 +10,7 @@
 #include "base/executor.h"
 #include "kvstore/mvcc/history.h"
 #include "raft/core/core.h"
-#include "server/stages/proposer.h"
+#include "server/stages/command_proposer.h"
 
 namespace conclave::server {
 
@@ -27,7 +27,7 @@ struct AutoCompactorOptions {
 class AutoCompactor {
  public:
   AutoCompactor(const AutoCompactorOptions& options, Executor* lane, const kv::History* history,
-                Proposer* proposer);
+                CommandProposer* proposer);
   ~AutoCompactor();
   AutoCompactor(const AutoCompactor&) = delete;
   AutoCompactor& operator=(const AutoCompactor&) = delete;
@@ -53,7 +53,7 @@ class AutoCompactor {
   const Duration between_ticks_;
   Executor* const lane_;
   const kv::History* const history_;
-  Proposer* const proposer_;
+  CommandProposer* const proposer_;
 
   std::deque<Sample> samples_;  // ascending; the first is the newest that is at least a period old,
                                 // once there is one

@@ -10,6 +10,7 @@
 #include "base/manual_executor.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "server/stages/etcd_errors.h"
 
 namespace conclave::server {
 namespace {
@@ -49,7 +50,7 @@ class AutoCompactorTest : public ::testing::Test {
 
   void Change(RoleName role, uint64_t term, NodeId leader) {
     const raft::RoleChange change{.role = role, .term = Term(term), .leader = leader};
-    proposer_.OnRoleChange(change);
+    queue_.OnRoleChange(change);
     compactor_->OnRoleChange(change);
     term_ = Term(term);
     leading_ = role == RoleName::kLeader;
@@ -60,7 +61,7 @@ class AutoCompactorTest : public ::testing::Test {
   // The revisions that are proposed for compaction now; each is answered with `answer`.
   std::vector<int64_t> Compacted(const absl::Status& answer = absl::OkStatus()) {
     std::vector<int64_t> revisions;
-    for (const raft::Proposal& proposal : proposer_.TakeProposals(term_, leading_)) {
+    for (const raft::Proposal& proposal : queue_.TakeProposals(term_, leading_)) {
       const auto command = kv::DecodeCommand(proposal.payload.view());
       EXPECT_EQ(command->header.kind, kv::CommandKind::kCompact);
       etcdserverpb::CompactionRequest request;
@@ -86,7 +87,8 @@ class AutoCompactorTest : public ::testing::Test {
 
   ManualExecutor lane_;
   FakeHistory history_;
-  Proposer proposer_{{.member = kSelf}, &lane_, [] {}};
+  Proposer queue_{{.member = kSelf, .errors = EtcdErrors()}, &lane_, [] {}};
+  CommandProposer proposer_{&queue_};
   std::unique_ptr<AutoCompactor> compactor_;
   Term term_{0};
   bool leading_ = false;
@@ -148,7 +150,7 @@ TEST_F(AutoCompactorTest, OnlyTheLeaderDecidesAndANewOneKnowsThePast) {
   Start({.period = 20 * kMinute});
   Follow(1);
   EXPECT_THAT(Write(kHour), IsEmpty());
-  EXPECT_EQ(proposer_.pending(), 0u);
+  EXPECT_EQ(queue_.pending(), 0u);
   Lead(2);
   lane_.Advance(2 * kMinute);
   EXPECT_THAT(Compacted(), ElementsAre(411));  // what it saw 20 minutes before minute 62
@@ -159,10 +161,10 @@ TEST_F(AutoCompactorTest, ADecisionIsNeverPassedOnToTheNextLeader) {
   Lead(1);
   history_.revision_ = 50;
   lane_.Advance(5 * kMinute);
-  ASSERT_EQ(proposer_.pending(), 1u);
+  ASSERT_EQ(queue_.pending(), 1u);
   Follow(2);
   EXPECT_THAT(Compacted(), IsEmpty());
-  EXPECT_EQ(proposer_.pending(), 0u);
+  EXPECT_EQ(queue_.pending(), 0u);
 }
 
 TEST_F(AutoCompactorTest, AFailureIsTriedAgainAtTheNextSample) {

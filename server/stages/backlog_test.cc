@@ -1,4 +1,4 @@
-// The backlog follows appends, truncations, resets and applies.
+// The backlog and the unapplied revokes follow appends, truncations, resets and applies.
 #include "server/stages/backlog.h"
 
 #include <gtest/gtest.h>
@@ -9,6 +9,7 @@
 
 #include "kvstore/command.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "server/stages/unapplied_revokes.h"
 
 namespace conclave::server {
 namespace {
@@ -34,27 +35,36 @@ TEST(BacklogTest, CountsRecoveredEntriesUntilTheyAreApplied) {
   recovered.entries = {RevokeAt(1, 11), RevokeAt(2, 12), RevokeAt(3, 12)};
   recovered.applied = raft::LogIndex(1);
   Backlog backlog(recovered);
+  UnappliedRevokes revokes(recovered);
   EXPECT_EQ(backlog.bytes(), 2 * raft::EntryBytes(recovered.entries[0]));
-  EXPECT_FALSE(backlog.Revokes(11));
+  EXPECT_FALSE(revokes.Revokes(11));
   backlog.OnApplied(raft::LogIndex(2));
-  EXPECT_TRUE(backlog.Revokes(12));
+  revokes.OnApplied(raft::LogIndex(2));
+  EXPECT_TRUE(revokes.Revokes(12));
   backlog.OnApplied(raft::LogIndex(3));
-  EXPECT_FALSE(backlog.Revokes(12));
+  revokes.OnApplied(raft::LogIndex(3));
+  EXPECT_FALSE(revokes.Revokes(12));
   EXPECT_EQ(backlog.bytes(), 0u);
 }
 
 TEST(BacklogTest, ForgetsEntriesThatAreReplacedOrReset) {
   Backlog backlog{raft::RecoveredState()};
-  backlog.OnAppend(AppendOf({RevokeAt(1, 11), RevokeAt(2, 12), RevokeAt(3, 13)}));
-  backlog.OnAppend(AppendOf({RevokeAt(2, 14)}));
-  backlog.OnAppend(AppendOf({}));
+  UnappliedRevokes revokes{raft::RecoveredState()};
+  for (const raft::AppendTask& task :
+       {AppendOf({RevokeAt(1, 11), RevokeAt(2, 12), RevokeAt(3, 13)}), AppendOf({RevokeAt(2, 14)}),
+        AppendOf({})}) {
+    backlog.OnAppend(task);
+    revokes.OnAppend(task);
+  }
   EXPECT_EQ(backlog.bytes(), 2 * raft::EntryBytes(RevokeAt(1, 11)));
-  EXPECT_TRUE(backlog.Revokes(11));
-  EXPECT_FALSE(backlog.Revokes(12));
-  EXPECT_TRUE(backlog.Revokes(14));
+  EXPECT_TRUE(revokes.Revokes(11));
+  EXPECT_FALSE(revokes.Revokes(12));
+  EXPECT_TRUE(revokes.Revokes(14));
   raft::AppendTask reset;
   reset.reset.emplace();
   backlog.OnAppend(reset);
+  revokes.OnAppend(reset);
+  EXPECT_FALSE(revokes.Revokes(11));
   EXPECT_EQ(backlog.bytes(), 0u);
 }
 

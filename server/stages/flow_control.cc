@@ -2,14 +2,11 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <string_view>
 #include <utility>
 #include <variant>
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
-#include "kvstore/command.h"
-#include "server/stages/proposer.h"
 
 namespace conclave::server {
 
@@ -19,22 +16,16 @@ bool IsAppend(const raft::Message& message) {
   return std::holds_alternative<raft::AppendRequest>(message.body);
 }
 
-bool IsControl(const raft::Proposal& proposal) {
-  const std::string_view payload = proposal.payload.view();
-  if (payload.empty()) return true;
-  const absl::StatusOr<kv::Command> command = kv::DecodeCommand(payload);
-  return command.ok() && IsControlCommand(command->header.kind, command->request);
-}
-
 }  // namespace
 
 FlowControl::FlowControl(const FlowControlOptions& options, const raft::Core* core,
                          const Backlog* backlog, raft::Transport* transport,
-                         std::function<bool()> rebuilding)
+                         const StateMachine* machine, std::function<bool()> rebuilding)
     : options_(options),
       core_(core),
       backlog_(backlog),
       transport_(transport),
+      machine_(machine),
       rebuilding_(std::move(rebuilding)) {}
 
 // The leader's own writes may use one window more than forwarded ones, so neither kind starves.
@@ -118,7 +109,9 @@ void FlowControl::DeferWrites(raft::Message& message) {
   raft::ProposeRequest writes;
   size_t bytes = 0;
   for (raft::Proposal& proposal : std::exchange(proposals, {})) {
-    if (IsControl(proposal) && !IsOverloaded()) {
+    const bool is_control =
+        proposal.payload.empty() || machine_->IsControl(proposal.payload.view());
+    if (is_control && !IsOverloaded()) {
       proposals.push_back(std::move(proposal));
     } else {
       bytes += proposal.payload.size() + raft::kEntryOverheadBytes;

@@ -1,7 +1,7 @@
 // Bounds a member's backlog (backlog.h) when its engine is slower than the log grows, without
 // blocking the main event loop (flow-control.md). A leader defers the writes that followers
 // forward, and a follower defers the entries that its leader sends. Raft allows any message to be
-// delayed, and each sender has a window, so it then waits. Owned by Node; main event loop.
+// delayed, and each sender has a window, so it then waits. Owned by Replica; main event loop.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 #include "raft/core/core.h"
 #include "raft/transport/transport.h"
 #include "server/stages/backlog.h"
+#include "server/stages/state_machine.h"
 
 namespace conclave::server {
 
@@ -33,9 +34,10 @@ struct FlowControlOptions {
 class FlowControl {
  public:
   // Nothing is owned. `rebuilding` returns true while the member holds entries to replace its
-  // state: it then needs the log to grow, and StateRebuild bounds the backlog.
+  // state: it then needs the log to grow, and its owner bounds the backlog.
   FlowControl(const FlowControlOptions& options, const raft::Core* core, const Backlog* backlog,
-              raft::Transport* transport, std::function<bool()> rebuilding);
+              raft::Transport* transport, const StateMachine* machine,
+              std::function<bool()> rebuilding);
 
   // Returns true if this member may propose more writes of its own clients.
   bool AdmitsOwnWrites() const;
@@ -76,6 +78,7 @@ class FlowControl {
   const raft::Core* const core_;
   const Backlog* const backlog_;
   raft::Transport* const transport_;
+  const StateMachine* const machine_;
   const std::function<bool()> rebuilding_;
   std::deque<Deferred> deferred_;
   size_t deferred_bytes_ = 0;

@@ -12,7 +12,7 @@ using etcdserverpb::AlarmMember;
 using etcdserverpb::AlarmRequest;
 
 IntegrityStage::IntegrityStage(const IntegrityOptions& options, Executor* lane, PeerCalls* peers,
-                               kv::Store* store, const raft::Core* core, Proposer* proposer,
+                               kv::Store* store, const raft::Core* core, CommandProposer* proposer,
                                Observer observer)
     : options_(options),
       lane_(lane),

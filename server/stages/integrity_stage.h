@@ -21,7 +21,7 @@
 #include "server/stages/chain_ring.h"
 #include "server/stages/chain_round.h"
 #include "server/stages/chain_wire.h"
-#include "server/stages/proposer.h"
+#include "server/stages/command_proposer.h"
 
 namespace conclave::server {
 
@@ -57,7 +57,8 @@ class IntegrityStage {
 
   // Nothing is owned; all must outlive it.
   IntegrityStage(const IntegrityOptions& options, Executor* lane, PeerCalls* peers,
-                 kv::Store* store, const raft::Core* core, Proposer* proposer, Observer observer);
+                 kv::Store* store, const raft::Core* core, CommandProposer* proposer,
+                 Observer observer);
   ~IntegrityStage();
   IntegrityStage(const IntegrityStage&) = delete;
   IntegrityStage& operator=(const IntegrityStage&) = delete;
@@ -105,7 +106,7 @@ class IntegrityStage {
   PeerCalls* const peers_;
   kv::Store* const store_;
   const raft::Core* const core_;
-  Proposer* const proposer_;
+  CommandProposer* const proposer_;
   Observer observer_;
 
   ChainRing chains_;

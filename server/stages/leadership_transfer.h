@@ -1,4 +1,4 @@
-// Transfers leadership to another member and waits for the outcome. Owned by Node. All calls and
+// Transfers leadership to another member and waits for the outcome. Owned by Replica. All calls and
 // callbacks run on the main event loop.
 #pragma once
 
@@ -23,7 +23,7 @@ class LeadershipTransfer {
     Duration election_timeout;
     Executor* executor;
     const raft::Core* core;
-    const raft::RoleChange* role;  // the node's current role
+    const raft::RoleChange* role;  // the replica's current role
     RaftStage* raft_stage;
     const raft::ErrorValues* errors;
   };

@@ -24,7 +24,7 @@ bool CertainlyNot(const absl::Status& status) {
 }  // namespace
 
 LeaseStage::LeaseStage(const LeaseStageOptions& options, Executor* lane, kv::Lessor* lessor,
-                       Proposer* proposer)
+                       CommandProposer* proposer)
     : options_(options),
       lane_(lane),
       lessor_(lessor),

@@ -15,7 +15,7 @@
 #include "base/executor.h"
 #include "kvstore/lease/lessor.h"
 #include "raft/core/core.h"
-#include "server/stages/proposer.h"
+#include "server/stages/command_proposer.h"
 
 namespace conclave::server {
 
@@ -42,7 +42,7 @@ struct LeaseStageOptions {
 class LeaseStage {
  public:
   LeaseStage(const LeaseStageOptions& options, Executor* lane, kv::Lessor* lessor,
-             Proposer* proposer);
+             CommandProposer* proposer);
   ~LeaseStage();
   LeaseStage(const LeaseStage&) = delete;
   LeaseStage& operator=(const LeaseStage&) = delete;
@@ -75,7 +75,7 @@ class LeaseStage {
   const LeaseStageOptions options_;
   Executor* const lane_;
   kv::Lessor* const lessor_;
-  Proposer* const proposer_;
+  CommandProposer* const proposer_;
   uint64_t next_id_;
   bool leading_ = false;
   raft::Term term_;

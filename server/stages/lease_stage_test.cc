@@ -13,6 +13,7 @@
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "server/stages/etcd_errors.h"
 
 namespace conclave::server {
 namespace {
@@ -36,7 +37,7 @@ class LeaseStageTest : public ::testing::Test {
 
   void Change(RoleName role, uint64_t term, NodeId leader) {
     const raft::RoleChange change{.role = role, .term = Term(term), .leader = leader};
-    proposer_.OnRoleChange(change);
+    queue_.OnRoleChange(change);
     stage_.OnRoleChange(change);
   }
 
@@ -49,7 +50,7 @@ class LeaseStageTest : public ::testing::Test {
   // The leases whose revoke is proposed now in `term`.
   std::vector<int64_t> Revoked(uint64_t term, bool leading = true) {
     std::vector<int64_t> ids;
-    for (const raft::Proposal& proposal : proposer_.TakeProposals(Term(term), leading)) {
+    for (const raft::Proposal& proposal : queue_.TakeProposals(Term(term), leading)) {
       const auto command = kv::DecodeCommand(proposal.payload.view());
       EXPECT_EQ(command->header.kind, kv::CommandKind::kLeaseRevoke);
       etcdserverpb::LeaseRevokeRequest request;
@@ -63,7 +64,7 @@ class LeaseStageTest : public ::testing::Test {
   // The proposals of the leader of `term` are taken, committed and applied, as the apply stage does
   // it; returns how many there were.
   size_t CommitProposals(uint64_t term) {
-    const auto proposals = proposer_.TakeProposals(Term(term), /*leading=*/true);
+    const auto proposals = queue_.TakeProposals(Term(term), /*leading=*/true);
     std::vector<kv::CommandHeader> headers;
     for (const raft::Proposal& proposal : proposals) {
       const auto command = kv::DecodeCommand(proposal.payload.view());
@@ -99,7 +100,8 @@ class LeaseStageTest : public ::testing::Test {
   ManualExecutor lane_;
   kv::MemoryEngine engine_;
   kv::Lessor lessor_{&engine_};
-  Proposer proposer_{{.member = kSelf}, &lane_, [] {}};
+  Proposer queue_{{.member = kSelf, .errors = EtcdErrors()}, &lane_, [] {}};
+  CommandProposer proposer_{&queue_};
   LeaseStage stage_{{.extend_on_promotion = Seconds(1)}, &lane_, &lessor_, &proposer_};
 };
 
@@ -151,9 +153,9 @@ TEST_F(LeaseStageTest, RevokeOfADeposedLeaderIsNeverPassedOn) {
   Grant(10, 2);
   stage_.OnApplied(Term(1));
   lane_.Advance(Milliseconds(2500));  // proposed, but raft has not taken it yet
-  ASSERT_EQ(proposer_.pending(), 1u);
+  ASSERT_EQ(queue_.pending(), 1u);
   EXPECT_TRUE(Revoked(2, /*leading=*/false).empty());
-  EXPECT_EQ(proposer_.pending(), 0u);
+  EXPECT_EQ(queue_.pending(), 0u);
 }
 
 // As while leadership is handed over to a member that then does not take it.
@@ -163,9 +165,9 @@ TEST_F(LeaseStageTest, RevokeThatRaftRefusesIsSoonProposedAgain) {
   Grant(10, 2);
   stage_.OnApplied(Term(1));
   lane_.Advance(Milliseconds(2500));
-  const auto proposals = proposer_.TakeProposals(Term(1), /*leading=*/true);
+  const auto proposals = queue_.TakeProposals(Term(1), /*leading=*/true);
   ASSERT_EQ(proposals.size(), 1u);
-  proposer_.OnFailed({{proposals[0].id, raft::RejectReason::kTransferring}});
+  queue_.OnFailed({{proposals[0].id, raft::RejectReason::kTransferring}});
   lane_.Advance(Milliseconds(500));
   EXPECT_EQ(Revoked(1), std::vector<int64_t>{10});
 }
@@ -178,7 +180,7 @@ TEST_F(LeaseStageTest, RevokeThatIsRejectedForLackOfAUserIsProposedAgain) {
   Grant(10, 2);
   stage_.OnApplied(Term(1));
   lane_.Advance(Milliseconds(2500));
-  const auto proposals = proposer_.TakeProposals(Term(1), /*leading=*/true);
+  const auto proposals = queue_.TakeProposals(Term(1), /*leading=*/true);
   ASSERT_EQ(proposals.size(), 1u);
   proposer_.Complete(kv::DecodeCommand(proposals[0].payload.view())->header,
                      {.status = kv::ErrUserNameEmpty(), .response = {}});
@@ -192,7 +194,7 @@ TEST_F(LeaseStageTest, RevokeThatWasNeverProposedIsTriedAgain) {
   Grant(10, 2);
   stage_.OnApplied(Term(1));
   lane_.Advance(Milliseconds(9500));  // due after 2 s, given up 7 s later
-  EXPECT_EQ(proposer_.failed_total(), 1u);
+  EXPECT_EQ(queue_.failed_total(), 1u);
   lane_.Advance(Milliseconds(500));
   EXPECT_EQ(Revoked(1), std::vector<int64_t>{10});
 }
@@ -236,10 +238,10 @@ TEST_F(LeaseStageTest, RevokesWaitWhileManyAreNotAppliedYet) {
   for (int64_t id = 1; id <= 2000; ++id) Grant(id, 10);
   stage_.OnApplied(Term(1));
   lane_.Advance(Seconds(14));
-  EXPECT_EQ(proposer_.pending(), 1024u);
+  EXPECT_EQ(queue_.pending(), 1024u);
   EXPECT_EQ(CommitProposals(1), 1024u);
   lane_.Advance(Milliseconds(5));
-  EXPECT_EQ(proposer_.pending(), 60u) << "and they go on";
+  EXPECT_EQ(queue_.pending(), 60u) << "and they go on";
 }
 
 // ---- Checkpoints. ----
@@ -274,7 +276,7 @@ TEST_F(LeaseStageTest, NothingIsProposedForLeasesThatAreKeptAliveOrShort) {
   Grant(20, 30);
   stage_.OnApplied(Term(1));
   lane_.Advance(Milliseconds(29'999));
-  EXPECT_EQ(proposer_.pending(), 0u);
+  EXPECT_EQ(queue_.pending(), 0u);
 }
 
 // Whoever it was that led before, or the same process before it was started anew.
@@ -306,10 +308,10 @@ TEST_F(LeaseStageTest, ACheckpointThatRaftRefusesIsTakenAgain) {
   Grant(10, 100);
   stage_.OnApplied(Term(1));
   lane_.Advance(Seconds(51));
-  const auto proposals = proposer_.TakeProposals(Term(1), /*leading=*/true);
+  const auto proposals = queue_.TakeProposals(Term(1), /*leading=*/true);
   ASSERT_EQ(proposals.size(), 1u);
   EXPECT_TRUE(lessor_.Checkpointed(10));
-  proposer_.OnFailed({{proposals[0].id, raft::RejectReason::kTransferring}});
+  queue_.OnFailed({{proposals[0].id, raft::RejectReason::kTransferring}});
   EXPECT_FALSE(lessor_.Checkpointed(10));
   lane_.Advance(Seconds(1));
   EXPECT_EQ(CommitProposals(1), 1u);
@@ -338,7 +340,7 @@ TEST_F(LeaseStageTest, ADeposedLeaderForgetsNothing) {
   std::optional<absl::Status> forgotten;
   stage_.ForgetCheckpoint(10, [&](const absl::Status& status) { forgotten = status; });
   Follow(2);
-  EXPECT_TRUE(proposer_.TakeProposals(Term(2), /*leading=*/false).empty());
+  EXPECT_TRUE(queue_.TakeProposals(Term(2), /*leading=*/false).empty());
   EXPECT_EQ(forgotten, kv::ErrNotPrimaryLessor());
 }
 
@@ -349,7 +351,8 @@ TEST(LeaseIds, MembersWhoseIdsEndAlikeDrawOthers) {
   ManualExecutor lane;
   kv::MemoryEngine engine;
   kv::Lessor lessor(&engine);
-  Proposer proposer({.member = kSelf}, &lane, [] {});
+  Proposer queue({.member = kSelf, .errors = EtcdErrors()}, &lane, [] {});
+  CommandProposer proposer(&queue);
   std::set<int64_t> drawn;
   constexpr size_t kIds = 10'000;
   for (const uint64_t seed : {uint64_t{1}, uint64_t{2}}) {

@@ -9,12 +9,12 @@
 namespace conclave::server {
 
 LogKeeper::LogKeeper(const LogKeeperOptions& options, Executor* lane, Executor* background,
-                     const std::shared_ptr<kv::Engine>* engine, Compacted compacted,
+                     StateMachine* machine, Compacted compacted,
                      const raft::RecoveredState& recovered)
     : options_(options),
       lane_(lane),
       background_(background),
-      engine_(engine),
+      machine_(machine),
       compacted_(std::move(compacted)) {
   if (!recovered.entries.empty()) flushed_ = recovered.entries.front().index;
   for (const raft::Entry& entry : recovered.entries) {
@@ -63,16 +63,17 @@ void LogKeeper::StartFlush(raft::LogIndex index) {
   flushing_bytes_ = std::exchange(bytes_, 0);
   flushed_ = index;
   // The background lane must not touch this object: it may be gone by then.
-  background_->Post([this, alive = alive_, engine = *engine_, lane = lane_, index]() mutable {
-    if (!SEEDED_BUG(kLogReleasedBeforeFlush)) engine->Flush();
-    engine = nullptr;  // if it was replaced meanwhile, this may be its end, which blocks
-    lane->Post([this, alive, index] {
-      if (!*alive) return;
-      flushing_ = false;
-      OnDurable(index);
-      if (flush_wanted_) StartFlush(applied_);
-    });
-  });
+  background_->Post(
+      [this, alive = alive_, flush = machine_->Flush(), lane = lane_, index]() mutable {
+        const bool durable = SEEDED_BUG(kLogReleasedBeforeFlush) || flush().ok();
+        flush = nullptr;  // if the state was replaced meanwhile, this may be its end, which blocks
+        lane->Post([this, alive, index, durable] {
+          if (!*alive) return;
+          flushing_ = false;
+          if (durable) OnDurable(index);
+          if (flush_wanted_) StartFlush(applied_);
+        });
+      });
 }
 
 void LogKeeper::OnDurable(raft::LogIndex index) {

@@ -1,7 +1,7 @@
-// Lets the raft log go: when enough has been applied it has the engine make everything durable on a
-// background lane, and then tells raft that the log up to there may be forgotten, but for what a
-// snapshot's session holds. The engine's own durability is lazy, so this is also what bounds the
-// replay after a crash. On the raft lane.
+// Lets the raft log go: when enough has been applied it has the state machine make everything
+// durable on a background lane, and then tells raft that the log up to there may be forgotten, but
+// for what a snapshot's session holds. The state's own durability is lazy, so this is also what
+// bounds the replay after a crash. On the raft lane.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,8 @@
 #include "absl/functional/any_invocable.h"
 #include "base/executor.h"
 #include "base/types.h"
-#include "kvstore/engine/engine.h"
 #include "raft/core/core.h"
+#include "server/stages/state_machine.h"
 
 namespace conclave::server {
 
@@ -25,11 +25,9 @@ class LogKeeper {
  public:
   using Compacted = absl::AnyInvocable<void(raft::LogIndex)>;
 
-  // `engine` may come to be another one (OnInstalled). The entries that earlier runs left in
-  // `recovered` count toward the limits.
+  // The entries that earlier runs left in `recovered` count toward the limits.
   LogKeeper(const LogKeeperOptions& options, Executor* lane, Executor* background,
-            const std::shared_ptr<kv::Engine>* engine, Compacted compacted,
-            const raft::RecoveredState& recovered = {});
+            StateMachine* machine, Compacted compacted, const raft::RecoveredState& recovered = {});
   ~LogKeeper();
   LogKeeper(const LogKeeper&) = delete;
   LogKeeper& operator=(const LogKeeper&) = delete;
@@ -38,7 +36,7 @@ class LogKeeper {
   // Flushes all applied entries without waiting for the limits, after the flush under way if any.
   // Only a flush frees the space of deleted data, and an idle cluster never reaches the limits.
   void FlushSoon();
-  // The engine is another one, which is durable as of `index`.
+  // The state is another one, which is durable as of `index`.
   void OnInstalled(raft::LogIndex index);
 
   // The log after `index` is kept until the next call; nothing lets it go again.
@@ -46,7 +44,7 @@ class LogKeeper {
 
   // True while a flush is under way on the background lane.
   bool flushing() const { return flushing_; }
-  // Returns the bytes of the applied entries that may not be on the engine's disk yet.
+  // Returns the bytes of the applied entries that may not be flushed yet.
   size_t unflushed_bytes() const { return bytes_ + (flushing_ ? flushing_bytes_ : 0); }
 
  private:
@@ -56,7 +54,7 @@ class LogKeeper {
   const LogKeeperOptions options_;
   Executor* const lane_;
   Executor* const background_;
-  const std::shared_ptr<kv::Engine>* const engine_;
+  StateMachine* const machine_;
   Compacted compacted_;
   raft::LogIndex applied_;  // in this run; 0 if nothing was
   raft::LogIndex flushed_;  // as of the latest flush, which may be under way

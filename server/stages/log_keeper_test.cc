@@ -6,6 +6,7 @@
 
 #include "base/manual_executor.h"
 #include "kvstore/engine/memory_engine.h"
+#include "server/stages/store_machine.h"
 
 namespace conclave::server {
 namespace {
@@ -21,9 +22,10 @@ class LogKeeperTest : public ::testing::Test {
 
   ManualExecutor lane_;
   std::shared_ptr<kv::Engine> engine_ = std::make_shared<kv::MemoryEngine>();
+  StoreMachine machine_{{.engine = &engine_}};
   std::vector<LogIndex> compacted_;
   LogKeeper keeper_{
-      {.entries_max = 10, .bytes_max = 5000}, &lane_, &lane_, &engine_, [this](LogIndex index) {
+      {.entries_max = 10, .bytes_max = 5000}, &lane_, &lane_, &machine_, [this](LogIndex index) {
         compacted_.push_back(index);
       }};
 };
@@ -65,6 +67,22 @@ TEST_F(LogKeeperTest, FlushesWhatWasRemoved) {
   lane_.RunPosted();
   EXPECT_EQ(compacted_, (std::vector<LogIndex>{LogIndex(1), LogIndex(2)}));
   EXPECT_FALSE(keeper_.flushing());
+}
+
+TEST_F(LogKeeperTest, KeepsTheLogAfterAFailedFlush) {
+  struct FullDisk : StoreMachine {
+    FullDisk() : StoreMachine({}) {}
+    Work Flush() override {
+      return [] { return absl::ResourceExhaustedError("no space left on device"); };
+    }
+  } machine;
+  LogKeeper keeper({}, &lane_, &lane_, &machine,
+                   [this](LogIndex index) { compacted_.push_back(index); });
+  keeper.OnApplied(LogIndex(1), 100);
+  keeper.FlushSoon();
+  lane_.RunPosted();
+  EXPECT_FALSE(keeper.flushing());
+  EXPECT_TRUE(compacted_.empty());
 }
 
 TEST_F(LogKeeperTest, NoFlushHoldsAnEngineThatWasReplaced) {

@@ -57,7 +57,7 @@ bool MemberList::IsForming() const {
 }
 
 void MemberList::Change(kv::CommandKind kind, std::string_view request,
-                        std::vector<raft::MemberChange> changes, Proposer::Done done) {
+                        std::vector<raft::MemberChange> changes, CommandProposer::Done done) {
   if (parts_.quarantined()) return done({.status = kv::ErrNotLeader(), .response = {}});
   parts_.proposer->ProposeChange(kind, request, std::move(changes), parts_.role->term,
                                  std::move(done));

@@ -11,8 +11,8 @@
 #include "base/executor.h"
 #include "kvstore/store.h"
 #include "raft/core/core.h"
+#include "server/stages/command_proposer.h"
 #include "server/stages/node_observer.h"
-#include "server/stages/proposer.h"
 #include "server/stages/unapplied_members.h"
 
 namespace conclave::server {
@@ -30,7 +30,7 @@ class MemberList {
     std::vector<std::string> client_urls;
     Executor* executor;
     const kv::Store* store;
-    Proposer* proposer;
+    CommandProposer* proposer;
     const raft::RoleChange* role;  // the node's current role
     const NodeObservers* observers;
     std::function<bool()> quarantined;
@@ -58,7 +58,7 @@ class MemberList {
   // update. The caller must have passed Store::CheckMemberChange while IsSettled() was true.
   // ErrNotLeader means that the change was certainly not made.
   void Change(kv::CommandKind kind, std::string_view request,
-              std::vector<raft::MemberChange> changes, Proposer::Done done);
+              std::vector<raft::MemberChange> changes, CommandProposer::Done done);
 
   // ---- For Node. ----
 

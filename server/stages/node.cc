@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -11,6 +12,7 @@
 #include "base/text.h"
 #include "kvstore/errors.h"
 #include "server/stages/advice.h"
+#include "server/stages/etcd_errors.h"
 #include "server/stages/pressure_compactor.h"
 #include "server/stages/repair_stage.h"
 
@@ -18,25 +20,23 @@ namespace conclave::server {
 
 namespace {
 
-// Ids that no earlier run of this member can have used: each run draws where its own begin.
-uint64_t FirstId(uint64_t seed, std::string_view kind) {
-  if (SEEDED_BUG(kRequestIdReused) && kind == "request") return 1;
-  if (SEEDED_BUG(kReadIdReused) && kind == "read") return 1;
-  return Random(seed).Stream(kind).Next();
-}
-
-SnapshotFetcherOptions FetcherOptions(const NodeOptions& options) {
-  SnapshotFetcherOptions fetcher = options.snapshot_fetcher;
-  fetcher.member = options.core.id;
-  fetcher.first_session = FirstId(options.seed, "snapshot session");
-  return fetcher;
+ReplicaOptions ReplicaOptionsOf(const NodeOptions& options) {
+  return {.core = options.core,
+          .seed = options.seed,
+          .request_timeout = Seconds(5) + 2 * options.core.election_timeout,  // as in etcd
+          .flow = options.flow,
+          .log_keeper = options.log_keeper,
+          .log_watchdog = options.log_watchdog,
+          .snapshot_source = options.snapshot_source,
+          .snapshot_fetcher = options.snapshot_fetcher,
+          .errors = EtcdErrors()};
 }
 
 LeaseStageOptions LeaseOptions(const NodeOptions& options) {
   LeaseStageOptions leases = options.leases;
   leases.extend_on_promotion = options.core.election_timeout;
   leases.member = options.core.id;
-  leases.first_id = FirstId(options.seed, "lease");
+  leases.first_id = Random(options.seed).Stream("lease").Next();
   return leases;
 }
 
@@ -59,8 +59,6 @@ CatchUpOptions CatchUpOptionsOf(const NodeOptions& options, const kv::Store& sto
   return catch_up;
 }
 
-Duration RequestTimeout(Duration election_timeout) { return Seconds(5) + 2 * election_timeout; }
-
 }  // namespace
 
 Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
@@ -81,24 +79,23 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                 .observers = &observers_,
                 .quarantined = [this] { return fenced(); }},
                storage->recovered.core),
-      backlog_(storage->recovered.core),
-      log_keeper_(
-          options.log_keeper, lane_, executors.background, &storage->engine,
-          [this](raft::LogIndex index) { raft_.Compacted(index); }, storage->recovered.core),
+      revokes_(storage->recovered.core),
       transport_(transport, [this] { return integrity_.fenced(); }),
-      core_(options.core, std::move(storage->recovered.core), options.seed, lane_->Now()),
-      proposer_({.member = options.core.id,
-                 .first_request_id = FirstId(options.seed, "request"),
-                 .first_proposal_id = FirstId(options.seed, "proposal"),
-                 .timeout = RequestTimeout(options.core.election_timeout),
-                 .window_bytes = options.flow.window_bytes,
-                 .users_are_asked_for = [this] { return store().auth().enabled(); }},
-                lane_, [this] { raft_.Wake(); }),
-      reads_({.timeout = RequestTimeout(options.core.election_timeout),
-              .applied = raft::LogIndex(store().applied_index()),
-              .first_read_id = FirstId(options.seed, "read"),
-              .errors = errors_},
-             lane_, [this] { raft_.Wake(); }),
+      machine_({.engine = &storage->engine,
+                .store = &store(),
+                .home = storage->engine_home.get(),
+                .apply = std::bind_front(&Node::OnApply, this),
+                .installed = std::bind_front(&Node::OnSnapshotOpened, this)}),
+      replica_(ReplicaOptionsOf(options),
+               {.main = lane_,
+                .background = executors.background,
+                .wal = storage->wal.get(),
+                .transport = &transport_,
+                .peers = peers,
+                .machine = &machine_,
+                .owner = this},
+               std::move(storage->recovered.core)),
+      proposer_(&replica_.proposer(), [this] { return store().auth().enabled(); }),
       disk_reads_(lane_, executors.disk_reads, &storage->engine),
       apply_(options.apply, lane_, clock, &store(), &disk_reads_, &proposer_,
              {.entry = [this] { integrity_.OnEntry(); },
@@ -107,67 +104,28 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                   [this](Duration elapsed) {
                     observers_.Notify(&NodeObserver::OnStoreCommit, elapsed);
                   },
-              .removed = [this] { log_keeper_.FlushSoon(); }}),
+              .removed = [this] { replica_.log_keeper().FlushSoon(); }}),
       leases_(LeaseOptions(options), lane_, &store().lessor(), &proposer_),
       compactor_(options.auto_compaction, lane_, &store(), &proposer_),
-      log_watchdog_(options.log_watchdog, lane_),
       space_(options.space, options.core.id, lane_,
              options.space.directories.empty() ? nullptr : storage->file_system, &store(),
              &proposer_,
              [this](SpaceNews news) { observers_.Notify(&NodeObserver::OnSpaceNews, news); }),
-      snapshot_source_(
-          options.snapshot_source, lane_, executors.background, &storage->engine, &store(), &core_,
-          {.hold_log = [this](std::optional<raft::LogIndex> from) { log_keeper_.Hold(from); },
-           .sent =
-               [this](Duration elapsed) {
-                 observers_.Notify(&NodeObserver::OnSnapshotSent, elapsed);
-               },
-           .log =
-               [this](std::string_view line) {
-                 observers_.Notify(&NodeObserver::OnSnapshotNews, line);
-               }}),
-      snapshot_fetcher_(FetcherOptions(options), lane_, executors.background, peers,
-                        storage->engine_home.get(),
-                        {.fetched =
-                             [this](const raft::LogStart& start) {
-                               if (!rebuild_.Take(start)) raft_.SnapshotFetched(start);
-                             },
-                         .log =
-                             [this](std::string_view line) {
-                               observers_.Notify(&NodeObserver::OnSnapshotNews, line);
-                             }}),
       integrity_(IntegrityOptionsOf(options, storage->recovered.state_lost), lane_, peers, &store(),
-                 &core_, &proposer_,
+                 &core(), &proposer_,
                  {.changed = [this] { OnIntegrityChanged(); },
-                  .hand_over = [this](raft::NodeId to) { raft_.Transfer(to); },
+                  .hand_over = [this](raft::NodeId to) { replica_.Transfer(to); },
                   .news = [this](IntegrityNews news,
                                  raft::NodeId member) { OnIntegrityNews(news, member); }}),
       rebuild_(
-          options.rebuild, options.core.id, lane_, &store(), &apply_, &snapshot_fetcher_,
+          options.rebuild, options.core.id, lane_, &store(), &apply_, &replica_.snapshot_fetcher(),
           [this] { return role_.leader; },
-          [this](const raft::LogStart& start) { OnInstallSnapshot(start); }),
-      catch_up_(CatchUpOptionsOf(options, store(), core_), lane_,
+          [this](const raft::LogStart& start) { replica_.InstallSnapshot(start); }),
+      catch_up_(CatchUpOptionsOf(options, store(), core()), lane_,
                 {.read = [this](ReadGate::Done done) { Read(std::move(done)); },
                  .leader_known = [this] { return role_.leader != raft::kNoNode; },
                  .over = [this] { observers_.Notify(&NodeObserver::OnMayServe); }}),
-      flow_(options.flow, &core_, &backlog_, &transport_,
-            [this] { return rebuild_.under_way() && apply_.holding(); }),
-      raft_(lane_, &core_, storage->wal.get(), &transport_, &log_watchdog_, &flow_, this),
-      transfer_({.member = options.core.id,
-                 .request_timeout = RequestTimeout(options.core.election_timeout),
-                 .election_timeout = options.core.election_timeout,
-                 .executor = lane_,
-                 .core = &core_,
-                 .role = &role_,
-                 .raft_stage = &raft_,
-                 .errors = &errors_}),
       long_reads_(executors, storage, &disk_reads_) {
-  peers->SetHandler(PeerMethod::kSnapshotChunk,
-                    [this](std::string_view request, PeerCalls::Answer answer) {
-                      if (fenced())
-                        return answer(absl::UnavailableError("this member is quarantined"));
-                      snapshot_source_.Answer(request, std::move(answer));
-                    });
   peers->SetHandler(PeerMethod::kCompareChain,
                     [this](std::string_view request, PeerCalls::Answer answer) {
                       integrity_.Answer(request, std::move(answer));
@@ -185,11 +143,11 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
       .executors = executors,
       .storage = storage_,
       .peers = peers_,
-      .core = &core_,
+      .core = &core(),
       .role = &role_,
       .quarantined = [this] { return fenced(); },
       .set_replacing = [this](bool replacing) { SetReplacing(replacing); },
-      .transfer_leadership = [this](raft::NodeId to) { raft_.Transfer(to); },
+      .transfer_leadership = [this](raft::NodeId to) { replica_.Transfer(to); },
       .log =
           [this](std::string_view line) { observers_.Notify(&NodeObserver::OnCorruption, line); }});
   members_.Refresh();
@@ -198,31 +156,30 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
 
 Node::~Node() {
   storage_->wal->SetSpaceObserver(nullptr);
-  peers_->SetHandler(PeerMethod::kSnapshotChunk, nullptr);
   peers_->SetHandler(PeerMethod::kCompareChain, nullptr);
 }
 
 void Node::Start() {
-  if (storage_->recovered.state_lost) rebuild_.StartWithoutState(core_.applied());
+  if (storage_->recovered.state_lost) rebuild_.StartWithoutState(core().applied());
   compactor_.Start();
   storage_->wal->SetSpaceObserver([this](bool low) {
-    log_watchdog_.SetDiskFull(low);
+    replica_.log_watchdog().SetDiskFull(low);
     space_.SetLogShort(low);
   });
   space_.Start(
-      &storage_->engine, &long_reads_, [this] { return log_keeper_.unflushed_bytes(); },
-      [this] { log_keeper_.FlushSoon(); });
+      &storage_->engine, &long_reads_, [this] { return replica_.log_keeper().unflushed_bytes(); },
+      [this] { replica_.log_keeper().FlushSoon(); });
   pressure_->Start();
   catch_up_.Start();
   if (fenced()) catch_up_.End();
-  raft_.Wake();
+  replica_.Start();
 }
 
-void Node::Propose(kv::CommandKind kind, std::string_view request, Proposer::Done done,
+void Node::Propose(kv::CommandKind kind, std::string_view request, CommandProposer::Done done,
                    const kv::RequestIdentity& identity, const kv::Principal& principal) {
   // Its result would come from the state.
   if (fenced()) return done({.status = kv::ErrCorrupt(), .response = {}});
-  if (flow_.IsOverloaded()) {
+  if (replica_.flow().IsOverloaded()) {
     SIM_REACHED("stages.proposal.too_many_unapplied");
     done({.status = kv::ErrTooManyRequests(), .response = {}});
     return;
@@ -255,15 +212,16 @@ void Node::ReadForRenewal(int64_t lease, ReadGate::Done done) {
   if (SEEDED_BUG(kKeepAliveWithoutRound) && leading() && store().lessor().promoted()) {
     return done(absl::OkStatus());
   }
-  reads_.ConfirmLeader([this, lease, done = std::move(done)](const absl::Status& status) mutable {
-    if (!status.ok()) return done(status);
-    // A promoted lessor has applied all entries of earlier terms, and the backlog has the rest.
-    const kv::Lessor& lessor = store().lessor();
-    const bool revoked = backlog_.Revokes(lease) && !SEEDED_BUG(kRevokedLeaseRenewed);
-    const bool alive = lessor.Exists(lease) && !revoked;
-    if (leading() && lessor.promoted() && alive) return done(absl::OkStatus());
-    ReadAsLessor(std::move(done));
-  });
+  replica_.reads().ConfirmLeader(
+      [this, lease, done = std::move(done)](const absl::Status& status) mutable {
+        if (!status.ok()) return done(status);
+        // A promoted lessor has applied all entries of earlier terms, and revokes_ follows the rest.
+        const kv::Lessor& lessor = store().lessor();
+        const bool revoked = revokes_.Revokes(lease) && !SEEDED_BUG(kRevokedLeaseRenewed);
+        const bool alive = lessor.Exists(lease) && !revoked;
+        if (leading() && lessor.promoted() && alive) return done(absl::OkStatus());
+        ReadAsLessor(std::move(done));
+      });
 }
 
 void Node::FillHeader(etcdserverpb::ResponseHeader* header) const {
@@ -273,35 +231,30 @@ void Node::FillHeader(etcdserverpb::ResponseHeader* header) const {
 }
 
 NodeStats Node::stats() const {
+  const Replica::Stats replica = replica_.stats();
   NodeStats stats{.leader_changes = leader_changes_,
-                  .proposals_pending = proposer_.pending(),
-                  .proposals_failed = proposer_.failed_total(),
+                  .proposals_pending = replica.proposals_pending,
+                  .proposals_failed = replica.proposals_failed,
                   .leases_expired = leases_.expired_total(),
                   .divergences_found = divergences_found_,
                   .disk_lookups = disk_reads_.total(),
                   .late_heartbeats = late_heartbeats_,
                   .slow_applies = apply_.slow_total(),
-                  .slow_read_indexes = reads_.slow_total(),
-                  .wal_busy = log_watchdog_.writing(),
-                  .snapshots_sent = snapshot_source_.stats(),
-                  .snapshots_fetched = snapshot_fetcher_.stats(),
-                  .log_held_for_snapshots = snapshot_source_.held()};
+                  .slow_read_indexes = replica.slow_read_indexes,
+                  .wal_busy = replica.wal_busy,
+                  .snapshots_sent = replica.snapshots_sent,
+                  .snapshots_fetched = replica.snapshots_fetched,
+                  .log_held_for_snapshots = replica.log_held_for_snapshots};
   repair_->AddTo(stats);
   return stats;
 }
-
-std::vector<raft::Proposal> Node::TakeProposals(raft::Term term, bool leading) {
-  return proposer_.TakeProposals(term, leading, flow_.AdmitsOwnWrites());
-}
-
-std::optional<raft::ReadId> Node::TakeRead() { return reads_.TakeRead(); }
 
 void Node::OnWokeLate(Duration late) {
   if (leading() && late > options_.core.heartbeat_interval) ++late_heartbeats_;
 }
 
 void Node::OnAppend(const raft::AppendTask& task) {
-  backlog_.OnAppend(task);
+  revokes_.OnAppend(task);
   members_.OnAppend(task);
 }
 
@@ -311,19 +264,21 @@ void Node::OnRoleChange(const raft::RoleChange& change) {
   leases_.OnRoleChange(RoleToAct());
   compactor_.OnRoleChange(RoleToAct());
   integrity_.OnRoleChange(change);
-  proposer_.OnRoleChange(change);
-  reads_.OnRoleChange(change);
   observers_.Notify(&NodeObserver::OnRoleChange, change);
   members_.Publish();
 }
 
-void Node::OnProposalsFailed(const std::vector<raft::ProposalFailed>& failed) {
-  proposer_.OnFailed(failed);
+void Node::OnSnapshotProgress(std::string_view line) {
+  observers_.Notify(&NodeObserver::OnSnapshotNews, line);
 }
 
-void Node::OnReadsReady(const std::vector<raft::ReadReady>& ready) { reads_.OnReady(ready); }
+void Node::OnSnapshotSent(Duration elapsed) {
+  observers_.Notify(&NodeObserver::OnSnapshotSent, elapsed);
+}
 
-void Node::OnReadsFailed(const std::vector<raft::ReadFailed>& failed) { reads_.OnFailed(failed); }
+bool Node::IsReadReplica(raft::NodeId member) const {
+  return storage_->store->roster().replicas.contains(member.value());
+}
 
 void Node::OnApply(std::vector<raft::Entry> entries) {
   members_.OnCommitted(entries);
@@ -332,35 +287,22 @@ void Node::OnApply(std::vector<raft::Entry> entries) {
 
 void Node::OnApplied(const raft::Entry& last, size_t bytes) {
   members_.OnApplied(last.index, last.term);
-  backlog_.OnApplied(last.index);
+  revokes_.OnApplied(last.index);
   leases_.OnApplied(last.term);
-  reads_.OnApplied(last.index);
-  proposer_.OnAppliedTerm(last.term);
-  log_keeper_.OnApplied(last.index, bytes);
+  replica_.OnApplied(last, bytes);
   space_.OnApplied(bytes);
   pressure_->OnApplied();
-  snapshot_source_.OnApplied(last.index, bytes);
   integrity_.OnApplied();
-  raft_.Applied(last.index);
   long_reads_.OnApplied();
   // After a crash, a member without a quorum has only its flushed state to tell the operator who
   // the members are, and whether the cluster had formed.
   if (members_.RefreshIfChanged(apply_.behind()) && store().roster().size != 0) {
-    log_keeper_.FlushSoon();
+    replica_.log_keeper().FlushSoon();
   }
-}
-
-void Node::OnFetchSnapshot(const raft::SnapshotWanted& wanted) { snapshot_fetcher_.Fetch(wanted); }
-
-void Node::OnInstallSnapshot(const raft::LogStart& start) {
-  snapshot_fetcher_.Install([this, start](std::unique_ptr<kv::Engine> engine) {
-    OnSnapshotOpened(start, std::move(engine));
-  });
 }
 
 // The one moment at which the state changes other than by applying. On disk it has changed already.
 void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Engine> engine) {
-  snapshot_source_.EndAll("this member is installing a snapshot");
   long_reads_.ReleaseViews();
   std::shared_ptr<kv::Engine> old = std::exchange(storage_->engine, std::move(engine));
   repair_->OnInstalled(*old);
@@ -385,17 +327,13 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
   });
 
   members_.OnApplied(start.index, start.term);
-  backlog_.OnApplied(start.index);
+  revokes_.OnApplied(start.index);
   members_.Refresh();
   apply_.OnInstalled();
   integrity_.OnInstalled();
   rebuild_.OnInstalled();
   SetReplacing(false);
   leases_.OnApplied(start.term);
-  reads_.OnApplied(start.index);
-  proposer_.OnInstalled(start.term);
-  raft_.Applied(start.index);
-  log_keeper_.OnInstalled(start.index);
 }
 
 // ---- A state that is wrong. ----
@@ -407,7 +345,7 @@ void Node::OnIntegrityChanged() {
   if (integrity_.diverged()) rebuild_.Start();
   if (!fenced()) return members_.Publish();
   catch_up_.End();  // every call is judged by itself from now on
-  snapshot_source_.EndAll("this member is quarantined");
+  replica_.snapshot_source().EndAll("this member is quarantined");
   fence_waiters_.TellAll();
 }
 
@@ -422,7 +360,7 @@ void Node::SetReplacing(bool replacing) {
 
 void Node::TakeFence() {
   apply_.WithholdResults(fenced());
-  reads_.Refuse(fenced() ? kv::ErrCorrupt() : absl::OkStatus());
+  replica_.reads().Refuse(fenced() ? kv::ErrCorrupt() : absl::OkStatus());
 }
 
 void Node::OnIntegrityNews(IntegrityNews news, raft::NodeId member) {

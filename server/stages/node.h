@@ -1,4 +1,4 @@
-// One member of the cluster, put together: core, log, state machine and the stages that drive them.
+// One member of the cluster, put together: a Replica, the store, and the stages that act on it.
 // This is what the services of server/api talk to, and all of a member that a simulation runs:
 // everything outside comes in through the seams of base, raft/transport and server/peer. On
 // the raft lane.
@@ -21,29 +21,22 @@
 #include "raft/transport/transport.h"
 #include "server/stages/apply_stage.h"
 #include "server/stages/auto_compactor.h"
-#include "server/stages/backlog.h"
 #include "server/stages/catch_up.h"
-#include "server/stages/etcd_errors.h"
+#include "server/stages/command_proposer.h"
 #include "server/stages/executors.h"
 #include "server/stages/fenced_transport.h"
-#include "server/stages/flow_control.h"
 #include "server/stages/integrity_stage.h"
-#include "server/stages/leadership_transfer.h"
 #include "server/stages/lease_stage.h"
-#include "server/stages/log_keeper.h"
-#include "server/stages/log_watchdog.h"
 #include "server/stages/long_reads.h"
 #include "server/stages/member_list.h"
 #include "server/stages/member_storage.h"
 #include "server/stages/node_observer.h"
 #include "server/stages/node_stats.h"
-#include "server/stages/proposer.h"
-#include "server/stages/raft_stage.h"
-#include "server/stages/read_gate.h"
-#include "server/stages/snapshot_fetcher.h"
-#include "server/stages/snapshot_source.h"
+#include "server/stages/replica.h"
 #include "server/stages/space_watch.h"
 #include "server/stages/state_rebuild.h"
+#include "server/stages/store_machine.h"
+#include "server/stages/unapplied_revokes.h"
 #include "server/stages/waiters.h"
 
 namespace conclave::server {
@@ -72,7 +65,7 @@ struct NodeOptions {
   Duration scrub_pause = Seconds(60);  // the least time between two checks of all files
 };
 
-class Node : private RaftStageOwner {
+class Node : private ReplicaOwner {
  public:
   // `storage` is open. Nothing is owned, and all must outlive the node. Use Member::Open to get a
   // node with its services.
@@ -89,10 +82,10 @@ class Node : private RaftStageOwner {
 
   // Replicates and applies a client's command; `done` gets the result of applying or an error of
   // the errors table.
-  void Propose(kv::CommandKind kind, std::string_view request, Proposer::Done done,
+  void Propose(kv::CommandKind kind, std::string_view request, CommandProposer::Done done,
                const kv::RequestIdentity& identity = {}, const kv::Principal& principal = {});
   // Linearizable: `done` with OK may read the store. ErrCorrupt while that is fenced.
-  void Read(ReadGate::Done done) { reads_.Read(std::move(done)); }
+  void Read(ReadGate::Done done) { replica_.reads().Read(std::move(done)); }
   // As Read, and OK only if this member leads and its lessor runs: what it says of a lease's time
   // is then the truth.
   void ReadAsLessor(ReadGate::Done done);
@@ -117,12 +110,12 @@ class Node : private RaftStageOwner {
   LeaseStage& leases() { return leases_; }
   LongReads& long_reads() { return long_reads_; }
   MemberList& members() { return members_; }
-  LeadershipTransfer& transfer() { return transfer_; }
+  LeadershipTransfer& transfer() { return replica_.transfer(); }
   NodeStats stats() const;
 
   // Cluster id, member id and term; the revision is the caller's (the store's own answers have it).
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
-  const raft::Core& core() const { return core_; }
+  const raft::Core& core() const { return replica_.core(); }
   const raft::RoleChange& role() const { return role_; }
   bool leading() const { return role_.role == raft::RoleName::kLeader; }
   raft::NodeId id() const { return options_.core.id; }
@@ -131,19 +124,17 @@ class Node : private RaftStageOwner {
   const Clock& clock() const { return *clock_; }
 
  private:
-  std::vector<raft::Proposal> TakeProposals(raft::Term term, bool leading) override;
-  std::optional<raft::ReadId> TakeRead() override;
-  void OnWokeLate(Duration late) override;
   void OnAppend(const raft::AppendTask& task) override;
   void OnRoleChange(const raft::RoleChange& change) override;
-  void OnProposalsFailed(const std::vector<raft::ProposalFailed>& failed) override;
-  void OnReadsReady(const std::vector<raft::ReadReady>& ready) override;
-  void OnReadsFailed(const std::vector<raft::ReadFailed>& failed) override;
-  void OnApply(std::vector<raft::Entry> entries) override;
+  void OnWokeLate(Duration late) override;
+  void OnSnapshotProgress(std::string_view line) override;
+  void OnSnapshotSent(Duration elapsed) override;
+  bool IsQuarantined() const override { return fenced(); }
+  bool IsRebuilding() const override { return rebuild_.under_way() && apply_.holding(); }
+  bool TakesSnapshot(const raft::LogStart& start) override { return rebuild_.Take(start); }
+  bool IsReadReplica(raft::NodeId member) const override;
 
-  void OnFetchSnapshot(const raft::SnapshotWanted& wanted) override;
-  void OnInstallSnapshot(const raft::LogStart& start) override;
-
+  void OnApply(std::vector<raft::Entry> entries);
   void OnApplied(const raft::Entry& last, size_t bytes);
   void OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Engine> engine);
   void OnIntegrityChanged();
@@ -155,7 +146,6 @@ class Node : private RaftStageOwner {
   raft::RoleChange RoleToAct() const;
 
   const NodeOptions options_;
-  const raft::ErrorValues errors_ = EtcdErrors();
   Executor* const lane_;
   Clock* const clock_;
   MemberStorage* const storage_;
@@ -163,26 +153,19 @@ class Node : private RaftStageOwner {
   NodeObservers observers_;
   raft::RoleChange role_;
   MemberList members_;
-  Backlog backlog_;
-  LogKeeper log_keeper_;
+  UnappliedRevokes revokes_;
   FencedTransport transport_;
-  raft::Core core_;
-  Proposer proposer_;
-  ReadGate reads_;
+  StoreMachine machine_;
+  Replica replica_;
+  CommandProposer proposer_;
   DiskReads disk_reads_;
   ApplyStage apply_;
   LeaseStage leases_;
   AutoCompactor compactor_;
-  LogWatchdog log_watchdog_;
   SpaceWatch space_;
-  SnapshotSource snapshot_source_;
-  SnapshotFetcher snapshot_fetcher_;
   IntegrityStage integrity_;
   StateRebuild rebuild_;
   CatchUp catch_up_;
-  FlowControl flow_;
-  RaftStage raft_;
-  LeadershipTransfer transfer_;
   LongReads long_reads_;
   std::unique_ptr<PressureCompactor> pressure_;
   std::shared_ptr<RepairStage> repair_;

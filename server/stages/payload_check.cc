@@ -5,7 +5,6 @@
 
 #include "base/text.h"
 #include "fmt/format.h"
-#include "kvstore/command_check.h"
 #include "raft/core/configuration.h"
 
 namespace conclave::server {
@@ -13,19 +12,19 @@ namespace {
 
 // The command that goes with a change of the configuration, if there is one: the end of a joint one
 // has none.
-absl::Status CheckContext(std::string_view context) {
-  return context.empty() ? absl::OkStatus() : kv::CheckCommand(context);
+absl::Status CheckContext(std::string_view context, CommandCheck check) {
+  return context.empty() ? absl::OkStatus() : check(context);
 }
 
-absl::Status CheckEntry(const raft::Entry& entry) {
+absl::Status CheckEntry(const raft::Entry& entry, CommandCheck check) {
   switch (entry.kind) {
     case raft::EntryKind::kCommand:
-      return kv::CheckCommand(entry.payload.view());
+      return check(entry.payload.view());
     case raft::EntryKind::kNoop:
       return absl::OkStatus();
     case raft::EntryKind::kConfiguration: {
       const auto change = raft::DecodeConfigurationEntry(entry.payload.view());
-      return change.ok() ? CheckContext(change->context) : change.status();
+      return change.ok() ? CheckContext(change->context, check) : change.status();
     }
   }
   return absl::DataLossError("unknown entry kind");
@@ -33,10 +32,10 @@ absl::Status CheckEntry(const raft::Entry& entry) {
 
 }  // namespace
 
-absl::Status CheckPayloads(const raft::Message& message) {
+absl::Status CheckPayloads(const raft::Message& message, CommandCheck check) {
   if (const auto* request = std::get_if<raft::AppendRequest>(&message.body)) {
     for (const raft::Entry& entry : request->entries) {
-      const absl::Status status = CheckEntry(entry);
+      const absl::Status status = CheckEntry(entry, check);
       if (status.ok()) continue;
       return absl::DataLossError(
           fmt::format("entry {} cannot be read: {}", entry.index.value(), MessageOf(status)));
@@ -46,7 +45,7 @@ absl::Status CheckPayloads(const raft::Message& message) {
     for (const raft::Proposal& proposal : request->proposals) {
       const std::string_view payload = proposal.payload.view();
       const absl::Status status =
-          proposal.changes.empty() ? kv::CheckCommand(payload) : CheckContext(payload);
+          proposal.changes.empty() ? check(payload) : CheckContext(payload, check);
       if (status.ok()) continue;
       return absl::DataLossError(fmt::format("a proposal cannot be read: {}", MessageOf(status)));
     }

@@ -3,12 +3,17 @@
 // (raft/core/message_check.h). Pure, any lane.
 #pragma once
 
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "raft/core/message.h"
 
 namespace conclave::server {
 
-// OK if every command in `message` can be read; else which cannot, and why.
-absl::Status CheckPayloads(const raft::Message& message);
+using CommandCheck = absl::FunctionRef<absl::Status(std::string_view command)>;
+
+// OK if `check` accepts every command in `message`; else which cannot, and why.
+absl::Status CheckPayloads(const raft::Message& message, CommandCheck check);
 
 }  // namespace conclave::server

@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "kvstore/command.h"
+#include "kvstore/command_check.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/core/configuration.h"
 #include "server/stages/test_cluster.h"
@@ -56,25 +57,28 @@ const std::vector<raft::MemberChange> kAChange = {
 
 TEST(PayloadCheckTest, WhatCanBeAppliedPasses) {
   using enum raft::EntryKind;
-  EXPECT_EQ(CheckPayloads(Appending(kCommand, Put())), absl::OkStatus());
-  EXPECT_EQ(CheckPayloads(Appending(kNoop, {})), absl::OkStatus());
-  EXPECT_EQ(CheckPayloads(Appending(kConfiguration, Change(""))), absl::OkStatus());
-  EXPECT_EQ(CheckPayloads(Appending(kConfiguration, Change(Put().view()))), absl::OkStatus());
-  EXPECT_EQ(CheckPayloads(Proposing(Put())), absl::OkStatus());
-  EXPECT_EQ(CheckPayloads(Proposing({}, kAChange)), absl::OkStatus());
-  EXPECT_EQ(CheckPayloads({kA, kB, raft::Term(1), raft::TimeoutNow{}}), absl::OkStatus());
+  EXPECT_EQ(CheckPayloads(Appending(kCommand, Put()), kv::CheckCommand), absl::OkStatus());
+  EXPECT_EQ(CheckPayloads(Appending(kNoop, {}), kv::CheckCommand), absl::OkStatus());
+  EXPECT_EQ(CheckPayloads(Appending(kConfiguration, Change("")), kv::CheckCommand),
+            absl::OkStatus());
+  EXPECT_EQ(CheckPayloads(Appending(kConfiguration, Change(Put().view())), kv::CheckCommand),
+            absl::OkStatus());
+  EXPECT_EQ(CheckPayloads(Proposing(Put()), kv::CheckCommand), absl::OkStatus());
+  EXPECT_EQ(CheckPayloads(Proposing({}, kAChange), kv::CheckCommand), absl::OkStatus());
+  EXPECT_EQ(CheckPayloads({kA, kB, raft::Term(1), raft::TimeoutNow{}}, kv::CheckCommand),
+            absl::OkStatus());
 }
 
 TEST(PayloadCheckTest, WhatCannotBeAppliedIsNamed) {
   using enum raft::EntryKind;
   const Bytes bad = Bytes::Copy("x");
   for (const raft::EntryKind kind : {kCommand, kConfiguration}) {
-    EXPECT_THAT(std::string(MessageOf(CheckPayloads(Appending(kind, bad)))),
+    EXPECT_THAT(std::string(MessageOf(CheckPayloads(Appending(kind, bad), kv::CheckCommand))),
                 HasSubstr("entry 2 cannot be read: "));
   }
-  EXPECT_FALSE(CheckPayloads(Appending(kConfiguration, Change("x"))).ok());
-  EXPECT_FALSE(CheckPayloads(Proposing(bad)).ok());
-  EXPECT_FALSE(CheckPayloads(Proposing(bad, kAChange)).ok());
+  EXPECT_FALSE(CheckPayloads(Appending(kConfiguration, Change("x")), kv::CheckCommand).ok());
+  EXPECT_FALSE(CheckPayloads(Proposing(bad), kv::CheckCommand).ok());
+  EXPECT_FALSE(CheckPayloads(Proposing(bad, kAChange), kv::CheckCommand).ok());
 }
 
 // A whole cluster goes on, and its logs stay clean, whoever is told such things by whom.

@@ -13,7 +13,7 @@
 #include "kvstore/mvcc/space_survey.h"
 #include "kvstore/store.h"
 #include "server/stages/auto_compactor.h"
-#include "server/stages/proposer.h"
+#include "server/stages/command_proposer.h"
 #include "server/stages/store_space.h"
 
 namespace conclave::server {
@@ -26,7 +26,7 @@ class PressureCompactor {
     Executor* executor;
     kv::Store* store;
     StoreSpace* space;
-    Proposer* proposer;
+    CommandProposer* proposer;
     absl::AnyInvocable<bool()> may_decide;  // false for a read replica or an unreliable state
   };
   struct Compaction {

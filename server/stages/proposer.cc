@@ -5,8 +5,6 @@
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
-#include "kvstore/errors.h"
-#include "kvstore/tree/tree_command.h"
 
 namespace conclave::server {
 
@@ -16,20 +14,9 @@ namespace {
 // attempt given up is not taken for a refusal of the present one.
 constexpr int kAttemptBits = 16;
 
-constexpr size_t kControlCommandBytesMax = 64 << 10;
-
 size_t WindowBytes(const Bytes& payload) { return payload.size() + raft::kEntryOverheadBytes; }
 
 }  // namespace
-
-bool IsControlCommand(kv::CommandKind kind, std::string_view request) {
-  if (kind == kv::CommandKind::kTree) {
-    const kv::tree::Action action = kv::tree::ActionOf(request);
-    return action != kv::tree::Action::kWrite && action != kv::tree::Action::kReap;
-  }
-  return request.size() <= kControlCommandBytesMax && kind != kv::CommandKind::kPut &&
-         kind != kv::CommandKind::kDeleteRange && kind != kv::CommandKind::kTxn;
-}
 
 Proposer::Proposer(const ProposerOptions& options, Executor* lane, WakeRaft wake_raft)
     : options_(options),
@@ -41,52 +28,24 @@ Proposer::~Proposer() {
   if (timer_ != 0) lane_->CancelTimer(timer_);
 }
 
-void Proposer::Propose(kv::CommandKind kind, std::string_view request, Done done,
-                       const kv::RequestIdentity& identity, const kv::Principal& principal) {
-  Request entry;
-  entry.done = std::move(done);
-  Add(kind, request, std::move(entry), identity, principal);
-}
-
-void Proposer::ProposeAsLeader(kv::CommandKind kind, std::string_view request, raft::Term term,
-                               Done done) {
-  ProposeChange(kind, request, {}, term, std::move(done));
-}
-
-void Proposer::ProposeChange(kv::CommandKind kind, std::string_view request,
-                             std::vector<raft::MemberChange> changes, raft::Term term, Done done) {
-  Request entry;
-  entry.done = std::move(done);
-  entry.only_in_term = term;
-  entry.changes = std::move(changes);
-  Add(kind, request, std::move(entry), {}, ThisMember());
-}
-
-// Members of earlier releases know no principals, and then there are no users either.
-kv::Principal Proposer::ThisMember() const {
-  const bool asked = options_.users_are_asked_for && options_.users_are_asked_for();
-  return asked ? kv::Principal::Member() : kv::Principal();
-}
-
-void Proposer::Add(kv::CommandKind kind, std::string_view request, Request entry,
-                   const kv::RequestIdentity& identity, const kv::Principal& principal) {
-  entry.is_control = entry.only_in_term || IsControlCommand(kind, request);
-  const auto bound = [&entry](size_t max) { return entry.is_control ? max + max / 16 : max; };
+absl::StatusOr<uint64_t> Proposer::Admit(size_t bytes, bool is_control) {
+  const auto bound = [is_control](size_t max) { return is_control ? max + max / 16 : max; };
   if (requests_.size() >= bound(options_.requests_max) ||
-      bytes_ + request.size() > bound(options_.bytes_max)) {
+      bytes_ + bytes > bound(options_.bytes_max)) {
     ++failed_total_;
-    entry.done({.status = kv::ErrTooManyRequests(), .response = {}});
-    return;
+    return options_.errors.too_many_requests;
   }
-  const uint64_t id = next_request_id_++;
-  entry.payload =
-      kv::EncodeCommand({.kind = kind, .proposer = options_.member.value(), .request_id = id},
-                        request, identity, principal);
-  bytes_ += entry.payload.size();
-  requests_.emplace(id, std::move(entry));
-  deadlines_.emplace_back(lane_->Now() + options_.timeout, id);
+  return next_request_id_++;
+}
+
+void Proposer::Propose(uint64_t request_id, Command command, Failed failed) {
+  bytes_ += command.payload.size();
+  Request& request = requests_[request_id];
+  static_cast<Command&>(request) = std::move(command);
+  request.failed = std::move(failed);
+  deadlines_.emplace_back(lane_->Now() + options_.timeout, request_id);
   ArmTimer();
-  waiting_.push_back(id);
+  waiting_.push_back(request_id);
   wake_raft_();
 }
 
@@ -160,7 +119,7 @@ std::optional<raft::Proposal> Proposer::StartAttempt(uint64_t request_id, raft::
   Request& request = found->second;
   if (request.only_in_term && !(leading && *request.only_in_term == term)) {
     SIM_REACHED("stages.proposal.no_longer_leader");
-    Fail(request_id, kv::ErrNotLeader());
+    Fail(request_id, options_.errors.not_leader);
     return std::nullopt;
   }
   request.in_flight = true;
@@ -192,7 +151,7 @@ void Proposer::OnRefused(uint64_t request_id, Request& request, raft::RejectReas
   switch (reason) {
     case raft::RejectReason::kTooMany:
       SIM_REACHED("stages.proposal.refused_too_many");
-      return Fail(request_id, kv::ErrTooManyRequests());
+      return Fail(request_id, options_.errors.too_many_requests);
     case raft::RejectReason::kChangeUnderWay:
       SIM_REACHED("stages.proposal.change_under_way");
       return Rest(request_id, request);
@@ -201,7 +160,8 @@ void Proposer::OnRefused(uint64_t request_id, Request& request, raft::RejectReas
       SIM_REACHED("stages.proposal.bad_change");
       const bool removes = !request.changes.empty() &&
                            request.changes.front().kind == raft::MemberChangeKind::kRemove;
-      return Fail(request_id, removes ? kv::ErrMemberNotFound() : kv::ErrMemberExists());
+      return Fail(request_id,
+                  removes ? options_.errors.member_not_found : options_.errors.member_exists);
     }
     case raft::RejectReason::kNoLeader:
     case raft::RejectReason::kTransferring:
@@ -212,7 +172,7 @@ void Proposer::OnRefused(uint64_t request_id, Request& request, raft::RejectReas
 
 void Proposer::Requeue(uint64_t request_id, Request& request) {
   if (request.only_in_term) {
-    Fail(request_id, kv::ErrNotLeader());
+    Fail(request_id, options_.errors.not_leader);
     return;
   }
   Rest(request_id, request);
@@ -246,27 +206,24 @@ void Proposer::OnRoleChange(const raft::RoleChange& change) {
   if (leader_known_) EndRest();
 }
 
-bool Proposer::Waits(const kv::CommandHeader& header) const {
-  return header.proposer == options_.member.value() && requests_.contains(header.request_id);
-}
-
-void Proposer::Complete(const kv::CommandHeader& header, kv::ApplyResult&& result) {
-  if (!Waits(header)) return;
-  auto node = requests_.extract(header.request_id);
-  Request& request = node.mapped();
+void Proposer::Complete(uint64_t request_id) {
+  const auto found = requests_.find(request_id);
+  if (found == requests_.end()) return;
+  Request& request = found->second;
   bytes_ -= request.payload.size();
   LeaveWindow(request);
   if (!request.is_control) window_moved_ = lane_->Now();
+  requests_.erase(found);
   while (!deadlines_.empty() && !requests_.contains(deadlines_.front().second)) {
     deadlines_.pop_front();
   }
-  request.done(std::move(result));
 }
 
 void Proposer::Fail(uint64_t request_id, const absl::Status& status) {
   ++failed_total_;
-  Complete({.kind = {}, .proposer = options_.member.value(), .request_id = request_id},
-           {.status = status, .response = {}});
+  Failed failed = std::move(requests_.at(request_id).failed);
+  Complete(request_id);
+  failed(status);
 }
 
 void Proposer::OnAppliedTerm(raft::Term term) {
@@ -327,11 +284,11 @@ void Proposer::ExpireOld() {
 absl::Status Proposer::TimeoutStatus(const Request& request) const {
   if (!request.in_flight) {
     SIM_REACHED("stages.proposal.timed_out_unproposed");
-    return absl::DeadlineExceededError("context deadline exceeded");
+    return options_.errors.timeout_without_leader;
   }
   SIM_REACHED("stages.proposal.timed_out");
-  if (request.leader_lost) return kv::ErrTimeoutDueToLeaderFail();
-  return kv::ErrTimeout();
+  if (request.leader_lost) return options_.errors.timeout_after_leader_loss;
+  return options_.errors.timeout;
 }
 
 }  // namespace conclave::server

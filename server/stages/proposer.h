@@ -6,24 +6,18 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <optional>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
 #include "base/executor.h"
-#include "kvstore/command.h"
-#include "kvstore/store.h"
 #include "raft/core/core.h"
+#include "raft/transport/error_values.h"
 
 namespace conclave::server {
-
-// Returns true for a small command that changes no key directly, such as a lease grant or a
-// compaction. Flow control lets these overtake writes that wait.
-bool IsControlCommand(kv::CommandKind kind, std::string_view request);
 
 struct ProposerOptions {
   raft::NodeId member;
@@ -41,32 +35,34 @@ struct ProposerOptions {
   // A follower empties a full window when none of its writes was applied for this long, because
   // they may have been lost on the way to the leader.
   Duration window_stall_max = Seconds(1);
-  // Whether the store asks who has sent a command; empty: it does not.
-  std::function<bool()> users_are_asked_for = {};
+  raft::ErrorValues errors = {};
 };
 
 class Proposer {
  public:
-  using Done = absl::AnyInvocable<void(kv::ApplyResult)>;
+  using Failed = absl::AnyInvocable<void(const absl::Status&)>;
   using WakeRaft = absl::AnyInvocable<void()>;
+
+  struct Command {
+    // Contains this member's ID and the request ID, so that the state machine can call Complete.
+    Bytes payload = {};
+    bool is_control = false;  // StateMachine::IsControl
+    // If set, only the leader of this term proposes it. It fails with not_leader instead of being
+    // forwarded or retried.
+    std::optional<raft::Term> only_in_term = std::nullopt;
+    // A configuration change, which waits while another one is in progress.
+    std::vector<raft::MemberChange> changes = {};
+  };
 
   Proposer(const ProposerOptions& options, Executor* lane, WakeRaft wake_raft);
   ~Proposer();
   Proposer(const Proposer&) = delete;
   Proposer& operator=(const Proposer&) = delete;
 
-  // `done` runs once, on the lane: with the result of applying, or with an error of the errors
-  // table. `identity` and `principal` go with the command, wherever it is passed on to.
-  void Propose(kv::CommandKind kind, std::string_view request, Done done,
-               const kv::RequestIdentity& identity = {}, const kv::Principal& principal = {});
-  // Likewise, but only as the leader of `term`: fails with ErrNotLeader rather than being passed on
-  // or tried again. For decisions that are the leader's own, such as the end of a lease, which need
-  // nobody's permission.
-  void ProposeAsLeader(kv::CommandKind kind, std::string_view request, raft::Term term, Done done);
-  // Likewise, with a change of the configuration that the command belongs to. Waits until the
-  // timeout while raft has another change under way.
-  void ProposeChange(kv::CommandKind kind, std::string_view request,
-                     std::vector<raft::MemberChange> changes, raft::Term term, Done done);
+  // Returns the request ID for a command of about `bytes` bytes, or too_many_requests.
+  absl::StatusOr<uint64_t> Admit(size_t bytes, bool is_control);
+  // Queues the command that was just admitted. Calls `failed` later, unless Complete comes first.
+  void Propose(uint64_t request_id, Command command, Failed failed);
 
   // The raft stage's side (RaftStageOwner). Takes only control commands unless `admits_writes`.
   std::vector<raft::Proposal> TakeProposals(raft::Term term, bool leading,
@@ -74,9 +70,8 @@ class Proposer {
   void OnFailed(const std::vector<raft::ProposalFailed>& failed);
   void OnRoleChange(const raft::RoleChange& change);
 
-  // The apply stage's side: is anybody waiting for this command, and what came of it.
-  bool Waits(const kv::CommandHeader& header) const;
-  void Complete(const kv::CommandHeader& header, kv::ApplyResult&& result);
+  // The state machine's side: the request has been applied. Does nothing if it has failed before.
+  void Complete(uint64_t request_id);
   // An entry of `term` was applied and every result up to it handed over: attempts of earlier terms
   // are void.
   void OnAppliedTerm(raft::Term term);
@@ -86,27 +81,21 @@ class Proposer {
   // (docs/internals/snapshots.md).
   void OnInstalled(raft::Term term);
 
+  raft::NodeId member() const { return options_.member; }
   size_t pending() const { return requests_.size(); }
   uint64_t failed_total() const { return failed_total_; }
 
  private:
-  struct Request {
-    Bytes payload;
-    Done done;
+  struct Request : Command {
+    Failed failed;
     uint16_t attempt = 0;
-    bool is_control = false;
     bool in_flight = false;
     bool in_window = false;
     bool leader_lost = false;    // its leader went away while it was in flight
     bool maybe_skipped = false;  // its entry may be one that a snapshot has skipped
     raft::Term attempt_term;     // while in flight
-    std::optional<raft::Term> only_in_term;
-    std::vector<raft::MemberChange> changes;
   };
 
-  void Add(kv::CommandKind kind, std::string_view request, Request entry,
-           const kv::RequestIdentity& identity, const kv::Principal& principal);
-  kv::Principal ThisMember() const;
   raft::ProposalId AttemptId(uint64_t request_id, uint16_t attempt) const;
   uint64_t RequestIdOf(raft::ProposalId attempt) const;
   // Makes the request part of an attempt in `term`; nullopt if it is not to be proposed now.

@@ -1,6 +1,6 @@
 // The rules of docs/decisions/0003: a request is answered once, and tried again only when its last
 // attempt is void.
-#include "server/stages/proposer.h"
+#include "server/stages/command_proposer.h"
 
 #include <gtest/gtest.h>
 
@@ -9,6 +9,7 @@
 
 #include "base/manual_executor.h"
 #include "kvstore/errors.h"
+#include "server/stages/etcd_errors.h"
 
 namespace conclave::server {
 namespace {
@@ -26,7 +27,7 @@ class ProposerTest : public ::testing::Test {
  protected:
   void SetLeader(NodeId leader, uint64_t term) {
     const RoleName role = leader == kSelf ? RoleName::kLeader : RoleName::kFollower;
-    proposer_.OnRoleChange({.role = role, .term = Term(term), .leader = leader});
+    queue_.OnRoleChange({.role = role, .term = Term(term), .leader = leader});
   }
 
   void Put(const std::string& key) {
@@ -36,7 +37,7 @@ class ProposerTest : public ::testing::Test {
 
   // What raft would be given now; checks that it is `count` proposals.
   std::vector<Proposal> Take(uint64_t term, size_t count, bool leading = false) {
-    std::vector<Proposal> taken = proposer_.TakeProposals(Term(term), leading);
+    std::vector<Proposal> taken = queue_.TakeProposals(Term(term), leading);
     EXPECT_EQ(taken.size(), count);
     return taken;
   }
@@ -48,10 +49,14 @@ class ProposerTest : public ::testing::Test {
   ManualExecutor lane_;
   int wakes_ = 0;
   std::vector<absl::Status> answers_;
-  Proposer proposer_{
-      {.member = kSelf, .first_request_id = 1000, .requests_max = 3, .bytes_max = 1000},
-      &lane_,
-      [this] { ++wakes_; }};
+  Proposer queue_{{.member = kSelf,
+                   .first_request_id = 1000,
+                   .requests_max = 3,
+                   .bytes_max = 1000,
+                   .errors = EtcdErrors()},
+                  &lane_,
+                  [this] { ++wakes_; }};
+  CommandProposer proposer_{&queue_};
 };
 
 TEST_F(ProposerTest, TheIdentityGoesWithEveryAttempt) {
@@ -59,7 +64,7 @@ TEST_F(ProposerTest, TheIdentityGoesWithEveryAttempt) {
   proposer_.Propose(kv::CommandKind::kPut, "a", [](kv::ApplyResult) {},
                     {.id = "an-id-of-nobody-else", .fingerprint = 5});
   const std::vector<Proposal> first = Take(1, 1);
-  proposer_.OnAppliedTerm(Term(2));
+  queue_.OnAppliedTerm(Term(2));
   SetLeader(kOther, 2);
   const std::vector<Proposal> second = Take(2, 1);
   for (const Proposal& proposal : {first[0], second[0]}) {
@@ -83,7 +88,7 @@ TEST_F(ProposerTest, AnswersOnceWithTheResultOfApplying) {
   EXPECT_FALSE(proposer_.Waits(HeaderOf(taken[0])));
   proposer_.Complete(HeaderOf(taken[0]), {});
   EXPECT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(proposer_.pending(), 0u);
+  EXPECT_EQ(queue_.pending(), 0u);
 }
 
 TEST_F(ProposerTest, AnotherMembersRequestWithTheSameIdIsNotOurs) {
@@ -105,7 +110,7 @@ TEST_F(ProposerTest, RefusedAttemptIsTriedAgainUnderANewNumber) {
   SetLeader(kOther, 1);
   Put("a");
   const auto first = Take(1, 1);
-  proposer_.OnFailed({{first[0].id, RejectReason::kNoLeader}});
+  queue_.OnFailed({{first[0].id, RejectReason::kNoLeader}});
   lane_.Advance(Milliseconds(20));
   const auto second = Take(1, 1);
   EXPECT_NE(first[0].id, second[0].id);
@@ -119,9 +124,9 @@ TEST_F(ProposerTest, RefusedAttemptsRestBeforeTheyAreTriedAgain) {
   Put("a");
   Put("b");
   const auto taken = Take(1, 2);
-  proposer_.OnFailed({{taken[0].id, RejectReason::kNoLeader}});
+  queue_.OnFailed({{taken[0].id, RejectReason::kNoLeader}});
   Take(1, 0);
-  proposer_.OnFailed({{taken[1].id, RejectReason::kNoLeader}});
+  queue_.OnFailed({{taken[1].id, RejectReason::kNoLeader}});
   Take(1, 0);
   lane_.Advance(Milliseconds(20));
   Take(1, 2);
@@ -131,9 +136,9 @@ TEST_F(ProposerTest, LateRefusalOfAVoidAttemptDoesNotRepeatThePresentOne) {
   SetLeader(kOther, 1);
   Put("a");
   const auto first = Take(1, 1);
-  proposer_.OnAppliedTerm(Term(2));
+  queue_.OnAppliedTerm(Term(2));
   Take(2, 1);
-  proposer_.OnFailed({{first[0].id, RejectReason::kNoLeader}});
+  queue_.OnFailed({{first[0].id, RejectReason::kNoLeader}});
   Take(2, 0);
 }
 
@@ -141,11 +146,11 @@ TEST_F(ProposerTest, AttemptIsVoidOnceALaterTermIsApplied) {
   SetLeader(kOther, 3);
   Put("a");
   Take(3, 1);
-  proposer_.OnAppliedTerm(Term(3));
+  queue_.OnAppliedTerm(Term(3));
   Take(3, 0);
-  proposer_.OnAppliedTerm(Term(4));
+  queue_.OnAppliedTerm(Term(4));
   const auto again = Take(4, 1);
-  proposer_.OnAppliedTerm(Term(4));
+  queue_.OnAppliedTerm(Term(4));
   Take(4, 0);
   proposer_.Complete(HeaderOf(again[0]), {});
   ASSERT_EQ(answers_.size(), 1u);
@@ -157,7 +162,7 @@ TEST_F(ProposerTest, AttemptOfAnEarlierTermThanASnapshotIsNeverMadeAgain) {
   SetLeader(kOther, 3);
   Put("a");
   Take(3, 1);
-  proposer_.OnInstalled(Term(4));
+  queue_.OnInstalled(Term(4));
   EXPECT_EQ(answers_, std::vector<absl::Status>{kv::ErrTimeout()});
   Take(4, 0);
 }
@@ -167,13 +172,13 @@ TEST_F(ProposerTest, AttemptOfASnapshotsTermMayStillBeApplied) {
   Put("a");
   Put("b");
   const auto taken = Take(4, 2);
-  proposer_.OnInstalled(Term(4));
+  queue_.OnInstalled(Term(4));
   EXPECT_TRUE(answers_.empty());
   proposer_.Complete(HeaderOf(taken[0]), {});
   ASSERT_EQ(answers_.size(), 1u);
   EXPECT_TRUE(answers_[0].ok());
   // The other one was skipped, or never comes.
-  proposer_.OnAppliedTerm(Term(5));
+  queue_.OnAppliedTerm(Term(5));
   ASSERT_EQ(answers_.size(), 2u);
   EXPECT_EQ(answers_[1], kv::ErrTimeout());
   Take(5, 0);
@@ -184,15 +189,15 @@ TEST_F(ProposerTest, AttemptsThatASnapshotCannotHaveSkippedAreMadeAgain) {
   Put("refused");
   Put("of a later term");
   Put("not yet proposed");
-  proposer_.OnInstalled(Term(4));
+  queue_.OnInstalled(Term(4));
   const auto taken = Take(5, 3);
-  proposer_.OnInstalled(Term(4));
-  proposer_.OnInstalled(Term(5));
+  queue_.OnInstalled(Term(4));
+  queue_.OnInstalled(Term(5));
   // A refusal says that it is in no log.
-  proposer_.OnFailed({{taken[0].id, RejectReason::kNoLeader}});
+  queue_.OnFailed({{taken[0].id, RejectReason::kNoLeader}});
   lane_.Advance(Milliseconds(20));
   const auto again = Take(6, 1);
-  proposer_.OnAppliedTerm(Term(7));
+  queue_.OnAppliedTerm(Term(7));
   EXPECT_EQ(answers_, std::vector<absl::Status>(2, kv::ErrTimeout()));
   EXPECT_EQ(Take(7, 1)[0].payload, again[0].payload);
 }
@@ -205,7 +210,7 @@ TEST_F(ProposerTest, LeadersDecisionThatASnapshotMayHaveSkippedIsUnknown) {
                             [&](kv::ApplyResult result) { answer = result.status; });
   Take(5, 1, /*leading=*/true);
   SetLeader(kOther, 6);
-  proposer_.OnInstalled(Term(6));
+  queue_.OnInstalled(Term(6));
   EXPECT_EQ(answer, kv::ErrTimeout());
 }
 
@@ -222,7 +227,7 @@ TEST_F(ProposerTest, LeadersOwnDecisionsAreBoundToTheirTerm) {
   Take(5, 0, /*leading=*/false);
   propose();
   const auto taken = Take(5, 1, /*leading=*/true);
-  proposer_.OnAppliedTerm(Term(6));
+  queue_.OnAppliedTerm(Term(6));
   Take(6, 0, /*leading=*/true);
   EXPECT_EQ(answers, std::vector<absl::Status>(3, kv::ErrNotLeader()));
 }
@@ -242,7 +247,7 @@ TEST_F(ProposerTest, AControlCommandOvertakesWritesThatAreNotAdmitted) {
   Put(std::string(1000 - kv::kCommandHeaderBytes, 'a'));
   proposer_.Propose(kv::CommandKind::kLeaseGrant, "grant", [](const kv::ApplyResult&) {});
   const std::vector<Proposal> taken =
-      proposer_.TakeProposals(Term(1), /*leading=*/true, /*admits_writes=*/false);
+      queue_.TakeProposals(Term(1), /*leading=*/true, /*admits_writes=*/false);
   ASSERT_EQ(taken.size(), 1u) << "although the write has used up bytes_max";
   EXPECT_EQ(HeaderOf(taken[0]).kind, kv::CommandKind::kLeaseGrant);
   Take(1, 1, /*leading=*/true);
@@ -251,7 +256,7 @@ TEST_F(ProposerTest, AControlCommandOvertakesWritesThatAreNotAdmitted) {
 TEST_F(ProposerTest, TooManyAtTheLeaderReachesTheClient) {
   SetLeader(kOther, 1);
   Put("a");
-  proposer_.OnFailed({{Take(1, 1)[0].id, RejectReason::kTooMany}});
+  queue_.OnFailed({{Take(1, 1)[0].id, RejectReason::kTooMany}});
   EXPECT_EQ(answers_, std::vector<absl::Status>{kv::ErrTooManyRequests()});
 }
 
@@ -277,7 +282,7 @@ TEST_F(ProposerTest, TimeoutsSayWhatIsKnown) {
     EXPECT_TRUE(answers_.empty());
     lane_.Advance(Milliseconds(1100));
     EXPECT_EQ(answers_, std::vector<absl::Status>{c.expected});
-    EXPECT_EQ(proposer_.pending(), 0u);
+    EXPECT_EQ(queue_.pending(), 0u);
   }
 }
 
@@ -297,7 +302,7 @@ TEST_F(ChangeProposerTest, CarriesItsChangesAndWaitsWhileAnotherIsUnderWay) {
   const Proposal first = Take(1, 1, /*leading=*/true)[0];
   ASSERT_EQ(first.changes.size(), 1u);
   EXPECT_EQ(first.changes[0].node, NodeId(9));
-  proposer_.OnFailed({{first.id, RejectReason::kChangeUnderWay}});
+  queue_.OnFailed({{first.id, RejectReason::kChangeUnderWay}});
   Take(1, 0, /*leading=*/true);
   lane_.Advance(Milliseconds(20));
   const Proposal second = Take(1, 1, /*leading=*/true)[0];
@@ -310,16 +315,16 @@ TEST_F(ChangeProposerTest, CarriesItsChangesAndWaitsWhileAnotherIsUnderWay) {
 TEST_F(ChangeProposerTest, AChangeThatDoesNotFitSaysWhy) {
   SetLeader(kSelf, 1);
   Change(raft::MemberChangeKind::kAddLearner, 1);
-  proposer_.OnFailed({{Take(1, 1, true)[0].id, RejectReason::kBadChange}});
+  queue_.OnFailed({{Take(1, 1, true)[0].id, RejectReason::kBadChange}});
   Change(raft::MemberChangeKind::kRemove, 1);
-  proposer_.OnFailed({{Take(1, 1, true)[0].id, RejectReason::kBadChange}});
+  queue_.OnFailed({{Take(1, 1, true)[0].id, RejectReason::kBadChange}});
   EXPECT_EQ(answers_, (std::vector<absl::Status>{kv::ErrMemberExists(), kv::ErrMemberNotFound()}));
 }
 
 TEST_F(ChangeProposerTest, AChangeIsNeverMadeInAnotherTerm) {
   SetLeader(kSelf, 1);
   Change(raft::MemberChangeKind::kAddLearner, 1);
-  proposer_.OnFailed({{Take(1, 1, true)[0].id, RejectReason::kChangeUnderWay}});
+  queue_.OnFailed({{Take(1, 1, true)[0].id, RejectReason::kChangeUnderWay}});
   SetLeader(kSelf, 2);
   Take(2, 0, /*leading=*/true);
   EXPECT_EQ(answers_, std::vector<absl::Status>{kv::ErrNotLeader()});

@@ -12,11 +12,13 @@ namespace conclave::server {
 using raft::Event;
 
 RaftStage::RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
-                     LogWatchdog* watchdog, FlowControl* flow, RaftStageOwner* owner)
+                     const StateMachine* machine, LogWatchdog* watchdog, FlowControl* flow,
+                     RaftStageOwner* owner)
     : lane_(lane),
       core_(core),
       wal_(wal),
       transport_(transport),
+      machine_(machine),
       watchdog_(watchdog),
       flow_(flow),
       owner_(owner) {
@@ -44,7 +46,8 @@ void RaftStage::Transfer(raft::NodeId target) { Enqueue(raft::TransferRequested{
 
 // The core judges the rest, but cannot read payloads.
 void RaftStage::Receive(raft::Message message) {
-  const absl::Status readable = CheckPayloads(message);
+  const absl::Status readable =
+      CheckPayloads(message, [this](std::string_view command) { return machine_->Check(command); });
   if (!readable.ok() && !SEEDED_BUG(kPayloadNotChecked)) {
     return transport_->Refuse(message.from, MessageOf(readable));
   }

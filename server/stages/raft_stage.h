@@ -14,10 +14,11 @@
 #include "raft/wal/wal.h"
 #include "server/stages/flow_control.h"
 #include "server/stages/log_watchdog.h"
+#include "server/stages/state_machine.h"
 
 namespace conclave::server {
 
-// What the stage asks its owner for and tells it. One implementation: Node.
+// What the stage asks its owner for and tells it. One implementation: Replica.
 class RaftStageOwner {
  public:
   virtual ~RaftStageOwner() = default;
@@ -53,7 +54,8 @@ class RaftStage {
  public:
   // None is owned; all must outlive the stage. Registers itself as the transport's receiver.
   RaftStage(Executor* lane, raft::Core* core, raft::Wal* wal, raft::Transport* transport,
-            LogWatchdog* watchdog, FlowControl* flow, RaftStageOwner* owner);
+            const StateMachine* machine, LogWatchdog* watchdog, FlowControl* flow,
+            RaftStageOwner* owner);
   ~RaftStage();
   RaftStage(const RaftStage&) = delete;
   RaftStage& operator=(const RaftStage&) = delete;
@@ -83,6 +85,7 @@ class RaftStage {
   raft::Core* const core_;
   raft::Wal* const wal_;
   raft::Transport* const transport_;
+  const StateMachine* const machine_;
   LogWatchdog* const watchdog_;
   FlowControl* const flow_;
   RaftStageOwner* const owner_;

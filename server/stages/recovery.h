@@ -11,6 +11,7 @@
 #include "kvstore/store.h"
 #include "raft/core/core.h"
 #include "raft/wal/wal.h"
+#include "server/stages/log_recovery.h"
 
 namespace conclave::server {
 
@@ -23,18 +24,7 @@ absl::StatusOr<std::shared_ptr<kv::Engine>> OpenEngine(kv::EngineHome& home,
                                                        const raft::WalContents& found,
                                                        raft::NodeId member, std::string* note);
 
-struct Recovered {
-  raft::RecoveredState core;
-  // The state machine stands before the log's first entry: it is no state to go on from, and has to
-  // be fetched.
-  bool state_lost = false;
-};
-
-// A log that does not reach from where the state machine stands is to be started anew there if that
-// is how a crash leaves it between the installation of a snapshot and the log's reset
-// (snapshots.md), or if its end is known to be lost. If it begins too late, the state is lost,
-// which is no harm to the log. Otherwise DataLoss: acknowledged writes of this member, or its
-// votes, would be gone.
+// Calls RecoverLog with the store's position.
 absl::StatusOr<Recovered> Recover(raft::WalContents found, const kv::Store& store,
                                   raft::NodeId member);
 

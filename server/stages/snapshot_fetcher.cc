@@ -6,16 +6,13 @@
 
 #include "base/check.h"
 #include "base/probe.h"
-#include "base/seeded_bug.h"
 #include "base/text.h"
-#include "kvstore/engine/snapshot.h"
-#include "kvstore/store.h"
 
 namespace conclave::server {
 
 namespace {
 
-// A disk that fails here fails the live engine as well. A full one ends the process only where
+// A disk that fails here fails the live state as well. A full one ends the process only where
 // it is halfway between two states.
 void OrDie(const absl::Status& status, std::string_view what) {
   if (status.ok()) return;
@@ -26,74 +23,16 @@ void OrDie(const absl::Status& status, std::string_view what) {
           : "; check the disk, then restart this member"));
 }
 
-// Whether a member could start on it: once it has taken the place of the present state there is no
-// way back.
-absl::Status CheckOpens(kv::Engine* engine) {
-  kv::StoreOptions options;
-  options.record_cache_bytes = 0;
-  const absl::StatusOr<std::unique_ptr<kv::Store>> store = kv::Store::Open(engine, options, {});
-  if (!store.ok()) return store.status();
-  const std::string configuration = (*store)->position().configuration;
-  if (configuration.empty()) return absl::OkStatus();
-  return raft::DecodeConfiguration(configuration).status();
-}
-
 }  // namespace
 
-// What the background lane works on; the raft lane looks at it only between two of its tasks.
-struct SnapshotFetcher::Incoming {
-  // Closes the engine after the last chunk.
-  Written Write(std::string_view chunk, const raft::LogStart& promised);
-  // All rows are there: makes the engine durable and closes it. DataLoss if it is not the state
-  // that the source promised; ResourceExhausted if there is no room for it.
-  absl::Status Finish(const raft::LogStart& promised);
-  void Close() {
-    writer.reset();
-    engine.reset();
-  }
-
-  absl::Status started;  // not OK: there is no engine
-  std::unique_ptr<kv::Engine> engine;
-  std::optional<kv::SnapshotWriter> writer;
-};
-
-SnapshotFetcher::Written SnapshotFetcher::Incoming::Write(std::string_view chunk,
-                                                          const raft::LogStart& promised) {
-  Written written{.status = started, .last_key = {}};
-  if (!started.ok()) return written;
-  written.status = writer->Write(chunk);
-  written.last_key = writer->last_key();
-  written.finished = writer->finished();
-  if (written.finished) written.status = Finish(promised);
-  return written;
-}
-
-absl::Status SnapshotFetcher::Incoming::Finish(const raft::LogStart& promised) {
-  const absl::StatusOr<kv::LogPosition> position =
-      kv::Store::MarkInstalled(engine.get(), raft::EncodeConfiguration(promised.configuration));
-  if (!position.ok()) return position.status();
-  const bool kept =
-      position->index == promised.index.value() && position->term == promised.term.value();
-  if (!kept && !SEEDED_BUG(kSnapshotPositionLate)) {
-    return absl::DataLossError(fmt::format("its applied index is {}, expected {}", position->index,
-                                           promised.index.value()));
-  }
-  if (const absl::Status opens = CheckOpens(engine.get()); !opens.ok()) return opens;
-  if (!SEEDED_BUG(kSnapshotNotFlushed)) engine->Flush();
-  // Only now is it known: what was written before may have waited in memory.
-  const absl::Status space = engine->CheckSpace();
-  if (space.ok()) Close();
-  return space;
-}
-
 SnapshotFetcher::SnapshotFetcher(const SnapshotFetcherOptions& options, Executor* lane,
-                                 Executor* background, PeerCalls* peers, kv::EngineHome* home,
+                                 Executor* background, PeerCalls* peers, StateMachine* machine,
                                  Observer observer)
     : options_(options),
       lane_(lane),
       background_(background),
       peers_(peers),
-      home_(home),
+      machine_(machine),
       observer_(std::move(observer)),
       session_(options.first_session) {}
 
@@ -147,14 +86,8 @@ void SnapshotFetcher::Begin(const raft::SnapshotWanted& wanted) {
   last_key_.clear();
   heard_at_ = lane_->Now();
   stats_.bytes_now = stats_.bytes_total = 0;
-  incoming_ = std::make_shared<Incoming>();
-  background_->Post([incoming = incoming_, home = home_] {
-    absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home->StartIncoming();
-    incoming->started = engine.status();
-    if (!engine.ok()) return;  // as on a full disk
-    incoming->engine = *std::move(engine);
-    incoming->writer.emplace(incoming->engine.get());
-  });
+  incoming_ = machine_->ReceiveSnapshot();
+  background_->Post([incoming = incoming_] { incoming->Start(); });
   if (!without_space_) {
     observer_.log(fmt::format("fetching a snapshot from member {}, as of entry {} or later",
                               HexId(source_), at_least_.value()));
@@ -212,7 +145,7 @@ void SnapshotFetcher::OnCallFailed(const absl::Status& why) {
   AskLater();
 }
 
-// ---- The incoming engine. ----
+// ---- The incoming state. ----
 
 void SnapshotFetcher::Write(std::string chunk) {
   background_->Post([this, alive = alive_, attempt = attempt_, lane = lane_, incoming = incoming_,
@@ -226,12 +159,12 @@ void SnapshotFetcher::Write(std::string chunk) {
 }
 
 void SnapshotFetcher::OnWritten(const Written& written) {
-  if (absl::IsResourceExhausted(written.status)) {
-    return GiveUpWithoutSpace(MessageOf(written.status));
+  if (absl::IsResourceExhausted(written.status())) {
+    return GiveUpWithoutSpace(MessageOf(written.status()));
   }
-  if (!written.status.ok()) return GiveUp(MessageOf(written.status));
-  last_key_ = written.last_key;
-  if (!written.finished) return Ask();
+  if (!written.ok()) return GiveUp(MessageOf(written.status()));
+  last_key_ = written->last_key;
+  if (!written->finished) return Ask();
   SIM_REACHED("snapshot.fetch.whole");
   without_space_ = false;
   wanted_at_ = lane_->Now();  // the core hears of it now, and may take its time
@@ -264,10 +197,9 @@ void SnapshotFetcher::Drop(Duration rest) {
   ++stats_.failed;
   rest_until_ = lane_->Now() + rest;
   SetStage(Stage::kIdle);
-  background_->Post([incoming = std::move(incoming_), home = home_]() mutable {
-    incoming->Close();
-    const absl::Status dropped = home->DropIncoming();
-    // A full disk may refuse even a removal; the home makes up for it.
+  background_->Post([incoming = std::move(incoming_)] {
+    const absl::Status dropped = incoming->Discard();
+    // A full disk may refuse even a removal; the next attempt makes up for it.
     if (!absl::IsResourceExhausted(dropped)) OrDie(dropped, "discard");
   });
 }
@@ -296,11 +228,8 @@ void SnapshotFetcher::Install(Opened opened) {
   CHECK(stage_ == Stage::kFetched);
   SetStage(Stage::kInstalling);
   opened_ = std::move(opened);
-  background_->Post([this, alive = alive_, lane = lane_, incoming = incoming_, home = home_] {
-    OrDie(home->Adopt(), "install");
-    absl::StatusOr<std::unique_ptr<kv::Engine>> engine = home->Open();
-    OrDie(engine.status(), "reopen the store after installing");
-    incoming->engine = *std::move(engine);
+  background_->Post([this, alive = alive_, lane = lane_, incoming = incoming_] {
+    OrDie(incoming->Commit(), "install");
     lane->Post([this, alive] {
       if (*alive) OnOpened();
     });
@@ -311,9 +240,9 @@ void SnapshotFetcher::OnOpened() {
   SIM_REACHED("snapshot.fetch.installed");
   ++stats_.installed;
   SetStage(Stage::kIdle);
-  const std::shared_ptr<Incoming> incoming = std::move(incoming_);
+  const std::shared_ptr<IncomingSnapshot> incoming = std::move(incoming_);
   observer_.log(fmt::format("installed the snapshot as of entry {}", start_->index.value()));
-  std::exchange(opened_, nullptr)(std::move(incoming->engine));
+  std::exchange(opened_, nullptr)(*incoming);
 }
 
 }  // namespace conclave::server

@@ -1,8 +1,8 @@
 // Fetches the state of another member when this one lacks the log (snapshots.md): pulls it
-// chunk by chunk into the incoming engine of its EngineHome, beside the live one, which goes on to
+// chunk by chunk into an IncomingSnapshot, beside the live state, which goes on to
 // serve. Lost questions and broken connections cost a pause: it goes on after the last key written,
-// in the same session of the same source. Owned by Node, on the raft lane; engines are written,
-// flushed and opened on the background lane.
+// in the same session of the same source. Owned by Replica, on the raft lane; the state is written
+// and committed on the background lane.
 #pragma once
 
 #include <cstdint>
@@ -14,10 +14,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "base/executor.h"
-#include "kvstore/engine/engine_home.h"
 #include "raft/core/core.h"
 #include "server/peer/peer_calls.h"
 #include "server/stages/snapshot_wire.h"
+#include "server/stages/state_machine.h"
 
 namespace conclave::server {
 
@@ -41,7 +41,7 @@ struct SnapshotFetcherOptions {
 struct SnapshotFetcherStats {
   bool under_way = false;  // fetching or installing
   uint64_t begun = 0;      // starts from nothing
-  uint64_t fetched = 0;    // whole and durable beside the live engine
+  uint64_t fetched = 0;    // whole and durable beside the live state
   uint64_t installed = 0;
   uint64_t failed = 0;       // given up
   uint64_t retries = 0;      // questions that failed
@@ -58,12 +58,12 @@ class SnapshotFetcher {
     absl::AnyInvocable<void(const raft::LogStart&)> fetched;
     absl::AnyInvocable<void(std::string_view line)> log;
   };
-  // The engine that has taken the place of the live one on disk.
-  using Opened = absl::AnyInvocable<void(std::unique_ptr<kv::Engine>)>;
+  // The state that has taken the place of the live one on disk, and is still to be activated.
+  using Opened = absl::AnyInvocable<void(IncomingSnapshot&)>;
 
-  // Nothing is owned; `home` must outlive what the background lane still has to do.
+  // Nothing is owned.
   SnapshotFetcher(const SnapshotFetcherOptions& options, Executor* lane, Executor* background,
-                  PeerCalls* peers, kv::EngineHome* home, Observer observer);
+                  PeerCalls* peers, StateMachine* machine, Observer observer);
   ~SnapshotFetcher();
   SnapshotFetcher(const SnapshotFetcher&) = delete;
   SnapshotFetcher& operator=(const SnapshotFetcher&) = delete;
@@ -71,7 +71,7 @@ class SnapshotFetcher {
   // Output::fetch_snapshot, as often as the core says it.
   void Fetch(const raft::SnapshotWanted& wanted);
 
-  // Output::install_snapshot: what was fetched takes the place of the live engine, durably; then
+  // Output::install_snapshot: what was fetched takes the place of the live state, durably; then
   // `opened`. Requires that `fetched` was the last that happened.
   void Install(Opened opened);
 
@@ -79,12 +79,7 @@ class SnapshotFetcher {
 
  private:
   enum class Stage : uint8_t { kIdle, kFetching, kFetched, kInstalling };
-  struct Incoming;
-  struct Written {
-    absl::Status status;
-    std::string last_key;
-    bool finished = false;
-  };
+  using Written = absl::StatusOr<IncomingSnapshot::Progress>;
 
   void Begin(const raft::SnapshotWanted& wanted);
   void Ask();
@@ -106,12 +101,13 @@ class SnapshotFetcher {
   Executor* const lane_;
   Executor* const background_;
   PeerCalls* const peers_;
-  kv::EngineHome* const home_;
+  StateMachine* const machine_;
   Observer observer_;
 
   Stage stage_ = Stage::kIdle;
   uint64_t attempt_ = 0;  // what belongs to an earlier one is ignored
-  std::shared_ptr<Incoming> incoming_;
+  // What the background lane works on; the raft lane looks at it only between two of its tasks.
+  std::shared_ptr<IncomingSnapshot> incoming_;
   Opened opened_;  // while installing
   raft::NodeId source_;
   uint64_t session_;

@@ -21,6 +21,7 @@
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/errors.h"
 #include "kvstore/store.h"
+#include "server/stages/store_machine.h"
 
 namespace conclave::server {
 namespace {
@@ -109,10 +110,9 @@ class SnapshotFetcherTest : public ::testing::Test {
     fetcher_->Fetch({.from = from, .at_least = LogIndex(at_least)});
   }
   std::unique_ptr<kv::Engine> Install() {
-    std::unique_ptr<kv::Engine> opened;
-    fetcher_->Install([&](std::unique_ptr<kv::Engine> engine) { opened = std::move(engine); });
+    fetcher_->Install([](IncomingSnapshot& snapshot) { snapshot.Activate({}); });
     lane_.RunPosted();
-    return opened;
+    return std::move(opened_);
   }
   const SnapshotFetcherStats& stats() const { return fetcher_->stats(); }
 
@@ -122,9 +122,15 @@ class SnapshotFetcherTest : public ::testing::Test {
   ManualExecutor lane_;
   FakeSource source_{&lane_};
   std::unique_ptr<kv::Engine> live_;
+  std::unique_ptr<kv::Engine> opened_;
+  StoreMachine machine_{
+      {.home = home_.get(),
+       .installed = [this](const raft::LogStart&, std::unique_ptr<kv::Engine> engine) {
+         opened_ = std::move(engine);
+       }}};
   std::vector<raft::LogStart> fetched_;
   std::unique_ptr<SnapshotFetcher> fetcher_ = std::make_unique<SnapshotFetcher>(
-      SnapshotFetcherOptions{.member = kSelf}, &lane_, &lane_, &source_, home_.get(),
+      SnapshotFetcherOptions{.member = kSelf}, &lane_, &lane_, &source_, &machine_,
       SnapshotFetcher::Observer{
           .fetched = [this](const raft::LogStart& start) { fetched_.push_back(start); },
           .log = [](std::string_view) {}});
@@ -303,13 +309,12 @@ class LateLane : public Executor {
 // The core is stepped in a task of its own, posted when it was told: what it wants then is there.
 TEST_F(SnapshotFetcherTest, WhatTheCoreHearsOfLateIsNotDroppedBefore) {
   LateLane late(&lane_);
-  std::unique_ptr<kv::Engine> opened;
   SnapshotFetcher* told = nullptr;
   const auto install = [&] {
-    told->Install([&](std::unique_ptr<kv::Engine> engine) { opened = std::move(engine); });
+    told->Install([](IncomingSnapshot& snapshot) { snapshot.Activate({}); });
   };
   bool fetched = false;
-  SnapshotFetcher fetcher({.member = kSelf}, &late, &lane_, &source_, home_.get(),
+  SnapshotFetcher fetcher({.member = kSelf}, &late, &lane_, &source_, &machine_,
                           {.fetched =
                                [&](const raft::LogStart&) {
                                  fetched = true;
@@ -325,7 +330,7 @@ TEST_F(SnapshotFetcherTest, WhatTheCoreHearsOfLateIsNotDroppedBefore) {
   ASSERT_TRUE(fetched);
   lane_.Advance(Seconds(61));
   while (late.RunOne()) lane_.RunPosted();
-  EXPECT_NE(opened, nullptr);
+  EXPECT_NE(opened_, nullptr);
 }
 
 // The core may have been campaigning just then.
@@ -357,7 +362,7 @@ TEST_F(SnapshotFetcherTest, MayEndAtAnyMoment) {
     lane_.Advance(Seconds(1));
     source_.Renew();
     fetcher_ = std::make_unique<SnapshotFetcher>(
-        SnapshotFetcherOptions{.member = kSelf}, &lane_, &lane_, &source_, home_.get(),
+        SnapshotFetcherOptions{.member = kSelf}, &lane_, &lane_, &source_, &machine_,
         SnapshotFetcher::Observer{.fetched = [](const raft::LogStart&) {},
                                   .log = [](std::string_view) {}});
   }
@@ -398,13 +403,14 @@ class SnapshotFetcherFullDiskTest : public ::testing::Test {
   std::unique_ptr<kv::Engine> live_ = *home_->Open();
   ManualExecutor lane_;
   FakeSource source_{&lane_, /*value_bytes=*/20'000};
+  StoreMachine machine_{{.home = home_.get()}};
   std::vector<std::string> lines_;
   int fetched_ = 0;
   SnapshotFetcher fetcher_{{.member = kSelf},
                            &lane_,
                            &lane_,
                            &source_,
-                           home_.get(),
+                           &machine_,
                            {.fetched = [this](const raft::LogStart&) { ++fetched_; },
                             .log = [this](std::string_view line) { lines_.emplace_back(line); }}};
 };
@@ -453,7 +459,7 @@ TEST_F(SnapshotFetcherFullDiskDeathTest, WithoutRoomToPutItInPlaceTheMemberEndsW
   ASSERT_GE(fetched_, 1);
   const auto install = [this] {
     full_ = true;
-    fetcher_.Install([](std::unique_ptr<kv::Engine>) {});
+    fetcher_.Install([](IncomingSnapshot&) {});
     lane_.RunPosted();
   };
   EXPECT_EXIT(install(), testing::ExitedWithCode(1),

@@ -9,8 +9,6 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "base/text.h"
-#include "kvstore/engine/corruption_guard.h"
-#include "kvstore/engine/snapshot.h"
 
 namespace conclave::server {
 
@@ -25,10 +23,6 @@ constexpr size_t kMarksMax = 256;                 // in held_back_bytes_max, eve
 constexpr Duration kReplicaChunkPause = Milliseconds(500);
 constexpr Duration kFetchingFor = Seconds(1);  // after a request
 
-bool IsReadReplica(const kv::Store& store, raft::NodeId member) {
-  return store.roster().replicas.contains(member.value());
-}
-
 absl::Status SessionIsOver() { return absl::NotFoundError("unknown snapshot session"); }
 
 // What a peer is known to hold of what is committed, which no leader can take back; nothing if this
@@ -42,24 +36,13 @@ raft::LogIndex MatchOf(const raft::CoreStatus& status, raft::NodeId member) {
 
 }  // namespace
 
-// Only the background lane touches the reader. Whoever lets go last must not be the raft lane once
-// the engine was replaced: closing one may block.
-struct SnapshotSource::View {
-  explicit View(std::shared_ptr<kv::Engine> from)
-      : engine(std::move(from)), reader(engine->NewView()) {}
-
-  const std::shared_ptr<kv::Engine> engine;  // outlives the view
-  kv::SnapshotReader reader;
-};
-
 SnapshotSource::SnapshotSource(const SnapshotSourceOptions& options, Executor* lane,
-                               Executor* background, const std::shared_ptr<kv::Engine>* engine,
-                               const kv::Store* store, const raft::Core* core, Observer observer)
+                               Executor* background, StateMachine* machine, const raft::Core* core,
+                               Observer observer)
     : options_(options),
       lane_(lane),
       background_(background),
-      engine_(engine),
-      store_(store),
+      machine_(machine),
       core_(core),
       observer_(std::move(observer)) {}
 
@@ -107,9 +90,9 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   if (std::cmp_greater_equal(std::count_if(sessions_.begin(), sessions_.end(), reads),
                              options_.sessions_max)) {
     const auto replica = std::ranges::find_if(sessions_, [&](const auto& other) {
-      return reads(other) && IsReadReplica(*store_, other.first);
+      return reads(other) && observer_.is_read_replica(other.first);
     });
-    if (replica == sessions_.end() || IsReadReplica(*store_, request.member)) {
+    if (replica == sessions_.end() || observer_.is_read_replica(request.member)) {
       return absl::ResourceExhaustedError("too many concurrent snapshot transfers");
     }
     End(replica, "a voter needs a snapshot, and has priority over read replicas");
@@ -121,10 +104,10 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
   session.held_from = session.start.index;
   session.log_is_there = request.at_least > raft::LogIndex(0) &&
                          MatchOf(core_->Status(), request.member) >= request.at_least;
-  session.total_bytes = (*engine_)->SizeBytes();
   session.begun = lane_->Now();
   session.bytes_held_from = applied_bytes_;
-  session.view = std::make_shared<View>(*engine_);
+  session.view = machine_->ReadSnapshot();
+  session.total_bytes = session.view->SizeBytes();
   observer_.log(fmt::format("member {} is fetching a snapshot as of entry {}, about {} bytes",
                             HexId(request.member), session.start.index.value(),
                             session.total_bytes));
@@ -134,19 +117,16 @@ absl::StatusOr<SnapshotSource::Session*> SnapshotSource::FindOrBegin(
 }
 
 // The core forgets what it knows of an entry when its log begins later, as after a snapshot was
-// installed here, and may then for a moment have another one in its place: the store never errs.
+// installed here, and may then for a moment have another one in its place: the state never errs.
 absl::StatusOr<raft::LogStart> SnapshotSource::Position() const {
-  const kv::LogPosition position = store_->position();
-  const raft::LogIndex index(position.index);
-  const raft::Term term(position.term);
+  const auto [index, term, encoded] = machine_->SnapshotPosition();
   std::optional<raft::LogStart> start = core_->LogStartAt(index);
   if (start && start->term == term) return *std::move(start);
   SIM_REACHED("snapshot.source.position_from_store");
-  if (position.configuration.empty()) {
+  if (encoded.empty()) {
     return absl::UnavailableError("this member's store has no Raft configuration");
   }
-  absl::StatusOr<raft::Configuration> configuration =
-      raft::DecodeConfiguration(position.configuration);
+  absl::StatusOr<raft::Configuration> configuration = raft::DecodeConfiguration(encoded);
   if (!configuration.ok()) return configuration.status();
   return raft::LogStart{index, term, *std::move(configuration)};
 }
@@ -166,10 +146,10 @@ void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   const Instant now = lane_->Now();
   const auto is_fetching_voter = [&](const auto& other) {
     return other.second.view != nullptr && now - other.second.used < kFetchingFor &&
-           !IsReadReplica(*store_, other.first);
+           !observer_.is_read_replica(other.first);
   };
   const bool yields =
-      IsReadReplica(*store_, member) && std::ranges::any_of(sessions_, is_fetching_voter);
+      observer_.is_read_replica(member) && std::ranges::any_of(sessions_, is_fetching_voter);
   const Instant at = yields ? now + kReplicaChunkPause : hurries ? now : ReserveRate();
   if (at <= lane_->Now()) return StartRead(member, session.id);
   SIM_REACHED("snapshot.source.rate_limited");
@@ -184,15 +164,13 @@ void SnapshotSource::StartRead(raft::NodeId member, uint64_t id) {
   background_->Post([this, alive = alive_, lane = lane_, view = session->view, member, id,
                      after_key = session->question->after_key,
                      bytes = options_.chunk_bytes]() mutable {
-    kv::CorruptionGuard guard;
-    std::string chunk = view->reader.Next(after_key, bytes);
+    absl::StatusOr<std::string> chunk = view->Read(after_key, bytes);
     view = nullptr;  // here, not with the answer on the raft lane
-    lane->Post([this, alive, member, id, after_key, chunk = std::move(chunk),
-                read = guard.status()]() mutable {
+    lane->Post([this, alive, member, id, after_key, chunk = std::move(chunk)]() mutable {
       if (!*alive || Find(member, id) == nullptr) return;
-      if (read.ok()) return OnRead(member, id, after_key, std::move(chunk));
+      if (chunk.ok()) return OnRead(member, id, after_key, *std::move(chunk));
       Find(member, id)->log_is_there = false;  // so that the transfer counts as failed
-      End(sessions_.find(member), MessageOf(read));
+      End(sessions_.find(member), MessageOf(chunk.status()));
       TellHeld();
     });
   });

@@ -1,9 +1,9 @@
 // Hands this member's state to members that lack the log, a chunk per question (snapshots.md).
-// The first question of a member begins a session: a frozen view of the engine, taken between two
-// apply drains, so that its position is the store's. While the session lives the log after that
+// The first question of a member begins a session: a frozen state, which the state machine
+// provides together with its position. While the session lives the log after that
 // position is kept, or the member could not go on from there; it ends when what the member lacks is
 // in the log's tail, a while after its last use, or when it holds back too much. Chunks are read on
-// the background lane, at a bounded rate; apply never waits. Owned by Node, on the raft lane.
+// the background lane, at a bounded rate; apply never waits. Owned by Replica, on the raft lane.
 #pragma once
 
 #include <cstdint>
@@ -17,10 +17,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "base/executor.h"
-#include "kvstore/store.h"
 #include "raft/core/core.h"
 #include "server/peer/peer_calls.h"
 #include "server/stages/snapshot_wire.h"
+#include "server/stages/state_machine.h"
 
 namespace conclave::server {
 
@@ -54,12 +54,12 @@ class SnapshotSource {
     // A member holds a state that it began to fetch so long ago.
     absl::AnyInvocable<void(Duration)> sent;
     absl::AnyInvocable<void(std::string_view line)> log;
+    absl::AnyInvocable<bool(raft::NodeId member)> is_read_replica;
   };
 
-  // `engine` is the store's, and may come to be another one (EndAll). Nothing is owned.
+  // Nothing is owned.
   SnapshotSource(const SnapshotSourceOptions& options, Executor* lane, Executor* background,
-                 const std::shared_ptr<kv::Engine>* engine, const kv::Store* store,
-                 const raft::Core* core, Observer observer);
+                 StateMachine* machine, const raft::Core* core, Observer observer);
   ~SnapshotSource();
   SnapshotSource(const SnapshotSource&) = delete;
   SnapshotSource& operator=(const SnapshotSource&) = delete;
@@ -72,7 +72,7 @@ class SnapshotSource {
   // After each apply drain: its last entry and the bytes of all.
   void OnApplied(raft::LogIndex last, size_t bytes);
 
-  // The engine is about to go, or its state is not to be had any more: no session outlives it.
+  // The state is about to be replaced, or is not to be had any more: no session outlives it.
   void EndAll(std::string_view why);
 
   // The log after it is needed by those that fetch here; nothing if there are none.
@@ -81,7 +81,6 @@ class SnapshotSource {
   const SnapshotSourceStats& stats() const { return stats_; }
 
  private:
-  struct View;
   struct Question {
     std::string after_key;
     PeerCalls::Answer answer;
@@ -95,7 +94,8 @@ class SnapshotSource {
     uint64_t total_bytes = 0;
     Instant begun;
     Instant used;
-    std::shared_ptr<View> view;  // null once the member holds the state, and needs but the log
+    // Null once the member holds the state, and needs but the log.
+    std::shared_ptr<OutgoingSnapshot> view;
     // The member's log has been further from the start: it replaces a state that is wrong
     // (docs/internals/integrity.md), and how far its log is says nothing of what it has fetched.
     bool log_is_there = false;
@@ -136,8 +136,7 @@ class SnapshotSource {
   const SnapshotSourceOptions options_;
   Executor* const lane_;
   Executor* const background_;
-  const std::shared_ptr<kv::Engine>* const engine_;
-  const kv::Store* const store_;
+  StateMachine* const machine_;
   const raft::Core* const core_;
   Observer observer_;
 

@@ -15,6 +15,7 @@
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/snapshot.h"
 #include "kvstore/proto/roster.pb.h"
+#include "server/stages/store_machine.h"
 
 namespace conclave::server {
 namespace {
@@ -51,10 +52,13 @@ class SnapshotSourceTest : public ::testing::Test {
       : core_(core, ALog(configuration), 1, lane_.Now()) {
     while (store_->applied_index() < kEntries) Put();
     source_ = std::make_unique<SnapshotSource>(
-        options, &lane_, &background_, &engine_, store_.get(), &core_,
-        SnapshotSource::Observer{.hold_log = [this](std::optional<LogIndex> held) { held_ = held; },
-                                 .sent = [this](Duration elapsed) { sent_.push_back(elapsed); },
-                                 .log = [](std::string_view) {}});
+        options, &lane_, &background_, &machine_, &core_,
+        SnapshotSource::Observer{
+            .hold_log = [this](std::optional<LogIndex> held) { held_ = held; },
+            .sent = [this](Duration elapsed) { sent_.push_back(elapsed); },
+            .log = [](std::string_view) {},
+            .is_read_replica =
+                [this](NodeId id) { return store_->roster().replicas.contains(id.value()); }});
   }
 
   void Apply(kv::CommandKind kind, const std::string& request) {
@@ -121,6 +125,7 @@ class SnapshotSourceTest : public ::testing::Test {
   ManualExecutor background_;
   std::shared_ptr<kv::Engine> engine_ = std::make_shared<kv::MemoryEngine>();
   std::unique_ptr<kv::Store> store_ = *kv::Store::Open(engine_.get(), {}, {});
+  StoreMachine machine_{{.engine = &engine_, .store = store_.get()}};
   raft::Core core_;
   std::vector<Duration> sent_;
   std::optional<LogIndex> held_;

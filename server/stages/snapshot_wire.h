@@ -25,7 +25,7 @@ struct SnapshotChunkRequest {
 struct SnapshotChunkAnswer {
   raft::LogStart start;      // where the session's state stands
   uint64_t total_bytes = 0;  // of the whole state, roughly
-  std::string chunk = {};    // kvstore/engine/snapshot.h
+  std::string chunk = {};    // of OutgoingSnapshot::Read
   friend bool operator==(const SnapshotChunkAnswer&, const SnapshotChunkAnswer&) = default;
 };
 

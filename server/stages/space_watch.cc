@@ -26,7 +26,7 @@ bool MayRaiseAlarm(const kv::Store& store, raft::NodeId member) {
 }  // namespace
 
 SpaceWatch::SpaceWatch(SpaceWatchOptions options, raft::NodeId member, Executor* lane,
-                       FileSystem* file_system, kv::Store* store, Proposer* proposer,
+                       FileSystem* file_system, kv::Store* store, CommandProposer* proposer,
                        Observer observer)
     : options_(std::move(options)),
       member_(member),

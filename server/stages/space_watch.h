@@ -18,7 +18,7 @@
 #include "base/time.h"
 #include "base/types.h"
 #include "kvstore/store.h"
-#include "server/stages/proposer.h"
+#include "server/stages/command_proposer.h"
 
 namespace conclave::server {
 
@@ -51,7 +51,8 @@ class SpaceWatch {
 
   // Nothing is owned, all must outlive it. Without a file system it knows only what the log tells.
   SpaceWatch(SpaceWatchOptions options, raft::NodeId member, Executor* lane,
-             FileSystem* file_system, kv::Store* store, Proposer* proposer, Observer observer);
+             FileSystem* file_system, kv::Store* store, CommandProposer* proposer,
+             Observer observer);
   ~SpaceWatch();
   SpaceWatch(const SpaceWatch&) = delete;
   SpaceWatch& operator=(const SpaceWatch&) = delete;
@@ -96,7 +97,7 @@ class SpaceWatch {
   Executor* const lane_;
   FileSystem* const file_system_;
   kv::Store* const store_;
-  Proposer* const proposer_;
+  CommandProposer* const proposer_;
   Observer observer_;
   absl::AnyInvocable<uint64_t()> unflushed_bytes_;
   std::unique_ptr<StoreSpace> store_space_;

@@ -48,7 +48,7 @@ struct Context {
                ? node->store().auth().enabled()
                : options.require_auth == RequireAuth::kAlways;
   }
-  void Propose(tree::Command command, Proposer::Done done) const {
+  void Propose(tree::Command command, CommandProposer::Done done) const {
     command.time_ms = node->clock().WallMilliseconds();
     node->Propose(kv::CommandKind::kTree, tree::EncodeTreeCommand(command), std::move(done));
   }

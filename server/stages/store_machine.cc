@@ -1,0 +1,149 @@
+#include "server/stages/store_machine.h"
+
+#include <fmt/format.h>
+
+#include <string>
+
+#include "base/seeded_bug.h"
+#include "kvstore/command_check.h"
+#include "kvstore/engine/corruption_guard.h"
+#include "kvstore/engine/snapshot.h"
+#include "server/stages/command_proposer.h"
+
+namespace conclave::server {
+
+namespace {
+
+// Closing a replaced engine may block, so the main event loop must not be its last owner.
+class OutgoingEngine : public OutgoingSnapshot {
+ public:
+  explicit OutgoingEngine(std::shared_ptr<kv::Engine> engine)
+      : engine_(std::move(engine)), reader_(engine_->NewView()) {}
+
+  uint64_t SizeBytes() const override { return engine_->SizeBytes(); }
+
+  absl::StatusOr<std::string> Read(std::string_view after_key, size_t bytes_max) override {
+    kv::CorruptionGuard guard;
+    std::string chunk = reader_.Next(after_key, bytes_max);
+    if (!guard.status().ok()) return guard.status();
+    return chunk;
+  }
+
+ private:
+  const std::shared_ptr<kv::Engine> engine_;  // outlives the reader's view
+  kv::SnapshotReader reader_;
+};
+
+// Checks that a member could start on the engine, because installing it cannot be undone.
+absl::Status CheckOpens(kv::Engine* engine) {
+  kv::StoreOptions options;
+  options.record_cache_bytes = 0;
+  const absl::StatusOr<std::unique_ptr<kv::Store>> store = kv::Store::Open(engine, options, {});
+  if (!store.ok()) return store.status();
+  const std::string configuration = (*store)->position().configuration;
+  if (configuration.empty()) return absl::OkStatus();
+  return raft::DecodeConfiguration(configuration).status();
+}
+
+class IncomingEngine : public IncomingSnapshot {
+ public:
+  IncomingEngine(kv::EngineHome* home, StoreMachine::Installed installed)
+      : home_(home), installed_(std::move(installed)) {}
+
+  void Start() override {
+    started_ = Take(home_->StartIncoming());
+    if (started_.ok()) writer_ = std::make_unique<kv::SnapshotWriter>(engine_.get());
+  }
+
+  absl::StatusOr<Progress> Write(std::string_view chunk, const raft::LogStart& expected) override {
+    if (!started_.ok()) return started_;
+    if (absl::Status status = writer_->Write(chunk); !status.ok()) return status;
+    Progress progress{.last_key = writer_->last_key(), .finished = writer_->finished()};
+    if (!progress.finished) return progress;
+    if (absl::Status status = Finish(expected); !status.ok()) return status;
+    return progress;
+  }
+
+  absl::Status Discard() override {
+    Close();
+    return home_->DropIncoming();
+  }
+
+  absl::Status Commit() override {
+    if (absl::Status status = home_->Adopt(); !status.ok()) return status;
+    return Take(home_->Open());
+  }
+
+  void Activate(const raft::LogStart& start) override { installed_(start, std::move(engine_)); }
+
+ private:
+  absl::Status Take(absl::StatusOr<std::unique_ptr<kv::Engine>> engine) {
+    if (!engine.ok()) return engine.status();
+    engine_ = *std::move(engine);
+    return absl::OkStatus();
+  }
+
+  // Verifies the engine, makes it durable and closes it.
+  absl::Status Finish(const raft::LogStart& expected) {
+    const absl::StatusOr<kv::LogPosition> position =
+        kv::Store::MarkInstalled(engine_.get(), raft::EncodeConfiguration(expected.configuration));
+    if (!position.ok()) return position.status();
+    const bool matches =
+        position->index == expected.index.value() && position->term == expected.term.value();
+    if (!matches && !SEEDED_BUG(kSnapshotPositionLate)) {
+      return absl::DataLossError(fmt::format("its applied index is {}, expected {}",
+                                             position->index, expected.index.value()));
+    }
+    if (absl::Status opens = CheckOpens(engine_.get()); !opens.ok()) return opens;
+    if (!SEEDED_BUG(kSnapshotNotFlushed)) engine_->Flush();
+    // A lack of space shows only now, because earlier writes may have stayed in memory.
+    absl::Status space = engine_->CheckSpace();
+    if (space.ok()) Close();
+    return space;
+  }
+
+  void Close() {
+    writer_ = nullptr;
+    engine_ = nullptr;
+  }
+
+  kv::EngineHome* const home_;
+  const StoreMachine::Installed installed_;
+  absl::Status started_;
+  std::unique_ptr<kv::Engine> engine_;
+  std::unique_ptr<kv::SnapshotWriter> writer_;
+};
+
+}  // namespace
+
+StatePosition PositionOf(const kv::Store& store) {
+  kv::LogPosition position = store.position();
+  return {raft::LogIndex(position.index), raft::Term(position.term),
+          std::move(position.configuration)};
+}
+
+absl::Status StoreMachine::Check(std::string_view command) const {
+  return kv::CheckCommand(command);
+}
+
+bool StoreMachine::IsControl(std::string_view command) const {
+  const absl::StatusOr<kv::Command> decoded = kv::DecodeCommand(command);
+  return decoded.ok() && IsControlCommand(decoded->header.kind, decoded->request);
+}
+
+StateMachine::Work StoreMachine::Flush() {
+  return [engine = *parts_.engine] {
+    engine->Flush();
+    return absl::OkStatus();
+  };
+}
+
+std::unique_ptr<OutgoingSnapshot> StoreMachine::ReadSnapshot() {
+  return std::make_unique<OutgoingEngine>(*parts_.engine);
+}
+
+std::unique_ptr<IncomingSnapshot> StoreMachine::ReceiveSnapshot() {
+  return std::make_unique<IncomingEngine>(parts_.home, parts_.installed);
+}
+
+}  // namespace conclave::server
