@@ -1,3 +1,5 @@
 add_subdirectory(core)
 add_subdirectory(wal)
 add_subdirectory(transport)
+add_subdirectory(transport/tcp)
+add_subdirectory(replica)

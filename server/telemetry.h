@@ -9,6 +9,7 @@
 
 #include "base/executor.h"
 #include "kvstore/proto/diagnosis.pb.h"
+#include "raft/transport/tcp/peer_network.h"
 #include "server/api/common/service.h"
 #include "server/config/config.h"
 #include "server/http2/http_route.h"
@@ -18,7 +19,6 @@
 #include "server/metrics/registry.h"
 #include "server/metrics/server_metrics.h"
 #include "server/metrics/slow_warnings.h"
-#include "server/peer/peer_network.h"
 #include "server/rpc/reply_budget.h"
 #include "server/storage.h"
 

@@ -6,7 +6,7 @@ set(targets
 set(deps
   conclave_api_testing conclave_bootstrap conclave_client_values conclave_config conclave_config_last_good conclave_config_records conclave_config_schema conclave_config_text conclave_flags conclave_gateway conclave_http2
   conclave_kv_backup conclave_kv_restore conclave_kvstore conclave_zookeeper_import
-  conclave_peer conclave_protos conclave_raft_wal conclave_stages_wire conclave_zookeeper_port)
+  conclave_peer conclave_protos conclave_raft_wal conclave_stages conclave_zookeeper_port)
 set(sources front_end.cc restore_file.cc take_message.cc target.cc)
 
 list(TRANSFORM targets APPEND .cc OUTPUT_VARIABLE target_sources)

@@ -4,8 +4,8 @@
 
 #include "base/check.h"
 #include "jepsen-style-tests/fuzz/target.h"
+#include "raft/replica/snapshot_wire.h"
 #include "server/stages/chain_wire.h"
-#include "server/stages/snapshot_wire.h"
 
 namespace conclave::fuzz::peer_call {
 namespace {

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "server/peer/frame.h"
+#include "raft/transport/tcp/frame.h"
 
 namespace conclave::fuzz::peer_frames {
 namespace {

@@ -6,7 +6,7 @@
 #include "base/coding.h"
 #include "base/crc32c.h"
 #include "jepsen-style-tests/fuzz/target.h"
-#include "server/peer/handshake.h"
+#include "raft/transport/tcp/handshake.h"
 
 namespace conclave::fuzz::peer_handshake {
 namespace {

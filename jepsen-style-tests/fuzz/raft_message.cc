@@ -9,8 +9,8 @@
 #include "kvstore/command_check.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "raft/core/core.h"
+#include "raft/replica/payload_check.h"
 #include "raft/transport/codec.h"
-#include "server/stages/payload_check.h"
 
 namespace conclave::fuzz::raft_message {
 namespace {

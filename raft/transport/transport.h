@@ -1,7 +1,7 @@
-// The seam of the network between members. The real one is server/peer over TCP, the simulated one
-// delays, loses, repeats and partitions by seed. Sending never blocks and never fails loudly: what
-// cannot be sent is dropped and counted (rule R3 of raft/core/core.h), and the stage is told by
-// `unreachable`.
+// The seam of the network between members. The real one is raft/transport/tcp over TCP, the
+// simulated one delays, loses, repeats and partitions by seed. Sending never blocks and never fails
+// loudly: what cannot be sent is dropped and counted (rule R3 of raft/core/core.h), and the stage
+// is told by `unreachable`.
 #pragma once
 
 #include <string_view>

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "raft/core/core.h"
+#include "raft/transport/peer_calls.h"
 #include "server/api/common/authentication.h"
 #include "server/api/common/leader_guard.h"
 #include "server/api/common/service.h"
@@ -18,7 +19,6 @@
 #include "server/membership/leader/autopilot.h"
 #include "server/membership/leader/member_keeper.h"
 #include "server/membership/peer_features.h"
-#include "server/peer/peer_calls.h"
 #include "server/rpc/dispatch.h"
 #include "server/rpc/reply_budget.h"
 #include "server/stages/node.h"

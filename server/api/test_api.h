@@ -13,9 +13,9 @@
 #include "absl/status/statusor.h"
 #include "base/check.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "raft/transport/peer_calls.h"
 #include "server/api/common/service.h"
 #include "server/api/member.h"
-#include "server/peer/peer_calls.h"
 #include "server/rpc/fake_call.h"
 #include "server/stages/test_cluster.h"
 

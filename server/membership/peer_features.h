@@ -7,7 +7,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {

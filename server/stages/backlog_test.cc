@@ -1,5 +1,5 @@
 // The backlog and the unapplied revokes follow appends, truncations, resets and applies.
-#include "server/stages/backlog.h"
+#include "raft/replica/backlog.h"
 
 #include <gtest/gtest.h>
 

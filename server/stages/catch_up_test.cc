@@ -1,4 +1,4 @@
-#include "server/stages/catch_up.h"
+#include "raft/replica/catch_up.h"
 
 #include <gtest/gtest.h>
 

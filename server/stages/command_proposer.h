@@ -11,7 +11,7 @@
 #include "absl/functional/any_invocable.h"
 #include "kvstore/command.h"
 #include "kvstore/store.h"
-#include "server/stages/proposer.h"
+#include "raft/replica/proposer.h"
 
 namespace conclave::server {
 

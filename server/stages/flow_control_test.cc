@@ -1,5 +1,5 @@
 // Flow control in whole members. ApplyStage::Hold stands in for an engine that cannot keep up.
-#include "server/stages/flow_control.h"
+#include "raft/replica/flow_control.h"
 
 #include <gtest/gtest.h>
 

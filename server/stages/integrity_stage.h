@@ -17,7 +17,7 @@
 #include "base/executor.h"
 #include "kvstore/store.h"
 #include "raft/core/core.h"
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/stages/chain_ring.h"
 #include "server/stages/chain_round.h"
 #include "server/stages/chain_wire.h"

@@ -1,4 +1,4 @@
-#include "server/stages/log_keeper.h"
+#include "raft/replica/log_keeper.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/stages/log_watchdog.h"
+#include "raft/replica/log_watchdog.h"
 
 #include <gtest/gtest.h>
 

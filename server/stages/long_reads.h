@@ -10,11 +10,11 @@
 
 #include "absl/functional/any_invocable.h"
 #include "kvstore/store.h"
+#include "raft/replica/waiters.h"
 #include "server/stages/disk_reads.h"
 #include "server/stages/executors.h"
 #include "server/stages/member_storage.h"
 #include "server/stages/read_lanes.h"
-#include "server/stages/waiters.h"
 
 namespace conclave::server {
 

@@ -1,6 +1,6 @@
 // One member of the cluster, put together: a Replica, the store, and the stages that act on it.
 // This is what the services of server/api talk to, and all of a member that a simulation runs:
-// everything outside comes in through the seams of base, raft/transport and server/peer. On
+// everything outside comes in through the seams of base, raft/transport and raft/transport/tcp. On
 // the raft lane.
 #pragma once
 
@@ -18,10 +18,12 @@
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/store.h"
 #include "raft/core/core.h"
+#include "raft/replica/catch_up.h"
+#include "raft/replica/replica.h"
+#include "raft/replica/waiters.h"
 #include "raft/transport/transport.h"
 #include "server/stages/apply_stage.h"
 #include "server/stages/auto_compactor.h"
-#include "server/stages/catch_up.h"
 #include "server/stages/command_proposer.h"
 #include "server/stages/executors.h"
 #include "server/stages/fenced_transport.h"
@@ -32,12 +34,10 @@
 #include "server/stages/member_storage.h"
 #include "server/stages/node_observer.h"
 #include "server/stages/node_stats.h"
-#include "server/stages/replica.h"
 #include "server/stages/space_watch.h"
 #include "server/stages/state_rebuild.h"
 #include "server/stages/store_machine.h"
 #include "server/stages/unapplied_revokes.h"
-#include "server/stages/waiters.h"
 
 namespace conclave::server {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "server/stages/snapshot_fetcher.h"
-#include "server/stages/snapshot_source.h"
+#include "raft/replica/snapshot_fetcher.h"
+#include "raft/replica/snapshot_source.h"
 
 namespace conclave::server {
 

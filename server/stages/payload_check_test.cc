@@ -1,5 +1,5 @@
 // What other members send for the state machine is read before it is written.
-#include "server/stages/payload_check.h"
+#include "raft/replica/payload_check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

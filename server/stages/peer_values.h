@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "base/executor.h"
 #include "kvstore/engine/read_repair.h"
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 
 namespace conclave::server {
 

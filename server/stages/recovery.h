@@ -10,8 +10,8 @@
 #include "kvstore/engine/engine_home.h"
 #include "kvstore/store.h"
 #include "raft/core/core.h"
+#include "raft/replica/log_recovery.h"
 #include "raft/wal/wal.h"
-#include "server/stages/log_recovery.h"
 
 namespace conclave::server {
 

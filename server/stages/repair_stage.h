@@ -13,7 +13,7 @@
 
 #include "kvstore/engine/read_repair.h"
 #include "raft/core/core.h"
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/stages/executors.h"
 #include "server/stages/member_storage.h"
 #include "server/stages/node_stats.h"

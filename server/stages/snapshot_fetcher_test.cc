@@ -1,5 +1,5 @@
 // Fetching a state from a source that answers, fails, lies or goes away.
-#include "server/stages/snapshot_fetcher.h"
+#include "raft/replica/snapshot_fetcher.h"
 
 #include <gtest/gtest.h>
 

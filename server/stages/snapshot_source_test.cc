@@ -1,6 +1,6 @@
 // The life of a session, from the source's side: what it hands out, what it holds back, when it
 // ends.
-#include "server/stages/snapshot_source.h"
+#include "raft/replica/snapshot_source.h"
 
 #include <gtest/gtest.h>
 

@@ -11,8 +11,8 @@
 #include "base/executor.h"
 #include "kvstore/store.h"
 #include "raft/core/core.h"
+#include "raft/replica/snapshot_fetcher.h"
 #include "server/stages/apply_stage.h"
-#include "server/stages/snapshot_fetcher.h"
 
 namespace conclave::server {
 

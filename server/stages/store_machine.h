@@ -10,7 +10,7 @@
 
 #include "kvstore/engine/engine_home.h"
 #include "kvstore/store.h"
-#include "server/stages/state_machine.h"
+#include "raft/replica/state_machine.h"
 
 namespace conclave::server {
 

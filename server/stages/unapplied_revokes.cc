@@ -6,7 +6,7 @@
 #include "kvstore/command.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "kvstore/tree/tree_command.h"
-#include "server/stages/backlog.h"
+#include "raft/replica/backlog.h"
 
 namespace conclave::server {
 

@@ -6,10 +6,10 @@
 
 #include "absl/status/statusor.h"
 #include "base/file_system.h"
+#include "raft/transport/peer_calls.h"
 #include "server/config/config.h"
 #include "server/http2/server.h"
 #include "server/metrics/registry.h"
-#include "server/peer/peer_calls.h"
 #include "server/zookeeper/options.h"
 #include "server/zookeeper/socket_session.h"
 

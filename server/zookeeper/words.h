@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/zookeeper/service.h"
 #include "server/zookeeper/view_queue.h"
 #include "server/zookeeper/word_answer.h"

@@ -14,10 +14,10 @@
 
 #include "jepsen-style-tests/simulator/world/links_base.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 #include "server/membership/join_transport.h"
 #include "server/membership/startup/stored_membership.h"
-#include "server/peer/peer_calls.h"
 
 namespace conclave::sim::forming {
 

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "jepsen-style-tests/simulator/world/member_lane.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
-#include "server/peer/peer_calls.h"
 
 namespace conclave::sim {
 

@@ -19,10 +19,10 @@
 #include "kvstore/engine/memory_home.h"
 #include "kvstore/store.h"
 #include "raft/core/configuration.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/wal/wal.h"
 #include "server/api/common/service.h"
 #include "server/membership/leader/member_keeper.h"
-#include "server/peer/peer_calls.h"
 #include "server/stages/node.h"
 
 namespace conclave::sim {

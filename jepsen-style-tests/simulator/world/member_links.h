@@ -1,5 +1,5 @@
 // One process's end of the simulated network between members: raft's messages, as the bytes that
-// the real transport would carry, and the questions of server/peer/peer_calls.h. It keeps what a
+// the real transport would carry, and the questions of raft/transport/peer_calls.h. It keeps what a
 // real connection knows: whether the peer can be reached at all. Dies with its process.
 #pragma once
 
@@ -14,8 +14,8 @@
 #include "jepsen-style-tests/simulator/world/links_base.h"
 #include "jepsen-style-tests/simulator/world/member_lane.h"
 #include "jepsen-style-tests/simulator/world/network.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
-#include "server/peer/peer_calls.h"
 
 namespace conclave::sim {
 

@@ -16,10 +16,10 @@
 #include "base/executor.h"
 #include "base/memory_file_system.h"
 #include "kvstore/engine/memory_home.h"
+#include "raft/transport/peer_calls.h"
 #include "raft/transport/transport.h"
 #include "server/api/common/service.h"
 #include "server/api/member.h"
-#include "server/peer/peer_calls.h"
 #include "server/rpc/dispatch.h"
 #include "server/stages/node.h"
 

@@ -9,7 +9,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {

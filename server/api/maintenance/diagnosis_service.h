@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/rpc/dispatch.h"
 #include "server/stages/node.h"
 

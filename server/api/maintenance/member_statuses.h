@@ -5,7 +5,7 @@
 #include "absl/functional/any_invocable.h"
 #include "kvstore/proto/member_status.pb.h"
 #include "kvstore/proto/rpc.pb.h"
-#include "server/peer/peer_calls.h"
+#include "raft/transport/peer_calls.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {

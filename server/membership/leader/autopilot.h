@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "kvstore/proto/roster.pb.h"
+#include "raft/transport/peer_calls.h"
 #include "server/membership/join_transport.h"
 #include "server/membership/leader/autopilot_rules.h"
 #include "server/membership/leader/member_keeper.h"
 #include "server/membership/peer_features.h"
-#include "server/peer/peer_calls.h"
 #include "server/stages/node.h"
 
 namespace conclave::server {

@@ -15,8 +15,8 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "kvstore/store.h"
+#include "raft/transport/peer_calls.h"
 #include "server/membership/leader/reconfiguration_check.h"
-#include "server/peer/peer_calls.h"
 #include "server/proto/peer.pb.h"
 #include "server/stages/node.h"
 

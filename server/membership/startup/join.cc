@@ -13,11 +13,11 @@
 
 #include "base/posix_executor.h"
 #include "base/text.h"
+#include "raft/transport/tcp/guest_call.h"
 #include "server/config/flags.h"
 #include "server/config/validate.h"
 #include "server/logging/log.h"
 #include "server/membership/startup/joining.h"
-#include "server/peer/guest_call.h"
 
 namespace conclave::server {
 

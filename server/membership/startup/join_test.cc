@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/manual_executor.h"
+#include "raft/transport/tcp/peer_network.h"
 #include "server/config/command_line.h"
-#include "server/peer/peer_network.h"
 #include "server/proto/peer.pb.h"
 
 namespace conclave::server {

@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "base/executor.h"
+#include "raft/transport/peer_calls.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/config.h"
 #include "server/membership/join_transport.h"
 #include "server/membership/startup/caller_check.h"
 #include "server/membership/startup/stored_membership.h"
-#include "server/peer/peer_calls.h"
 #include "server/proto/peer.pb.h"
 #include "server/stages/node.h"
 

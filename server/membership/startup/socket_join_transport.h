@@ -11,9 +11,9 @@
 #include "base/net/event_loop.h"
 #include "base/net/transport_security.h"
 #include "base/posix_executor.h"
+#include "raft/transport/tcp/guest_call.h"
 #include "server/config/config.h"
 #include "server/membership/join_transport.h"
-#include "server/peer/guest_call.h"
 
 namespace conclave::server {
 

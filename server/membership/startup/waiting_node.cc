@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "nlohmann/json.hpp"
+#include "raft/transport/tcp/peer_network.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/join_flags.h"
 #include "server/http2/listen_urls.h"
@@ -18,7 +19,6 @@
 #include "server/membership/startup/joiner.h"
 #include "server/membership/startup/socket_join_transport.h"
 #include "server/metrics/waiting_metrics.h"
-#include "server/peer/peer_network.h"
 
 namespace conclave::server {
 namespace {
