@@ -28,6 +28,7 @@ add_subdirectory(client)
 add_subdirectory(jepsen-style-tests)
 
 include(client_library)
+include(raft_library)
 include(testing_library)
 include(install)
 include(install_tools)

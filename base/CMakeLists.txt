@@ -3,8 +3,8 @@ set(sources
   posix_executor.cc posix_file_system.cc posix_removal.cc posix_scheduling.cc pem.cc probe.cc seeded_bug.cc
   APART hash64_avx2.cc)
 if(NOT PROJECT_IS_TOP_LEVEL)
-  # The client uses none of these, and the hash would make the parent project install xxHash.
-  list(FILTER sources EXCLUDE REGEX "^(crc32c|hash64|memory_file|probe|seeded_bug)")
+  # The libraries use none of these, and the hash would make the parent project install xxHash.
+  list(FILTER sources EXCLUDE REGEX "^(hash64|memory_file|probe|seeded_bug)")
 endif()
 conclave_library(conclave_base
   SOURCES ${sources}
@@ -12,11 +12,10 @@ conclave_library(conclave_base
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64|AMD64)$")
   set_source_files_properties(hash64_avx2.cc PROPERTIES COMPILE_OPTIONS -mavx2 SKIP_PRECOMPILE_HEADERS ON)
 endif()
+add_subdirectory(net)
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()  # other programs' builds have no tests of ours
 endif()
-
-add_subdirectory(net)
 
 # Every build checks the commit. It has a library of its own, so that a new commit recompiles one small file.
 set(version_source "${PROJECT_BINARY_DIR}/generated/base/version.cc")

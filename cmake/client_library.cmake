@@ -44,29 +44,35 @@ function(conclave_collect_objects target targets)
   endforeach()
   set(${targets} ${${targets}} PARENT_SCOPE)
 endfunction()
+
+# conclave_publish_objects(<objects> <links> target ...): compiles the targets as a shared library needs them. Returns their objects, and
+# the libraries of others that those need.
+function(conclave_publish_objects objects_variable links_variable)
+  # The public headers make visible what they declare; all the rest is hidden.
+  set_target_properties(${ARGN} PROPERTIES
+    POSITION_INDEPENDENT_CODE ON
+    CXX_VISIBILITY_PRESET hidden
+    VISIBILITY_INLINES_HIDDEN ON
+    CONCLAVE_PRECOMPILED_KIND libconclave)
+  set(objects "")
+  set(all_links "")
+  foreach(target IN LISTS ARGN)
+    list(APPEND objects $<TARGET_OBJECTS:${target}>)
+    get_target_property(links ${target} LINK_LIBRARIES)
+    if(links)
+      list(APPEND all_links ${links})
+    endif()
+  endforeach()
+  list(REMOVE_DUPLICATES all_links)
+  list(FILTER all_links EXCLUDE REGEX "^conclave_")
+  list(SORT all_links)
+  set(${objects_variable} ${objects} PARENT_SCOPE)
+  set(${links_variable} ${all_links} PARENT_SCOPE)
+endfunction()
+
 set(libconclave_targets "")
 conclave_collect_objects(conclave_client_library libconclave_targets)
-
-# The public headers make visible what they declare; all the rest is hidden.
-set_target_properties(${libconclave_targets} PROPERTIES
-  POSITION_INDEPENDENT_CODE ON
-  CXX_VISIBILITY_PRESET hidden
-  VISIBILITY_INLINES_HIDDEN ON
-  CONCLAVE_PRECOMPILED_KIND libconclave)
-
-# The objects, and what they need that is not ours.
-set(libconclave_objects "")
-set(libconclave_links "")
-foreach(target IN LISTS libconclave_targets)
-  list(APPEND libconclave_objects $<TARGET_OBJECTS:${target}>)
-  get_target_property(links ${target} LINK_LIBRARIES)
-  if(links)
-    list(APPEND libconclave_links ${links})
-  endif()
-endforeach()
-list(REMOVE_DUPLICATES libconclave_links)
-list(FILTER libconclave_links EXCLUDE REGEX "^conclave_")
-list(SORT libconclave_links)
+conclave_publish_objects(libconclave_objects libconclave_links ${libconclave_targets})
 
 add_library(conclave_static STATIC ${libconclave_objects})
 add_library(conclave_shared SHARED ${libconclave_objects})

@@ -1,5 +1,5 @@
-# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::core, conclave::client and the older
-# conclave_client, each built only when something links it. All that is set here stays here: the program keeps its warnings, its
+# Conclave within another program's build, by add_subdirectory or FetchContent: conclave::raft, conclave::core, conclave::client and
+# the older conclave_client, each built only when something links it. All that is set here stays here: the program keeps its warnings, its
 # language level and its output folders, and the libraries that it has brought itself are used.
 
 set(CMAKE_CXX_STANDARD 20)
@@ -12,11 +12,31 @@ add_compile_options(-w)  # the program's -Werror is for the program's code
 set(CONCLAVE_PRECOMPILED_HEADERS OFF)
 include_directories(BEFORE "${PROJECT_SOURCE_DIR}")  # the program may have a folder called base too
 
-include(subproject_dependencies)
+set(THREADS_PREFER_PTHREAD_FLAG ON)
+find_package(Threads REQUIRED)
+# gRPC comes first, because it finds Protobuf in the way that it needs. CMake's FindProtobuf defines only some of the targets of a
+# current Protobuf, whose own package then fails to load.
+if(NOT TARGET gRPC::grpc++)
+  find_package(gRPC QUIET)
+endif()
+if(NOT TARGET absl::status)
+  find_package(absl REQUIRED)
+endif()
+if(NOT TARGET fmt::fmt)
+  find_package(fmt REQUIRED)
+endif()
+
 include(targets)
 include(tests)
 include(precompiled)
 add_subdirectory(base EXCLUDE_FROM_ALL)
+add_subdirectory(raft EXCLUDE_FROM_ALL)
+if(NOT TARGET gRPC::grpc++)
+  message(STATUS "conclave::raft is available. conclave::core and conclave::client also need gRPC (libgrpc++-dev), which CMake did not find")
+  return()
+endif()
+
+include(subproject_dependencies)
 add_subdirectory(kvstore/proto EXCLUDE_FROM_ALL)
 add_subdirectory(client EXCLUDE_FROM_ALL)
 include(client_library)

@@ -1,11 +1,7 @@
 # Finds the client's libraries for a parent project, unless the parent has defined their targets. The configuration parsers are
 # optional, because conclave::core does not use them. CONCLAVE_MISSING_PARSERS lists those that were not found.
 
-set(THREADS_PREFER_PTHREAD_FLAG ON)
-find_package(Threads REQUIRED)
-# gRPC comes first, because it finds Protobuf in the way that it needs. CMake's FindProtobuf defines only some of the targets of a
-# current Protobuf, whose own package then fails to load.
-foreach(wanted IN ITEMS gRPC:gRPC::grpc++ Protobuf:protobuf::libprotobuf absl:absl::status fmt:fmt::fmt OpenSSL:OpenSSL::Crypto)
+foreach(wanted IN ITEMS Protobuf:protobuf::libprotobuf OpenSSL:OpenSSL::Crypto)
   string(REGEX MATCH "^([^:]+):(.+)$" wanted "${wanted}")
   if(NOT TARGET ${CMAKE_MATCH_2})
     find_package(${CMAKE_MATCH_1} REQUIRED)

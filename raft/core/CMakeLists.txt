@@ -4,6 +4,9 @@ conclave_library(conclave_raft_core
     leader.cc lost_entries.cc membership.cc memory_log.cc message_check.cc progress.cc proposals.cc quorum.cc reads.cc replication.cc
     snapshots.cc state.cc terms.cc transfer.cc votes.cc
   DEPS conclave_base absl::function_ref absl::inlined_vector absl::status absl::statusor)
+if(NOT PROJECT_IS_TOP_LEVEL)
+  return()  # another project needs only the library
+endif()
 
 conclave_library(conclave_raft_core_checker
   SOURCES cluster_checker.cc disk.cc read_confirmations.cc

@@ -122,6 +122,10 @@ std::optional<raft::Proposal> Proposer::StartAttempt(uint64_t request_id, raft::
     Fail(request_id, options_.errors.not_leader);
     return std::nullopt;
   }
+  if (request.precondition && !request.precondition()) {
+    Fail(request_id, options_.errors.member_not_found);
+    return std::nullopt;
+  }
   request.in_flight = true;
   if (!request.is_control) {
     request.in_window = true;

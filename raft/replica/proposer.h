@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -52,6 +53,9 @@ class Proposer {
     std::optional<raft::Term> only_in_term = std::nullopt;
     // A configuration change, which waits while another one is in progress.
     std::vector<raft::MemberChange> changes = {};
+    // If set, each attempt requires it to return true. The request otherwise fails with
+    // member_not_found.
+    std::function<bool()> precondition = nullptr;
   };
 
   Proposer(const ProposerOptions& options, Executor* lane, WakeRaft wake_raft);

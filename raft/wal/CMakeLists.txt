@@ -3,6 +3,10 @@ conclave_library(conclave_raft_wal
     log_player.cc log_scan.cc record.cc recovery.cc replay.cc reserve.cc segment.cc segment_scan.cc segment_supply.cc
     segmented_wal.cc wal.cc
   DEPS conclave_base conclave_raft_core absl::function_ref fmt::fmt)
+if(NOT PROJECT_IS_TOP_LEVEL)
+  return()  # another project needs only the library
+endif()
+
 conclave_library(conclave_raft_wal_dump
   SOURCES wal_dump.cc wal_dump_text.cc
   DEPS conclave_raft_wal fmt::fmt nlohmann_json::nlohmann_json)

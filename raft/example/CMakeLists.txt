@@ -1,0 +1,14 @@
+# Builds the counter outside Conclave's tree: with the installed library, or with -DCONCLAVE_SOURCE=FOLDER from its source.
+cmake_minimum_required(VERSION 3.25)
+project(counter LANGUAGES CXX)
+
+if(CONCLAVE_SOURCE)
+  include(FetchContent)
+  FetchContent_Declare(conclave SOURCE_DIR "${CONCLAVE_SOURCE}")
+  FetchContent_MakeAvailable(conclave)
+else()
+  find_package(conclave REQUIRED COMPONENTS raft)
+endif()
+
+add_executable(counter counter.cc)
+target_link_libraries(counter PRIVATE conclave::raft)

@@ -1,0 +1,90 @@
+// A replicated counter. Start one process for each member, with the same addresses:
+//
+//   counter 1 data1 localhost:7001 localhost:7002 localhost:7003
+//
+// Then type `add 5`, `get` or `status` into any of them.
+#include <conclave/raft.h>
+
+#include <charconv>
+#include <cstdint>
+#include <iostream>
+#include <string>
+#include <string_view>
+
+namespace {
+
+// [state-machine]
+class Counter : public conclave::raft::StateMachine {
+ public:
+  std::string Apply(uint64_t /*index*/, std::string_view command) override {
+    uint64_t amount = 0;
+    const char* const end = command.data() + command.size();
+    const auto parsed = std::from_chars(command.data(), end, amount);
+    if (parsed.ec != std::errc() || parsed.ptr != end) return "not a number";
+    value_ += amount;
+    return std::to_string(value_);
+  }
+
+  void Save(std::ostream& out) const override { out << value_; }
+
+  absl::Status Restore(std::istream& in) override {
+    return in >> value_ ? absl::OkStatus() : absl::DataLossError("expected a number");
+  }
+
+  uint64_t value() const { return value_; }
+
+ private:
+  uint64_t value_ = 0;
+};
+// [end]
+
+absl::StatusOr<std::string> Run(conclave::raft::Node& node, const Counter& counter,
+                                const std::string& line) {
+  // [requests]
+  if (line.starts_with("add ")) return node.Submit(line.substr(4));
+  if (line == "get") {
+    uint64_t value = 0;
+    const absl::Status status = node.Read([&] { value = counter.value(); });
+    if (!status.ok()) return status;
+    return std::to_string(value);
+  }
+  // [end]
+  if (line == "status") {
+    const conclave::raft::NodeStatus status = node.status();
+    return "leader " + std::to_string(status.leader) + " applied " +
+           std::to_string(status.applied_index) + " installed " +
+           std::to_string(status.snapshots_installed);
+  }
+  return absl::InvalidArgumentError("expected `add N`, `get` or `status`");
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  if (argc < 4) {
+    std::cerr << "usage: counter ID DIRECTORY HOST:PORT...\n";
+    return 2;
+  }
+  conclave::raft::Options options;
+  const std::string_view id = argv[1];
+  std::from_chars(id.data(), id.data() + id.size(), options.id);
+  options.directory = argv[2];
+  for (int i = 3; i < argc; ++i) options.members[i - 2] = argv[i];
+  options.snapshot_every = 100;  // few, so that you can watch snapshots
+  options.log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; };
+
+  // [start]
+  Counter counter;
+  const auto node = conclave::raft::Node::Start(options, &counter);
+  if (!node.ok()) {
+    std::cerr << node.status() << '\n';
+    return 1;
+  }
+  // [end]
+
+  for (std::string line; std::getline(std::cin, line);) {
+    const absl::StatusOr<std::string> result = Run(**node, counter, line);
+    std::cout << (result.ok() ? *result : "error: " + result.status().ToString()) << '\n'
+              << std::flush;
+  }
+}

@@ -1,0 +1,169 @@
+// Replicates a state machine of your own across several processes with Raft. The library provides
+// the log, snapshots, the network and the threads. Link conclave::raft, and see
+// docs/guides/embedding-raft.md.
+//
+//   Counter counter;  // a conclave::raft::StateMachine
+//   auto node = conclave::raft::Node::Start(
+//       {.id = 1, .members = {{1, "a:7000"}, {2, "b:7000"}, {3, "c:7000"}}, .directory = "data"},
+//       &counter);
+//   absl::StatusOr<std::string> result = (*node)->Submit("5");
+//
+// Threads: any thread may call any function of Node. All of your code that a node calls runs on its
+// apply thread, one call at a time, so a state machine needs no lock. That code must not throw.
+// While it runs, this member applies nothing else, but keeps voting and replicating.
+//
+// A node exits the process with status 1 and a message on standard error if it cannot write its
+// log or install a snapshot, because it could then break what it has promised to other members.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <istream>
+#include <map>
+#include <memory>
+#include <ostream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "conclave/abseil_check.h"
+
+#pragma GCC visibility push(default)
+namespace conclave::raft {
+
+// The state that every member keeps a copy of.
+class StateMachine {
+ public:
+  virtual ~StateMachine() = default;
+
+  // Applies a committed command, and returns the result for Node::Submit. Every member applies the
+  // same commands in the same order, and again after a restart, so the outcome must depend only on
+  // the state and the arguments. Report an invalid command in the result. `index` is the command's
+  // position in the log, which rises with gaps.
+  virtual std::string Apply(uint64_t index, std::string_view command) = 0;
+
+  // Writes the whole state. The node adds a checksum, stores the snapshot and sends it to members
+  // that are too far behind. If `out` is in a failed state afterwards, the node keeps its log.
+  virtual void Save(std::ostream& out) const = 0;
+
+  // Replaces the whole state with one that Save wrote, on this member or another. An error fails
+  // Node::Start, and exits the process later on.
+  virtual absl::Status Restore(std::istream& in) = 0;
+};
+
+struct Options {
+  // This member's ID: not 0, and never reused after a member has lost its data or was removed.
+  uint64_t id = 0;
+  // The "host:port" of each member, including this one. The members of a new cluster must all have
+  // the same list. Afterwards the cluster stores its members, and this list overrides addresses.
+  std::map<uint64_t, std::string> members = {};
+  // Holds the log and the snapshot. It is created if it is missing.
+  std::string directory = {};
+  // The "host:port" to listen on, if that differs from this member's address in `members`.
+  std::string listen = {};
+  // Set this for a member that Node::AddMember has added, so that it never creates a new cluster.
+  // `members` then needs this member and at least one that runs. Only the first start reads it.
+  bool join = false;
+
+  // A follower starts an election after one to two times this long without a leader. At least 50
+  // ms.
+  std::chrono::milliseconds election_timeout{1000};
+  // The time limit of each request, and of joining.
+  std::chrono::milliseconds request_timeout{7000};
+  // The node saves a snapshot and compacts its log after this many entries, or after 64 MiB of
+  // them.
+  uint64_t snapshot_every = 10'000;
+
+  // Receives the new leader's ID, or 0 while there is none. A former leader learns of its successor
+  // late, so do not use this for mutual exclusion.
+  std::function<void(uint64_t leader)> on_leader_change = nullptr;
+  // Receives lines about connections, elections and snapshots. They show IDs in hexadecimal.
+  std::function<void(std::string_view line)> log = nullptr;
+};
+
+// One member's view of the cluster, which may be outdated.
+struct NodeStatus {
+  struct Member {
+    uint64_t id = 0;
+    std::string address;
+    bool voter = false;  // false until a new member has caught up
+  };
+
+  uint64_t leader = 0;  // 0 if none is known
+  uint64_t term = 0;
+  uint64_t commit_index = 0;
+  uint64_t applied_index = 0;
+  uint64_t snapshot_index = 0;
+  uint64_t snapshots_installed = 0;  // received from other members since the start
+  bool removed = false;              // this member was removed from the cluster
+  std::vector<Member> members;       // sorted by ID
+};
+
+// One member of a cluster. Requests work on any member, because followers forward them, and wait
+// for a leader. They can fail with these errors:
+//   Unavailable         no leader accepted the request in time; it had no effect
+//   ResourceExhausted   too many requests are pending; it had no effect
+//   FailedPrecondition  this member was removed, or the apply thread made a call that blocks
+//   DeadlineExceeded    no result arrived in time; it may still take effect
+//   Cancelled           the node was stopped; it may still take effect
+class Node {
+ public:
+  static constexpr size_t kCommandBytesMax = 8 << 20;
+
+  // Restores the latest snapshot into `machine`, which must be in its initial state and outlive the
+  // node, and starts the member. Does not wait for a leader. Errors:
+  //   InvalidArgument     an option is invalid
+  //   FailedPrecondition  the directory is in use or belongs to another member; or it is empty, and
+  //                       the cluster does not expect a new member with this ID and address
+  //   Unavailable         the address cannot be listened on, or no member answered a join
+  //   DataLoss            the directory is corrupt or incomplete
+  static absl::StatusOr<std::unique_ptr<Node>> Start(Options options, StateMachine* machine);
+
+  // Calls Stop.
+  ~Node();
+  Node(const Node&) = delete;
+  Node& operator=(const Node&) = delete;
+
+  // Replicates the command, and blocks until it is durable on a majority and applied here. Returns
+  // the result of Apply. One call applies a command at most once, even across leader changes.
+  // Returns InvalidArgument for a command of more than kCommandBytesMax bytes.
+  absl::StatusOr<std::string> Submit(std::string_view command);
+  // Like Submit, but returns at once. Calls `done` once: on the apply thread, or on the caller's if
+  // the node has stopped. Commands that are pending together may be applied in any order.
+  void Submit(std::string_view command, std::function<void(absl::StatusOr<std::string>)> done);
+
+  // Runs `query` on the apply thread once the state contains every command that was acknowledged
+  // before this call, on any member. Blocks until it has run. After an error it does not run.
+  absl::Status Read(const std::function<void()>& query);
+  // Like Read, but on the present state, which may be outdated. It needs no leader.
+  absl::Status ReadStale(const std::function<void()>& query);
+
+  // Adds a member, which you then start with Options::join. It becomes a voter when it has caught
+  // up. Returns AlreadyExists if the ID is or was in use, or another member has the address.
+  absl::Status AddMember(uint64_t id, const std::string& address);
+  // Removes another member for good. Returns NotFound if there is no such member, and
+  // InvalidArgument for this member's own ID.
+  absl::Status RemoveMember(uint64_t id);
+  // Makes the voter `id` the leader. Returns FailedPrecondition unless this member leads.
+  absl::Status TransferLeadership(uint64_t id);
+
+  // Returns this member's view, which is empty after Stop. The apply thread may call it too.
+  NodeStatus status() const;
+
+  // Hands over leadership, which takes at most one election timeout, cancels pending requests and
+  // releases the directory. None of your code is called afterwards. Not on the apply thread.
+  void Stop();
+
+ private:
+  class Impl;
+  explicit Node(std::unique_ptr<Impl> impl);
+
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace conclave::raft
+#pragma GCC visibility pop

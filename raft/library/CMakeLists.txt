@@ -1,0 +1,25 @@
+# <conclave/raft.h>. It includes <conclave/abseil_check.h>, which is with the client's headers.
+add_library(conclave_raft_headers INTERFACE)
+target_include_directories(conclave_raft_headers INTERFACE "${PROJECT_SOURCE_DIR}/raft/include" "${PROJECT_SOURCE_DIR}/client/include")
+target_link_libraries(conclave_raft_headers INTERFACE absl::status absl::statusor)
+
+conclave_library(conclave_raft_library
+  SOURCES envelope.cc first_start.cc member.cc member_table.cc node.cc snapshot_file.cc snapshot_store.cc storage.cc user_machine.cc
+  DEPS conclave_peer conclave_raft_headers conclave_raft_replica)
+
+# What a program links that has this project in its own build. cmake/raft_library.cmake makes the installed form.
+add_library(conclave_user_raft INTERFACE)
+add_library(conclave::raft ALIAS conclave_user_raft)
+target_link_libraries(conclave_user_raft INTERFACE conclave_raft_headers $<LINK_ONLY:conclave_raft_library>)
+target_compile_features(conclave_user_raft INTERFACE cxx_std_20)
+if(NOT PROJECT_IS_TOP_LEVEL)
+  set_target_properties(conclave_raft_headers PROPERTIES SYSTEM ON)  # the program's warnings are not for them
+  return()
+endif()
+
+conclave_test(raft_library_test SOURCES node_test.cc snapshot_store_test.cc DEPS conclave_raft_library ASAN)
+
+add_executable(counter ../example/counter.cc)
+target_link_libraries(counter PRIVATE conclave::raft)
+set_target_properties(counter PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin/examples")
+add_dependencies(system_tests counter)

@@ -1,0 +1,35 @@
+// The commands that the library writes to the log: those of the user, and its own for the member
+// table (docs/internals/storage.md). Pure functions, any thread.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "base/bytes.h"
+#include "base/types.h"
+
+namespace conclave::raft::library {
+
+struct Envelope {
+  // The numbers are stored. Never change or reuse one.
+  enum class Kind : uint8_t {
+    kUser = 1,     // the body is the user's command
+    kStarted = 2,  // the proposer has started with its data
+    kAdd = 3,      // the subject is a new member, and the body its address
+    kPromote = 4,
+    kRemove = 5,
+  };
+
+  Kind kind = Kind::kUser;
+  NodeId proposer = {};
+  uint64_t request_id = 0;
+  NodeId subject = {};
+  std::string_view body = {};
+};
+
+Bytes EncodeEnvelope(const Envelope& envelope);
+// Returns DataLoss if `bytes` are no envelope. The body points into them.
+absl::StatusOr<Envelope> DecodeEnvelope(std::string_view bytes);
+
+}  // namespace conclave::raft::library

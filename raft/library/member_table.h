@@ -1,0 +1,43 @@
+// The replicated list of members and their addresses, which is part of every snapshot. Raft's
+// configuration says which of them vote. A plain value, any thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "base/types.h"
+#include "raft/library/envelope.h"
+
+namespace conclave::raft::library {
+
+using Addresses = std::map<NodeId, std::string>;
+
+struct MemberTable {
+  // Returns the table of a new cluster.
+  static MemberTable Of(const Addresses& founders) { return {founders, founders, {}, {}}; }
+  // Returns DataLoss if Encode did not write `bytes`.
+  static absl::StatusOr<MemberTable> Decode(std::string_view bytes);
+
+  std::string Encode() const;
+  // Applies a command that is not the user's.
+  void Apply(const Envelope& command);
+  // Returns a checksum of the founders, so that members with different lists reject each other.
+  uint64_t ClusterId() const;
+
+  friend bool operator==(const MemberTable&, const MemberTable&) = default;
+
+  Addresses founders;
+  Addresses members;
+  // Members that may have voted or acknowledged entries, and so must not return without their data.
+  std::set<NodeId> started;
+  std::set<NodeId> removed;
+};
+
+// Returns the URL of "host:port" for the peer network.
+inline std::string UrlOf(const std::string& address) { return "http://" + address; }
+
+}  // namespace conclave::raft::library

@@ -1,0 +1,276 @@
+// The public interface, with several members in one process on loopback.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "conclave/raft.h"
+
+namespace conclave::raft {
+namespace {
+
+using ::testing::HasSubstr;
+using namespace std::chrono_literals;
+
+// Appends each command, and returns the new length.
+struct Journal : StateMachine {
+  std::string Apply(uint64_t, std::string_view command) override {
+    text += command;
+    return std::to_string(text.size());
+  }
+  void Save(std::ostream& out) const override { out << text; }
+  absl::Status Restore(std::istream& in) override {
+    text.assign(std::istreambuf_iterator<char>(in), {});
+    return absl::OkStatus();
+  }
+
+  std::string text;
+};
+
+// Returns an address that no other test uses: a free port of this process's own loopback address.
+std::string FreeAddress() {
+  const auto pid = static_cast<uint32_t>(getpid());
+  static std::atomic<int> next_port = 7000;
+  for (;;) {
+    const int port = next_port++;
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_port = htons(port);
+    address.sin_addr.s_addr = htonl(0x7f400000 | (pid & 0x3fffff));
+    const int probe = socket(AF_INET, SOCK_STREAM, 0);
+    const bool is_free = bind(probe, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0;
+    close(probe);
+    if (!is_free) continue;
+    return "127." + std::to_string(0x40 | (pid >> 16 & 0x3f)) + "." +
+           std::to_string(pid >> 8 & 0xff) + "." + std::to_string(pid & 0xff) + ":" +
+           std::to_string(port);
+  }
+}
+
+template <typename Condition>
+bool Eventually(Condition condition) {
+  for (int i = 0; i < 6000 && !condition(); ++i) std::this_thread::sleep_for(10ms);
+  return condition();
+}
+
+class RaftNodeTest : public ::testing::Test {
+ protected:
+  struct Running {
+    Journal journal;
+    std::unique_ptr<Node> node;
+  };
+
+  RaftNodeTest() { EXPECT_NE(mkdtemp(directory_.data()), nullptr); }
+  ~RaftNodeTest() override {
+    running_.clear();
+    std::filesystem::remove_all(directory_);
+  }
+
+  Options OptionsOf(uint64_t id) const {
+    return {.id = id,
+            .members = addresses_,
+            .directory = directory_ + "/" + std::to_string(id),
+            .election_timeout = 300ms,
+            .request_timeout = 30s,
+            .snapshot_every = 20};
+  }
+
+  absl::Status Start(const Options& options) {
+    auto member = std::make_unique<Running>();
+    auto node = Node::Start(options, &member->journal);
+    if (!node.ok()) return node.status();
+    member->node = *std::move(node);
+    running_[options.id] = std::move(member);
+    return absl::OkStatus();
+  }
+
+  void StartCluster(uint64_t size) {
+    for (uint64_t id = 1; id <= size; ++id) addresses_[id] = FreeAddress();
+    for (uint64_t id = 1; id <= size; ++id) ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
+  }
+
+  Node& node(uint64_t id) { return *running_.at(id)->node; }
+
+  std::string Read(uint64_t id) {
+    std::string text;
+    EXPECT_EQ(node(id).Read([&] { text = running_.at(id)->journal.text; }), absl::OkStatus());
+    return text;
+  }
+
+  void Append(uint64_t id, int count, const std::string& text = "x") {
+    for (int i = 0; i < count; ++i) ASSERT_EQ(node(id).Submit(text).status(), absl::OkStatus());
+  }
+
+  // Appends until both members have compacted the log that the others have.
+  void OutrunStoppedMembers(uint64_t first, uint64_t second) {
+    const uint64_t behind = node(first).status().commit_index;
+    while (std::min(node(first).status().snapshot_index, node(second).status().snapshot_index) <
+           behind + 100) {
+      Append(first, 10, std::string(10'000, 'y'));
+    }
+  }
+
+  std::string directory_ = std::filesystem::temp_directory_path() / "conclave-raft-XXXXXX";
+  std::map<uint64_t, std::string> addresses_;
+  std::map<uint64_t, std::unique_ptr<Running>> running_;
+};
+
+TEST_F(RaftNodeTest, AppliesConcurrentCommandsOnceAndReadsThemEverywhere) {
+  StartCluster(3);
+  std::vector<std::thread> threads;
+  for (uint64_t id : {1, 2, 3, 1, 2, 3})
+    threads.emplace_back([this, id] { Append(id, 20, std::to_string(id)); });
+  for (std::thread& thread : threads) thread.join();
+  EXPECT_EQ(Read(1).size(), 120u);
+  EXPECT_EQ(Read(2), Read(1));
+  EXPECT_EQ(Read(3), Read(1));
+  EXPECT_EQ(*node(2).Submit(""), "120");
+  EXPECT_EQ(*node(2).Submit(std::string(Node::kCommandBytesMax, 'z')),
+            std::to_string(120 + Node::kCommandBytesMax));
+  EXPECT_TRUE(absl::IsInvalidArgument(
+      node(2).Submit(std::string(Node::kCommandBytesMax + 1, 'z')).status()));
+}
+
+TEST_F(RaftNodeTest, CatchesUpFromASnapshotAndRestartsFromIt) {
+  StartCluster(3);
+  Append(3, 1);
+  running_.erase(3);
+  OutrunStoppedMembers(1, 2);
+  const std::string expected = Read(1);
+  ASSERT_EQ(Start(OptionsOf(3)), absl::OkStatus());
+  EXPECT_TRUE(Read(3) == expected);
+  EXPECT_EQ(node(3).status().snapshots_installed, 1u);
+
+  running_.clear();
+  for (uint64_t id : {3, 2}) ASSERT_EQ(Start(OptionsOf(id)), absl::OkStatus());
+  EXPECT_TRUE(Read(3) == expected);
+  EXPECT_TRUE(Read(2) == expected);
+}
+
+TEST_F(RaftNodeTest, ReplacesAMemberThatLostItsData) {
+  StartCluster(3);
+  Append(3, 30);
+  running_.erase(3);
+  std::filesystem::remove_all(OptionsOf(3).directory);
+  EXPECT_THAT(Start(OptionsOf(3)).ToString(), HasSubstr("has run before"));
+  ASSERT_EQ(node(1).RemoveMember(3), absl::OkStatus());
+  EXPECT_TRUE(absl::IsNotFound(node(2).RemoveMember(3)));
+  EXPECT_TRUE(absl::IsAlreadyExists(node(2).AddMember(3, addresses_[3])));
+  EXPECT_TRUE(absl::IsAlreadyExists(node(2).AddMember(4, addresses_[1])));
+  OutrunStoppedMembers(1, 2);
+
+  Options fourth = OptionsOf(4);
+  fourth.members = {{1, addresses_[1]}, {4, addresses_[3]}};
+  EXPECT_THAT(Start(fourth).ToString(), HasSubstr("call AddMember first"));
+  ASSERT_EQ(node(2).AddMember(4, addresses_[3]), absl::OkStatus());
+  fourth.join = true;
+  ASSERT_EQ(Start(fourth), absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] {
+    const std::vector<NodeStatus::Member> members = node(4).status().members;
+    return members.size() == 3 && members.back().id == 4 && members.back().voter;
+  }));
+  running_.erase(1);
+  Append(4, 1);
+  EXPECT_TRUE(Read(2) == Read(4));
+}
+
+TEST_F(RaftNodeTest, RemovedLeaderStepsDownAndRejectsRequests) {
+  StartCluster(3);
+  Append(1, 1);
+  ASSERT_TRUE(Eventually([&] {
+    const uint64_t leader = node(1).status().leader;
+    return leader == 3 || (leader != 0 && node(leader).TransferLeadership(3).ok());
+  }));
+  EXPECT_TRUE(absl::IsInvalidArgument(node(3).RemoveMember(3)));
+  ASSERT_EQ(node(1).RemoveMember(3), absl::OkStatus());
+  Append(2, 1);
+  ASSERT_TRUE(Eventually([&] { return node(3).status().removed; }));
+  EXPECT_TRUE(absl::IsFailedPrecondition(node(3).Submit("x").status()));
+}
+
+TEST_F(RaftNodeTest, WithoutAQuorumOnlyStaleReadsSucceed) {
+  addresses_ = {{1, FreeAddress()}, {2, FreeAddress()}};
+  Options options = OptionsOf(1);
+  options.request_timeout = 200ms;
+  options.join = true;
+  EXPECT_TRUE(absl::IsUnavailable(Start(options)));
+  options.join = false;
+  ASSERT_EQ(Start(options), absl::OkStatus());
+  EXPECT_TRUE(absl::IsUnavailable(node(1).Submit("x").status()));
+  EXPECT_TRUE(absl::IsDeadlineExceeded(node(1).Read([] { FAIL(); })));
+  absl::Status nested;
+  EXPECT_EQ(node(1).ReadStale([&] { nested = node(1).Submit("x").status(); }), absl::OkStatus());
+  EXPECT_THAT(nested.ToString(), HasSubstr("would block the apply thread"));
+}
+
+TEST_F(RaftNodeTest, StopCompletesEveryRequestOnce) {
+  addresses_ = {{1, FreeAddress()}};
+  for (int round = 0; round < 3; ++round) {
+    ASSERT_EQ(Start(OptionsOf(1)), absl::OkStatus());
+    std::atomic<int> submitted = 0;
+    std::atomic<int> completed = 0;
+    const auto submit = [&] {
+      for (bool ok = true; ok; ok = node(1).Submit("x").ok() && node(1).Read([] {}).ok()) {
+        ++submitted;
+        node(1).Submit("x", [&](const absl::StatusOr<std::string>&) { ++completed; });
+      }
+    };
+    std::vector<std::jthread> threads(4);
+    for (std::jthread& thread : threads) thread = std::jthread(submit);
+    EXPECT_TRUE(Eventually([&] { return completed > 50; }));
+    node(1).Stop();
+    threads.clear();
+    EXPECT_EQ(completed, submitted);
+    EXPECT_TRUE(absl::IsCancelled(node(1).Submit("x").status()));
+    EXPECT_EQ(node(1).status().term, 0u);
+  }
+}
+
+TEST_F(RaftNodeTest, RejectsDirectoriesThatItCannotUse) {
+  StartCluster(1);
+  Append(1, 60);
+  ASSERT_TRUE(Eventually([&] { return node(1).status().snapshot_index > 0; }));
+  const Options options = OptionsOf(1);
+  EXPECT_TRUE(absl::IsFailedPrecondition(Start(options))) << "in use";
+  running_.clear();
+  Options other = options;
+  other.id = 2;
+  other.members = {{2, addresses_[1]}};
+  EXPECT_TRUE(absl::IsFailedPrecondition(Start(other)));
+  for (const char* name : {"/wal", "/snapshot"}) {
+    std::filesystem::rename(options.directory + name, directory_ + name);
+    EXPECT_TRUE(absl::IsDataLoss(Start(options))) << name;
+    std::filesystem::rename(directory_ + name, options.directory + name);
+  }
+  ASSERT_EQ(Start(options), absl::OkStatus());
+  EXPECT_EQ(Read(1).size(), 60u);
+}
+
+TEST_F(RaftNodeTest, RejectsInvalidOptions) {
+  for (const std::map<uint64_t, std::string>& members :
+       std::vector<std::map<uint64_t, std::string>>{{},
+                                                    {{2, "a:1"}},
+                                                    {{1, "a"}},
+                                                    {{1, "a:0"}},
+                                                    {{1, "a:1"}, {0, "b:1"}},
+                                                    {{1, "a:1"}, {2, "a:1"}}}) {
+    addresses_ = members;
+    EXPECT_TRUE(absl::IsInvalidArgument(Start(OptionsOf(1))));
+  }
+  EXPECT_TRUE(std::filesystem::is_empty(directory_));
+}
+
+}  // namespace
+}  // namespace conclave::raft

@@ -1,0 +1,83 @@
+#include "raft/library/storage.h"
+
+#include <fmt/format.h>
+
+#include <string_view>
+#include <utility>
+
+#include "base/text.h"
+#include "raft/replica/log_recovery.h"
+
+namespace conclave::raft::library {
+
+namespace {
+
+constexpr std::string_view kRemedy =
+    "remove this member, add one with a new ID, and start that with Options::join";
+
+absl::Status Lost(std::string_view what) {
+  return absl::DataLossError(fmt::format("{}; {}", what, kRemedy));
+}
+
+// The WAL comes last, so a directory with a WAL is complete.
+absl::Status CreateData(FileSystem& fs, SnapshotStore& snapshots, WalOptions wal,
+                        const Addresses& founders) {
+  Configuration configuration;
+  for (const auto& [id, address] : founders) configuration.voters.push_back(id);
+  const SnapshotHeader header{{LogIndex(0), Term(0), EncodeConfiguration(configuration)},
+                              MemberTable::Of(founders)};
+  absl::Status status = snapshots.Save(header, nullptr);
+  if (status.ok()) status = snapshots.Commit().status();
+  wal.cluster_id = header.table.ClusterId();
+  return status.ok() ? Wal::Create(fs, wal, configuration) : status;
+}
+
+}  // namespace
+
+absl::Status Storage::Open(FileSystem& fs, const Options& options, Executor* main,
+                           Founders founders) {
+  if (absl::Status status = fs.CreateDirectory(options.directory); !status.ok()) return status;
+  absl::StatusOr<std::unique_ptr<DirectoryLock>> locked = fs.Lock(options.directory);
+  if (!locked.ok()) return locked.status();
+  lock = *std::move(locked);
+  snapshots = std::make_unique<SnapshotStore>(&fs, options.directory);
+  WalOptions wal_options{.directory = options.directory + "/wal", .member = NodeId(options.id)};
+
+  if (!Wal::Exists(fs, wal_options)) {
+    const auto left = SnapshotStore(&fs, options.directory).Open();
+    if (left.ok() && (*left)->index() != LogIndex(0))
+      return Lost(wal_options.directory + " is missing");
+    const absl::StatusOr<Addresses> found = founders();
+    if (!found.ok()) return found.status();
+    if (absl::Status status = CreateData(fs, *snapshots, wal_options, *found); !status.ok())
+      return status;
+  }
+
+  absl::StatusOr<SnapshotFile::Shared> current = snapshots->Open();
+  if (absl::IsNotFound(current.status()) || absl::IsDataLoss(current.status())) {
+    return Lost(MessageOf(current.status()));
+  }
+  if (!current.ok()) return current.status();
+  snapshot = *std::move(current);
+
+  wal_options.cluster_id = snapshot->header().table.ClusterId();
+  absl::StatusOr<Wal::Opened> opened = Wal::Open(fs, wal_options, main);
+  if (absl::IsDataLoss(opened.status())) return Lost(MessageOf(opened.status()));
+  if (!opened.ok()) return opened.status();
+  wal = std::move(opened->wal);
+  const WalContents& log = opened->contents;
+  if (log.lost_through != LogIndex(0) && !server::HasOtherVoters(log, wal_options.member)) {
+    return absl::DataLossError(fmt::format(
+        "the WAL is corrupt, and no other member can repair it: {}; restore {} from a copy",
+        log.damage, options.directory));
+  }
+  absl::StatusOr<server::Recovered> result =
+      server::RecoverLog(std::move(opened->contents), snapshot->header().position,
+                         snapshot->installed(), wal_options.member, kRemedy);
+  if (!result.ok()) return result.status();
+  if (result->state_lost) return Lost("the snapshot is older than the first entry of the WAL");
+  recovered = std::move(result->core);
+  return absl::OkStatus();
+}
+
+}  // namespace conclave::raft::library

@@ -1,0 +1,31 @@
+// A member's directory: its lock, its WAL and its snapshots. Opened before the member's threads
+// start.
+#pragma once
+
+#include <memory>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "base/executor.h"
+#include "base/file_system.h"
+#include "conclave/raft.h"
+#include "raft/library/snapshot_store.h"
+#include "raft/wal/wal.h"
+
+namespace conclave::raft::library {
+
+struct Storage {
+  using Founders = absl::FunctionRef<absl::StatusOr<Addresses>()>;
+
+  // Opens the directory. If it has no data, creates that of the cluster which `founders` returns.
+  // The WAL's callbacks run on `main`. Blocks, and returns the errors of Node::Start.
+  absl::Status Open(FileSystem& fs, const Options& options, Executor* main, Founders founders);
+
+  std::unique_ptr<DirectoryLock> lock;
+  std::unique_ptr<SnapshotStore> snapshots;
+  SnapshotFile::Shared snapshot;  // as found
+  std::unique_ptr<Wal> wal;
+  RecoveredState recovered;
+};
+
+}  // namespace conclave::raft::library
