@@ -14,6 +14,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/posix_scoped_fd.h"
 #include "base/text.h"
 
 namespace conclave {
@@ -73,29 +74,19 @@ class PosixDescriptor {
  public:
   PosixDescriptor(int fd, std::string path, bool sync)
       : fd_(fd), path_(std::move(path)), sync_(sync) {}
-  ~PosixDescriptor() { ::close(fd_); }
-  PosixDescriptor(const PosixDescriptor&) = delete;
-  PosixDescriptor& operator=(const PosixDescriptor&) = delete;
 
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
   const std::string& path() const { return path_; }
 
   absl::Status WriteAll(uint64_t offset, std::string_view bytes) const {
-    while (!bytes.empty()) {
-      const ssize_t wrote = Uninterrupted(
-          [&] { return ::pwrite(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
-      if (wrote < 0) return ErrnoStatus(errno, "pwrite", path_);
-      bytes.remove_prefix(static_cast<size_t>(wrote));
-      offset += static_cast<uint64_t>(wrote);
-    }
-    return absl::OkStatus();
+    return fd_.WriteAt(offset, bytes) ? absl::OkStatus() : ErrnoStatus(errno, "pwrite", path_);
   }
 
   // Never made again after an error, not even EINTR: what a failed sync left on the disk is
   // unknown.
   absl::Status SyncContent() const {
     if (!sync_) return absl::OkStatus();
-    return ::fdatasync(fd_) == 0 ? absl::OkStatus() : ErrnoStatus(errno, "fdatasync", path_);
+    return ::fdatasync(fd()) == 0 ? absl::OkStatus() : ErrnoStatus(errno, "fdatasync", path_);
   }
 
   absl::Status WriteBack(uint64_t offset, uint64_t size) const {
@@ -103,7 +94,7 @@ class PosixDescriptor {
     constexpr unsigned kAll =
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     const int result =
-        ::sync_file_range(fd_, static_cast<off_t>(offset), static_cast<off_t>(size), kAll);
+        ::sync_file_range(fd(), static_cast<off_t>(offset), static_cast<off_t>(size), kAll);
     // Some sandboxes lack or forbid the call. It only paces writes, and Sync makes them durable.
     if (result == 0 || errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM) {
       return absl::OkStatus();
@@ -112,7 +103,7 @@ class PosixDescriptor {
   }
 
  private:
-  const int fd_;
+  const ScopedFd fd_;
   const std::string path_;
   const bool sync_;
 };

@@ -1,7 +1,7 @@
 conclave_library(conclave_net
   SOURCES
     address.cc byte_stream.cc connection.cc connection_limit.cc connector.cc descriptors.cc event_loop.cc followed_file.cc journal.cc
-    listener.cc locked_memory.cc scoped_fd.cc service_manager.cc system_error.cc timer_heap.cc transport_security.cc private_file.cc
+    listener.cc locked_memory.cc service_manager.cc system_error.cc timer_heap.cc transport_security.cc private_file.cc
     this_host.cc child_process.cc memory_limit.cc
   DEPS conclave_base absl::any_invocable absl::status absl::statusor fmt::fmt)
 

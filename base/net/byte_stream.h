@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::server {
 

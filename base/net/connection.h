@@ -18,7 +18,7 @@
 #include "base/net/address.h"
 #include "base/net/byte_stream.h"
 #include "base/net/event_loop.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/time.h"
 
 namespace conclave::server {

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "base/net/byte_stream.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/time.h"
 
 namespace conclave::server {

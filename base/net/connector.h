@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "base/net/address.h"
 #include "base/net/event_loop.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/time.h"
 
 namespace conclave::server {

@@ -13,8 +13,8 @@
 
 #include "base/clock.h"
 #include "base/executor.h"
-#include "base/net/scoped_fd.h"
 #include "base/net/timer_heap.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::server {
 

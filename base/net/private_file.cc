@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <ctime>
 
-#include "base/net/scoped_fd.h"
 #include "base/net/system_error.h"
+#include "base/posix_scoped_fd.h"
 #include "fmt/format.h"
 
 namespace conclave::server {

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "base/executor.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/time.h"
 
 namespace conclave::server {

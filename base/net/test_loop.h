@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/net/event_loop.h"
-#include "base/net/scoped_fd.h"
 #include "base/posix_clock.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::server {
 

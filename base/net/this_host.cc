@@ -6,7 +6,7 @@
 
 #include <array>
 
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::server {
 

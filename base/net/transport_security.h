@@ -13,7 +13,7 @@
 #include "base/executor.h"
 #include "base/net/byte_stream.h"
 #include "base/net/connection_limit.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/time.h"
 
 namespace conclave::server {

@@ -46,15 +46,16 @@ std::string WatcherProgram(const FailoverOptions& options) {
 // Starts the program with `descriptors` as kSocket, kProcess and kLeases.
 absl::StatusOr<pid_t> SpawnWatcher(const std::string& program, std::array<int, 3> descriptors) {
   // Copies with higher numbers cannot overwrite each other when they are moved into place.
-  std::vector<Descriptor> copies;
+  std::vector<ScopedFd> copies;
   for (const int fd : descriptors) {
     copies.emplace_back(fcntl(fd, F_DUPFD_CLOEXEC, watcher_link::kFirstUnused));
-    if (!copies.back().ok()) return absl::ErrnoToStatus(errno, "cannot start the failover watcher");
+    if (!copies.back().valid())
+      return absl::ErrnoToStatus(errno, "cannot start the failover watcher");
   }
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   int target = watcher_link::kSocket;
-  for (const Descriptor& copy : copies)
+  for (const ScopedFd& copy : copies)
     posix_spawn_file_actions_adddup2(&files, copy.get(), target++);
   // It outlives this process, so it must not keep the readers of this process's output waiting.
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
@@ -108,9 +109,9 @@ Co<void> ProbeForever(Core& core) {
 
 }  // namespace
 
-absl::StatusOr<Descriptor> OpenProcess(pid_t pid) {
-  Descriptor process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (process.ok()) return process;
+absl::StatusOr<ScopedFd> OpenProcess(pid_t pid) {
+  ScopedFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
+  if (process.valid()) return process;
   return absl::ErrnoToStatus(errno, "cannot watch the process for fast failover: pidfd_open");
 }
 
@@ -129,18 +130,18 @@ FastFailover* FastFailover::Of(const Client& client) {
 
 absl::Status FastFailover::Start(const FailoverOptions& options) {
   const std::lock_guard starting(starting_);
-  if (socket_.ok()) return absl::AlreadyExistsError("this client already has fast failover");
-  const absl::StatusOr<Descriptor> process = OpenProcess(getpid());
+  if (socket_.valid()) return absl::AlreadyExistsError("this client already has fast failover");
+  const absl::StatusOr<ScopedFd> process = OpenProcess(getpid());
   if (!process.ok()) return process.status();
-  Descriptor file(memfd_create("conclave-leases", MFD_CLOEXEC));
+  ScopedFd file(memfd_create("conclave-leases", MFD_CLOEXEC));
   std::array<int, 2> ends{};
-  if (!file.ok() || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) {
+  if (!file.valid() || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) {
     return absl::ErrnoToStatus(errno, "cannot start the failover watcher");
   }
-  Descriptor socket(ends[0]);
+  ScopedFd socket(ends[0]);
   const std::string program = WatcherProgram(options);
   const absl::StatusOr<pid_t> launcher =
-      SpawnWatcher(program, {Descriptor(ends[1]).get(), process->get(), file.get()});
+      SpawnWatcher(program, {ScopedFd(ends[1]).get(), process->get(), file.get()});
   if (!launcher.ok()) return launcher.status();
   const std::string settings =
       settings_ + SettingOf("delay_ms", std::to_string(Bounded(options.delay).count()));
@@ -179,7 +180,7 @@ void FastFailover::Remove(int64_t lease) {
 
 void FastFailover::SetSlot(size_t index, watcher_link::Slot slot) {
   slots_[index] = slot;
-  if (!file_.ok()) return;
+  if (!file_.valid()) return;
   // The file is in memory. If the write fails, the lease expires after its TTL.
   TEMP_FAILURE_RETRY(
       pwrite(file_.get(), &slot, sizeof slot, static_cast<off_t>(index * sizeof slot)));

@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/core/descriptor.h"
+#include "base/posix_scoped_fd.h"
 #include "client/core/session_registry.h"
 #include "client/core/watcher_link.h"
 #include "conclave/client.h"
@@ -40,17 +40,17 @@ class FastFailover final : public SessionRegistry {
 
   const std::string settings_;
   std::mutex starting_;  // guards socket_; the lane never takes it
-  Descriptor socket_;
+  ScopedFd socket_;
 
   std::mutex mutex_;
-  Descriptor file_;  // a copy of slots_, once the watcher runs
+  ScopedFd file_;  // a copy of slots_, once the watcher runs
   std::vector<watcher_link::Slot> slots_;
   std::vector<size_t> free_slots_;
   std::map<int64_t, size_t> slot_of_;
 };
 
 // Returns a descriptor that becomes readable when all threads of the process have exited.
-absl::StatusOr<Descriptor> OpenProcess(pid_t pid);
+absl::StatusOr<ScopedFd> OpenProcess(pid_t pid);
 
 // Keeps the client connected and its auth token valid from now on. A TLS handshake and a password
 // check would take many times as long as the failover itself.

@@ -20,7 +20,7 @@
 
 #include "base/manual_executor.h"
 #include "base/net/address.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"

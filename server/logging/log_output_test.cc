@@ -9,7 +9,7 @@
 #include <iterator>
 
 #include "base/net/address.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::server {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/posix_file_system.h"
-#include "client/core/descriptor.h"
+#include "base/posix_scoped_fd.h"
 #include "client/credentials/files.h"
 #include "client/credentials/inventory.h"
 
@@ -60,7 +60,7 @@ class CertsFolder {
  private:
   PosixFileSystem files_;
   const std::string path_;
-  const Descriptor lock_;
+  const ScopedFd lock_;
 };
 
 }  // namespace conclave::ctl

@@ -13,8 +13,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "base/posix_scoped_fd.h"
 #include "client/config/consumer.h"
-#include "client/core/descriptor.h"
 #include "client/core/follow_members.h"
 #include "client/ctl/config/names.h"
 #include "client/ctl/config/texts.h"
@@ -123,7 +123,7 @@ class ReadingCommand::Adapter : public config::Consumer {
   std::optional<Failure> failure_;
   std::function<void(std::string)> set_note_;
   std::string note_;
-  const Descriptor failed_{eventfd(0, EFD_CLOEXEC)};
+  const ScopedFd failed_{eventfd(0, EFD_CLOEXEC)};
 };
 
 void ReadingCommand::AddFlags(Flags& flags) {

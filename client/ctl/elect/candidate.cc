@@ -246,7 +246,7 @@ class CandidateCommand : public Command {
     try {
       lease_.Validate();
       RequirePassword(tool.options());
-      const Descriptor service = lease_.fast_failover() ? OpenService() : Descriptor();
+      const ScopedFd service = lease_.fast_failover() ? OpenService() : ScopedFd();
       core::KeepReady(tool.client());
       return ServiceTerm(tool, signals, channel, words.All()[0], value_, lease_, service.get())
           .Run();
@@ -266,8 +266,8 @@ class CandidateCommand : public Command {
     }
   }
 
-  Descriptor OpenService() const {
-    absl::StatusOr<Descriptor> parent = core::OpenProcess(getppid());
+  ScopedFd OpenService() const {
+    absl::StatusOr<ScopedFd> parent = core::OpenProcess(getppid());
     // The death of a shell in between would prove nothing. Checking last rules out a reused pid.
     if (pid_ <= 0 || pid_ != getppid()) {
       throw Failure(kBadArguments,

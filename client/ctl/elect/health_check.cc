@@ -7,7 +7,7 @@
 #include <csignal>
 #include <utility>
 
-#include "client/core/descriptor.h"
+#include "base/posix_scoped_fd.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/tool.h"
@@ -66,7 +66,7 @@ void HealthCheck::Poll(pid_t guardian) {
 
 void HealthCheck::Start() {
   last_start_ = Clock::now();
-  const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
+  const ScopedFd input(open("/dev/null", O_RDONLY | O_CLOEXEC));
   // The standard output belongs to the guarded command.
   const absl::StatusOr<pid_t> pid = SpawnGroup(
       {"/bin/sh", "-c", "exec >/dev/null; " + flags_.commands[0]}, input.get(), -1, signals_);

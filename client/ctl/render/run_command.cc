@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
-#include "client/core/descriptor.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::ctl {
 namespace {
@@ -32,13 +32,13 @@ bool HasExited(pid_t pid) {
 }
 
 // Waits for output for `wait_ms`, and returns true if there was some. Closes the pipe at its end.
-bool ReadOutput(Descriptor& pipe, std::string& output, int wait_ms) {
+bool ReadOutput(ScopedFd& pipe, std::string& output, int wait_ms) {
   pollfd event{pipe.get(), POLLIN, 0};
   if (poll(&event, 1, wait_ms) <= 0) return false;
   std::array<char, 65536> buffer{};
   const ssize_t size = read(pipe.get(), buffer.data(), buffer.size());
   if (size <= 0) {
-    pipe = Descriptor();
+    pipe.Reset();
     return false;
   }
   output.append(buffer.data(), static_cast<std::size_t>(size));
@@ -48,9 +48,9 @@ bool ReadOutput(Descriptor& pipe, std::string& output, int wait_ms) {
 
 // Reads the rest of the output. A daemon that the command started may still hold the pipe, and must
 // not get SIGPIPE, even after the tool has exited. So `cat` copies its output to standard error.
-void FinishOutput(Descriptor& pipe, std::string& output, const Signals& signals) {
+void FinishOutput(ScopedFd& pipe, std::string& output, const Signals& signals) {
   for (int reads = 0; reads < 16 && ReadOutput(pipe, output, 0);) ++reads;
-  if (!pipe.ok()) return;
+  if (!pipe.valid()) return;
   const absl::StatusOr<pid_t> shell =
       SpawnGroup({"/bin/sh", "-c", "exec 3<&0; cat <&3 >&2 &"}, pipe.get(), -1, signals);
   if (shell.ok()) waitpid(*shell, nullptr, 0);
@@ -90,15 +90,15 @@ bool IsInterrupted(const Signals& signals) {
 
 absl::Status RunShortCommand(const ShortCommand& command, const Signals& signals) {
   if (IsInterrupted(signals)) return absl::CancelledError("interrupted");
-  const Descriptor input(memfd_create("input", MFD_CLOEXEC));
+  const ScopedFd input(memfd_create("input", MFD_CLOEXEC));
   std::array<int, 2> ends{-1, -1};
-  if (!input.ok() || !input.Write(command.input) ||
+  if (!input.valid() || !input.WriteAt(0, command.input) ||
       (command.capture && pipe2(ends.data(), O_CLOEXEC) != 0)) {
     return absl::ErrnoToStatus(errno, "cannot start " + command.name);
   }
-  Descriptor pipe(ends[0]);
+  ScopedFd pipe(ends[0]);
   const absl::StatusOr<pid_t> pid =
-      SpawnGroup(command.arguments, input.get(), Descriptor(ends[1]).get(), signals);
+      SpawnGroup(command.arguments, input.get(), ScopedFd(ends[1]).get(), signals);
   if (!pid.ok()) return pid.status();
 
   std::string output;

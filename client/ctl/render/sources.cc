@@ -8,7 +8,7 @@
 #include <mutex>
 #include <utility>
 
-#include "client/core/descriptor.h"
+#include "base/posix_scoped_fd.h"
 #include "client/ctl/render/run_command.h"
 #include "client/ctl/tool.h"
 #include "client/recipes/step_down.h"
@@ -137,7 +137,7 @@ absl::StatusOr<SourceValues> ReadSources(const Client& client,
 }
 
 struct SourceWatch::Shared {
-  const Descriptor wake{eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  const ScopedFd wake{eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::mutex mutex;
   Events events;
   std::optional<WatchedPairs> pairs;  // unset if the sources must be read from the store

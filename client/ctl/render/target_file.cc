@@ -38,8 +38,8 @@ absl::StatusOr<Path> ResolveTarget(const std::string& given) {
 }
 
 bool SyncFolderOf(const Path& path) {
-  const Descriptor folder(open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return folder.ok() && fsync(folder.get()) == 0;
+  const ScopedFd folder(open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return folder.valid() && fsync(folder.get()) == 0;
 }
 
 }  // namespace
@@ -96,8 +96,8 @@ absl::Status TargetFile::Lock() {
   if (error) return absl::ErrnoToStatus(error.value(), "cannot create " + folder.string());
   state_path_ = Sibling(".conclave-state.");
   while (true) {
-    Descriptor state(open(state_path_.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-    if (!state.ok()) {
+    ScopedFd state(open(state_path_.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+    if (!state.valid()) {
       return absl::ErrnoToStatus(errno, "cannot create a file next to " + target_.string());
     }
     if (flock(state.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
@@ -117,7 +117,7 @@ absl::Status TargetFile::SetState(State state) {
   const std::string_view text = state == State::kSettled     ? ""
                                 : state == State::kReplacing ? kReplacingText
                                                              : kReloadPendingText;
-  if (!state_file_.Write(text) ||
+  if (!state_file_.WriteAt(0, text) ||
       ftruncate(state_file_.get(), static_cast<off_t>(text.size())) != 0 ||
       fsync(state_file_.get()) != 0 || !SyncFolderOf(state_path_)) {
     return absl::ErrnoToStatus(errno, "cannot write " + state_path_);
@@ -138,7 +138,7 @@ absl::StatusOr<bool> TargetFile::Differs(const FileContent& content) {
   if (!target.ok()) return target.status();
   target_ = *std::move(target);
   if (!HoldsLock()) {
-    state_file_ = Descriptor();
+    state_file_.Reset();
     absl::Status locked = Lock();
     if (locked.ok() && state_ != State::kSettled) locked = SetState(state_);
     if (!locked.ok()) return locked;
@@ -169,7 +169,7 @@ absl::Status TargetFile::UpdateAttributes() {
   return absl::OkStatus();
 }
 
-absl::Status TargetFile::SetOwner(const Descriptor& file) const {
+absl::Status TargetFile::SetOwner(const ScopedFd& file) const {
   constexpr auto kSameUser = static_cast<uid_t>(-1);
   const FileAttributes& wanted = options_.attributes;
   if (!old_ && !wanted.user && !wanted.group) return absl::OkStatus();
@@ -197,11 +197,11 @@ absl::Status TargetFile::WriteNew(const std::string& path, const FileContent& co
   if (!mode && old_) mode = old_->st_mode & kModeBits;
   const mode_t first_mode = mode ? 0600 : content.has_secret ? kSecretFileMode : 0666;
   unlink(path.c_str());  // a killed process may have left it
-  const Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, first_mode));
-  if (!file.ok()) return absl::ErrnoToStatus(errno, "cannot create " + path);
+  const ScopedFd file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, first_mode));
+  if (!file.valid()) return absl::ErrnoToStatus(errno, "cannot create " + path);
   if (absl::Status owned = SetOwner(file); !owned.ok()) return owned;
   struct stat about {};
-  if (!file.Write(content.bytes) || (mode && fchmod(file.get(), *mode) != 0) ||
+  if (!file.WriteAt(0, content.bytes) || (mode && fchmod(file.get(), *mode) != 0) ||
       fsync(file.get()) != 0 || fstat(file.get(), &about) != 0) {
     return absl::ErrnoToStatus(errno, "cannot write " + path);
   }
@@ -241,8 +241,8 @@ absl::Status TargetFile::BackUp() {
   if (!present.ok()) return present.status();
   if (present->has_value()) return WriteNew(backup, {.bytes = **std::move(present)});
   const std::string absent = Sibling(kAbsentPrefix);
-  const Descriptor marker(open(absent.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  return marker.ok() ? absl::OkStatus() : absl::ErrnoToStatus(errno, "cannot create " + absent);
+  const ScopedFd marker(open(absent.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  return marker.valid() ? absl::OkStatus() : absl::ErrnoToStatus(errno, "cannot create " + absent);
 }
 
 absl::Status TargetFile::Restore() {

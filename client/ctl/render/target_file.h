@@ -13,7 +13,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/core/descriptor.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::ctl {
 
@@ -87,7 +87,7 @@ class TargetFile {
   std::string Sibling(const std::string& prefix, const std::string& suffix = "~") const;
   bool HoldsLock() const;
   absl::Status Lock();
-  absl::Status SetOwner(const Descriptor& file) const;
+  absl::Status SetOwner(const ScopedFd& file) const;
   absl::Status WriteNew(const std::string& path, const FileContent& content) const;
   void SyncOrWarn() const;
 
@@ -96,7 +96,7 @@ class TargetFile {
   // The file as it was last seen, so that a deleted file returns with its attributes.
   std::optional<struct stat> old_;
   std::string state_path_;
-  Descriptor state_file_;
+  ScopedFd state_file_;
   State state_ = State::kSettled;
 };
 

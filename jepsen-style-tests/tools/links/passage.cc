@@ -26,7 +26,7 @@ void ResetOnClose(int socket) {
   ::setsockopt(socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
 }
 
-Passage::End::End(Passage* passage, server::ScopedFd fd, Flow* from, Flow* to)
+Passage::End::End(Passage* passage, ScopedFd fd, Flow* from, Flow* to)
     : passage_(passage), fd_(std::move(fd)), from_(from), to_(to) {
   const int on = 1;
   ::setsockopt(fd_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
@@ -59,9 +59,8 @@ void Passage::End::OnReady(server::IoEvents events) {
   passage_->Update();
 }
 
-Passage::Passage(server::EventLoop* loop, server::ScopedFd dialling, server::ScopedFd wanted,
-                 LinkPair links, Protocol protocol, Random* random,
-                 absl::AnyInvocable<void()> ended)
+Passage::Passage(server::EventLoop* loop, ScopedFd dialling, ScopedFd wanted, LinkPair links,
+                 Protocol protocol, Random* random, absl::AnyInvocable<void()> ended)
     : loop_(loop),
       links_(links),
       protocol_(protocol),

@@ -9,7 +9,7 @@
 #include "absl/functional/any_invocable.h"
 #include "base/executor.h"
 #include "base/net/event_loop.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/random.h"
 #include "jepsen-style-tests/tools/links/flow.h"
 #include "jepsen-style-tests/tools/links/handshake.h"
@@ -24,8 +24,8 @@ class Passage {
  public:
   // `ended` runs once, when neither direction has anything left to do; it must not destroy the
   // passage.
-  Passage(server::EventLoop* loop, server::ScopedFd dialling, server::ScopedFd wanted,
-          LinkPair links, Protocol protocol, Random* random, absl::AnyInvocable<void()> ended);
+  Passage(server::EventLoop* loop, ScopedFd dialling, ScopedFd wanted, LinkPair links,
+          Protocol protocol, Random* random, absl::AnyInvocable<void()> ended);
   ~Passage();
 
   // Applies the present faults of the links, and those of the program that dialled. Records the
@@ -39,7 +39,7 @@ class Passage {
   // it watches, wanted or not, which would keep the relay busy while a link is cut.
   class End : private server::IoHandler {
    public:
-    End(Passage* passage, server::ScopedFd fd, Flow* from, Flow* to);
+    End(Passage* passage, ScopedFd fd, Flow* from, Flow* to);
     ~End() override;
     int fd() const { return fd_.get(); }
     void UpdateWatch();
@@ -48,7 +48,7 @@ class Passage {
     void OnReady(server::IoEvents events) override;
 
     Passage* const passage_;
-    const server::ScopedFd fd_;
+    const ScopedFd fd_;
     Flow* const from_;  // takes what this end says
     Flow* const to_;    // brings it what the other one says
     bool readable_ = false;

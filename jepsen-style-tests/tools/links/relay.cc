@@ -34,7 +34,7 @@ bool HasHungUp(int socket) {
 // member.
 class Relay::Connection {
  public:
-  Connection(Relay* relay, PortKind kind, std::string member, server::ScopedFd dialling,
+  Connection(Relay* relay, PortKind kind, std::string member, ScopedFd dialling,
              const server::SocketAddress& wanted, absl::AnyInvocable<void()> ended)
       : relay_(relay),
         kind_(kind),
@@ -106,7 +106,7 @@ class Relay::Connection {
     if (was_cut_ && HasHungUp(dialling_.get())) return End();
     connector_ = std::make_unique<server::Connector>(
         relay_->loop_, wanted_, kConnectTimeout,
-        [this](absl::StatusOr<server::ScopedFd> wanted) { OnConnected(std::move(wanted)); });
+        [this](absl::StatusOr<ScopedFd> wanted) { OnConnected(std::move(wanted)); });
   }
 
  private:
@@ -116,7 +116,7 @@ class Relay::Connection {
     return found == relay_->programs_.end() ? ProgramFaults() : found->second.faults;
   }
 
-  void OnConnected(absl::StatusOr<server::ScopedFd> wanted) {
+  void OnConnected(absl::StatusOr<ScopedFd> wanted) {
     if (!wanted.ok()) {
       ResetOnClose(dialling_.get());
       return End();
@@ -136,7 +136,7 @@ class Relay::Connection {
   const PortKind kind_;
   const std::string member_;
   const int dialling_fd_;  // also after the passage has taken it
-  server::ScopedFd dialling_;
+  ScopedFd dialling_;
   const server::SocketAddress wanted_;
   absl::AnyInvocable<void()> ended_;
   int asked_ = 0;
@@ -174,7 +174,7 @@ absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member
   const server::SocketAddress address = *server::SocketAddress::FromIp("127.0.0.1", port);
   auto listener = server::Listener::Listen(
       loop_, address,
-      [this, kind, member, wanted = address.WithPort(listens_at)](server::ScopedFd dialling) {
+      [this, kind, member, wanted = address.WithPort(listens_at)](ScopedFd dialling) {
         Accept(kind, member, wanted, std::move(dialling));
       });
   if (!listener.ok()) return listener.status();
@@ -183,7 +183,7 @@ absl::StatusOr<uint16_t> Relay::AddPort(PortKind kind, const std::string& member
 }
 
 void Relay::Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
-                   server::ScopedFd dialling) {
+                   ScopedFd dialling) {
   const uint64_t id = ++last_connection_;
   // Later, for it is told in the middle of the connection's work.
   auto ended = [this, id] { loop_->Post([this, id] { connections_.erase(id); }); };

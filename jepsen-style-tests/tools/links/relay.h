@@ -19,7 +19,7 @@
 #include "base/net/connector.h"
 #include "base/net/event_loop.h"
 #include "base/net/listener.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 #include "base/random.h"
 #include "jepsen-style-tests/tools/links/link.h"
 #include "jepsen-style-tests/tools/links/passage.h"
@@ -70,7 +70,7 @@ class Relay {
   absl::StatusOr<uint16_t> AddPort(PortKind kind, const std::string& member, uint16_t port,
                                    uint16_t listens_at);
   void Accept(PortKind kind, const std::string& member, const server::SocketAddress& wanted,
-              server::ScopedFd dialling);
+              ScopedFd dialling);
   LinkPair LinksBetween(const std::string& from, const std::string& to);
   bool IsMemberStarting() const;
   // Finds the programs of the client connections that wait for it, or of all that have none, and

@@ -27,7 +27,7 @@ constexpr char kEnd[] = "<end>";
 constexpr char kReset[] = "<reset>";
 
 // What a socket has got since it was asked last, and how it ended if it did.
-std::string Received(const server::ScopedFd& socket) {
+std::string Received(const ScopedFd& socket) {
   std::string all;
   while (true) {
     char bytes[4096];
@@ -44,17 +44,16 @@ class RelayTest : public ::testing::Test {
   RelayTest() {
     const auto any_port = server::SocketAddress::FromIp("127.0.0.1", 0);
     m0_ = *server::Listener::Listen(loop_.get(), *any_port,
-                                    [this](server::ScopedFd fd) { accepted_ = std::move(fd); });
+                                    [this](ScopedFd fd) { accepted_ = std::move(fd); });
     peer_port_ = *relay_.AddPeerPort("m0", 0, m0_->address().port());
     relay_.SetProcess("m1", ::getpid());
   }
 
   // A connection to m0, which may not come through.
-  server::ScopedFd Dial(uint16_t port) {
-    server::ScopedFd fd;
-    server::Connector connector(
-        loop_.get(), m0_->address().WithPort(port), Seconds(5),
-        [&](absl::StatusOr<server::ScopedFd> got) { fd = *std::move(got); });
+  ScopedFd Dial(uint16_t port) {
+    ScopedFd fd;
+    server::Connector connector(loop_.get(), m0_->address().WithPort(port), Seconds(5),
+                                [&](absl::StatusOr<ScopedFd> got) { fd = *std::move(got); });
     EXPECT_TRUE(loop_.RunUntil([&] { return fd.valid(); }));
     loop_.RunUntilQuiet();
     return fd;
@@ -65,7 +64,7 @@ class RelayTest : public ::testing::Test {
   }
 
   // Sends `bytes`, waits until the kernel has delivered them, and lets the relay handle them.
-  void Send(const server::ScopedFd& socket, const std::string& bytes) {
+  void Send(const ScopedFd& socket, const std::string& bytes) {
     ASSERT_EQ(::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL),
               static_cast<ssize_t>(bytes.size()));
     ASSERT_TRUE(loop_.RunUntil([&] {
@@ -75,7 +74,7 @@ class RelayTest : public ::testing::Test {
     loop_.RunUntilQuiet();
   }
   // Waits until `socket` has received `expected`. The relay's clock does not move meanwhile.
-  ::testing::AssertionResult Receives(const server::ScopedFd& socket, const std::string& expected) {
+  ::testing::AssertionResult Receives(const ScopedFd& socket, const std::string& expected) {
     std::string all;
     loop_.RunUntil([&] { return (all += Received(socket)).size() >= expected.size(); });
     return ::testing::AssertionResult(all == expected) << "received: " << all;
@@ -83,8 +82,8 @@ class RelayTest : public ::testing::Test {
 
   server::TestLoop loop_;
   std::unique_ptr<server::Listener> m0_;
-  server::ScopedFd accepted_;
-  server::ScopedFd dialled_;
+  ScopedFd accepted_;
+  ScopedFd dialled_;
   uint16_t peer_port_ = 0;
   Relay relay_{loop_.get(), 1};
 };
@@ -153,8 +152,8 @@ TEST_F(RelayTest, ACutIsSilentAndLosesNothing) {
   loop_.RunUntilQuiet();
   EXPECT_THAT(Received(dialled_), IsEmpty()) << "not even the end shows";
 
-  server::ScopedFd first = std::move(accepted_);
-  const server::ScopedFd patient = Dial(peer_port_);
+  ScopedFd first = std::move(accepted_);
+  const ScopedFd patient = Dial(peer_port_);
   Dial(peer_port_);  // gives up at once
   Send(patient, "anybody?");
   EXPECT_FALSE(accepted_.valid()) << "a new connection must not come through";

@@ -17,7 +17,7 @@
 #include <system_error>
 
 #include "absl/strings/numbers.h"
-#include "base/net/scoped_fd.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave::links {
 
@@ -47,7 +47,7 @@ uint64_t AskKernel(const Ends& ends) {
   id.idiag_dst[0] = ends.remote.sin_addr.s_addr;
   id.idiag_cookie[0] = id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
 
-  const server::ScopedFd kernel(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
+  const ScopedFd kernel(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
   if (!kernel.valid()) return 0;
   if (::send(kernel.get(), &question, sizeof(question), 0) < 0) return 0;
   alignas(nlmsghdr) char answer[1024];

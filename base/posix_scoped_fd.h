@@ -2,9 +2,11 @@
 // through base/net as these. A plain value, any lane.
 #pragma once
 
+#include <cstdint>
+#include <string_view>
 #include <utility>
 
-namespace conclave::server {
+namespace conclave {
 
 class ScopedFd {
  public:
@@ -24,8 +26,11 @@ class ScopedFd {
   // Closes what is held and holds `fd` instead.
   void Reset(int fd = -1);
 
+  // Writes all of `bytes` at `offset`. Returns false and sets errno on failure.
+  bool WriteAt(uint64_t offset, std::string_view bytes) const;
+
  private:
   int fd_ = -1;
 };
 
-}  // namespace conclave::server
+}  // namespace conclave
