@@ -1,6 +1,5 @@
 #include "base/net/child_process.h"
 
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -8,6 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "base/posix_launcher.h"
 #include "fmt/format.h"
 
 namespace conclave::server {
@@ -19,21 +19,14 @@ absl::Status RunCompanion(const std::string& program, std::vector<std::string> a
       std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / program;
   arguments.insert(arguments.begin(),
                    std::filesystem::exists(beside, error) ? beside.string() : program);
-  std::vector<char*> argv;
-  argv.reserve(arguments.size() + 1);
-  for (std::string& argument : arguments) argv.push_back(argument.data());
-  argv.push_back(nullptr);
 
   // The server blocks its stop signals, and a child would inherit that.
   sigset_t none;
   sigemptyset(&none);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  Launcher launcher;
+  launcher.SetSignalMask(none);
   pid_t child = 0;
-  const int failure = posix_spawnp(&child, argv[0], nullptr, &attributes, argv.data(), environ);
-  posix_spawnattr_destroy(&attributes);
+  const int failure = launcher.Start(arguments[0], arguments, child);
   if (failure != 0) {
     return absl::NotFoundError(fmt::format("cannot run {}: {}; install it beside conclave", program,
                                            std::generic_category().message(failure)));

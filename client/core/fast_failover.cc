@@ -1,7 +1,6 @@
 #include "client/core/fast_failover.h"
 
 #include <fcntl.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -15,6 +14,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/posix_launcher.h"
 #include "client/core/patience.h"
 #include "client/core/runtime.h"
 
@@ -52,31 +52,20 @@ absl::StatusOr<pid_t> SpawnWatcher(const std::string& program, std::array<int, 3
     if (!copies.back().valid())
       return absl::ErrnoToStatus(errno, "cannot start the failover watcher");
   }
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
+  Launcher launcher;
   int target = watcher_link::kSocket;
-  for (const ScopedFd& copy : copies)
-    posix_spawn_file_actions_adddup2(&files, copy.get(), target++);
+  for (const ScopedFd& copy : copies) launcher.Pass(copy.get(), target++);
   // It outlives this process, so it must not keep the readers of this process's output waiting.
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_RDWR, 0);
+    launcher.Open("/dev/null", O_RDWR, fd);
   }
   // It must survive the signals for this process's group, and systemd's SIGTERM.
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-  sigset_t all;
-  sigfillset(&all);
-  posix_spawnattr_setsigmask(&attributes, &all);
-  // The pid is only for the readers of `ps`.
-  std::array<std::string, 3> words{watcher_link::kProcessName, watcher_link::kCommand,
-                                   std::to_string(getpid())};
-  const std::array<char*, 4> arguments{words[0].data(), words[1].data(), words[2].data(), nullptr};
+  launcher.NewSession();
+  launcher.BlockAllSignals();
   pid_t pid = -1;
-  const int error =
-      posix_spawnp(&pid, program.c_str(), &files, &attributes, arguments.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
+  // The last argument is only for the readers of `ps`.
+  const int error = launcher.Start(
+      program, {watcher_link::kProcessName, watcher_link::kCommand, std::to_string(getpid())}, pid);
   if (error == 0) return pid;
   return absl::ErrnoToStatus(
       error, "cannot start " + program +

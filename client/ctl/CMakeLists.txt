@@ -1,6 +1,7 @@
 conclave_library(conclave_ctl_guard
   SOURCES guard/descendants.cc guard/guarded_command.cc guard/guardian.cc guard/signals.cc guard/terminal.cc
-  DEPS absl::status absl::statusor)
+  DEPS absl::status absl::statusor
+  OWN conclave_base)
 # For jepsen-style-tests/e2e/client/ctl/guard_test.py.
 conclave_program(conclave-guard-player SOURCES guard/guard_player_main.cc DEPS conclave_ctl_guard)
 

@@ -1,6 +1,5 @@
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include <thread>
 
 #include "absl/strings/str_join.h"
+#include "base/posix_launcher.h"
 #include "base/text.h"
 #include "client/core/follow_members.h"
 #include "client/core/outcome.h"
@@ -47,28 +47,20 @@ std::string KindOf(const wire::Event& event) {
 }
 
 // Runs the command for one event and waits for it.
-void RunFor(const wire::Event& event, std::int64_t revision, std::vector<std::string> command) {
+void RunFor(const wire::Event& event, std::int64_t revision,
+            const std::vector<std::string>& command) {
   std::vector<std::string> variables{fmt::format("ETCD_WATCH_REVISION={}", revision),
                                      "ETCD_WATCH_EVENT_TYPE=" + Quoted(KindOf(event)),
                                      "ETCD_WATCH_KEY=" + Quoted(event.kv().key()),
                                      "ETCD_WATCH_VALUE=" + Quoted(event.kv().value())};
-  std::vector<char*> environment;
-  for (std::string& variable : variables) environment.push_back(variable.data());
   for (char** variable = environ; *variable != nullptr; ++variable) {
-    if (!std::string_view(*variable).starts_with("ETCD_WATCH_")) environment.push_back(*variable);
+    if (!std::string_view(*variable).starts_with("ETCD_WATCH_")) variables.emplace_back(*variable);
   }
-  environment.push_back(nullptr);
-  std::vector<char*> arguments;
-  for (std::string& argument : command) arguments.push_back(argument.data());
-  arguments.push_back(nullptr);
-
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  Launcher launcher;
+  launcher.SetEnvironment(std::move(variables));
+  launcher.Open("/dev/null", O_RDONLY, STDIN_FILENO);
   pid_t child = 0;
-  const int error =
-      posix_spawnp(&child, arguments[0], &files, nullptr, arguments.data(), environment.data());
-  posix_spawn_file_actions_destroy(&files);
+  const int error = launcher.Start(command[0], command, child);
   int state = 0;
   if (error == 0) waitpid(child, &state, 0);
   if (error == 0 && state == 0) return;

@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +10,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/posix_launcher.h"
 #include "base/text.h"
 #include "client/transport/silent_port.h"
 #include "client/transport/transport_for_test.h"
@@ -33,16 +33,11 @@ std::string ShareWithEtcd(const SilentPort& port) {
 // A process that ends with this object.
 class Process {
  public:
-  Process(std::vector<std::string> arguments, const std::string& log) {
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, 1, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
-    posix_spawn_file_actions_adddup2(&files, 1, 2);
-    std::vector<char*> argv;
-    for (std::string& argument : arguments) argv.push_back(argument.data());
-    argv.push_back(nullptr);
-    EXPECT_EQ(posix_spawn(&pid_, argv[0], &files, nullptr, argv.data(), environ), 0);
-    posix_spawn_file_actions_destroy(&files);
+  Process(const std::vector<std::string>& arguments, const std::string& log) {
+    Launcher launcher;
+    launcher.Open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND, STDOUT_FILENO);
+    launcher.Pass(STDOUT_FILENO, STDERR_FILENO);
+    EXPECT_EQ(launcher.Start(arguments[0], arguments, pid_), 0);
   }
   ~Process() {
     if (pid_ <= 0) return;

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -14,6 +13,7 @@
 #include <optional>
 #include <string_view>
 
+#include "base/posix_launcher.h"
 #include "client/core/watcher_link.h"
 #include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
@@ -41,14 +41,6 @@ std::vector<std::string> EnvironmentOf(const CommandToGuard& command) {
   }
   for (const auto& [name, value] : command.environment) all.push_back(name + "=" + value);
   return all;
-}
-
-std::vector<char*> Pointers(std::vector<std::string>& texts) {
-  std::vector<char*> pointers;
-  pointers.reserve(texts.size() + 1);
-  for (std::string& text : texts) pointers.push_back(text.data());
-  pointers.push_back(nullptr);
-  return pointers;
 }
 
 class Supervisor {
@@ -131,28 +123,15 @@ class Supervisor {
     // With another name, it survives a signal to all processes that are called conclavectl.
     std::vector<std::string> arguments{"conclave-guardian", "guard", std::to_string(link)};
     arguments.insert(arguments.end(), command.arguments.begin(), command.arguments.end());
-    std::vector<std::string> environment = EnvironmentOf(command);
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, link, link);  // clears FD_CLOEXEC
-    if (command.watcher >= 0)
-      posix_spawn_file_actions_adddup2(&files, command.watcher, command.watcher);
-    if (!command.has_input) {
-      posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    }
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-    posix_spawnattr_setpgroup(&attributes, 0);
+    Launcher launcher;
+    launcher.SetEnvironment(EnvironmentOf(command));
+    launcher.Pass(link, link);  // clears FD_CLOEXEC
+    if (command.watcher >= 0) launcher.Pass(command.watcher, command.watcher);
+    if (!command.has_input) launcher.Open("/dev/null", O_RDONLY, STDIN_FILENO);
+    launcher.NewProcessGroup();
     // Signals for the command's group reach the guardian too, and must not terminate it.
-    sigset_t all;
-    sigfillset(&all);
-    posix_spawnattr_setsigmask(&attributes, &all);
-    const int error = posix_spawn(&guardian_, "/proc/self/exe", &files, &attributes,
-                                  Pointers(arguments).data(), Pointers(environment).data());
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
-    return error;
+    launcher.BlockAllSignals();
+    return launcher.Start("/proc/self/exe", std::move(arguments), guardian_);
   }
 
   void LookAtHold() {

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
+#include "base/posix_launcher.h"
 #include "base/posix_scoped_fd.h"
 
 namespace conclave::ctl {
@@ -58,27 +58,18 @@ void FinishOutput(ScopedFd& pipe, std::string& output, const Signals& signals) {
 
 }  // namespace
 
-absl::StatusOr<pid_t> SpawnGroup(std::vector<std::string> arguments, int input, int output,
+absl::StatusOr<pid_t> SpawnGroup(const std::vector<std::string>& arguments, int input, int output,
                                  const Signals& signals) {
-  std::vector<char*> pointers;
-  pointers.reserve(arguments.size() + 1);
-  for (std::string& argument : arguments) pointers.push_back(argument.data());
-  pointers.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+  Launcher launcher;
+  launcher.Pass(input, STDIN_FILENO);
   if (output >= 0) {
-    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+    launcher.Pass(output, STDOUT_FILENO);
+    launcher.Pass(output, STDERR_FILENO);
   }
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-  posix_spawnattr_setsigmask(&attributes, &signals.inherited().blocked);
+  launcher.NewProcessGroup();
+  launcher.SetSignalMask(signals.inherited().blocked);
   pid_t pid = -1;
-  const int error = posix_spawnp(&pid, pointers[0], &files, &attributes, pointers.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
+  const int error = launcher.Start(arguments[0], arguments, pid);
   if (error != 0) return absl::ErrnoToStatus(error, "cannot start " + arguments[0]);
   return pid;
 }

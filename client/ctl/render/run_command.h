@@ -21,7 +21,7 @@ struct ShortCommand {
 };
 
 // Starts a process group and returns its ID. A negative `output` leaves the tool's own.
-absl::StatusOr<pid_t> SpawnGroup(std::vector<std::string> arguments, int input, int output,
+absl::StatusOr<pid_t> SpawnGroup(const std::vector<std::string>& arguments, int input, int output,
                                  const Signals& signals);
 
 // Returns true if a signal is pending. It stays pending.

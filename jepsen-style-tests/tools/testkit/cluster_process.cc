@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,7 +14,7 @@
 #include <stdexcept>
 #include <utility>
 
-extern char** environ;
+#include "base/posix_launcher.h"
 
 namespace conclave::testing {
 namespace {
@@ -66,15 +65,11 @@ void ClusterProcess::Start(const std::string& program, std::vector<std::string> 
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
     throw std::runtime_error(std::string("no socket for ") + kProgram + ": " + strerror(errno));
   }
-  std::vector<char*> words = {const_cast<char*>(program.c_str())};
-  for (std::string& argument : arguments) words.push_back(argument.data());
-  words.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_adddup2(&files, ends[1], STDIN_FILENO);
-  posix_spawn_file_actions_adddup2(&files, ends[1], STDOUT_FILENO);
-  const int failure = posix_spawnp(&pid_, program.c_str(), &files, nullptr, words.data(), environ);
-  posix_spawn_file_actions_destroy(&files);
+  arguments.insert(arguments.begin(), program);
+  Launcher launcher;
+  launcher.Pass(ends[1], STDIN_FILENO);
+  launcher.Pass(ends[1], STDOUT_FILENO);
+  const int failure = launcher.Start(program, std::move(arguments), pid_);
   close(ends[1]);
   socket_ = ends[0];
   if (failure == 0) return;
