@@ -35,7 +35,7 @@ conclave_test(base_test
     after_test.cc bytes_test.cc check_test.cc coding_test.cc crc32c_test.cc file_system_test.cc hash64_test.cc manual_executor_test.cc
     memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc random_test.cc
     seeded_bug_test.cc text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
-    posix_launcher_test.cc posix_scoped_fd_test.cc
+    posix_launcher_test.cc posix_scoped_fd_test.cc utf8_test.cc
   APART co_test.cc version_test.cc
   DEPS conclave_base conclave_version ASAN)
 # The same headers as the simulator has them.

@@ -5,11 +5,11 @@
 
 #include "base/net/private_file.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "client/credentials/files.h"
 #include "fmt/format.h"
 #include "kvstore/auth/auth_store.h"
 #include "kvstore/errors.h"
-#include "server/config/url.h"
 #include "server/logging/log.h"
 
 namespace conclave::server {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/utf8.h"
 #include "fmt/format.h"
 
 namespace conclave::kv::tree {
@@ -22,17 +23,12 @@ std::string Join(std::string_view a, std::string_view b, std::string_view c = {}
 // above U+FFFF, which Java sees as two surrogates.
 uint32_t TakeCharacter(std::string_view& text) {
   const auto first = static_cast<uint8_t>(text.front());
-  const size_t size = first < 0x80 ? 1 : first >> 5 == 0b110 ? 2 : first >> 4 == 0b1110 ? 3 : 0;
-  if (size == 0 || size > text.size()) return 0;
+  const size_t size = FirstCharacterSize(text);
+  if (size == 0 || size == 4) return 0;
   uint32_t character = size == 1 ? first : first & (0x7f >> size);
-  for (size_t i = 1; i < size; ++i) {
-    const auto next = static_cast<uint8_t>(text[i]);
-    if (next >> 6 != 0b10) return 0;
-    character = character << 6 | (next & 0x3f);
-  }
+  for (size_t i = 1; i < size; ++i) character = character << 6 | (text[i] & 0x3f);
   text.remove_prefix(size);
-  const bool overlong = (size == 2 && character < 0x80) || (size == 3 && character < 0x800);
-  return overlong ? 0 : character;
+  return character;
 }
 
 bool IsValidName(std::string_view name) {

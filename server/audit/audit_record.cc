@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "fmt/chrono.h"
 #include "server/audit/hide_secrets.h"
 #include "server/limits/printable.h"

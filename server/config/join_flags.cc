@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "fmt/format.h"
 #include "kvstore/roster.h"
 

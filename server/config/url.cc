@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "fmt/format.h"
 
 namespace conclave::server {
@@ -48,27 +49,6 @@ absl::Status ParseHostPort(std::string_view text, std::string_view host_port, Ur
 }
 
 }  // namespace
-
-bool IsUtf8(std::string_view text) {
-  while (!text.empty()) {
-    const auto first = static_cast<uint8_t>(text[0]);
-    const size_t size = first < 0x80   ? 1
-                        : first < 0xc2 ? 0
-                        : first < 0xe0 ? 2
-                        : first < 0xf0 ? 3
-                                       : 4;
-    if (size == 0 || first > 0xf4 || text.size() < size) return false;
-    for (size_t i = 1; i < size; ++i) {
-      if ((static_cast<uint8_t>(text[i]) & 0xc0) != 0x80) return false;
-    }
-    const auto second = size > 1 ? static_cast<uint8_t>(text[1]) : uint8_t{0};
-    const bool too_long = (first == 0xe0 && second < 0xa0) || (first == 0xf0 && second < 0x90);
-    const bool surrogate = first == 0xed && second >= 0xa0;
-    if (too_long || surrogate || (first == 0xf4 && second >= 0x90)) return false;
-    text.remove_prefix(size);
-  }
-  return true;
-}
 
 std::string_view TrimSpace(std::string_view text) {
   const size_t first = text.find_first_not_of(" \t\r\n");

@@ -33,9 +33,6 @@ struct Url {
 // it.
 absl::StatusOr<Url> ParseUrl(std::string_view text);
 
-// Whether a text is UTF-8. Names and URLs go to all members, and none can read one that is not.
-bool IsUtf8(std::string_view text);
-
 // Without the space around it.
 std::string_view TrimSpace(std::string_view text);
 

@@ -53,19 +53,6 @@ TEST(UrlTest, BadOnesNameTheUrlAndWhatWasExpected) {
   }
 }
 
-// Protobuf, which carries names and URLs to all members, ends who reads anything else.
-TEST(UrlTest, Utf8IsTakenByTheLetter) {
-  for (const char* good :
-       {"", "m1", "\u00e9", "\u0800", "\uffff", "\U00010000", "\U0010ffff", "\ud7ff"}) {
-    EXPECT_TRUE(IsUtf8(good)) << good;
-  }
-  for (const char* bad :
-       {"\xe9", "\x80", "\xc0\x80", "\xc1\xbf", "\xc3", "\xc3(", "\xe0\x9f\xbf", "\xed\xa0\x80",
-        "\xe2\x82", "\xf0\x8f\xbf\xbf", "\xf4\x90\x80\x80", "\xf5\x80\x80\x80", "a\xff"}) {
-    EXPECT_FALSE(IsUtf8(bad)) << bad;
-  }
-}
-
 TEST(UrlTest, OnlyAddressesAndLocalhostCanBeListenedOn) {
   EXPECT_TRUE(ParseUrl("http://0.0.0.0:1")->CanBind());
   EXPECT_TRUE(ParseUrl("http://localhost:1")->CanBind());

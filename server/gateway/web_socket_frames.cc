@@ -7,7 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "base/check.h"
 #include "base/text.h"
-#include "google/protobuf/stubs/common.h"
+#include "base/utf8.h"
 #include "server/http2/chunked_input.h"
 
 namespace conclave::server {
@@ -38,11 +38,6 @@ bool IsControl(WebSocketOpcode opcode) { return opcode >= WebSocketOpcode::kClos
 bool IsCloseCode(uint64_t code) {
   return (code >= 1000 && code <= 1003) || (code >= 1007 && code <= 1014) ||
          (code >= 3000 && code <= 4999);
-}
-
-bool IsUtf8Text(std::string_view text) {
-  return google::protobuf::internal::IsStructurallyValidUTF8(text.data(),
-                                                             static_cast<int>(text.size()));
 }
 
 }  // namespace
@@ -98,7 +93,7 @@ WebSocketReader::Result WebSocketReader::Next(std::string* content) {
     if (!in_message_) is_text_ = head.opcode == WebSocketOpcode::kText;
     in_message_ = !head.is_last;
     if (in_message_) continue;
-    if (is_text_ && !IsUtf8Text(message_)) return Fail(WebSocketClose::kInvalidText);
+    if (is_text_ && !IsUtf8(message_)) return Fail(WebSocketClose::kInvalidText);
     *content = std::exchange(message_, {});
     return Result::kMessage;
   }
@@ -116,7 +111,7 @@ WebSocketReader::Result WebSocketReader::CheckClose(std::string_view payload) {
   if (payload.size() < 2 || !IsCloseCode(ReadNumber(payload.substr(0, 2)))) {
     return Fail(WebSocketClose::kProtocolError);
   }
-  return IsUtf8Text(payload.substr(2)) ? Result::kClose : Fail(WebSocketClose::kInvalidText);
+  return IsUtf8(payload.substr(2)) ? Result::kClose : Fail(WebSocketClose::kInvalidText);
 }
 
 WebSocketReader::Result WebSocketReader::ReadHead() {

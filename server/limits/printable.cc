@@ -2,6 +2,8 @@
 
 #include <cstdint>
 
+#include "base/utf8.h"
+
 namespace conclave::server {
 namespace {
 
@@ -18,29 +20,6 @@ bool SteersTheReader(std::string_view character) {
 }
 
 }  // namespace
-
-size_t FirstCharacterSize(std::string_view bytes) {
-  if (bytes.empty()) return 0;
-  const uint8_t first = ByteAt(bytes, 0);
-  if (first < 0x80) return 1;
-  const size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (first < 0xc2 || first > 0xf4 || bytes.size() < size) return 0;
-  // Characters that are written longer than they have to be, halves of pairs, and what is beyond
-  // the last one.
-  const uint8_t least = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-  const uint8_t most = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-  if (ByteAt(bytes, 1) < least || ByteAt(bytes, 1) > most) return 0;
-  for (size_t i = 2; i < size; ++i) {
-    if ((ByteAt(bytes, i) & 0xc0) != 0x80) return 0;
-  }
-  return size;
-}
-
-size_t Utf8PrefixSize(std::string_view bytes) {
-  size_t at = 0;
-  while (const size_t size = FirstCharacterSize(bytes.substr(at))) at += size;
-  return at;
-}
 
 bool IsPrintable(std::string_view bytes) {
   for (size_t at = 0; at < bytes.size();) {

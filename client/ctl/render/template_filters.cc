@@ -10,8 +10,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "base/utf8.h"
 #include "client/documents/text/document.h"
-#include "client/documents/text/encoding.h"
 #include "client/documents/text/fault.h"
 #include "client/documents/text/format.h"
 
@@ -150,20 +150,13 @@ Filtered NestKeys(const json& value, const std::string& /*argument*/) {
   return tree;
 }
 
-bool IsUtf8Text(std::string_view text) {
-  while (!text.empty()) {
-    if (config::TakeCharacter(text) == config::kNoCharacter) return false;
-  }
-  return true;
-}
-
 // Returns the dotted name of the first key or string that is not UTF-8. It is empty for `value`
 // itself. The members of a group are named by their IDs.
 std::optional<std::string> FindInvalidText(const json& value) {
-  if (value.is_string() && !IsUtf8Text(value.get_ref<const std::string&>())) return "";
+  if (value.is_string() && !IsUtf8(value.get_ref<const std::string&>())) return "";
   if (!value.is_structured()) return std::nullopt;
   for (const auto& item : value.items()) {
-    if (!IsUtf8Text(item.key())) return item.key();
+    if (!IsUtf8(item.key())) return item.key();
     const json& part = item.value();
     const std::optional<std::string> inner = FindInvalidText(part);
     if (!inner) continue;

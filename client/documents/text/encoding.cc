@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "absl/status/statusor.h"
+#include "base/utf8.h"
 #include "client/documents/text/document.h"
 #include "client/documents/text/fault.h"
 #include "client/documents/text/format.h"
@@ -116,28 +117,12 @@ void AppendUtf8(std::string& to, char32_t character) {
 }
 
 char32_t TakeCharacter(std::string_view& text) {
-  const std::uint8_t first = ByteAt(text, 0);
-  std::size_t size = 1;
-  char32_t character = first;
-  char32_t least = 0;
-  if (first >= 0xf0 && first < 0xf8) {
-    size = 4, character = first & 0x07, least = 0x10000;
-  } else if (first >= 0xe0 && first < 0xf0) {
-    size = 3, character = first & 0x0f, least = 0x800;
-  } else if (first >= 0xc0 && first < 0xe0) {
-    size = 2, character = first & 0x1f, least = 0x80;
-  } else if (first >= 0x80) {
-    size = text.size() + 1;
-  }
-  bool sound = size <= text.size();
-  for (std::size_t i = 1; sound && i < size; ++i) {
-    sound = (ByteAt(text, i) & 0xc0) == 0x80;
-    character = character << 6 | (ByteAt(text, i) & 0x3f);
-  }
-  sound = sound && character >= least && character < kAfterLast &&
-          (character < kSurrogates || character >= kAfterSurrogates);
-  text.remove_prefix(sound ? size : 1);
-  return sound ? character : kNoCharacter;
+  const std::size_t size = FirstCharacterSize(text);
+  char32_t character = ByteAt(text, 0);
+  if (size > 1) character &= 0x7fU >> size;
+  for (std::size_t i = 1; i < size; ++i) character = character << 6 | (ByteAt(text, i) & 0x3f);
+  text.remove_prefix(std::max<std::size_t>(size, 1));
+  return size == 0 ? kNoCharacter : character;
 }
 
 absl::Status CheckUtf8(std::string_view text) {

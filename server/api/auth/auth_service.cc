@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "base/utf8.h"
 #include "fmt/format.h"
 #include "kvstore/backup/bolt_format.h"
 #include "kvstore/errors.h"
 #include "server/api/common/authentication.h"
 #include "server/api/common/leader_guard.h"
 #include "server/api/common/service.h"
-#include "server/config/url.h"
 #include "server/membership/peer_features.h"
 
 namespace conclave::server {
