@@ -1,6 +1,6 @@
 set(sources
-  bytes.cc check.cc crc32c.cc file_system.cc hash64.cc memory_file_content.cc memory_file_system.cc posix_clock.cc
-  posix_executor.cc posix_file_system.cc posix_launcher.cc posix_removal.cc posix_scheduling.cc posix_scoped_fd.cc
+  bytes.cc check.cc crc32c.cc edit_distance.cc file_system.cc hash64.cc memory_file_content.cc memory_file_system.cc
+  posix_clock.cc posix_executor.cc posix_file_system.cc posix_launcher.cc posix_removal.cc posix_scheduling.cc posix_scoped_fd.cc
   pem.cc probe.cc seeded_bug.cc
   APART hash64_avx2.cc)
 if(NOT PROJECT_IS_TOP_LEVEL)
@@ -35,7 +35,7 @@ conclave_test(base_test
     after_test.cc bytes_test.cc check_test.cc coding_test.cc crc32c_test.cc file_system_test.cc hash64_test.cc manual_executor_test.cc
     memory_file_content_test.cc memory_file_system_test.cc posix_executor_test.cc posix_reads_test.cc posix_removal_test.cc random_test.cc
     seeded_bug_test.cc text_test.cc pem_test.cc wildcard_name_test.cc types_test.cc
-    posix_launcher_test.cc posix_scoped_fd_test.cc utf8_test.cc
+    edit_distance_test.cc posix_launcher_test.cc posix_scoped_fd_test.cc utf8_test.cc
   APART co_test.cc version_test.cc
   DEPS conclave_base conclave_version ASAN)
 # The same headers as the simulator has them.

@@ -17,7 +17,7 @@ conclave_library(conclave_ctl_common
     typed_lines.cc use_context.cc errors/error_text.cc errors/server_probe.cc help/typos.cc print/fields_printer.cc print/json_printer.cc
     print/other_printers.cc print/printer.cc print/simple_printer.cc namespace_scope.cc
   DEPS conclave_client_headers conclave_client_protos conclave_client_tls_context CLI11::CLI11 absl::status absl::strings fmt::fmt
-  OWN conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
+  OWN conclave_base conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
 conclave_client_proto_library(conclave_ctl_protos diagnosis member_status rollout roster usage)
 

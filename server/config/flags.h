@@ -117,8 +117,6 @@ const Flag* FindFlag(std::string_view name);
 // The flag name most like `name`, for "did you mean"; empty if none is near.
 std::string_view NearestFlag(std::string_view name);
 
-// How many letters must be changed, added or left out to make one of the other. For "did you mean".
-size_t EditDistance(std::string_view a, std::string_view b);
 // The distance up to which a name may be meant by one that nobody knows.
 size_t DistanceOfTypos(std::string_view unknown);
 

@@ -2,6 +2,7 @@
 
 #include <cctype>
 
+#include "base/edit_distance.h"
 #include "fmt/format.h"
 #include "server/config/config_text.h"
 
