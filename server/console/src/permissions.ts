@@ -4,7 +4,7 @@ import type { User } from "./api";
 import type { Bytes } from "./bytes";
 import { fromBase64 } from "./bytes";
 import type { KeyRange } from "./key_ranges";
-import { ALL_KEYS, covers, intersect, merge, singleKey } from "./key_ranges";
+import { ALL_KEYS, covers, intersect, merge, showRange, singleKey } from "./key_ranges";
 import type { Permission } from "./messages";
 import { hasTree, readOnly } from "./settings";
 import { Store, useStore } from "./store";
@@ -77,8 +77,13 @@ export function usePermissions(): Permissions {
   return useStore(permissions) ?? NOTHING;
 }
 
-export function rangeOfPermission({ key, range_end }: Permission): KeyRange {
+function rangeOfPermission({ key, range_end }: Permission): KeyRange {
   return range_end ? { from: fromBase64(key) || "\0", end: fromBase64(range_end) } : singleKey(fromBase64(key));
+}
+
+export function showPermission(permission: Permission): string {
+  const access = { WRITE: "write", READWRITE: "read and write", READ: "read" }[permission.permType ?? "READ"];
+  return `${access} ${showRange(rangeOfPermission(permission))}`;
 }
 
 async function readPermissions({ name }: User): Promise<Permissions> {

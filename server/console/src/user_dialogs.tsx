@@ -4,10 +4,17 @@ import { useState } from "preact/hooks";
 import { call } from "./api";
 import { prefixEnd, readKey, toBase64 } from "./bytes";
 import type { Permission } from "./messages";
+import { showPermission } from "./permissions";
 import { useAction } from "./store";
 import { DialogForm, Field, TextField } from "./ui";
-import type { Users } from "./users_screen";
-import { showPermission } from "./users_screen";
+
+export interface Users {
+  /** Changes whenever users or roles do. */
+  version: string;
+  isEnabled: boolean;
+  users: { name: string; roles: string[] }[];
+  roles: { name: string; permissions: Permission[] }[];
+}
 
 export type UserChange =
   | { kind: "enable" | "disable" | "add-user" | "add-role" }

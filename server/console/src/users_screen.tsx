@@ -2,23 +2,14 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { call, user } from "./api";
-import { showRange } from "./key_ranges";
 import type { Permission } from "./messages";
-import { rangeOfPermission, usePermissions } from "./permissions";
+import { showPermission, usePermissions } from "./permissions";
 import { usePolling } from "./store";
 import { Failure, Notice } from "./ui";
-import type { UserChange } from "./user_dialogs";
+import type { UserChange, Users } from "./user_dialogs";
 import { UserDialog } from "./user_dialogs";
 
 const READ_EVERY_MS = 2_000;
-
-export interface Users {
-  /** Changes whenever users or roles do. */
-  version: string;
-  isEnabled: boolean;
-  users: { name: string; roles: string[] }[];
-  roles: { name: string; permissions: Permission[] }[];
-}
 
 /** Returns all users and roles for root. Any other user may read only itself and its own roles. */
 async function readUsers(isRoot: boolean, known: Users | null): Promise<Users> {
@@ -34,11 +25,6 @@ async function readUsers(isRoot: boolean, known: Users | null): Promise<Users> {
     roleNames.map(async (role) => ({ name: role, permissions: (await call<{ perm?: Permission[] }>("auth/role/get", { role })).perm ?? [] })),
   );
   return { version, isEnabled: enabled, users, roles };
-}
-
-export function showPermission(permission: Permission): string {
-  const access = { WRITE: "write", READWRITE: "read and write", READ: "read" }[permission.permType ?? "READ"];
-  return `${access} ${showRange(rangeOfPermission(permission))}`;
 }
 
 export function UsersScreen(): JSX.Element {
