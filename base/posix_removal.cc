@@ -15,8 +15,6 @@ constexpr auto kPause = std::chrono::milliseconds(2);
 
 GradualRemoval::GradualRemoval() : lane_("disk-remove", Scheduling::kBulk) {}
 
-GradualRemoval::Nameless::~Nameless() { ::close(fd); }
-
 bool GradualRemoval::Take(int fd, uint64_t bytes) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -41,7 +39,8 @@ void GradualRemoval::RemovePart() {
   lock.unlock();
   file.bytes -= std::min(file.bytes, kPartBytes);
   // One that cannot be cut goes as a whole.
-  const bool cut = file.bytes > 0 && ::ftruncate(file.fd, static_cast<off_t>(file.bytes)) == 0;
+  const bool cut =
+      file.bytes > 0 && ::ftruncate(file.fd.get(), static_cast<off_t>(file.bytes)) == 0;
   if (!cut) {
     lock.lock();
     files_.pop_front();

@@ -9,6 +9,7 @@
 #include <mutex>
 
 #include "base/posix_executor.h"
+#include "base/posix_scoped_fd.h"
 
 namespace conclave {
 
@@ -29,11 +30,8 @@ class GradualRemoval {
  private:
   struct Nameless {
     Nameless(int fd_taken, uint64_t size) : fd(fd_taken), bytes(size) {}
-    ~Nameless();
-    Nameless(const Nameless&) = delete;
-    Nameless& operator=(const Nameless&) = delete;
 
-    const int fd;
+    ScopedFd fd;
     uint64_t bytes;
   };
 

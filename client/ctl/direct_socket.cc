@@ -54,18 +54,13 @@ DirectSocket::DirectSocket(const SocketAddress& address) {
   addrinfo* found = nullptr;
   if (getaddrinfo(address.host.c_str(), address.port.c_str(), &wanted, &found) != 0) return;
   const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(found, freeaddrinfo);
-  for (const addrinfo* each = found; each != nullptr && fd_ < 0; each = each->ai_next) {
-    fd_ = socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  for (const addrinfo* each = found; each != nullptr && !fd_.valid(); each = each->ai_next) {
+    fd_.Reset(socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
     const timeval limit{kSocketTimeout.count(), 0};
-    setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-    if (connect(fd_, each->ai_addr, each->ai_addrlen) != 0) Close();
+    setsockopt(fd(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+    setsockopt(fd(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+    if (connect(fd(), each->ai_addr, each->ai_addrlen) != 0) fd_.Reset();
   }
-}
-
-void DirectSocket::Close() {
-  if (fd_ >= 0) close(fd_);
-  fd_ = -1;
 }
 
 void BlockSigpipe() {

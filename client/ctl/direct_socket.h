@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/posix_scoped_fd.h"
 #include "conclave/client.h"
 
 struct ssl_st;
@@ -24,17 +25,12 @@ class DirectSocket {
  public:
   // Blocks until one of the host's addresses has accepted the connection, or all have failed.
   explicit DirectSocket(const SocketAddress& address);
-  ~DirectSocket() { Close(); }
-  DirectSocket(const DirectSocket&) = delete;
-  DirectSocket& operator=(const DirectSocket&) = delete;
 
   // Returns -1 if there is no connection.
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
 
  private:
-  void Close();
-
-  int fd_ = -1;
+  ScopedFd fd_;
 };
 
 // Blocks SIGPIPE for the rest of this thread's life, because OpenSSL writes without MSG_NOSIGNAL.

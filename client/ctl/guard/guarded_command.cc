@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "base/posix_launcher.h"
+#include "base/posix_scoped_fd.h"
 #include "client/core/watcher_link.h"
 #include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
@@ -48,18 +49,13 @@ class Supervisor {
   Supervisor(const Signals& signals, milliseconds ttl,
              const std::function<milliseconds()>& time_left)
       : signals_(signals), ttl_(ttl), time_left_(time_left) {}
-  ~Supervisor() {
-    if (link_ >= 0) close(link_);
-  }
-  Supervisor(const Supervisor&) = delete;
-  Supervisor& operator=(const Supervisor&) = delete;
 
   absl::Status Start(const CommandToGuard& command) {
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
       return absl::ErrnoToStatus(errno, "cannot make a socket pair");
     }
-    link_ = ends[0];
+    link_.Reset(ends[0]);
     // If the guardian is killed, this process adopts the command's processes and kills them.
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     unrelated_ = Descendants([](const Process&) { return false; });
@@ -84,7 +80,7 @@ class Supervisor {
     bool interrupted = false;
     bool stop_sent = false;
     while (true) {
-      pollfd events[] = {{link_, POLLIN, 0}, {signals_.fd(), POLLIN, 0}};
+      pollfd events[] = {{link_.get(), POLLIN, 0}, {signals_.fd(), POLLIN, 0}};
       poll(events, std::size(events), static_cast<int>(kLookEvery.count()));
       LookAtHold();
       if (!stop_sent && command.should_stop(guardian_, interrupted)) {
@@ -96,7 +92,7 @@ class Supervisor {
         interrupted = interrupted || AsksToExit(*signal);
       }
       FromGuardian message;
-      const ssize_t size = recv(link_, &message, sizeof message, MSG_DONTWAIT);
+      const ssize_t size = recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
       if (size < 0 && (errno == EAGAIN || errno == EINTR)) {
         if (GuardianIsLate()) return KillAll(/*lost=*/true);
         continue;
@@ -162,7 +158,7 @@ class Supervisor {
 
   template <typename Message>
   void Send(const Message& message) {
-    send(link_, &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    send(link_.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
   }
 
   // Kills the guardian and all processes of the command.
@@ -182,7 +178,7 @@ class Supervisor {
   const Signals& signals_;
   milliseconds ttl_;
   const std::function<milliseconds()>& time_left_;
-  int link_ = -1;
+  ScopedFd link_;
   pid_t guardian_ = -1;
   std::vector<Process> unrelated_;  // inherited through exec, such as the log filter of a script
   nanoseconds told_until_{0};

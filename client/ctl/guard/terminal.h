@@ -4,22 +4,21 @@
 
 #include <sys/types.h>
 
+#include "base/posix_scoped_fd.h"
+
 namespace conclave::ctl {
 
 class Terminal {
  public:
   Terminal();
-  ~Terminal();
-  Terminal(const Terminal&) = delete;
-  Terminal& operator=(const Terminal&) = delete;
 
-  bool exists() const { return fd_ >= 0; }
+  bool exists() const { return fd_.valid(); }
   bool InForeground(pid_t group) const;
   // Also from the background, where it would stop others.
   void PutInForeground(pid_t group) const;
 
  private:
-  const int fd_;
+  const ScopedFd fd_;
 };
 
 }  // namespace conclave::ctl
