@@ -52,8 +52,7 @@ def forgotten_connections(binary: Binary) -> None:
                 for connection in forgotten:
                     connection.socket.close()
                 assert answered.result().count == 1
-        with open(member.log_path, encoding="utf-8") as file:
-            log = file.read()
+        log = member.log()
         assert log.count("new client connections are waiting") == 1, log
         assert f"may open {DESCRIPTORS} files" in log, log
 

@@ -4,14 +4,12 @@ import contextlib
 import os
 import shutil
 import subprocess
-import sys
-import tempfile
 import time
 from typing import Callable, Iterator
 
-from cluster import HANG_LIMIT_S, Binary, Member, wait_until
+from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
 from e2e.support import rpc
-from cluster.ports import ReservedPort, reserve_ports
+from cluster.ports import reserve_ports
 from cluster.waiting import ETCDCTL_HANG_LIMITS
 
 INTERRUPTED_WITHIN_S = 5
@@ -26,47 +24,27 @@ APPLIED = ("Peer URLs already exists", "member not found", "can only promote a l
 Tell = Callable[[list[str], str, str, float, float], None]  # names, kind, text, from and to
 
 
-class ChangingCluster:
-    """Members m0, m1, ... of which `members` are in the cluster now. A context manager: entering starts the first one,
-    leaving kills all and removes the directory, which `keep` prevents. `tell` gets each change once it is over. `timing` adds
-    the checks that a stall of the machine would fail."""
+class ChangingCluster(Cluster):
+    """Members m0, m1, ... of which `members` are in the cluster now; it starts with one. `tell` gets each change once it is over.
+    `timing` adds the checks that a stall of the machine would fail. Use `leader_now`, because `leader` knows only the ID of m0."""
 
     def __init__(self, binary: Binary, keep: bool = False, tell: Tell | None = None, timing: bool = False):
-        self.binary = binary
-        self.members: list[Member] = []
-        self._keep = keep
+        super().__init__(binary, keep=keep)
         self._tell = tell
         self._timing = timing
-        self._ports: list[ReservedPort] = []
-        self._made = 0
-        self._everybody: list[Member] = []
-        self._directory = tempfile.mkdtemp(prefix="conclave-test-membership-")
 
-    def __enter__(self) -> "ChangingCluster":
-        first = self._make()
-        first.cluster_flags = [f"--initial-cluster={first.name}={first.peer_url}", "--initial-cluster-state=new"]
-        self.members.append(first)
-        first.start()
-        first.wait_healthy()
-        return self
+    def _make_members(self, pairs: list[tuple[int, int]]) -> None:
+        super()._make_members(pairs)
+        self._everybody = list(self.members)
 
     def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
-        for member in self._everybody:
-            if failure is not None:
-                print(f"-- the end of {member.name}'s log:\n{member.log_tail()}", file=sys.stderr)
-            member.kill()
-        for port in self._ports:
-            port.release()
-        if self._keep:
-            print(f"kept {self._directory}", file=sys.stderr)
-        else:
-            shutil.rmtree(self._directory, ignore_errors=True)
+        self.members = self._everybody  # a removed or announced member may run too
+        super().__exit__(failure)
 
     def _make(self) -> Member:
         ports = reserve_ports(2)
         self._ports += ports
-        member = Member(self.binary, f"m{self._made}", self._directory, ports[0].number, ports[1].number)
-        self._made += 1
+        member = Member(self.binary, f"m{len(self._everybody)}", self.directory, ports[0].number, ports[1].number)
         self._everybody.append(member)
         return member
 
@@ -156,10 +134,10 @@ class ChangingCluster:
         with self._changes(member, "remove", "removed"):
             self.change("remove", self.id_of(member))
             self.members.remove(member)
-            assert self._ends(member) == 0, f"{member.name} was removed and ended with status {member.exit_status}"
+            assert member.wait_exited() == 0, f"{member.name} was removed and ended with status {member.exit_status}"
         # It refuses to start if its own log told it, and is told again by its peers if they did.
         member.start()
-        self._ends(member)
+        member.wait_exited()
         assert "removed from the cluster" in member.log_tail()
 
     def remove_dead(self, member: Member) -> None:
@@ -171,7 +149,7 @@ class ChangingCluster:
             self.members.remove(member)
         term = self._term()
         member.start()
-        assert self._ends(member) == 0, f"{member.name} was removed and ended with status {member.exit_status}"
+        assert member.wait_exited() == 0, f"{member.name} was removed and ended with status {member.exit_status}"
         assert "permanently removed from the cluster" in member.log_tail()
         assert not self._timing or self._term() == term, f"{member.name} came back and there was an election"
 
@@ -182,17 +160,13 @@ class ChangingCluster:
             shutil.rmtree(member.data_dir)
             member.cluster_flags = self._joining(self.members)
             member.start()
-            assert self._ends(member) == 1, f"{member.name} lost its data and started again"
+            assert member.wait_exited() == 1, f"{member.name} lost its data and started again"
         assert "etcdctl member remove" in member.log_tail()
 
     def forget(self, member: Member) -> None:
         """Removes a member that will not come back."""
         self.change("remove", self.id_of(member))
         self.members.remove(member)
-
-    def _ends(self, member: Member) -> int:
-        wait_until(lambda: not member.is_running(), HANG_LIMIT_S, f"the end of {member.name}")
-        return member.exit_status
 
     def _term(self) -> int:
         return max(rpc.status_or_none(address).raftTerm for address in self.endpoints)

@@ -42,11 +42,6 @@ class Node(Member):
         """Returns true if the data directory holds a member."""
         return os.path.exists(f"{self.data_dir}/member/identity.json")
 
-    def log(self) -> str:
-        """Returns the log of all starts."""
-        with open(self.log_path, encoding="utf-8", errors="replace") as file:
-            return file.read()
-
     def request(self, path: str, body: dict[str, Any] | None = None) -> tuple[int, str]:
         """Sends a GET, or a POST with `body`. Returns the status and the text, or (0, "") if there is no response."""
         try:
@@ -85,11 +80,6 @@ class Node(Member):
             status, text = self.request("/readyz")
             return text if status == 503 and reason in text else ""
         return self.wait(waiting, f"/readyz to say {reason!r}")
-
-    def wait_exited(self) -> int:
-        """Blocks until the process exits by itself, and returns its status."""
-        wait_until(lambda: not self.is_running(), HANG_LIMIT_S, f"{self.name} to exit")
-        return self.exit_status
 
 
 class Nodes(Cluster):

@@ -72,11 +72,8 @@ class Member:
 
     def start(self) -> None:
         """Starts the process; returns before it serves."""
-        assert not self.is_running(), f"{self.name} is already running"
-        # The kernel kills the member when the thread that started it ends: so the thread must be the test's own.
-        assert threading.current_thread() is threading.main_thread(), "members must be started from the main thread"
         command = [
-            "setpriv", "--pdeathsig", "KILL", "--", *self.wrapper, *self.binary.wrapper, self.binary.path,
+            *self.wrapper, *self.binary.wrapper, self.binary.path,
             f"--name={self.name}",
             f"--data-dir={self.data_dir}",
             f"--listen-client-urls={self.client_url}",
@@ -86,13 +83,19 @@ class Member:
             *self.cluster_flags,
             *self.binary.log_flags(),
         ]
+        self._launch(command, {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")} | self.environment)
+
+    def _launch(self, command: list[str], environment: dict[str, str], cwd: str | None = None, account: tuple[str, ...] = ()) -> None:
+        """Starts `command` as the member's process. `account` holds the options of setpriv that change the user."""
+        assert not self.is_running(), f"{self.name} is already running"
+        # The kernel kills the member when the thread that started it ends: so the thread must be the test's own.
+        assert threading.current_thread() is threading.main_thread(), "members must be started from the main thread"
         if self.on_start is not None:
             self.on_start(0)
         # A session of its own: Ctrl-C is for the test, which then ends its members in order.
         with open(self.log_path, "ab") as log:
-            self._process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-                env={name: value for name, value in os.environ.items() if not name.startswith("ETCD_")} | self.environment)
+            self._process = subprocess.Popen(["setpriv", *account, "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL,
+                                             stdout=log, stderr=log, start_new_session=True, cwd=cwd, env=environment)
         if self.on_start is not None:
             self.on_start(self.pid)
 
@@ -124,6 +127,11 @@ class Member:
             return self._process.wait(timeout_s)
         except subprocess.TimeoutExpired:
             raise self.failure(f"still running {timeout_s:g} s after SIGTERM") from None
+
+    def wait_exited(self) -> int:
+        """Blocks until the process exits by itself, and returns its status. Raises TimeoutError."""
+        wait_until(lambda: not self.is_running(), HANG_LIMIT_S, f"{self.name} to exit")
+        return self.exit_status
 
     def http_connection(self, timeout_s: float = HANG_LIMIT_S) -> http.client.HTTPConnection:
         """To the client port, for the pages."""
@@ -168,9 +176,13 @@ class Member:
     def failure(self, what: str) -> MemberFailed:
         return MemberFailed(f"{self.name}: {what}; the end of its log:\n{self.log_tail()}")
 
+    def log(self) -> str:
+        """Returns the log of all starts. Raises FileNotFoundError before the first one."""
+        with open(self.log_path, encoding="utf-8", errors="replace") as log:
+            return log.read()
+
     def log_tail(self) -> str:
         try:
-            with open(self.log_path, encoding="utf-8", errors="replace") as log:
-                return "".join(log.readlines()[-LOG_TAIL_LINES:])
+            return "".join(self.log().splitlines(keepends=True)[-LOG_TAIL_LINES:])
         except FileNotFoundError:
             return "(no log)\n"

@@ -126,7 +126,6 @@ class Machine(Member):
 
     def start(self) -> None:
         """Does what `systemctl start --no-block` does, with `cluster_flags` as additional arguments."""
-        assert not self.is_running(), f"{self.name} is already running"
         state = self.path(STATE_DIR)
         if not state.exists():
             state.mkdir(int(unit_values("StateDirectoryMode")[0], 8))
@@ -135,11 +134,9 @@ class Machine(Member):
         environment = CLEAN_ENVIRONMENT | variables(self._localize(UNIT_ENVIRONMENT)) | variables(settings)
         if "ETCD_JOIN" in environment:
             environment = variables(self._localize(JOIN_DEFAULTS)) | environment
-        account = [f"--reuid={SERVICE_UID}", f"--regid={SERVICE_GID}", "--clear-groups"] if IS_ROOT else []
-        with open(self.log_path, "wb") as log:
-            self._process = subprocess.Popen(
-                ["setpriv", *account, "--pdeathsig", "KILL", "--", self.binary.path, *self.cluster_flags], stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, cwd=self.path(unit_values("WorkingDirectory")[0]), env=environment)
+        account = (f"--reuid={SERVICE_UID}", f"--regid={SERVICE_GID}", "--clear-groups") if IS_ROOT else ()
+        Path(self.log_path).unlink(missing_ok=True)  # the waits and the tests read the log of the latest start only
+        self._launch([self.binary.path, *self.cluster_flags], environment, str(self.path(unit_values("WorkingDirectory")[0])), account)
 
     def wait_ready(self) -> None:
         """Blocks until the member is ready. Unlike /health, that includes publishing the member's name."""
@@ -208,6 +205,3 @@ class Machine(Member):
         if self._foreground is not None:
             self._foreground.kill()
             self._foreground.wait()
-
-    def log(self) -> str:
-        return Path(self.log_path).read_text(encoding="utf-8")

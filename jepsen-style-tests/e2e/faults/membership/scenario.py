@@ -8,8 +8,6 @@ say that it has to be replaced.
 """
 
 import json
-import signal
-import sys
 import time
 from typing import Any
 
@@ -75,7 +73,6 @@ def options(parser: Any) -> None:
 def run(trial: Trial) -> None:
     rounds, timing = trial.options.rounds, not trial.options.no_timing
     within_s = WRITTEN_WITHIN_S if timing else HANG_LIMIT_S
-    signal.signal(signal.SIGTERM, lambda number, _frame: sys.exit(128 + number))
     with ChangingCluster(trial.server, trial.keep, trial.happened_to, timing) as cluster:
         load = Load(cluster.endpoints, within_s)
         load.start()
