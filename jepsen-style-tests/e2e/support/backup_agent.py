@@ -13,7 +13,7 @@ from typing import Any, Self
 
 from cluster import HANG_LIMIT_S, Member, wait_until
 from cluster.ports import reserve_ports
-from e2e.support.ctl import tool_environment
+from e2e.support.ctl import restore_flags, tool_environment
 from e2e.support.settings import CTL
 
 
@@ -42,9 +42,7 @@ def restore_member(member: Member, url: str, *flags: str, environment: Mapping[s
     """Replaces the data of a cluster's only member with a restore, and starts the member. Returns the output of the restore."""
     member.kill()
     shutil.rmtree(member.data_dir)
-    identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-    output = backup("restore", url, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                    f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags, environment=environment)
+    output = backup("restore", url, *restore_flags(member), *flags, environment=environment)
     member.start()
     member.wait_healthy()
     return output

@@ -32,13 +32,17 @@ def run_ctl(*arguments: object, stdin: str = "", environment: Mapping[str, str] 
     return done
 
 
+def restore_flags(member: Member) -> list[str]:
+    """Returns the flags with which a restore creates the member's data directory."""
+    cluster = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
+    return [f"--name={member.name}", f"--data-dir={member.data_dir}", f"--initial-advertise-peer-urls={member.peer_url}", *cluster]
+
+
 def restore_snapshot(member: Member, path: object, *flags: str) -> str:
     """Replaces the data of a cluster's only member with a snapshot file, and starts the member. Returns the notes of the restore."""
     member.kill()
     shutil.rmtree(member.data_dir)
-    identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-    done = run_ctl("snapshot", "restore", path, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                   f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags)
+    done = run_ctl("snapshot", "restore", path, *restore_flags(member), *flags)
     member.start()
     member.wait_healthy()
     return done.stderr

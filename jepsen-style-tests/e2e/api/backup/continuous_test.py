@@ -19,7 +19,7 @@ from e2e import REPOSITORY
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, restore_member, timelines
 from e2e.support.caller import add_users, password_of
-from e2e.support.ctl import run_ctl
+from e2e.support.ctl import restore_flags, run_ctl
 from e2e.support.joining import Nodes
 from e2e.support.settings import SERVER
 
@@ -120,9 +120,7 @@ class ContinuousBackupTest(unittest.TestCase):
         self.assertIn(status["revision"], range(2_000_000_000, 2**53))
 
         def restore(member):
-            identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-            subprocess.run(["etcdctl", "snapshot", "restore", self.output, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                            f"--initial-advertise-peer-urls={member.peer_url}", *identity], check=True, capture_output=True)
+            subprocess.run(["etcdctl", "snapshot", "restore", self.output, *restore_flags(member)], check=True, capture_output=True)
 
         with Cluster(Binary.of("etcd"), prepare=restore) as etcd, rpc.Connection(etcd.endpoints[0]) as connection:
             found = connection.call("KV.Range", key=b"\0", range_end=b"\0")

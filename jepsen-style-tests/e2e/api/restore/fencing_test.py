@@ -18,7 +18,7 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, Member
 from cluster.ports import reserve_ports
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, timelines
-from e2e.support.ctl import LONG_TTL_S, Started, pause
+from e2e.support.ctl import LONG_TTL_S, Started, pause, restore_flags
 from e2e.support.joining import Nodes
 from e2e.support.settings import CTL, SERVER
 from e2e.support.zookeeper.wire import Mode, Op, Wire, create_body, four_letters
@@ -190,9 +190,7 @@ class SeparateMembersTest(unittest.TestCase):
     def restore(self, member: Member, *flags: str, status: int = 0) -> str:
         member.kill()
         shutil.rmtree(member.data_dir, ignore_errors=True)
-        identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-        return backup("restore", self.archive, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                      f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags, status=status)
+        return backup("restore", self.archive, *restore_flags(member), *flags, status=status)
 
     def expect_equal_stores_at_a_higher_revision(self) -> None:
         self.cluster.start()

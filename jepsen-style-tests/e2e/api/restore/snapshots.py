@@ -14,11 +14,12 @@ import subprocess
 import tempfile
 import time
 
-from cluster import HANG_LIMIT_S, Binary, Cluster, Member
+from cluster import Binary, Cluster, Member
 from cluster.steady import LONG_ELECTION_TIMEOUT
 from cluster.waiting import ETCDCTL_HANG_LIMITS
 from e2e.support.caller import Caller, password_of
-from e2e.support.settings import CTL, SERVER
+from e2e.support.ctl import restore_flags, run_ctl
+from e2e.support.settings import SERVER
 from e2e.support.values import expect_stored_once, large_bytes_of, mixed_value
 
 BUMP = 1_000_000
@@ -99,28 +100,25 @@ def expect_same(found: dict, wanted: dict, who: str) -> None:
         assert found[what] == value, f"{who}: {what}: expected {value}, found {found[what]}"[:3000]
 
 
-class Tool:
-    """conclavectl for one file."""
+class SnapshotFile:
+    """A snapshot, and the commands of conclavectl that read it."""
 
-    def __init__(self, path: str, snapshot: str):
-        self._path = path
-        self.snapshot = snapshot
+    def __init__(self, path: str):
+        self.path = path
 
-    def run(self, *arguments: str) -> subprocess.CompletedProcess:
-        return subprocess.run([self._path, "snapshot", *arguments], capture_output=True, text=True, timeout=HANG_LIMIT_S, check=False)
+    def status(self, *flags: str) -> str:
+        return run_ctl("snapshot", "status", self.path, *flags).stdout
 
     def restore(self, member: Member, *more: str) -> None:
         """Makes the member's data directory."""
-        flags = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-        done = self.run("restore", self.snapshot, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                        f"--initial-advertise-peer-urls={member.peer_url}", *flags, *more)
-        assert done.returncode == 0, done.stderr
+        run_ctl("snapshot", "restore", self.path, *restore_flags(member), *more)
 
-    def refuses(self, data_dir: str, expected: str, *arguments: str) -> None:
-        done = self.run("restore", f"--data-dir={data_dir}", *arguments)
-        assert done.returncode != 0 and expected in done.stderr, f"expected {expected!r}, got {done.returncode}: {done.stderr}"
-        assert done.stderr.count("\n") == 1, f"more than a line: {done.stderr}"
-        assert not os.path.exists(os.path.join(data_dir, "member", "identity.json")), "a member was made"
+
+def expect_rejected(data_dir: str, expected: str, *arguments: str) -> None:
+    done = run_ctl("snapshot", "restore", f"--data-dir={data_dir}", *arguments, check=False)
+    assert done.returncode != 0 and expected in done.stderr, f"expected {expected!r}, got {done.returncode}: {done.stderr}"
+    assert done.stderr.count("\n") == 1, f"more than a line: {done.stderr}"
+    assert not os.path.exists(os.path.join(data_dir, "member", "identity.json")), "a member was made"
 
 
 def save(member: Member, path: str) -> None:
@@ -128,21 +126,21 @@ def save(member: Member, path: str) -> None:
                     "snapshot", "save", path], env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True)
 
 
-def compare_status(tool: Tool) -> None:
+def compare_status(snapshot: SnapshotFile) -> None:
     """With etcd's own program; that of 3.4 counts records in place of keys and knows no versions."""
-    theirs = subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", "status", tool.snapshot, "-w", "json"],
+    theirs = subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", "status", snapshot.path, "-w", "json"],
                             env={**os.environ, "ETCDCTL_API": "3"}, capture_output=True, check=True).stdout
-    ours = tool.run("status", tool.snapshot, "-w", "json").stdout
+    ours = snapshot.status("-w", "json")
     wanted, found = json.loads(theirs), json.loads(ours)
     for field in ("hash", "revision", "totalSize"):
         assert found[field] == wanted[field], f"{field}: expected {wanted}, found {found}"
-    simple = tool.run("status", tool.snapshot).stdout
+    simple = snapshot.status()
     assert simple.startswith(f"{found['hash']:x}, {found['revision']}, {found['totalKey']}, "), simple
 
 
-def refusals(tool: Tool, directory: str) -> None:
+def refusals(snapshot: SnapshotFile, directory: str) -> None:
     """Each names its cause, and leaves no member behind."""
-    with open(tool.snapshot, "rb") as file:
+    with open(snapshot.path, "rb") as file:
         whole = file.read()
     files = {"damaged": whole[:9000] + bytes([whole[9000] ^ 1]) + whole[9001:], "cut": whole[:-32], "text": b"no snapshot\n" * 1000,
              "short": whole[:8192]}
@@ -151,29 +149,29 @@ def refusals(tool: Tool, directory: str) -> None:
             file.write(content)
     new = os.path.join(directory, "new")
     path = {name: os.path.join(directory, name) for name in files}
-    tool.refuses(new, "expected sha256", path["damaged"])
-    tool.refuses(new, "snapshot missing hash but --skip-hash-check=false", path["cut"])
-    tool.refuses(new, "no snapshot of etcd or conclave", path["text"], "--skip-hash-check")
-    tool.refuses(new, "the file is truncated", path["short"], "--skip-hash-check")
-    tool.refuses(new, "No such file", os.path.join(directory, "nothing"))
-    tool.refuses(new, "--initial-cluster", tool.snapshot, "--name=m9", "--initial-cluster=m1=http://127.0.0.1:1")
-    tool.refuses(new, "--mark-compacted", tool.snapshot, "--bump-revision=5")
+    expect_rejected(new, "expected sha256", path["damaged"])
+    expect_rejected(new, "snapshot missing hash but --skip-hash-check=false", path["cut"])
+    expect_rejected(new, "no snapshot of etcd or conclave", path["text"], "--skip-hash-check")
+    expect_rejected(new, "the file is truncated", path["short"], "--skip-hash-check")
+    expect_rejected(new, "No such file", os.path.join(directory, "nothing"))
+    expect_rejected(new, "--initial-cluster", snapshot.path, "--name=m9", "--initial-cluster=m1=http://127.0.0.1:1")
+    expect_rejected(new, "--mark-compacted", snapshot.path, "--bump-revision=5")
     used = os.path.join(directory, "used")
     os.makedirs(os.path.join(used, "member"))
     with open(os.path.join(used, "member", "something"), "w", encoding="utf-8") as file:
         file.write("somebody's")
-    tool.refuses(used, "--data-dir", tool.snapshot)
+    expect_rejected(used, "--data-dir", snapshot.path)
     assert os.listdir(os.path.join(used, "member")) == ["something"]
 
 
-def restored_thrice(server: Binary, tool: Tool, wanted: dict, compacted: int) -> None:
+def restored_thrice(server: Binary, snapshot: SnapshotFile, wanted: dict, compacted: int) -> None:
     """All three members have all of it, and go on from there. A backup of one of them has all of it too."""
-    with Cluster(server, size=3, prepare=tool.restore, steady=True) as cluster:
+    with Cluster(server, size=3, prepare=snapshot.restore, steady=True) as cluster:
         for member in cluster.members:
             expect_same(state_of(member, compacted), wanted, member.name)
             expect_stored_once(member, retained_large_bytes(wanted))
-        saved_again = Tool(tool._path, tool.snapshot + ".again")
-        save(cluster.members[0], saved_again.snapshot)
+        saved_again = SnapshotFile(snapshot.path + ".again")
+        save(cluster.members[0], saved_again.path)
         hashes = set()
         for member in cluster.members:
             with Caller(member, "root") as root:
@@ -237,10 +235,10 @@ def joins(cluster: Cluster, left: Member) -> None:
         assert all_keys(root, 0) == wanted
 
 
-def bumped(server: Binary, tool: Tool, wanted: dict) -> None:
+def bumped(server: Binary, snapshot: SnapshotFile, wanted: dict) -> None:
     """A revision that no client of the lost cluster has seen, below which nothing can be read."""
     def restore(member: Member) -> None:
-        tool.restore(member, f"--bump-revision={BUMP}", "--mark-compacted")
+        snapshot.restore(member, f"--bump-revision={BUMP}", "--mark-compacted")
     with Cluster(server, prepare=restore) as cluster, Caller(cluster.members[0], "root") as root:
         newest = root.call("KV.Range", key=b"here")
         assert newest.header.revision == wanted["revision"] + BUMP, newest.header
@@ -250,9 +248,9 @@ def bumped(server: Binary, tool: Tool, wanted: dict) -> None:
     print(f"restored {BUMP} revisions later", flush=True)
 
 
-def out_of_a_data_directory(server: Binary, tool: Tool, database: str, wanted: dict, compacted: int) -> None:
+def out_of_a_data_directory(server: Binary, database: str, wanted: dict, compacted: int) -> None:
     """The file of a member that has lost its cluster, which has no digest."""
-    copied = Tool(tool._path, database)
+    copied = SnapshotFile(database)
     with Cluster(server, prepare=lambda member: copied.restore(member, "--skip-hash-check")) as cluster:
         expect_same(state_of(cluster.members[0], compacted), wanted, "restored from a data directory")
     print("restored from etcd's data directory", flush=True)
@@ -265,7 +263,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def main(arguments: argparse.Namespace) -> None:
     server = Binary.of(SERVER)
     with tempfile.TemporaryDirectory(prefix="conclave-test-restore-") as directory:
-        tool = Tool(CTL, os.path.join(directory, "saved.db"))
+        snapshot = SnapshotFile(os.path.join(directory, "saved.db"))
         database = os.path.join(directory, "db")
         with Cluster(Binary.of(arguments.etcd)) as cluster:
             etcd = cluster.members[0]
@@ -273,11 +271,11 @@ def main(arguments: argparse.Namespace) -> None:
                 compacted = fill(nobody)
                 add_users(nobody)
             wanted = state_of(etcd, compacted)
-            save(etcd, tool.snapshot)
+            save(etcd, snapshot.path)
             etcd.terminate()
             shutil.copy(os.path.join(etcd.data_dir, "member", "snap", "db"), database)
-        compare_status(tool)
-        refusals(tool, directory)
-        restored_thrice(server, tool, wanted, compacted)
-        bumped(server, tool, wanted)
-        out_of_a_data_directory(server, tool, database, wanted, compacted)
+        compare_status(snapshot)
+        refusals(snapshot, directory)
+        restored_thrice(server, snapshot, wanted, compacted)
+        bumped(server, snapshot, wanted)
+        out_of_a_data_directory(server, database, wanted, compacted)

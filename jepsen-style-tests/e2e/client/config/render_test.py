@@ -13,7 +13,7 @@ import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
 from cluster.ports import reserve_ports
-from e2e.support.ctl import Started, is_unlocked, wait_unlocked
+from e2e.support.ctl import Started, is_unlocked, restore_flags, wait_unlocked
 from e2e.support.nginx import nginx_command, nginx_configuration
 from e2e.support.settings import CTL, SERVER
 from e2e.support.tool import Tool
@@ -261,9 +261,7 @@ class Watch(ReaderTest):
             watch.send_signal(signal.SIGSTOP)
             member.kill()
             shutil.rmtree(member.data_dir)
-            identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-            self.tool.run("snapshot", "restore", "backup", f"--name={member.name}", f"--data-dir={member.data_dir}",
-                          f"--initial-advertise-peer-urls={member.peer_url}", *identity)
+            self.tool.run("snapshot", "restore", "backup", *restore_flags(member))
             member.start()
             member.wait_healthy()
             for _ in range(extra_writes):

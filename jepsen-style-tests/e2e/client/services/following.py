@@ -10,6 +10,7 @@ import signal
 import subprocess
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
+from e2e.support.ctl import restore_flags
 from e2e.support.driver import Driver
 from e2e.support.settings import CTL, DRIVER, SERVER
 
@@ -50,9 +51,7 @@ def restore(new_token: bool) -> None:
             shutil.rmtree(member.data_dir)
             if new_token:
                 member.cluster_flags = [flag + "-new" if "cluster-token" in flag else flag for flag in member.cluster_flags]
-            identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-            run_ctl(cluster, "snapshot", "restore", backup, f"--name={member.name}", f"--data-dir={member.data_dir}",
-                    f"--initial-advertise-peer-urls={member.peer_url}", *identity)
+            run_ctl(cluster, "snapshot", "restore", backup, *restore_flags(member))
             driver.signal(signal.SIGSTOP)
             member.start()
             member.wait_healthy()

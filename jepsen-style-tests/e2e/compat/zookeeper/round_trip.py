@@ -20,7 +20,7 @@ from cluster.ports import reserve_ports
 from e2e import SKIPPED
 from e2e.compat.zookeeper.importing import (
     CONFIG, NEVER_MS, Node, log_in, random_acl, read_tree, take_sequence_numbers, without_ephemerals, write)
-from e2e.support.ctl import tool_environment
+from e2e.support.ctl import restore_flags, tool_environment
 from e2e.support.packages import UnavailableError
 from e2e.support.settings import CTL
 from e2e.support.zookeeper.listening import ListeningCluster
@@ -187,9 +187,7 @@ def ensemble_lines() -> Iterator[dict[str, str]]:
 def restore(member: Member, tree: pathlib.Path, *flags: str) -> None:
     member.kill()
     shutil.rmtree(member.data_dir)
-    identity = [flag for flag in member.cluster_flags if flag.startswith(("--initial-cluster=", "--initial-cluster-token="))]
-    ctl("snapshot", "restore", tree, f"--name={member.name}", f"--data-dir={member.data_dir}",
-        f"--initial-advertise-peer-urls={member.peer_url}", *identity, *flags)
+    ctl("snapshot", "restore", tree, *restore_flags(member), *flags)
     member.start()
 
 

@@ -16,7 +16,7 @@ import yaml
 
 from chaos.catalogue import path_of
 from cluster import HANG_LIMIT_S
-from e2e.support.settings import BIN, TIMING
+from e2e.support.settings import CHAOS, EXAMPLES, TIMING
 
 WORKER = path_of("worker")
 DEPOSE = {"kind": "pause-program", "at_s": 0.2, "for_s": 1.0, "members": ["leading-copy"], "past_lease": True}
@@ -37,17 +37,10 @@ CHECKED_MIN = {"linearizability": 1, "all members hold the same": 3, "one leader
                "the service returns: worker/done": 1, f"service returns within {HANG_LIMIT_S} s of the last heal": 1}
 
 
-class Tool:
-    """The installed command with the examples' programs on the path."""
-
-    def __init__(self, programs: str, timing: bool):
-        self.timing = timing
-        self._program = os.path.join(programs, "conclave-chaos")
-        self._environment = os.environ | {"PATH": f"{programs}/examples:{os.environ['PATH']}"}
-
-    def start(self, *arguments: str, temporary: str = "/tmp") -> "subprocess.Popen[str]":
-        return subprocess.Popen([self._program, *arguments], env=self._environment | {"TMPDIR": temporary}, text=True, stdin=subprocess.DEVNULL,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+def start_chaos(*arguments: str, temporary: str = "/tmp") -> "subprocess.Popen[str]":
+    """Starts conclave-chaos with the examples' programs on the path."""
+    return subprocess.Popen([CHAOS, *arguments], env=os.environ | {"PATH": f"{EXAMPLES}:{os.environ['PATH']}", "TMPDIR": temporary},
+                            text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
 def processes_below(directory: str) -> list[str]:
@@ -79,28 +72,28 @@ def worker_without_timing(directory: str) -> str:
     return path
 
 
-def passes(tool: Tool, directory: str) -> None:
+def passes(directory: str) -> None:
     output = os.path.join(directory, "result.json")
     began = time.monotonic()
-    scenario, schedule = (WORKER, TIMED_SCHEDULE) if tool.timing else (worker_without_timing(directory), SCHEDULE)
-    process = tool.start("run", "--scenario", scenario, "--workload", "register", "--schedule", json.dumps(schedule), "--seed", "1",
-                         "--reduce-time", "0", "--result", output, "--report", os.path.join(directory, "report.html"))
+    scenario, schedule = (WORKER, TIMED_SCHEDULE) if TIMING else (worker_without_timing(directory), SCHEDULE)
+    process = start_chaos("run", "--scenario", scenario, "--workload", "register", "--schedule", json.dumps(schedule), "--seed", "1",
+                          "--reduce-time", "0", "--result", output, "--report", os.path.join(directory, "report.html"))
     said, _ = process.communicate()  # the tool limits each of its waits
     assert process.returncode == 0, f"status {process.returncode}:\n{said}"
     with open(output, encoding="utf-8") as file:
         result = json.load(file)
     assert [fault["kind"] for fault in result["faults"]] == ["pause-program", "kill", "partition"], result["faults"]
-    assert not tool.timing or len({span["member"] for span in result["leaders"]}) > 1, result["leaders"]
+    assert not TIMING or len({span["member"] for span in result["leaders"]}) > 1, result["leaders"]
     checked = {one.get("checker") or one["name"]: one["checked"] for one in (*result["verdicts"], *result["properties"])}
-    for name, least in (TIMED_CHECKED_MIN if tool.timing else CHECKED_MIN).items():
+    for name, least in (TIMED_CHECKED_MIN if TIMING else CHECKED_MIN).items():
         assert checked.get(name, 0) >= least, f"{name}: {checked.get(name)} checked, at least {least} are wanted\n{said}"
     print(f"passed in {time.monotonic() - began:.1f} s: {checked}", flush=True)
 
 
-def breaks_by_itself(tool: Tool, directory: str) -> None:
+def breaks_by_itself(directory: str) -> None:
     output = os.path.join(directory, "result.json")
-    limits = () if tool.timing else (f"--within={HANG_LIMIT_S}", f"--returns-within={HANG_LIMIT_S}")
-    process = tool.start("run", "--scenario", "failover", "--rounds", "1", "--seed", "1", *limits, "--result", output)
+    limits = () if TIMING else (f"--within={HANG_LIMIT_S}", f"--returns-within={HANG_LIMIT_S}")
+    process = start_chaos("run", "--scenario", "failover", "--rounds", "1", "--seed", "1", *limits, "--result", output)
     said, _ = process.communicate()  # the tool limits each of its waits
     assert process.returncode == 0, f"status {process.returncode}:\n{said}"
     with open(output, encoding="utf-8") as file:
@@ -111,9 +104,9 @@ def breaks_by_itself(tool: Tool, directory: str) -> None:
     print(f"a scenario in Python passed in {result['seconds']:.1f} s: {checked}", flush=True)
 
 
-def leaves_nothing(tool: Tool, directory: str) -> None:
+def leaves_nothing(directory: str) -> None:
     """After kill -9 in the middle of a fault."""
-    process = tool.start("run", "--scenario", WORKER, "--faults", "pause", "--time", "10m", "--seed", "1", temporary=directory)
+    process = start_chaos("run", "--scenario", WORKER, "--faults", "pause", "--time", "10m", "--seed", "1", temporary=directory)
     assert process.stdout is not None
     for line in process.stdout:
         if "paused" in line:
@@ -129,8 +122,7 @@ def leaves_nothing(tool: Tool, directory: str) -> None:
 
 
 def main() -> int:
-    tool = Tool(BIN, TIMING)
     for step in (passes, breaks_by_itself, leaves_nothing):
         with tempfile.TemporaryDirectory(prefix="chaos-test-") as directory:
-            step(tool, directory)
+            step(directory)
     return 0
