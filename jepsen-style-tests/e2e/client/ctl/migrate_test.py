@@ -14,9 +14,9 @@ import unittest
 import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
-from e2e.client.ctl.proxy import Proxy
 from e2e.support import rpc
 from e2e.support.ctl import LONG_TTL_S, pause, take_identity, tool_environment
+from e2e.support.grpc_proxy import Proxy
 from e2e.support.settings import CTL, SERVER
 
 ALL = {"key": b"\0", "range_end": b"\0"}

@@ -8,9 +8,9 @@ import subprocess
 import unittest
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, wait_until
-from e2e.client.ctl.proxy import Proxy
 from e2e.support import rpc
 from e2e.support.ctl import pause, take_identity, tool_environment
+from e2e.support.grpc_proxy import Proxy
 from e2e.support.settings import CTL, SERVER
 
 

@@ -1,41 +1,33 @@
 """A gRPC proxy for one member that gives wrong answers, to test that the workloads notice them. Tests only."""
 
-import contextlib
 import threading
 from collections.abc import Callable, Iterator
-from concurrent import futures
-from typing import Any, Self
+from typing import Any
 
 import grpc
 from cluster import HANG_LIMIT_S
 from e2e.support import rpc
+from e2e.support.grpc_proxy import Proxy
 from e2e.support.rpc import pb
 
-CALLS_MAX = 200  # at once; each stream takes a thread
 
+class FaultyProxy(Proxy):
+    """Forwards all calls to `upstream`, with their metadata, until a fault is set."""
 
-class FaultyProxy(grpc.GenericRpcHandler):  # type: ignore[misc]
-    """Forwards all calls to `upstream` until a fault is set. Clients connect to `address`. A context manager."""
+    calls_max = 200
 
     def __init__(self, upstream: str):
-        self._channel = grpc.insecure_channel(upstream)
         self._member = rpc.Connection(upstream)
-        self._server = grpc.server(futures.ThreadPoolExecutor(CALLS_MAX), handlers=[self])
         self._lock = threading.Lock()
-        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
         # Gets each put, delete and writing transaction as a transaction. If it returns true, the write is acknowledged and dropped.
         self.drops: Callable[[Any], bool] = lambda txn: False
         # Gets the first create request of a stream and each of its responses, and returns the responses to send instead.
         self.changes: Callable[[Any, Any], list[Any]] = lambda first, response: [response]
         self.dropped = 0
+        super().__init__(upstream)
 
-    def __enter__(self) -> Self:
-        self._server.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._server.stop(0).wait()
-        self._channel.close()
+    def close(self) -> None:
+        super().close()
         self._member.close()
 
     def service(self, details: Any) -> Any:
@@ -52,18 +44,13 @@ class FaultyProxy(grpc.GenericRpcHandler):  # type: ignore[misc]
         def stream(requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
             sent: list[bytes] = []
 
-            def forwarded() -> Iterator[bytes]:
-                with contextlib.suppress(grpc.RpcError):
-                    for request in requests:
-                        sent.append(request)
-                        yield request
+            def recorded() -> Iterator[bytes]:
+                for request in requests:
+                    sent.append(request)
+                    yield request
 
-            call = self._channel.stream_stream(path)(forwarded(), metadata=metadata)
-            if not context.add_callback(call.cancel):
-                call.cancel()
-            with contextlib.suppress(grpc.RpcError):
-                for response in call:
-                    yield from self._changed(sent[0], response) if path.endswith("/Watch") else [response]
+            for response in self._forward(path, recorded(), context, metadata):
+                yield from self._changed(sent[0], response) if path.endswith("/Watch") else [response]
 
         is_stream = path.endswith(("/Watch", "/LeaseKeepAlive"))
         return grpc.stream_stream_rpc_method_handler(stream) if is_stream else grpc.unary_unary_rpc_method_handler(unary)

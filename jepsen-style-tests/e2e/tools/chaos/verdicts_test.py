@@ -39,7 +39,7 @@ def load_of(program, endpoints, workloads, rate=50):
 
 def dropped_writes_fail(program, member, workload):
     pattern, count = DROPPED[workload]
-    with FaultyProxy(member) as proxy, load_of(program, [proxy.address], [workload]) as load:
+    with contextlib.closing(FaultyProxy(member)) as proxy, load_of(program, proxy.endpoints, [workload]) as load:
         seen = []
 
         def drops(txn):
@@ -56,16 +56,16 @@ def dropped_writes_fail(program, member, workload):
 
 def one_wrong_event_fails(program, member, doubles):
     """The lease workload has no watch but the one that records its events."""
-    with FaultyProxy(member) as proxy:
+    with contextlib.closing(FaultyProxy(member)) as proxy:
         proxy.changes = wrong = OneWrongEvent(doubles, position=3)
-        with load_of(program, [proxy.address], ["lease"]) as load:
+        with load_of(program, proxy.endpoints, ["lease"]) as load:
             wait_until(lambda: wrong.event is not None, HANG_LIMIT_S, "the wrong event")
     assert load.verdicts[0]["anomaly"] == ("watch-duplicate" if doubles else "watch-gap"), load.verdicts
     return f"one {'doubled' if doubles else 'dropped'} event: {load.verdicts[0]['anomaly']}"
 
 
 def a_correct_store_passes_the_shortest_run(program, member):
-    with FaultyProxy(member) as proxy, load_of(program, [proxy.address], ["lease", "register"]) as load:
+    with contextlib.closing(FaultyProxy(member)) as proxy, load_of(program, proxy.endpoints, ["lease", "register"]) as load:
         pass
     assert [one["verdict"] for one in load.verdicts] == ["PASS", "PASS"], load.verdicts
     return "a run that is finished at once waits for a lease to expire"

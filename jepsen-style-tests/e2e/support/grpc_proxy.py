@@ -1,8 +1,9 @@
 """A gRPC proxy in front of one member, for tests of slow links, message size limits and rate limits."""
 
 import collections
+import contextlib
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -20,6 +21,8 @@ class Proxy(grpc.GenericRpcHandler):
     `rate_limited` every second call of each method is rejected as by --rate-limits-file, beginning with the first.
     """
 
+    calls_max = 32  # at once; each takes a thread
+
     def __init__(self, target: str, response_bytes_max: int = -1, bytes_per_s: float = float("inf"), rate_limited: bool = False):
         self._bytes_per_s = bytes_per_s
         self._rate_limited = rate_limited
@@ -27,7 +30,7 @@ class Proxy(grpc.GenericRpcHandler):
         self._channel = grpc.insecure_channel(target, options=[("grpc.max_receive_message_length", response_bytes_max)])
         self._port = reserve_ports(1)[0]
         self.endpoints = [f"127.0.0.1:{self._port.number}"]
-        self._server = grpc.server(ThreadPoolExecutor(32), handlers=[self], options=[("grpc.http2.max_ping_strikes", 0)])
+        self._server = grpc.server(ThreadPoolExecutor(self.calls_max), handlers=[self], options=[("grpc.http2.max_ping_strikes", 0)])
         self._server.add_insecure_port(self.endpoints[0])
         self._server.start()
 
@@ -39,12 +42,19 @@ class Proxy(grpc.GenericRpcHandler):
     def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler:
         return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._forward(details.method, requests, context))
 
-    def _forward(self, method: str, requests: Iterator[bytes], context: grpc.ServicerContext) -> Iterator[bytes]:
+    def _forward(self, method: str, requests: Iterator[bytes], context: grpc.ServicerContext,
+                 metadata: Sequence[tuple[str, str | bytes]] = ()) -> Iterator[bytes]:
         self._calls[method] += 1
         if self._rate_limited and self._calls[method] % 2 == 1 and not method.startswith(NEVER_LIMITED):
             context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, RATE_LIMITED)
-        call = self._channel.stream_stream(method)(self._delayed(requests))
-        context.add_callback(call.cancel)
+
+        def until_cancelled() -> Iterator[bytes]:
+            with contextlib.suppress(grpc.RpcError):
+                yield from self._delayed(requests)
+
+        call = self._channel.stream_stream(method)(until_cancelled(), metadata=metadata)
+        if not context.add_callback(call.cancel):
+            call.cancel()
         try:
             yield from self._delayed(call)
         except grpc.RpcError as error:
