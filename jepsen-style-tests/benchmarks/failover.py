@@ -28,7 +28,7 @@ from kazoo.client import KazooClient
 
 from benchmarks import add_programs
 from benchmarks.zookeeper import print_table
-from benchmarks.zookeeper_ensemble import Ensemble
+from benchmarks.zookeeper_ensemble import ensemble
 from chaos.programs import Program
 from chaos.store import ask, prefix_range
 from cluster import HANG_LIMIT_S, Binary, Cluster, ProductionCluster, wait_until
@@ -171,8 +171,8 @@ def etcd_recipe(options: argparse.Namespace) -> Iterator[Recipe]:
 
 @contextlib.contextmanager
 def zookeeper_recipe() -> Iterator[Recipe]:
-    with Ensemble(3) as ensemble, contextlib.closing(KazooClient(ensemble.connect_string)) as client:
-        command = [sys.executable, "-I", str(pathlib.Path(__file__).with_name("kazoo_candidate.py")), ensemble.connect_string, str(TTL_S)]
+    with ensemble(3) as (connect_string, _), contextlib.closing(KazooClient(connect_string)) as client:
+        command = [sys.executable, "-I", str(pathlib.Path(__file__).with_name("kazoo_candidate.py")), connect_string, str(TTL_S)]
         client.start(HANG_LIMIT_S)
         try:
             version = client.command(b"srvr").split()[2].partition("-")[0]

@@ -23,7 +23,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from benchmarks import add_programs
 from benchmarks.measure import cpu_s
-from benchmarks.zookeeper_ensemble import Ensemble, live_heap_bytes
+from benchmarks.zookeeper_ensemble import ensemble, live_heap_bytes
 from cluster import Binary
 from e2e.support.zookeeper.listening import ListeningCluster
 
@@ -94,8 +94,8 @@ def conclave(options: argparse.Namespace) -> Iterator[tuple[Servers, Servers]]:
 
 @contextlib.contextmanager
 def zookeeper(options: argparse.Namespace) -> Iterator[Servers]:
-    with Ensemble(MEMBERS, options.java_option) as ensemble:
-        yield Servers("ZooKeeper", ensemble.connect_string, ensemble.pids)
+    with ensemble(MEMBERS, options.java_option) as (connect_string, pids):
+        yield Servers("ZooKeeper", connect_string, pids)
 
 
 def run(options: argparse.Namespace, servers: Servers, shape: Shape, label: str, *load: str) -> Figures:

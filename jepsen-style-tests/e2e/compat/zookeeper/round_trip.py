@@ -4,10 +4,8 @@
 """
 
 import argparse
-import contextlib
 import pathlib
 import random
-import re
 import shutil
 import subprocess
 import sys
@@ -15,8 +13,6 @@ import tempfile
 from collections.abc import Iterator, Mapping
 
 from cluster import HANG_LIMIT_S, Member, wait_until
-from cluster.member import HOST
-from cluster.ports import reserve_ports
 from e2e import SKIPPED
 from e2e.compat.zookeeper.importing import (
     CONFIG, NEVER_MS, Node, log_in, random_acl, read_tree, take_sequence_numbers, without_ephemerals, write)
@@ -24,9 +20,9 @@ from e2e.support.ctl import restore_flags, tool_environment
 from e2e.support.packages import UnavailableError
 from e2e.support.settings import CTL
 from e2e.support.zookeeper.listening import ListeningCluster
-from e2e.support.zookeeper.reference import JAVA, RELEASES, Reference
+from e2e.support.zookeeper.reference import JAVA, RELEASES, Reference, ensemble_lines
 from e2e.support.zookeeper.wire import (
-    Address, Error, Mode, Op, Wire, acls, buf, create_body, four_letters, i32, i64, multi_body, read_body, set_body, version_body)
+    Address, Error, Mode, Op, Wire, acls, buf, create_body, i32, i64, multi_body, read_body, set_body, version_body)
 
 BULK, FOLDER_NODES = "/bulk", 1000
 STEP_LIMIT_S = 900
@@ -42,16 +38,16 @@ sys.exit(os.waitstatus_to_exitcode(status))"""
 
 
 class Server(Reference):
-    """A standalone ZooKeeper with memory for a million nodes. It starts from a copy of the dataDir `data`, if that is given."""
+    """A ZooKeeper with memory for a million nodes. It starts from a copy of the dataDir `data`, if that is given."""
 
     java: tuple[str, ...] = (*JAVA, "-Xmx2g")
     start_limit_s: float = STEP_LIMIT_S
 
-    def __init__(self, class_path: str, data: pathlib.Path | None = None, settings: Mapping[str, object] | None = None):
+    def __init__(self, class_path: str, data: pathlib.Path | None = None, settings: Mapping[str, object] | None = None, myid: int = 0):
         # With worker threads, each request waits for the scheduler twice.
         properties = {"znode.container.checkIntervalMs": NEVER_MS, "zookeeper.snapCount": 1500, "zookeeper.nio.numWorkerThreads": 0,
                       "zookeeper.globalOutstandingLimit": 10 * FOLDER_NODES}
-        super().__init__(class_path, properties, settings)
+        super().__init__(class_path, properties, settings, myid)
         self._data = data
 
     def start(self) -> None:
@@ -64,26 +60,10 @@ class Server(Reference):
 class Peer(Server):
     """A server of an ensemble. `start` does not wait for a quorum."""
 
-    main_class = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+    start_limit_s = 3 * HANG_LIMIT_S
 
     def __init__(self, class_path: str, data: pathlib.Path | None, myid: int, servers: Mapping[str, str]):
-        super().__init__(class_path, data, {"initLimit": 60, "syncLimit": 30, **servers})
-        self._myid = myid
-
-    def start(self) -> None:
-        self.data_dir.mkdir(exist_ok=True)
-        (self.data_dir / "myid").write_text(str(self._myid))
-        super().start()
-
-    def _serves(self) -> bool:
-        return True
-
-    def wait_for_quorum(self) -> None:
-        def has_role() -> bool:
-            with contextlib.suppress(OSError):
-                return re.search("Mode: (leader|follower)", four_letters(self.address, "srvr", timeout_s=2)) is not None
-            return False
-        wait_until(has_role, 3 * HANG_LIMIT_S, "ZooKeeper to find its quorum", every_s=0.2)
+        super().__init__(class_path, data, {"initLimit": 60, "syncLimit": 30, **servers}, myid)
 
 
 def ctl(*arguments: object) -> tuple[str, int]:
@@ -174,16 +154,6 @@ def check_cleanup(class_path: str, data: pathlib.Path) -> None:
         assert wire.stat("/long-ttl") is not None
 
 
-@contextlib.contextmanager
-def ensemble_lines() -> Iterator[dict[str, str]]:
-    ports = reserve_ports(6)
-    try:
-        yield {f"server.{n + 1}": f"{HOST}:{ports[2 * n].number}:{ports[2 * n + 1].number}" for n in range(3)}
-    finally:
-        for port in ports:
-            port.release()
-
-
 def restore(member: Member, tree: pathlib.Path, *flags: str) -> None:
     member.kill()
     shutil.rmtree(member.data_dir)
@@ -224,11 +194,11 @@ def run(class_path: str, options: argparse.Namespace, folder: pathlib.Path) -> N
     if not options.ensemble:
         return
     check_cleanup(class_path, back)
-    with ensemble_lines() as lines, Peer(class_path, back, 1, lines) as first, Peer(class_path, back, 2, lines) as second:
-        first.wait_for_quorum()
+    with ensemble_lines(3) as lines, Peer(class_path, back, 1, lines) as first, Peer(class_path, back, 2, lines) as second:
+        first.wait_serving()
         with Peer(class_path, None, 3, lines) as empty:
             for peer in (second, empty):
-                peer.wait_for_quorum()
+                peer.wait_serving()
                 with log_in(Wire(peer.address)) as wire:
                     check_tree(wire, bulk, others, "an ensemble")
             check_continues(first.address, old, folders)
@@ -236,7 +206,7 @@ def run(class_path: str, options: argparse.Namespace, folder: pathlib.Path) -> N
             second.kill()
             first.kill()
             first.start()
-            first.wait_for_quorum()
+            first.wait_serving()
             with log_in(Wire(first.address)) as wire:
                 assert take_sequence_numbers(wire, [f"{BULK}/0"]) == [FOLDER_NODES + 2]
         first.kill()

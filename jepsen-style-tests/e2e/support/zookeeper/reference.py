@@ -1,4 +1,4 @@
-"""A standalone Apache ZooKeeper on loopback, as the reference for Conclave's behaviour. It needs Java.
+"""An Apache ZooKeeper server on loopback, as the reference for Conclave's behaviour. It needs Java.
 
     with Reference(debian_class_path()) as zookeeper:    # or maven_class_path()
         wire = Wire(zookeeper.address)
@@ -7,11 +7,12 @@
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from cluster import HANG_LIMIT_S, wait_until
 from cluster.guard import Guard
@@ -43,19 +44,34 @@ def maven_class_path() -> str:
 RELEASES = {"3.8": debian_class_path, "3.9": maven_class_path}
 
 
+@contextlib.contextmanager
+def ensemble_lines(size: int) -> Iterator[dict[str, str]]:
+    """Reserves the ports of an ensemble, and yields the settings that list its servers."""
+    ports = reserve_ports(2 * size)
+    try:
+        yield {f"server.{n + 1}": f"{HOST}:{ports[2 * n].number}:{ports[2 * n + 1].number}" for n in range(size)}
+    finally:
+        for port in ports:
+            port.release()
+
+
 class Reference:
     """A context manager: entering starts the server and blocks until it serves, and leaving kills it and removes its directory.
 
-    `properties` are Java system properties, and `settings` are lines of zoo.cfg."""
+    `properties` are Java system properties, and `settings` are lines of zoo.cfg. With `myid` and the settings of `ensemble_lines`
+    the server is part of an ensemble. It then cannot serve alone, so call `wait_serving` once a quorum is started."""
 
     java: tuple[str, ...] = JAVA
-    main_class = "org.apache.zookeeper.server.ZooKeeperServerMain"
+    default_properties: Mapping[str, object] = PROPERTIES
+    default_settings: Mapping[str, object] = SETTINGS
     start_limit_s: float = HANG_LIMIT_S
 
-    def __init__(self, class_path: str, properties: Mapping[str, object] | None = None, settings: Mapping[str, object] | None = None):
+    def __init__(self, class_path: str, properties: Mapping[str, object] | None = None, settings: Mapping[str, object] | None = None,
+                 myid: int = 0):
         self._class_path = class_path
-        self._properties = {**PROPERTIES, **(properties or {})}
-        self._settings = {**SETTINGS, **(settings or {})}
+        self._properties = {**self.default_properties, **(properties or {})}
+        self._settings = {**self.default_settings, **(settings or {})}
+        self._myid = myid
         self._process: subprocess.Popen | None = None
 
     def __enter__(self) -> "Reference":
@@ -79,21 +95,31 @@ class Reference:
         self._cleanups.close()
 
     def start(self) -> None:
-        """Starts the server, also after `kill`, and blocks until it serves. Raises TimeoutError."""
+        """Starts the server, also after `kill`, and blocks until a standalone one serves. Raises TimeoutError."""
+        if self._myid:
+            self.data_dir.mkdir(exist_ok=True)
+            (self.data_dir / "myid").write_text(str(self._myid))
         settings = self._settings | {"dataDir": self.data_dir, "clientPort": self.address[1]}
         configuration = self.directory / "zoo.cfg"
         configuration.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         command = [*self.java, *(f"-D{name}={value}" for name, value in self._properties.items()), "-cp", self._class_path,
-                   self.main_class, str(configuration)]
+                   "org.apache.zookeeper.server." + ("quorum.QuorumPeerMain" if self._myid else "ZooKeeperServerMain"), str(configuration)]
         with open(self.directory / "log", "ab") as log:
             self._process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "--", *command], stdin=subprocess.DEVNULL, stdout=log,
                                              stderr=log, start_new_session=True)
+        self.pid = self._process.pid
+        if not self._myid:
+            self.wait_serving()
+
+    def wait_serving(self) -> None:
+        """Blocks until the server serves clients. Raises TimeoutError, or AssertionError if it has exited."""
         wait_until(self._serves, self.start_limit_s, "ZooKeeper to serve", every_s=0.2)
 
     def _serves(self) -> bool:
         assert self._process is not None and self._process.poll() is None, f"ZooKeeper has exited:\n{self.log_tail()}"
+        mode = "leader|follower" if self._myid else "standalone"
         try:
-            return "Mode: standalone" in four_letters(self.address, "srvr", timeout_s=2)
+            return re.search(f"Mode: ({mode})", four_letters(self.address, "srvr", timeout_s=2)) is not None
         except OSError:  # it leaves a connection unanswered that arrives while it starts
             return False
 
