@@ -10,6 +10,7 @@ from typing import Callable
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, wait_until
 from e2e import REPOSITORY
 from e2e.support import rpc
+from e2e.support.http_json import exchange
 from e2e.support.settings import SERVER
 
 
@@ -53,12 +54,7 @@ def documented(member: Member) -> None:
     """Every series is on the page, also those that only a whole server has."""
     with open(REPOSITORY / "docs/reference/metrics.md", encoding="utf-8") as page:
         listed = set(re.findall(r"^\| `(\w+)` \|", page.read(), re.MULTILINE))
-    connection = member.http_connection()
-    try:
-        connection.request("GET", "/metrics")
-        served = set(re.findall(r"^# TYPE (\w+) ", connection.getresponse().read().decode(), re.MULTILINE))
-    finally:
-        connection.close()
+    served = set(re.findall(r"^# TYPE (\w+) ", exchange(member.http_connection(), "/metrics")[1], re.MULTILINE))
     if missing := served - listed:
         sys.exit(f"metrics: server/pages/metrics_page.cc does not know {', '.join(sorted(missing))}")
     print(f"{len(served)} series, all in docs/reference/metrics.md")

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Self
 
 from cluster import HANG_LIMIT_S, Member, wait_until
+from cluster.metrics import read_metrics
 from cluster.ports import reserve_ports
 from e2e.support.ctl import restore_flags, tool_environment
 from e2e.support.settings import CTL
@@ -94,15 +95,11 @@ class Agent:
     def metrics(self) -> dict[str, float]:
         """Returns the metrics without their common prefix, or none while the process does not listen."""
         assert self.process.poll() is None, f"the agent exited with status {self.process.returncode}"
-        connection = http.client.HTTPConnection("127.0.0.1", self._port.number, timeout=HANG_LIMIT_S)
         try:
-            connection.request("GET", "/metrics")
-            lines = connection.getresponse().read().decode().splitlines()
+            metrics = read_metrics(http.client.HTTPConnection("127.0.0.1", self._port.number, timeout=HANG_LIMIT_S))
         except ConnectionError:
             return {}
-        finally:
-            connection.close()
-        return {line.split()[0].removeprefix("conclave_backup_"): float(line.split()[1]) for line in lines if not line.startswith("#")}
+        return {series.removeprefix("conclave_backup_"): value for series, value in metrics.items()}
 
     def wait_above(self, metric: str, value: float = 0) -> None:
         """Blocks until the metric exceeds the value."""

@@ -10,6 +10,7 @@ from typing import Callable
 
 from cluster.binary import Binary
 from cluster.certificates import Tls
+from cluster.metrics import read_metrics
 from cluster.waiting import HANG_LIMIT_S, wait_until
 
 HOST = "127.0.0.1"
@@ -154,13 +155,7 @@ class Member:
 
     def metric(self, name: str) -> int:
         """The value of a metric without labels; raises KeyError when the member has none of this name."""
-        connection = self.http_connection()
-        try:
-            connection.request("GET", "/metrics")
-            lines = connection.getresponse().read().decode().splitlines()
-        finally:
-            connection.close()
-        return int(float(dict(line.rsplit(" ", 1) for line in lines if not line.startswith("#"))[name]))
+        return int(read_metrics(self.http_connection())[name])
 
     def wait_healthy(self, timeout_s: float = HANG_LIMIT_S) -> None:
         """Returns once the member is healthy; raises MemberFailed when it ends or takes too long."""

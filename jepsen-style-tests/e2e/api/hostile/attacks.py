@@ -5,11 +5,11 @@ import re
 import struct
 import subprocess
 import tempfile
-import urllib.request
 
 import grpc
 
 from cluster import HANG_LIMIT_S, wait_until
+from cluster.metrics import read_metrics
 from e2e.support import rpc
 from e2e.support.rpc import pb
 from e2e.support import http2
@@ -158,9 +158,7 @@ def many_streams(target: Target) -> None:
 
 def request_memory(target: Target, name: str) -> float:
     """Returns the metric conclave_request_memory_NAME."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(f"http://{target.address}/metrics", timeout=HANG_LIMIT_S) as response:
-        return float(re.search(rf"^conclave_request_memory_{name} (.*)$", response.read().decode(), re.MULTILINE)[1])
+    return read_metrics(http.client.HTTPConnection(target.address, timeout=HANG_LIMIT_S))[f"conclave_request_memory_{name}"]
 
 
 def unfinished_requests(target: Target) -> None:
