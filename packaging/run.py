@@ -3,6 +3,7 @@
     python3 -m e2e --bin ../build/release/bin packaging_prefix packaging_subproject packaging_debian
 
 Ways: `prefix` (cmake --install, then find_package and pkg-config), `subproject` (FetchContent) and `debian` (packages).
+The way `raft` builds the example of conclave::raft from the installed files and from source, where CMake finds no gRPC.
 The build folder must hold the target `installable`. The way `service` needs no build: it runs the package's installation script.
 """
 
@@ -16,6 +17,7 @@ import tempfile
 from collections.abc import Callable, Mapping
 
 from cluster import Binary, Cluster
+from cluster.ports import reserve_ports
 from e2e.support.settings import BUILD
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -174,6 +176,23 @@ def way_debian(build: str, folder: str) -> None:
     installed.must_test()
 
 
+def way_raft(build: str, folder: str) -> None:
+    """Builds the counter in each of the three ways. All three programs must use one directory, and need neither gRPC nor Protobuf."""
+    run("cmake", "--install", build, "--prefix", f"{folder}/usr")
+    example = f"{folder}/usr/share/conclave/examples/counter"
+    without = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ("gRPC", "Protobuf", "OpenSSL", "nlohmann_json")]
+    programs = [
+        configure_and_build(example, f"{folder}/installed", f"-DCMAKE_PREFIX_PATH={folder}/usr", *without, target="counter"),
+        configure_and_build(example, f"{folder}/source", f"-DCONCLAVE_SOURCE={SOURCE}", *without, target="counter"),
+        Installation(f"{folder}/usr").build_with_pkg_config(f"{folder}/pkg-config", "conclave-raft", f"{example}/counter.cc"),
+    ]
+    (port,) = reserve_ports(1)
+    for number, program in enumerate(programs, 1):
+        assert not re.search("grpc|protobuf|leveldb|ssl", run("ldd", program)), run("ldd", program)
+        said = run("sh", "-c", 'echo add 5 | "$@"', "sh", program, "1", f"{folder}/data", f"127.0.0.1:{port.number}", timeout_s=RUN_MAX_S)
+        assert said == f"{5 * number}\n", f"{program}: {said!r}"
+
+
 def way_service(_build: str, folder: str) -> None:
     """Runs postinst in a temporary root. A first installation must neither enable nor start the service, and an upgrade restarts it."""
     root = pathlib.Path(folder)
@@ -206,6 +225,7 @@ WAYS: dict[str, Callable[[str, str], None]] = {
     "prefix": way_prefix,
     "subproject": way_subproject,
     "debian": way_debian,
+    "raft": way_raft,
     "service": way_service,
 }
 

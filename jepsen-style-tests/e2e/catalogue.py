@@ -186,6 +186,7 @@ add_scenario("damage", "ci", "damage --alone", "conclave-crash-load")
 add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-load conclave-wal")
 add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
+add("raft_counter", "e2e ci", "e2e.faults.raft_counter", "examples/counter")
 add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
 add("packaging_parsers", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
 add("released_managed", "e2e ci", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
@@ -226,6 +227,8 @@ add_variant("differential_random_fresh", "e2e full", "differential_random", argu
 # Most of the time goes into the subprojects, which build the client without optimisation.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
     add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
+add("packaging_raft", "e2e full packaging", "packaging/run", tools="cmake ninja pkg-config", arguments="raft")
+add_variant("raft_counter_long", "e2e full", "raft_counter", arguments="--rounds 20 --seed 2")
 add_variant("packaging_abseil", "e2e full packaging", "packaging_parsers", arguments="abseil")
 add("packaging_conda", "e2e slow full load packaging", "packaging/dependencies", SERVER, "cmake ninja micromamba etcd openssl", arguments="conda", skips=True)
 for way in ("subproject", "installed"):
