@@ -85,7 +85,7 @@ The library gives C++ programs keys, transactions, watches, sessions,
 elections and locks on a Conclave or etcd v3 cluster.
 .
 This package contains the headers, the static library, an in-process store for
-unit tests, and the CMake and pkg-config files.")
+unit tests, the Raft library, and the CMake and pkg-config files.")
 endif()
 
 include(CPack)
