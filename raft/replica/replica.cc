@@ -88,6 +88,7 @@ void Replica::OnApplied(const raft::Entry& last, size_t bytes) {
   proposer_.OnAppliedTerm(last.term);
   log_keeper_.OnApplied(last.index, bytes);
   snapshot_source_.OnApplied(last.index, bytes);
+  parts_.owner->AfterApply(bytes);
   stage_.Applied(last.index);
 }
 

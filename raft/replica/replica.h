@@ -51,6 +51,8 @@ class ReplicaOwner {
   // Reports a write to the log before it starts.
   virtual void OnAppend(const raft::AppendTask& /*task*/) {}
   virtual void OnRoleChange(const raft::RoleChange& /*change*/) {}
+  // Runs within Replica::OnApplied, after the reads and the log have followed and before the core.
+  virtual void AfterApply(size_t /*bytes*/) {}
   // Reports that the main event loop was busy, and woke the core `late`.
   virtual void OnWokeLate(Duration /*late*/) {}
   // Reports the progress of a snapshot transfer as a line for the log.

@@ -215,7 +215,7 @@ void Node::ReadForRenewal(int64_t lease, ReadGate::Done done) {
   replica_.reads().ConfirmLeader(
       [this, lease, done = std::move(done)](const absl::Status& status) mutable {
         if (!status.ok()) return done(status);
-        // A promoted lessor has applied all entries of earlier terms, and revokes_ follows the rest.
+        // A promoted lessor has applied all entries of earlier terms, and revokes_ has the rest.
         const kv::Lessor& lessor = store().lessor();
         const bool revoked = revokes_.Revokes(lease) && !SEEDED_BUG(kRevokedLeaseRenewed);
         const bool alive = lessor.Exists(lease) && !revoked;
@@ -290,15 +290,18 @@ void Node::OnApplied(const raft::Entry& last, size_t bytes) {
   revokes_.OnApplied(last.index);
   leases_.OnApplied(last.term);
   replica_.OnApplied(last, bytes);
-  space_.OnApplied(bytes);
-  pressure_->OnApplied();
-  integrity_.OnApplied();
   long_reads_.OnApplied();
   // After a crash, a member without a quorum has only its flushed state to tell the operator who
   // the members are, and whether the cluster had formed.
   if (members_.RefreshIfChanged(apply_.behind()) && store().roster().size != 0) {
     replica_.log_keeper().FlushSoon();
   }
+}
+
+void Node::AfterApply(size_t bytes) {
+  space_.OnApplied(bytes);
+  pressure_->OnApplied();
+  integrity_.OnApplied();
 }
 
 // The one moment at which the state changes other than by applying. On disk it has changed already.

@@ -126,6 +126,7 @@ class Node : private ReplicaOwner {
  private:
   void OnAppend(const raft::AppendTask& task) override;
   void OnRoleChange(const raft::RoleChange& change) override;
+  void AfterApply(size_t bytes) override;
   void OnWokeLate(Duration late) override;
   void OnSnapshotProgress(std::string_view line) override;
   void OnSnapshotSent(Duration elapsed) override;
