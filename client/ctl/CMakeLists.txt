@@ -41,6 +41,7 @@ conclave_library(conclave_ctl
     doctor/report_output.cc status/local_diagnosis.cc
     doctor/usage_command.cc help/help.cc help/topics.cc migrate/change_feed.cc migrate/copied_users.cc migrate/guarded_destination.cc
     migrate/lease_copies.cc migrate/migration.cc migrate/migration_report.cc mirror/batched_writer.cc mirror/destination.cc
+    mirror/key_restorer.cc undelete_command.cc
     mirror/patience.cc mirror/same_cluster.cc mirror/tree_keys.cc roster/removal_plan.cc roster/resize_command.cc roster/roster_commands.cc
     status/status_command.cc status/summary.cc status/summary_output.cc top/cluster_view.cc top/members.cc top/metrics_page.cc
   APART

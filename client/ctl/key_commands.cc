@@ -5,6 +5,7 @@
 #include "client/core/runtime.h"
 #include "client/ctl/command.h"
 #include "client/ctl/key_requests.h"
+#include "client/ctl/undelete_command.h"
 
 namespace conclave::ctl {
 namespace {
@@ -113,7 +114,9 @@ class Delete : public Command {
 std::vector<CommandEntry> KeyCommands() {
   return {{"get", "<key> [range_end]", "Prints a key or a range of keys", Make<Get>},
           {"put", "<key> [value]", "Sets a key to a value, or to the standard input", Make<Put>},
-          {"del", "<key> [range_end]", "Deletes a key or a range of keys", Make<Delete>}};
+          {"del", "<key> [range_end]", "Deletes a key or a range of keys", Make<Delete>},
+          {"undelete", "<key> [range_end]", "Restores deleted keys from an earlier revision",
+           MakeUndeleteCommand}};
 }
 
 }  // namespace conclave::ctl

@@ -16,7 +16,7 @@ namespace {
 // The lists name commands or groups. A command that is in neither rejects a namespace.
 constexpr std::string_view kNamespacedCommands[] = {
     "get",   "put",       "del",    "txn",  "watch", "lease", "lock",
-    "elect", "candidate", "config", "flag", "usage", "group"};
+    "elect", "candidate", "config", "flag", "usage", "group", "undelete"};
 constexpr std::string_view kKeylessCommands[] = {
     "status",      "doctor",   "top",         "cluster",         "member",      "endpoint",
     "move-leader", "alarm",    "defrag",      "downgrade",       "auth",        "cert",

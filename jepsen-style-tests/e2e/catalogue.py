@@ -116,6 +116,7 @@ add("ctl_doctor", "e2e ci", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links
 add("ctl_failover", "e2e ci", "e2e.client.ctl.failover_test", CTL, "flock")
 add("ctl_namespace", "e2e ci", "e2e.client.ctl.namespace_test", f"{CTL} conclave-backup")
 add("ctl_reconnect", "e2e ci", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
+add("ctl_undelete", "e2e ci", "e2e.client.ctl.undelete_test", CTL, "protoc")
 add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
 add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
 add("flags_production", "e2e ci", "e2e.client.config.flags_production_test", CTL, "curl")
@@ -299,7 +300,7 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
-    ctl_failover ctl_namespace ctl_reconnect config_mistakes config_render_sources
+    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full
 

@@ -137,18 +137,19 @@ def the_scheduled_backup_replaces_old_ones(_: Site, machines: list[Machine]) -> 
 
 def deleted_keys_are_copied_back(_: Site, machines: list[Machine]) -> None:
     machine = machines[0]
-    loop = recovery("Keys were deleted by mistake")
+    undelete = recovery("Keys were deleted by mistake")
     before = header(machine)["revision"]
     assert machine.run("conclavectl del orders/ --prefix") == "2\n"
-    machine.run(loop.replace("--rev 41", f"--rev {before}"))
+    machine.run(undelete.replace("--rev 41", f"--rev {before}"))
     assert machine.run(ALL_ORDERS) == ORDERS
 
     assert machine.run("conclavectl del orders/ --prefix") == "2\n"
     machine.run(f"conclavectl compaction {header(machine)['revision']}")
-    machine.run(recovery("If the history is compacted"))
+    start, undelete = blocks("backup.md", "If the history is compacted")
+    machine.run(start)
     temporary = "--endpoints https://10.0.0.1:12379"
     wait_until(lambda: machine.shell(f"{ALL_ORDERS} {temporary}").returncode == 0, HANG_LIMIT_S, "the temporary member to serve")
-    machine.run(loop.replace("--rev 41", temporary))
+    machine.run(undelete)
     machine.stop_foreground()
     assert machine.run(ALL_ORDERS) == ORDERS
 

@@ -1,0 +1,155 @@
+#include "client/ctl/mirror/key_restorer.h"
+
+#include <fmt/format.h>
+
+#include <cstddef>
+#include <utility>
+
+#include "client/core/outcome.h"
+#include "client/ctl/go_text.h"
+#include "client/ctl/mirror/patience.h"
+#include "client/ctl/mirror/tree_keys.h"
+#include "client/ctl/tool.h"
+
+namespace conclave::ctl {
+namespace {
+
+constexpr std::size_t kRestoredPerTxn = 128;  // the default of --max-txn-ops
+constexpr char kRestoredCluster[] = "the cluster";
+constexpr char kSkippedForValue[] = "it exists with another value; --overwrite replaces that";
+constexpr char kSkippedForLease[] = "its lease has ended; --no-lease restores it without one";
+
+}  // namespace
+
+KeyRestorer::KeyRestorer(const Client& cluster, Client source, Options options)
+    : BatchedWriter(kRestoredPerTxn),
+      cluster_(cluster),
+      source_(std::move(source)),
+      options_(options),
+      current_(cluster, kRestoredCluster) {}
+
+void KeyRestorer::Restore(const wire::RangeResponse& page) {
+  if (page.kvs().empty()) return;
+  ReadExisting(page);
+  leases_.clear();
+  for (const wire::KeyValue& pair : page.kvs()) {
+    ++counts_.found;
+    if (IsTreeKey(pair.key())) continue;
+    const auto existing = existing_.find(pair.key());
+    const std::int64_t lease = options_.no_lease ? 0 : pair.lease();
+    if (existing != existing_.end() && existing->second) {
+      ++counts_.unchanged;
+    } else if (existing != existing_.end() && !options_.overwrite) {
+      PrintKey("skip", pair.key(), kSkippedForValue);
+    } else if (lease != 0 && !LeaseExists(lease)) {
+      PrintKey("skip", pair.key(), kSkippedForLease);
+    } else {
+      Put(pair.key(), pair.value(), lease);
+      EndRevision();
+    }
+  }
+  Flush();
+}
+
+void KeyRestorer::ReadExisting(const wire::RangeResponse& page) {
+  existing_.clear();
+  auto older = page.kvs().begin();
+  // A user who may read single keys may not read the range around them.
+  const std::string end = page.kvs_size() == 1 ? "" : page.kvs().rbegin()->key() + '\0';
+  while (older != page.kvs().end()) {
+    const auto current = current_.Read(older->key(), end, 0);
+    if (!current.ok()) throw Failure(kError, Tool::TextOf(current.status()));
+    for (const wire::KeyValue& pair : current->kvs()) {
+      while (older != page.kvs().end() && older->key() < pair.key()) ++older;
+      if (older == page.kvs().end() || older->key() != pair.key()) continue;
+      existing_.emplace(pair.key(), older->value() == pair.value());
+      ++older;
+    }
+    if (!current->more()) return;
+  }
+}
+
+bool KeyRestorer::IsTreeKey(const std::string& key) {
+  if (!IsInTreeRange(key)) return false;
+  if (!has_tree_.has_value()) {
+    const bool in_cluster = HasTree(cluster_, kRestoredCluster);
+    has_tree_ = in_cluster || HasTree(source_, "the source");
+    if (has_tree_ == true) WarnOfTree(in_cluster ? kRestoredCluster : "the source");
+  }
+  return has_tree_ == true;
+}
+
+bool KeyRestorer::LeaseExists(std::int64_t lease) {
+  if (const auto known = leases_.find(lease); known != leases_.end()) return known->second;
+  wire::LeaseTimeToLiveRequest request;
+  request.set_id(lease);
+  Patience patience(kRestoredCluster);
+  while (true) {
+    const auto response =
+        patience.Call<wire::LeaseTimeToLiveResponse>(cluster_, "Lease/LeaseTimeToLive", request);
+    if (response.ok()) return leases_[lease] = response->ttl() >= 0;
+    patience.Wait(response.status());
+  }
+}
+
+absl::StatusOr<bool> KeyRestorer::Send(const std::vector<Write>& writes) const {
+  Patience patience(kRestoredCluster);
+  if (options_.overwrite && writes.size() == 1) {
+    // The largest values fit only into a plain put.
+    const auto put =
+        patience.Call<wire::PutResponse>(cluster_, "KV/Put", writes[0].operation.request_put());
+    if (!put.ok()) return put.status();
+    return true;
+  }
+  wire::TxnRequest request;
+  for (const Write& write : writes) {
+    *request.add_success() = write.operation;
+    if (options_.overwrite) continue;
+    wire::Compare& absent = *request.add_compare();
+    absent.set_key(write.key);
+    absent.set_target(wire::Compare::CREATE);
+    absent.set_result(wire::Compare::EQUAL);
+    absent.set_create_revision(0);
+  }
+  const auto response = patience.Call<wire::TxnResponse>(cluster_, "KV/Txn", request);
+  if (!response.ok()) return response.status();
+  return response->succeeded();
+}
+
+void KeyRestorer::Commit(const std::vector<Write>& writes) {
+  const absl::StatusOr<bool> written = options_.dry_run ? absl::StatusOr<bool>(true) : Send(writes);
+  if (written.value_or(false)) {
+    for (const Write& write : writes) {
+      PrintKey(existing_.contains(write.key) ? "overwrite" : "restore", write.key);
+      ++counts_.restored;
+    }
+    return;
+  }
+  const bool too_large = IsTooLarge(written.status());
+  if (!written.ok() && !too_large && !core::Says(written.status(), "lease not found")) {
+    // The write may have been applied, so a retry could not report what this command changed.
+    throw Failure(kError, fmt::format("cannot restore the remaining keys: {}; {} keys were "
+                                      "restored, and repeating the command continues after them",
+                                      Tool::TextOf(written.status()), counts_.restored));
+  }
+  if (writes.size() > 1) {
+    const auto middle = writes.begin() + static_cast<std::ptrdiff_t>(writes.size() / 2);
+    Commit({writes.begin(), middle});
+    Commit({middle, writes.end()});
+  } else if (too_large) {
+    ++counts_.too_large;
+    PrintKey("skip", writes[0].key,
+             options_.overwrite ? "it exceeds the cluster's --max-request-bytes"
+                                : "it is too large for a transaction; --overwrite uses a put");
+  } else {
+    PrintKey("skip", writes[0].key, written.ok() ? "it was created meanwhile" : kSkippedForLease);
+  }
+}
+
+void KeyRestorer::PrintKey(std::string_view action, std::string_view key,
+                           std::string_view reason) const {
+  key.remove_prefix(NamespaceOf(cluster_).prefix().size());
+  Print(fmt::format("{} {}{}{}\n", action, Quoted(key), reason.empty() ? "" : ": ", reason));
+}
+
+}  // namespace conclave::ctl

@@ -1,0 +1,97 @@
+"""`conclavectl undelete` against a real server.
+
+    python3 -m e2e ctl_undelete [unittest's arguments]
+"""
+
+import unittest
+
+from cluster import Binary, Cluster
+from e2e.support import rpc
+from e2e.support.ctl import LONG_TTL_S, run_ctl
+from e2e.support.settings import SERVER
+
+BAD_ARGUMENTS = 128
+REQUEST_BYTES_MAX = 3 << 19
+
+
+class UndeleteTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.endpoint = self.enterContext(Cluster(Binary.of(SERVER), 1)).endpoints[0]
+        self.store = self.enterContext(rpc.Connection(self.endpoint))
+
+    def put(self, pairs: dict[bytes, bytes], lease: int = 0) -> int:
+        """Returns the revision of the last put."""
+        return [self.store.call("KV.Put", key=key, value=value, lease=lease).header.revision for key, value in pairs.items()][-1]
+
+    def delete_all(self) -> int:
+        return self.store.call("KV.DeleteRange", key=b"\0", range_end=b"\0").header.revision
+
+    def stored(self, field: str = "value") -> dict:
+        return {pair.key: getattr(pair, field) for pair in self.store.call("KV.Range", key=b"\0", range_end=b"\0").kvs}
+
+    def undelete(self, *arguments: object, status: int = 0) -> str:
+        done = run_ctl("--endpoints", self.endpoint, "undelete", *arguments, check=False)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def test_restores_many_empty_binary_and_large_values(self) -> None:
+        pairs = {b"k/%03d" % i: b"v" * i for i in range(450)} | {b"k/\xff\n\0": bytes(range(256))}
+        pairs |= {b"k/large%d" % i: bytes([i]) * 900_000 for i in range(3)}
+        revision = self.put(pairs | {b"l": b"outside"})
+        self.delete_all()
+        newer = {b"k/%03d+" % i: b"" for i in range(0, 450, 2)} | {b"k/300": b"newer"}
+        self.put(newer)
+        self.assertIn(f"Restored {len(pairs) - 1} of {len(pairs)} keys", self.undelete("k/", "--prefix", "--rev", revision))
+        self.assertTrue(self.stored() == pairs | newer)
+
+    def test_overwrites_only_on_request_and_a_dry_run_changes_nothing(self) -> None:
+        revision = self.put({b"a": b"1", b"b": b"1", b"c": b"1", b"d": b"1"})
+        self.delete_all()
+        self.put({b"b": b"2", b"c": b"1"})
+        self.assertEqual(self.undelete("a", "d", "--rev", revision, "--overwrite", "--dry-run"),
+                         f'restore "a"\noverwrite "b"\nWould restore 2 of 3 keys from revision {revision} (1 unchanged, 0 skipped)\n')
+        self.assertEqual(self.stored(), {b"b": b"2", b"c": b"1"})
+        self.assertIn('skip "b": it exists', self.undelete("a", "d", "--rev", revision))
+        self.assertEqual(self.stored(), {b"a": b"1", b"b": b"2", b"c": b"1"})
+        for flags in ((), ("--dry-run",)):
+            self.assertIn("nothing to restore", self.undelete("a", "d", "--rev", revision, *flags, status=1))
+        self.undelete("b", "--rev", revision, "--overwrite")
+        self.assertEqual(self.stored(), {b"a": b"1", b"b": b"1", b"c": b"1"})
+
+    def test_keys_return_to_their_lease_unless_it_has_ended(self) -> None:
+        for lease, key in ((1, b"live"), (2, b"revoked")):
+            self.store.call("Lease.LeaseGrant", ID=lease, TTL=LONG_TTL_S)
+            revision = self.put({key: b"1"}, lease)
+        self.delete_all()
+        self.store.call("Lease.LeaseRevoke", ID=2)
+        self.assertIn('skip "revoked": its lease has ended', self.undelete("", "--prefix", "--rev", revision))
+        self.assertEqual(self.stored("lease"), {b"live": 1})
+        self.undelete("", "--prefix", "--rev", revision, "--no-lease")
+        self.assertEqual(self.stored("lease"), {b"live": 1, b"revoked": 0})
+
+    def test_a_value_that_fits_only_a_put_needs_overwrite(self) -> None:
+        key = b"k" * 1000  # a transaction has it twice
+        pairs = {b"a": b"1", key: b"v" * (REQUEST_BYTES_MAX - 1500), b"z": b"1"}
+        revision = self.put(pairs)
+        self.delete_all()
+        self.assertIn("too large for a transaction", self.undelete("a", "--from-key", "--rev", revision, status=1))
+        self.assertEqual(list(self.stored()), [b"a", b"z"])
+        self.undelete("a", "--from-key", "--rev", revision, "--overwrite")
+        self.assertTrue(self.stored() == pairs)
+
+    def test_explains_a_wrong_revision(self) -> None:
+        revision = self.put({b"a": b"1"})
+        deletion = self.delete_all()
+        self.assertIn("needs --rev", self.undelete("a", status=BAD_ARGUMENTS))
+        self.assertIn("pass a revision before the deletion", self.undelete("a", "--rev", deletion, status=1))
+        self.assertIn("future revision", self.undelete("a", "--rev", deletion + 1, status=1))
+        self.store.call("KV.Compact", revision=deletion)
+        self.assertRegex(self.undelete("a", "--rev", revision, status=1), "compacted.*--from")
+
+    def test_copies_a_namespace_from_another_member(self) -> None:
+        source = self.enterContext(Cluster(Binary.of(SERVER), 1)).endpoints[0]
+        for key in ("team/a", "team/b", "z"):
+            run_ctl("--endpoints", source, "put", key, "1")
+        self.put({b"team/b": b"2"})
+        self.assertIn('restore "a"\n', self.undelete("", "--prefix", "--from", source, "--namespace", "team/"))
+        self.assertEqual(self.stored(), {b"team/a": b"1", b"team/b": b"2"})
