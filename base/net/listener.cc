@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/net/system_error.h"
+#include "base/net/this_host.h"
 #include "fmt/format.h"
 
 namespace conclave::server {
@@ -38,6 +39,11 @@ bool IsExhausted(int error) {
 absl::StatusOr<std::unique_ptr<Listener>> Listener::Listen(EventLoop* loop,
                                                            const SocketAddress& address,
                                                            Accepted accepted, AcceptRules rules) {
+  // [::] includes IPv4, so one setting fits every machine.
+  if (address.ip() == "::" && !HasIpv6Sockets()) {
+    return Listen(loop, SocketAddress::FromIp("0.0.0.0", address.port()).value(),
+                  std::move(accepted), std::move(rules));
+  }
   const std::string what = fmt::format("listen on {}", address.ToString());
   ScopedFd fd(::socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return SystemError(what, errno);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 
 #include "base/posix_scoped_fd.h"
 
@@ -26,6 +27,11 @@ std::string QualifiedHostName() {
   freeaddrinfo(found);
   const bool qualified = canonical.starts_with(name + ".") && !canonical.ends_with(".localdomain");
   return qualified ? canonical : name;
+}
+
+bool HasIpv6Sockets() {
+  const ScopedFd fd(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return fd.valid() || errno != EAFNOSUPPORT;
 }
 
 bool IsOwnAddress(const SocketAddress& address) {

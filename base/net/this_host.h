@@ -14,6 +14,9 @@ std::string HostName();
 // Returns the host name with its domain if the resolver knows one, or else HostName(). Blocks.
 std::string QualifiedHostName();
 
+// Returns false if the kernel has no IPv6 sockets, as after booting with ipv6.disable=1.
+bool HasIpv6Sockets();
+
 // Returns true if a socket can be bound to `address`, whose port should be 0.
 bool IsOwnAddress(const SocketAddress& address);
 

@@ -246,6 +246,7 @@ add("zookeeper_silent_client", "e2e slow full load", "e2e.compat.released.zookee
 PODS = "bwrap /usr/sbin/dnsmasq ip openssl"
 add("helm_chart", "e2e slow full load packaging", "e2e.compat.kubernetes.chart", f"{CTL} conclave-snapshot conclave-backup", PODS)
 add("container_image", "e2e slow full load packaging", "e2e.compat.kubernetes.image", CTL, f"{PODS} cpack buildah mmdebstrap")
+add("helm_listeners", "e2e full packaging", "e2e.compat.kubernetes.listeners", f"{CTL} conclave-backup", "unshare ip", skips=True)
 for topic in ("store", "faults", "leader_kills"):
     add_variant(f"zookeeper_{topic}_full", "e2e full load", f"zookeeper_{topic}", arguments="")
 add("zookeeper_differential", "e2e full load", f"{ZOOKEEPER}.differential.comparison", SERVER, "java mvn", skips=True)

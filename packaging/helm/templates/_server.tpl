@@ -11,6 +11,9 @@
 {{- $service := $isReplica | ternary $.Values.readReplicas.service $.Values.service -}}
 {{- /* `helm upgrade --reuse-values` from an earlier chart has no section `zookeeper`. */ -}}
 {{- $zookeeper := (default dict $.Values.zookeeper).enabled -}}
+{{- $scheme := $.Values.tls.enabled | ternary "https" "http" -}}
+{{- /* With the user's own URLs or certificates, the server derives the client and peer URLs from those. */ -}}
+{{- $hasOwnUrls := list $.Values.extraArgs $.Values.extraEnv | toJson | regexMatch "(?i)(--|ETCD_)[a-z_-]*((client|peer).urls|cert.file|certs.dir|auto.tls)" -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -88,9 +91,14 @@ spec:
             - --advertise-host=$(POD_NAME).{{ $name }}-peers.{{ $domain }}
             # Stale DNS can lead to a pod of another release that has the same certificates.
             - --initial-cluster-token={{ $cluster }}.{{ $namespace }}
-            - --listen-metrics-urls=http://0.0.0.0:2381
+            # [::] accepts IPv4 and IPv6, and only IPv4 if the kernel has no IPv6.
+            {{- if not $hasOwnUrls }}
+            - --listen-client-urls={{ $scheme }}://[::]:2379
+            - --listen-peer-urls={{ $scheme }}://[::]:2380
+            {{- end }}
+            - --listen-metrics-urls=http://[::]:2381
             {{- if $zookeeper }}
-            - --listen-zookeeper-urls={{ $.Values.tls.enabled | ternary "https" "http" }}://0.0.0.0:2181
+            - --listen-zookeeper-urls={{ $scheme }}://[::]:2181
             {{- end }}
             {{- if $isReplica }}
             - --replica

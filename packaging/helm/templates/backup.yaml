@@ -22,7 +22,7 @@ spec:
           command: [conclavectl, backup, run]
           args:
             - {{ printf "--to=%s" .Values.backup.to | quote }}
-            - --listen-metrics=0.0.0.0:2382
+            - --listen-metrics=[::]:2382
             {{- include "conclave.clientArgs" . | nindent 12 }}
             {{- range .Values.backup.extraArgs }}
             - {{ quote . }}

@@ -16,6 +16,6 @@ conclave_long_test(backup_storage_faults PROGRAM backup_test FILTER "*TheAgentRe
 
 conclave_library(conclave_backup_commands
   SOURCES archive_commands.cc cluster_source.cc invocation.cc metrics.cc run_command.cc
-  DEPS conclave_backup_archive conclave_client_library conclave_ctl_common absl::cleanup
+  DEPS conclave_backup_archive conclave_client_library conclave_ctl_common conclave_net absl::cleanup
   OWN nlohmann_json::nlohmann_json)
 conclave_program(conclave-backup SOURCES backup_main.cc DEPS conclave_backup_commands conclave_net)

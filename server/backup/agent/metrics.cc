@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
+#include "base/net/this_host.h"
 
 namespace conclave::backup {
 namespace {
@@ -90,6 +91,7 @@ absl::StatusOr<std::unique_ptr<MetricsListener>> MetricsListener::Start(const st
   }
   std::string host = colon == 0 ? "0.0.0.0" : address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  if (host == "::" && !server::HasIpv6Sockets()) host = "0.0.0.0";
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;

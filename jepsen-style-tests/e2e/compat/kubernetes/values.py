@@ -65,7 +65,7 @@ def renders_zookeeper_listener(_: Release) -> None:
     assert "zookeeper" not in run("helm", "template", CHART, ALL_COMPONENTS)
     for tls, scheme in (("true", "https"), ("false", "http")):
         manifests = run("helm", "template", CHART, ALL_COMPONENTS, f"--set=zookeeper.enabled=true,tls.enabled={tls}")
-        assert manifests.count(f"- --listen-zookeeper-urls={scheme}://0.0.0.0:2181\n") == 2, manifests
+        assert manifests.count(f"- --listen-zookeeper-urls={scheme}://[::]:2181\n") == 2, manifests
         assert manifests.count("{name: zookeeper, containerPort: 2181}") == 2, manifests
         assert manifests.count("{name: zookeeper, port: 2181, targetPort: zookeeper}") == 4, manifests
 
