@@ -191,15 +191,27 @@ void Reader::State::Report(std::int64_t version, std::string_view what, std::str
                                           .state = std::string(what),
                                           .reason = std::move(reason),
                                           .labels = instance.labels},
-                                         request.layers}));
+                                         request.layers,
+                                         name_shared}));
 }
 
 std::unique_ptr<Reporter> Reader::State::MakeReporter() {
   return std::make_unique<Reporter>(
-      &core, ReportsPrefix(request.name, request.instance), [this](const absl::Status& sent) {
+      &core, ReportsPrefix(request.name, request.instance),
+      [this](const absl::Status& sent) {
         const std::lock_guard lock(mutex);
         report_denied = consumer != nullptr && absl::IsPermissionDenied(sent);
-      });
+      },
+      [this](bool shared) { SetNameShared(shared); });
+}
+
+void Reader::State::SetNameShared(bool shared) {
+  if (left || name_shared == shared) return;
+  {
+    const std::lock_guard lock(mutex);
+    name_shared = shared;
+  }
+  ReportOutcome();
 }
 
 bool Reader::State::IsInUse(const Failing& report) const {
@@ -496,6 +508,13 @@ ConfigState Reader::state() const {
     now.trouble += fmt::format(
         "no permission to write under {}, so this instance is missing from status and rollouts",
         ReportsPrefix(state_->request.name, state_->request.instance));
+  }
+  if (state_->name_shared) {
+    if (!now.trouble.empty()) now.trouble += "; ";
+    now.trouble += fmt::format(
+        "another process also reads {} as the instance {}, so rollouts count both as one; give "
+        "each process its own instance name",
+        state_->request.name, state_->request.instance);
   }
   return now;
 }

@@ -115,6 +115,7 @@ struct Reader::State {
   // A consumer can reject texts for a cause that passes, such as a full disk.
   bool MayAcceptLater() const { return consumer != nullptr && judged && !rejection.empty(); }
   std::unique_ptr<Reporter> MakeReporter();
+  void SetNameShared(bool shared);
   void SetReadError(const absl::Status& error);
   // Why these are not used; empty: they are.
   void Refuse(const Texts& texts, std::string reason);
@@ -127,6 +128,7 @@ struct Reader::State {
   ConfigState shown;
   std::string file_trouble;
   bool report_denied = false;  // only set for a consumer
+  bool name_shared = false;    // only the lane writes it, and so reads it without the mutex
   bool in_touch = false;
   std::int64_t confirmed_ms = 0;  // when the store last had what is shown, by the wall clock
   internal::ConfigHandle::Changed listener;

@@ -19,15 +19,18 @@ constexpr Duration kTtl = Seconds(10);
 
 }  // namespace
 
-Reporter::Reporter(Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent)
+Reporter::Reporter(Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent,
+                   std::function<void(bool shared)> on_name_checked)
     : core_(core), alive_(core->weak_from_this()), state_(std::make_shared<State>(core)) {
   state_->prefix = std::move(prefix);
   state_->on_sent = std::move(on_sent);
+  state_->on_name_checked = std::move(on_name_checked);
   run_ = core->Start(Run(*core, state_));
 }
 
 Reporter::~Reporter() {
   if (const std::shared_ptr<Core> core = alive_.lock()) core->Stop(run_);
+  state_->name_check.reset();
 }
 
 void Reporter::Report(std::string text) {
@@ -46,13 +49,18 @@ Co<absl::Status> Reporter::Send(Core& core, State& state) {
   }
   const std::int64_t number = state.number;
   const std::int64_t lease = state.lease->id();
+  const std::string key = state.prefix + fmt::format("{:x}", lease);
   // The same as often as it is repeated.
   Txn txn;
-  txn.Then(PutOp(state.prefix + fmt::format("{:x}", lease), state.text, {.lease = lease}));
+  txn.Then(PutOp(key, state.text, {.lease = lease}));
   Co<absl::StatusOr<TxnResult>> commit =
       Commit(core, std::move(txn), core::Repeat::kFreely, core::kRepeatedCall);
   const absl::StatusOr<TxnResult> done = co_await commit;
   if (!done.ok()) co_return done.status();
+  if (state.name_check == nullptr || state.name_check->own_key() != key) {
+    state.name_check = std::make_unique<NameCheck>(&core, state.prefix, key, state.lease->ttl(),
+                                                   state.on_name_checked);
+  }
   state.stored = number;
   state.sent.Set();
   co_return absl::OkStatus();
@@ -105,6 +113,7 @@ Co<absl::Status> Reporter::Leave(std::string text, Duration longest) {
     co_return absl::DeadlineExceededError("the report was not written in time");
   }
   core_->Stop(std::exchange(run_, 0));
+  state->name_check.reset();
   Co<absl::Status> revoke = state->lease->Revoke(end - core_->lane().Now());
   absl::Status revoked = co_await revoke;
   co_return revoked;

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "client/config/name_check.h"
 #include "client/core/core.h"
 #include "client/core/lane_tools.h"
 #include "client/core/lease.h"
@@ -17,7 +18,9 @@ namespace conclave::config {
 class Reporter {
  public:
   // The key is `prefix` and the lease's id. `on_sent` gets the result of each attempt to write it.
-  Reporter(core::Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent);
+  // `on_name_checked` gets the results of the NameCheck of each key.
+  Reporter(core::Core* core, std::string prefix, std::function<void(const absl::Status&)> on_sent,
+           std::function<void(bool shared)> on_name_checked);
   // The key goes with the lease, which is revoked.
   ~Reporter();
   Reporter(const Reporter&) = delete;
@@ -36,6 +39,8 @@ class Reporter {
 
     std::string prefix;
     std::function<void(const absl::Status&)> on_sent;
+    std::function<void(bool)> on_name_checked;
+    std::unique_ptr<NameCheck> name_check;  // of the stored key
     std::string text;
     std::int64_t number = 0;  // of reports
     std::int64_t stored = 0;  // the last one that the store has

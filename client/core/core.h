@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,6 +47,8 @@ class Core : public std::enable_shared_from_this<Core> {
   SharedKeepAliveStream& keepalives() { return keepalives_; }
   KeyQueues& update_queues() { return update_queues_; }
   KeyQueues& state_read_queues() { return state_read_queues_; }
+  // Returns the keys under which this client's configuration readers report.
+  std::set<std::string>& report_keys() { return report_keys_; }
 
   // Any thread. The registry is set before the first operation, or stays null.
   void SetSessions(std::unique_ptr<SessionRegistry> sessions) { sessions_ = std::move(sessions); }
@@ -120,6 +123,7 @@ class Core : public std::enable_shared_from_this<Core> {
   SharedKeepAliveStream keepalives_;
   KeyQueues update_queues_;
   KeyQueues state_read_queues_;
+  std::set<std::string> report_keys_;
   std::unique_ptr<SessionRegistry> sessions_;
   bool closing_ = false;
   bool closed_ = false;

@@ -90,6 +90,7 @@ std::string ToJson(const InstanceReport& report) {
   if (!report.reason.empty()) object["reason"] = report.reason;
   if (!report.labels.empty()) object["labels"] = report.labels;
   if (report.layers.has_value()) object["layers"] = *report.layers;
+  if (report.shared_name) object["shared_name"] = true;
   return JsonText(object);
 }
 
@@ -138,6 +139,7 @@ absl::StatusOr<InstanceReport> ParseInstance(std::string_view text) {
                            .reason = object.value("reason", ""),
                            .labels = object.value("labels", ConfigLabels())}};
     if (object.contains("layers")) report.layers = object["layers"].get<std::vector<std::string>>();
+    report.shared_name = object.value("shared_name", false);
     return report;
   });
 }

@@ -31,6 +31,7 @@ struct InstanceReport : ConfigInstance {
   // The layers that the reader asks for, whether they exist or not. Readers of earlier releases
   // report none, and ignore Stage::include.
   std::optional<std::vector<std::string>> layers = {};
+  bool shared_name = false;  // the reader has found another live process with its name
 
   friend bool operator==(const InstanceReport&, const InstanceReport&) = default;
 };

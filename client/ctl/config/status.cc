@@ -34,6 +34,7 @@ struct Overview {
   std::vector<InstanceReport> instances = {};        // those that need attention come first
   std::set<std::string> layers = {};
   std::set<std::string> missing_layers = {};  // that instances ask for
+  std::set<std::string> shared_names = {};    // that several live processes use
 };
 
 // Returns nothing for a key that the user may not read, because the rest is still useful.
@@ -78,6 +79,17 @@ void AddLayers(Overview& overview) {
   }
 }
 
+// Two reports with one name prove nothing, because one may be left over from before a restart.
+std::set<std::string> SharedNames(const std::vector<InstanceReport>& instances) {
+  std::map<std::string, std::size_t> reports;
+  for (const InstanceReport& instance : instances) ++reports[instance.name];
+  std::set<std::string> names;
+  for (const InstanceReport& instance : instances) {
+    if (instance.shared_name && reports[instance.name] > 1) names.insert(instance.name);
+  }
+  return names;
+}
+
 Overview ReadOverview(const Client& client, const std::string& name) {
   Overview overview{.name = name, .details = ReadConfig(ConfigStore(client), name)};
   if (const std::int64_t version = overview.details.version; version != 0) {
@@ -97,6 +109,7 @@ Overview ReadOverview(const Client& client, const std::string& name) {
   });
   if (overview.details.stage.has_value()) AddRollout(client, *reports, overview);
   AddLayers(overview);
+  overview.shared_names = SharedNames(overview.instances);
   return overview;
 }
 
@@ -114,6 +127,7 @@ json JsonOf(const Overview& overview) {
              {"layers", overview.layers},
              {"missing_layers", overview.missing_layers},
              {"instances", json::array()}};
+  if (!overview.shared_names.empty()) value["shared_names"] = overview.shared_names;
   if (overview.in_force.has_value()) {
     value["author"] = overview.in_force->author;
     value["user"] = overview.in_force->user;
@@ -233,6 +247,12 @@ class Status : public Command {
     if (!overview.missing_layers.empty()) {
       Warn("instances ask for layers that do not exist: " +
            config::ShortList(overview.missing_layers));
+    }
+    if (!overview.shared_names.empty()) {
+      Warn(fmt::format(
+          "several processes share an instance name, so rollouts count them as one: {}; "
+          "give each process its own name",
+          config::ShortList(overview.shared_names)));
     }
     return kDone;
   }

@@ -1,4 +1,7 @@
 // What services see of their configuration, whatever happens to documents and servers.
+#include <algorithm>
+#include <optional>
+
 #include "gmock/gmock.h"
 #include "jepsen-style-tests/simulator/tests/config_fixture.h"
 
@@ -169,6 +172,44 @@ TEST_F(ReadingTest, AReaderCatchesUpAfterServersWereGone) {
   EXPECT_TRUE(Reaches(config, {{"n", 2}}, Seconds(10)));
   EXPECT_EQ(config.state().age.count(), 0);
   EXPECT_EQ(config.state().trouble, "");
+}
+
+TEST_F(ReadingTest, TheLaterOfTwoProcessesWithOneNameWarnsUntilTheOtherExits) {
+  Publish({{kCheckout, "1"}});
+  std::optional<JsonConfig> first = Open("a");
+  Run(Seconds(10));
+  auto handle = Await(Opening(client("other"), "a"));
+  ASSERT_TRUE(handle.ok()) << handle.status();
+  const JsonConfig second(*std::move(handle));
+  const auto reported = [&] {
+    const auto reports = Await(client("operator").List(Keys::Prefix("config.seen/")));
+    return reports.ok() && std::ranges::any_of(reports->pairs, [](const KeyValue& pair) {
+             return pair.value.find(R"("shared_name":true)") != std::string::npos;
+           });
+  };
+  Run(Seconds(30));
+  EXPECT_THAT(second.state().trouble, HasSubstr("also reads checkout as the instance a"));
+  EXPECT_TRUE(reported());
+  first.reset();
+  Run(Seconds(30));
+  EXPECT_EQ(second.state().trouble, "");
+  EXPECT_FALSE(reported());
+}
+
+TEST_F(ReadingTest, NoWarningForADeadProcessALongerNameOrAnotherReaderOfTheClient) {
+  Publish({{kCheckout, "1"}});
+  auto dead = Await(Opening(client("dead"), "a"));
+  ASSERT_TRUE(dead.ok()) << dead.status();
+  Run(Seconds(1));
+  for (size_t i = 0; i < world().size(); ++i) {
+    world().network().Cut(world().member(i).end(), process("dead").end());
+    world().network().Cut(process("dead").end(), world().member(i).end());
+  }
+  const JsonConfig restarted = Open("a");
+  const JsonConfig same_client = Open("a");
+  const JsonConfig longer_name = Open("a/1");
+  EXPECT_FALSE(RunUntil([&] { return !restarted.state().trouble.empty(); }, Seconds(60)))
+      << restarted.state().trouble;
 }
 
 }  // namespace

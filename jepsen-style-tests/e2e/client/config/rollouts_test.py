@@ -168,6 +168,17 @@ def status_shows_the_user(tool, _cluster):
     assert "by ada" in text and "(user root)" in text, text
 
 
+def status_warns_of_shared_instance_names(tool, _cluster):
+    publish(tool, "shared", 1)
+    report(tool, "shared", "alone", 1, shared_name=True)  # the other process has exited
+    report(tool, "shared", "web", 1)
+    tool.run("put", "config.seen/shared@web/2", '{"version": 1, "state": "applied"}')  # as after a restart
+    assert "Warning" not in tool.run("config", "status", "shared")
+    report(tool, "shared", "web", 1, shared_name=True)
+    assert "rollouts count them as one: web;" in tool.run("config", "status", "shared")
+    assert status_of(tool, "shared")["shared_names"] == ["web"]
+
+
 def main():
     signal.signal(signal.SIGALRM, lambda *_: sys.exit("a command hangs"))
     with tempfile.TemporaryDirectory() as folder, Cluster(Binary.of(SERVER)) as cluster:
@@ -175,6 +186,6 @@ def main():
         for test in (no_option_is_ignored, a_change_that_no_instance_can_try_is_not_staged,
                      a_stopped_rollout_says_why_and_can_be_resumed, a_stage_says_when_readers_of_layers_exceed_its_share,
                      a_rollout_in_a_namespace_outlives_its_publisher, status_shows_layers,
-                     history_and_reports_cause_no_reads_of_documents, status_shows_the_user):
+                     history_and_reports_cause_no_reads_of_documents, status_shows_the_user, status_warns_of_shared_instance_names):
             test(tool, cluster)
             print(test.__name__, flush=True)
