@@ -25,7 +25,10 @@ class Counter : public conclave::raft::StateMachine {
     return std::to_string(value_);
   }
 
-  void Save(std::ostream& out) const override { out << value_; }
+  absl::Status Save(std::ostream& out) const override {
+    out << value_;
+    return absl::OkStatus();
+  }
 
   absl::Status Restore(std::istream& in) override {
     return in >> value_ ? absl::OkStatus() : absl::DataLossError("expected a number");

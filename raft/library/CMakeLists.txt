@@ -4,7 +4,9 @@ target_include_directories(conclave_raft_headers INTERFACE "${PROJECT_SOURCE_DIR
 target_link_libraries(conclave_raft_headers INTERFACE absl::status absl::statusor)
 
 conclave_library(conclave_raft_library
-  SOURCES envelope.cc first_start.cc member.cc member_table.cc node.cc snapshot_file.cc snapshot_store.cc storage.cc user_machine.cc
+  SOURCES
+    envelope.cc first_start.cc logged_members.cc member.cc member_table.cc node.cc snapshot_file.cc snapshot_store.cc storage.cc
+    user_machine.cc
   DEPS conclave_peer conclave_raft_headers conclave_raft_replica)
 
 # What a program links that has this project in its own build. cmake/raft_library.cmake makes the installed form.

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/coding.h"
+#include "raft/core/configuration.h"
 
 namespace conclave::raft::library {
 
@@ -27,6 +28,12 @@ absl::StatusOr<Envelope> DecodeEnvelope(std::string_view bytes) {
     return absl::DataLossError("malformed command");
   }
   return envelope;
+}
+
+absl::StatusOr<Envelope> EnvelopeOf(const Entry& entry) {
+  if (entry.kind != EntryKind::kConfiguration) return DecodeEnvelope(entry.payload.view());
+  const absl::StatusOr<ConfigurationEntry> change = DecodeConfigurationEntry(entry.payload.view());
+  return change.ok() ? DecodeEnvelope(change->context) : change.status();
 }
 
 }  // namespace conclave::raft::library

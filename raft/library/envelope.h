@@ -8,6 +8,7 @@
 #include "absl/status/statusor.h"
 #include "base/bytes.h"
 #include "base/types.h"
+#include "raft/core/entry.h"
 
 namespace conclave::raft::library {
 
@@ -31,5 +32,7 @@ struct Envelope {
 Bytes EncodeEnvelope(const Envelope& envelope);
 // Returns DataLoss if `bytes` are no envelope. The body points into them.
 absl::StatusOr<Envelope> DecodeEnvelope(std::string_view bytes);
+// Returns the envelope of a command or a configuration change. Any other entry gives an error.
+absl::StatusOr<Envelope> EnvelopeOf(const Entry& entry);
 
 }  // namespace conclave::raft::library

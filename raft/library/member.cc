@@ -27,7 +27,6 @@ server::ReplicaOptions ReplicaOptionsOf(const Options& options, uint64_t seed) {
   replica.core.tail_entries_max = std::min(replica.core.tail_entries_max, options.snapshot_every);
   replica.log_keeper = {.entries_max = options.snapshot_every, .bytes_max = 64 << 20};
   replica.log_watchdog.stall_max = {};  // a slow disk must not end the user's process
-  replica.errors.member_not_found = absl::NotFoundError("no such member, or it is the last voter");
   return replica;
 }
 
@@ -56,7 +55,7 @@ absl::Status Member::Start(server::EventLoop* loop, Storage& storage, uint64_t s
   network_ = *std::move(started);
   network_->SetHandler(server::PeerMethod::kMembers,
                        [this](std::string_view, server::PeerCalls::Answer answer) {
-                         answer(machine_->table().Encode());
+                         answer(logged_.Extend(machine_->table()).Encode());
                        });
   const server::Replica::Parts parts{.main = loop,
                                      .background = threads_.background,
@@ -65,6 +64,7 @@ absl::Status Member::Start(server::EventLoop* loop, Storage& storage, uint64_t s
                                      .peers = network_.get(),
                                      .machine = machine_,
                                      .owner = this};
+  logged_.Add(storage.recovered.entries);
   replica_ = std::make_unique<server::Replica>(ReplicaOptionsOf(*options_, seed), parts,
                                                std::move(storage.recovered));
   OnTableChanged();
@@ -90,10 +90,10 @@ void Member::Add(NodeId id, const std::string& address, Reply<Result> reply) {
       return reply(absl::AlreadyExistsError(
           fmt::format("member {} was removed, and its ID cannot be used again", id.value())));
     }
-    for (const auto& member : machine_->table().members) {
-      if (member.first != id && member.second != address) continue;
+    for (const NodeStatus::Member& member : this->status().members) {
+      if (member.id != id.value() && member.address != address) continue;
       return reply(absl::AlreadyExistsError(
-          fmt::format("member {} exists, at {}", member.first.value(), member.second)));
+          fmt::format("member {} exists, at {}", member.id, member.address)));
     }
     Propose({.kind = Envelope::Kind::kAdd, .subject = id, .body = address},
             {.changes = {{MemberChangeKind::kAddLearner, id}}}, std::move(reply));
@@ -101,8 +101,26 @@ void Member::Add(NodeId id, const std::string& address, Reply<Result> reply) {
 }
 
 void Member::Remove(NodeId id, Reply<Result> reply) {
-  Propose({.kind = Envelope::Kind::kRemove, .subject = id},
-          {.changes = {{MemberChangeKind::kRemove, id}}}, std::move(reply));
+  AwaitRead([this, id, reply = std::move(reply)](const absl::Status& status) mutable {
+    if (!status.ok()) return reply(status);
+    if (replica_->core().configuration().IsVoter(id) && !HasQuorumWithout(id)) {
+      return reply(
+          absl::FailedPreconditionError(fmt::format("cannot remove member {}: no majority of the "
+                                                    "other voters is connected; remove the failed "
+                                                    "members first",
+                                                    id.value())));
+    }
+    Propose({.kind = Envelope::Kind::kRemove, .subject = id},
+            {.changes = {{MemberChangeKind::kRemove, id}}}, std::move(reply));
+  });
+}
+
+bool Member::HasQuorumWithout(NodeId id) const {
+  const std::vector<NodeId>& voters = replica_->core().configuration().voters;
+  const size_t connected = std::ranges::count_if(voters, [&](NodeId voter) {
+    return voter != id && (voter == id_ || network_->ConnectedSince(voter).has_value());
+  });
+  return connected > (voters.size() - 1) / 2;
 }
 
 NodeStatus Member::status() const {
@@ -164,7 +182,7 @@ void Member::PromoteLearner() {
   const Core& core = replica_->core();
   for (const PeerStatus& peer : core.Status().peers) {
     if (!peer.learner || !peer.recently_active || peer.match < commit_at_last_tick_) continue;
-    if (!machine_->table().started.contains(peer.id)) continue;
+    if (peer.match == LogIndex(0) || !machine_->table().started.contains(peer.id)) continue;
     // Without the precondition, a promotion that waited for the learner's removal would add it
     // again.
     ProposeOwn(
@@ -175,14 +193,24 @@ void Member::PromoteLearner() {
   }
 }
 
+void Member::OnAppend(const AppendTask& task) {
+  if (logged_.OnAppend(task)) OnTableChanged();
+}
+
+void Member::OnApplied(const Entry& last, size_t bytes) {
+  logged_.OnApplied(last.index);
+  replica_->OnApplied(last, bytes);
+}
+
 void Member::OnRoleChange(const RoleChange& change) {
   if (std::exchange(leader_, change.leader) == change.leader) return;
   Log(leader_ == kNoNode
           ? fmt::format("no leader in term {}", change.term.value())
           : fmt::format("member {} leads term {}", HexId(leader_), change.term.value()));
   if (!options_->on_leader_change) return;
-  threads_.apply->Post(
-      [options = options_, leader = leader_] { options->on_leader_change(leader.value()); });
+  threads_.apply->Post([options = options_, change] {
+    options->on_leader_change(change.leader.value(), change.term.value());
+  });
 }
 
 void Member::OnTableChanged() {
@@ -202,8 +230,9 @@ void Member::OnRemoved() {
 
 Addresses Member::KnownAddresses() const {
   Addresses addresses = AddressesOf(*options_);
-  addresses.insert(machine_->table().members.begin(), machine_->table().members.end());
-  for (const NodeId id : machine_->table().removed) addresses.erase(id);
+  const MemberTable table = logged_.Extend(machine_->table());
+  addresses.insert(table.members.begin(), table.members.end());
+  for (const NodeId id : table.removed) addresses.erase(id);
   return addresses;
 }
 

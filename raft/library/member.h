@@ -13,6 +13,7 @@
 #include "base/net/event_loop.h"
 #include "conclave/raft.h"
 #include "raft/library/envelope.h"
+#include "raft/library/logged_members.h"
 #include "raft/library/reply.h"
 #include "raft/library/storage.h"
 #include "raft/library/user_machine.h"
@@ -42,11 +43,12 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   NodeStatus status() const;
 
  private:
+  void OnAppend(const AppendTask& task) override;
   void OnRoleChange(const RoleChange& change) override;
   void OnSnapshotProgress(std::string_view line) override { Log(line); }
   void OnResult(uint64_t request_id, std::string result) override;
   void OnTableChanged() override;
-  void OnApplied(const Entry& last, size_t bytes) override { replica_->OnApplied(last, bytes); }
+  void OnApplied(const Entry& last, size_t bytes) override;
   void OnSnapshotFailed(const absl::Status& why) override;
 
   void Propose(Envelope envelope, server::Proposer::Command command, Reply<Result> reply);
@@ -55,6 +57,8 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   void Tick();
   void PromoteLearner();
   void OnRemoved();
+  // Returns true if a majority of the voters other than `id` is connected to this member.
+  bool HasQuorumWithout(NodeId id) const;
   Addresses KnownAddresses() const;
   void Log(std::string_view line) const;
 
@@ -62,6 +66,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   const NodeId id_;
   const Threads threads_;
   UserMachine* const machine_;
+  LoggedMembers logged_;
   NodeId leader_;
   bool removed_ = false;
   bool own_command_pending_ = false;

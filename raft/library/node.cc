@@ -2,6 +2,7 @@
 // the Member on the main event loop.
 #include <fmt/format.h>
 
+#include <atomic>
 #include <future>
 #include <mutex>
 #include <random>
@@ -70,9 +71,9 @@ absl::Status CheckSize(std::string_view command) {
 // Runs `work` on `executor`, and blocks until it has run.
 void RunOn(Executor& executor, Task work) {
   std::packaged_task<void()> task(std::move(work));
-  const std::future<void> done = task.get_future();
+  std::future<void> done = task.get_future();
   executor.Post(std::move(task));
-  done.wait();
+  done.get();
 }
 
 }  // namespace
@@ -99,6 +100,7 @@ class Node::Impl {
     loop_->RunTurn(Duration::zero());  // updates Now, so that the election timeout starts here
     std::random_device random;
     status = member_->Start(loop_.get(), *storage_, (uint64_t{random()} << 32) | random());
+    if (status.ok()) status = library::Storage::Confirm(*fs_, options_);
     if (status.ok()) main_thread_ = std::thread([this] { loop_->Run(); });
     return status;
   }
@@ -108,18 +110,26 @@ class Node::Impl {
     std::call_once(stop_once_, [this] { StopThreads(); });
   }
 
-  // Runs `task` on the main event loop. After Stop it is destroyed instead.
-  void Post(Task task) {
-    const std::lock_guard lock(mutex_);
-    if (!stopped_) loop_->Post(std::move(task));
-  }
-
-  // Runs `callback` on the apply thread, or at once if that has stopped.
-  void Deliver(Task callback) {
-    std::unique_lock lock(mutex_);
-    if (apply_ != nullptr) return apply_->Post(std::move(callback));
-    lock.unlock();
-    callback();
+  // Submits a command whose result goes to `done` on the apply thread, unless it returns an error.
+  absl::Status Submit(std::string_view command, std::function<void(Result)> done) {
+    const size_t weight = command.size() + kCallbackBytes;
+    if (pending_bytes_.fetch_add(weight) >= kPendingBytesMax) {
+      pending_bytes_ -= weight;
+      return ErrorValues().too_many_requests;
+    }
+    auto deliver = [this, weight, done = std::move(done)](Result result) mutable {
+      apply_->Post([this, weight, done = std::move(done), result = std::move(result)]() mutable {
+        pending_bytes_ -= weight;
+        if (done) done(std::move(result));
+      });
+    };
+    const bool posted =
+        Post([this, text = std::string(command), deliver = std::move(deliver)]() mutable {
+          member_->Submit(text, Reply<Result>(std::move(deliver)));
+        });
+    if (posted) return absl::OkStatus();
+    pending_bytes_ -= weight;
+    return library::Stopped();
   }
 
   // Calls `request` on the main event loop, and blocks until its reply has been called or
@@ -157,6 +167,17 @@ class Node::Impl {
   library::Member& member() { return *member_; }
 
  private:
+  // Bound the commands whose callbacks have not run yet, which may wait behind a long Save.
+  static constexpr size_t kPendingBytesMax = 256 << 20;
+  static constexpr size_t kCallbackBytes = 4 << 10;
+
+  // Returns true if `task` will run on the main event loop, and false after Stop.
+  bool Post(Task task) {
+    const std::lock_guard lock(mutex_);
+    if (!stopped_) loop_->Post(std::move(task));
+    return !stopped_;
+  }
+
   bool OnApplyThread() {
     const std::lock_guard lock(mutex_);
     return std::this_thread::get_id() == apply_thread_;
@@ -173,7 +194,7 @@ class Node::Impl {
       const std::lock_guard lock(mutex_);
       stopped_ = true;
     }
-    loop_->Stop();
+    loop_->Post([this] { loop_->Stop(); });  // after all that callers wait for
     if (main_thread_.joinable()) main_thread_.join();
     member_ = nullptr;
     names_ = nullptr;
@@ -185,11 +206,8 @@ class Node::Impl {
     storage_ = nullptr;
     fs_ = nullptr;
     loop_ = nullptr;
-    std::unique_lock lock(mutex_);
-    std::unique_ptr<PosixExecutor> apply = std::move(apply_);
-    lock.unlock();
-    apply = nullptr;
-    lock.lock();
+    apply_ = nullptr;
+    const std::lock_guard lock(mutex_);
     apply_thread_ = {};  // a later thread may get the same ID
   }
 
@@ -205,8 +223,9 @@ class Node::Impl {
   std::unique_ptr<library::Member> member_;
   std::thread main_thread_;
   std::once_flag stop_once_;
+  std::atomic<size_t> pending_bytes_ = 0;
 
-  std::mutex mutex_;  // guards the next two, and the reset of apply_
+  std::mutex mutex_;  // guards the next two
   std::thread::id apply_thread_;
   bool stopped_ = false;
 };
@@ -232,18 +251,9 @@ absl::StatusOr<std::string> Node::Submit(std::string_view command) {
       [&](Reply<Result> reply) { impl_->member().Submit(command, std::move(reply)); });
 }
 
-void Node::Submit(std::string_view command, std::function<void(Result)> done) {
-  Impl* const impl = impl_.get();
-  Reply<Result> reply([impl, done = std::move(done)](Result result) mutable {
-    if (!done) return;
-    impl->Deliver([done = std::move(done), result = std::move(result)]() mutable {
-      done(std::move(result));
-    });
-  });
-  if (absl::Status status = CheckSize(command); !status.ok()) return reply(status);
-  impl->Post([impl, text = std::string(command), reply = std::move(reply)]() mutable {
-    impl->member().Submit(text, std::move(reply));
-  });
+absl::Status Node::Submit(std::string_view command, std::function<void(Result)> done) {
+  if (absl::Status status = CheckSize(command); !status.ok()) return status;
+  return impl_->Submit(command, std::move(done));
 }
 
 absl::Status Node::Read(const std::function<void()>& query) {

@@ -30,7 +30,10 @@ struct Journal : StateMachine {
     text += command;
     return std::to_string(text.size());
   }
-  void Save(std::ostream& out) const override { out << text; }
+  absl::Status Save(std::ostream& out) const override {
+    out << text;
+    return absl::OkStatus();
+  }
   absl::Status Restore(std::istream& in) override {
     text.assign(std::istreambuf_iterator<char>(in), {});
     return absl::OkStatus();
@@ -61,8 +64,11 @@ std::string FreeAddress() {
 
 template <typename Condition>
 bool Eventually(Condition condition) {
-  for (int i = 0; i < 6000 && !condition(); ++i) std::this_thread::sleep_for(10ms);
-  return condition();
+  for (int i = 0; i < 6000; ++i) {
+    if (condition()) return true;
+    std::this_thread::sleep_for(10ms);
+  }
+  return false;
 }
 
 class RaftNodeTest : public ::testing::Test {
@@ -102,6 +108,12 @@ class RaftNodeTest : public ::testing::Test {
   }
 
   Node& node(uint64_t id) { return *running_.at(id)->node; }
+
+  bool IsVoter(uint64_t id) {
+    const std::vector<NodeStatus::Member> members = node(id).status().members;
+    return std::ranges::any_of(
+        members, [id](const auto& member) { return member.id == id && member.voter; });
+  }
 
   std::string Read(uint64_t id) {
     std::string text;
@@ -177,13 +189,59 @@ TEST_F(RaftNodeTest, ReplacesAMemberThatLostItsData) {
   ASSERT_EQ(node(2).AddMember(4, addresses_[3]), absl::OkStatus());
   fourth.join = true;
   ASSERT_EQ(Start(fourth), absl::OkStatus());
-  ASSERT_TRUE(Eventually([&] {
-    const std::vector<NodeStatus::Member> members = node(4).status().members;
-    return members.size() == 3 && members.back().id == 4 && members.back().voter;
-  }));
+  ASSERT_TRUE(Eventually([&] { return IsVoter(4); }));
+  EXPECT_EQ(node(4).status().members.size(), 3u);
   running_.erase(1);
   Append(4, 1);
   EXPECT_TRUE(Read(2) == Read(4));
+}
+
+// No snapshot is taken, so after a restart only the log has the members and their starts.
+TEST_F(RaftNodeTest, RestartedMembersKnowTheMembersInTheirLog) {
+  const auto options_of = [this](uint64_t id) {
+    Options options = OptionsOf(id);
+    options.members = {{1, addresses_[1]}, {id, addresses_[id]}};
+    options.join = id != 1;
+    options.snapshot_every = 10'000;
+    return options;
+  };
+  addresses_ = {{1, FreeAddress()}, {2, FreeAddress()}, {3, FreeAddress()}};
+  ASSERT_EQ(Start(options_of(1)), absl::OkStatus());
+  for (const uint64_t id : {2, 3}) {
+    ASSERT_EQ(node(1).AddMember(id, addresses_[id]), absl::OkStatus());
+    ASSERT_EQ(Start(options_of(id)), absl::OkStatus());
+    ASSERT_TRUE(Eventually([&] { return IsVoter(id); }));
+  }
+  Append(3, 1);
+  ASSERT_EQ(Read(2), "x");
+  running_.clear();
+  ASSERT_EQ(Start(options_of(2)), absl::OkStatus());
+  std::filesystem::remove_all(OptionsOf(1).directory);
+  EXPECT_THAT(Start(OptionsOf(1)).ToString(), HasSubstr("has run before"));
+  ASSERT_EQ(Start(options_of(3)), absl::OkStatus());
+  EXPECT_EQ(Read(3), "x");
+  EXPECT_THAT(node(2).RemoveMember(3).ToString(), HasSubstr("no majority"));
+}
+
+TEST_F(RaftNodeTest, FailedFirstStartLeavesNoCluster) {
+  StartCluster(1);
+  Options options = OptionsOf(2);
+  options.members = {{2, addresses_[1]}, {3, FreeAddress()}};
+  EXPECT_TRUE(absl::IsUnavailable(Start(options))) << "the address is in use";
+  options.members = {{2, FreeAddress()}};
+  ASSERT_EQ(Start(options), absl::OkStatus());
+  Append(2, 1);
+}
+
+TEST_F(RaftNodeTest, RejectsCommandsWhileTooManyCallbacksArePending) {
+  StartCluster(1);
+  int accepted = 0;
+  const auto flood = [&] {
+    while (accepted < 100'000 && node(1).Submit("", nullptr).ok()) ++accepted;
+  };
+  ASSERT_EQ(node(1).ReadStale(flood), absl::OkStatus());
+  EXPECT_EQ(accepted, 65'536);
+  EXPECT_TRUE(Eventually([&] { return node(1).Submit("", nullptr).ok(); }));
 }
 
 TEST_F(RaftNodeTest, RemovedLeaderStepsDownAndRejectsRequests) {
@@ -194,7 +252,7 @@ TEST_F(RaftNodeTest, RemovedLeaderStepsDownAndRejectsRequests) {
     return leader == 3 || (leader != 0 && node(leader).TransferLeadership(3).ok());
   }));
   EXPECT_TRUE(absl::IsInvalidArgument(node(3).RemoveMember(3)));
-  ASSERT_EQ(node(1).RemoveMember(3), absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] { return node(1).RemoveMember(3).ok(); })) << "needs member 2";
   Append(2, 1);
   ASSERT_TRUE(Eventually([&] { return node(3).status().removed; }));
   EXPECT_TRUE(absl::IsFailedPrecondition(node(3).Submit("x").status()));
@@ -223,8 +281,11 @@ TEST_F(RaftNodeTest, StopCompletesEveryRequestOnce) {
     std::atomic<int> completed = 0;
     const auto submit = [&] {
       for (bool ok = true; ok; ok = node(1).Submit("x").ok() && node(1).Read([] {}).ok()) {
-        ++submitted;
-        node(1).Submit("x", [&](const absl::StatusOr<std::string>&) { ++completed; });
+        const auto done = [&](const absl::StatusOr<std::string>&) {
+          node(1).status();  // must not block Stop
+          ++completed;
+        };
+        if (node(1).Submit("x", done).ok()) ++submitted;
       }
     };
     std::vector<std::jthread> threads(4);
@@ -240,8 +301,7 @@ TEST_F(RaftNodeTest, StopCompletesEveryRequestOnce) {
 
 TEST_F(RaftNodeTest, RejectsDirectoriesThatItCannotUse) {
   StartCluster(1);
-  Append(1, 60);
-  ASSERT_TRUE(Eventually([&] { return node(1).status().snapshot_index > 0; }));
+  Append(1, 5);
   const Options options = OptionsOf(1);
   EXPECT_TRUE(absl::IsFailedPrecondition(Start(options))) << "in use";
   running_.clear();
@@ -255,7 +315,7 @@ TEST_F(RaftNodeTest, RejectsDirectoriesThatItCannotUse) {
     std::filesystem::rename(directory_ + name, options.directory + name);
   }
   ASSERT_EQ(Start(options), absl::OkStatus());
-  EXPECT_EQ(Read(1).size(), 60u);
+  EXPECT_EQ(Read(1).size(), 5u);
 }
 
 TEST_F(RaftNodeTest, RejectsInvalidOptions) {

@@ -125,8 +125,9 @@ absl::Status SnapshotFile::Write(FileSystem& fs, const std::string& path,
   std::ostream out(&writer);
   out.imbue(std::locale::classic());  // members may have different locales
   out << EncodeHeader(header);
-  if (machine != nullptr) machine->Save(out);
+  absl::Status saved = machine != nullptr ? machine->Save(out) : absl::OkStatus();
   if (absl::Status status = writer.Finish(); !status.ok()) return status;
+  if (!saved.ok()) return saved;
   return out ? absl::OkStatus() : absl::AbortedError("Save left its stream in a failed state");
 }
 

@@ -18,6 +18,7 @@ class SnapshotStore {
  public:
   SnapshotStore(FileSystem* fs, const std::string& directory);
 
+  bool Exists() const { return fs_->Exists(current_path_); }
   // Opens the current snapshot, and removes unfinished ones. Returns NotFound if there is none.
   absl::StatusOr<SnapshotFile::Shared> Open();
 

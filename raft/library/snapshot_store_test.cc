@@ -13,9 +13,9 @@ namespace {
 
 struct Text : StateMachine {
   std::string Apply(uint64_t, std::string_view) override { return {}; }
-  void Save(std::ostream& out) const override {
+  absl::Status Save(std::ostream& out) const override {
     out << text;
-    if (fails) out.setstate(std::ios::failbit);
+    return fails ? absl::InternalError("cannot save") : absl::OkStatus();
   }
   absl::Status Restore(std::istream& in) override {
     text.assign(std::istreambuf_iterator<char>(in), {});

@@ -19,14 +19,19 @@ absl::Status Lost(std::string_view what) {
   return absl::DataLossError(fmt::format("{}; {}", what, kRemedy));
 }
 
-// The WAL comes last, so a directory with a WAL is complete.
-absl::Status CreateData(FileSystem& fs, SnapshotStore& snapshots, WalOptions wal,
+// Returns the path of a file that exists while the directory's data is being created.
+std::string MarkerOf(const Options& options) { return options.directory + "/creating"; }
+
+absl::Status CreateData(FileSystem& fs, const Options& options, WalOptions wal,
                         const Addresses& founders) {
   Configuration configuration;
   for (const auto& [id, address] : founders) configuration.voters.push_back(id);
   const SnapshotHeader header{{LogIndex(0), Term(0), EncodeConfiguration(configuration)},
                               MemberTable::Of(founders)};
-  absl::Status status = snapshots.Save(header, nullptr);
+  SnapshotStore snapshots(&fs, options.directory);
+  absl::Status status = ReplaceFile(fs, MarkerOf(options), "");
+  if (status.ok()) status = fs.RemoveTree(wal.directory);
+  if (status.ok()) status = snapshots.Save(header, nullptr);
   if (status.ok()) status = snapshots.Commit().status();
   wal.cluster_id = header.table.ClusterId();
   return status.ok() ? Wal::Create(fs, wal, configuration) : status;
@@ -43,15 +48,13 @@ absl::Status Storage::Open(FileSystem& fs, const Options& options, Executor* mai
   snapshots = std::make_unique<SnapshotStore>(&fs, options.directory);
   WalOptions wal_options{.directory = options.directory + "/wal", .member = NodeId(options.id)};
 
-  if (!Wal::Exists(fs, wal_options)) {
-    const auto left = SnapshotStore(&fs, options.directory).Open();
-    if (left.ok() && (*left)->index() != LogIndex(0))
-      return Lost(wal_options.directory + " is missing");
+  if (fs.Exists(MarkerOf(options)) || (!snapshots->Exists() && !Wal::Exists(fs, wal_options))) {
     const absl::StatusOr<Addresses> found = founders();
     if (!found.ok()) return found.status();
-    if (absl::Status status = CreateData(fs, *snapshots, wal_options, *found); !status.ok())
+    if (absl::Status status = CreateData(fs, options, wal_options, *found); !status.ok())
       return status;
   }
+  if (!Wal::Exists(fs, wal_options)) return Lost(wal_options.directory + " is missing");
 
   absl::StatusOr<SnapshotFile::Shared> current = snapshots->Open();
   if (absl::IsNotFound(current.status()) || absl::IsDataLoss(current.status())) {
@@ -78,6 +81,12 @@ absl::Status Storage::Open(FileSystem& fs, const Options& options, Executor* mai
   if (result->state_lost) return Lost("the snapshot is older than the first entry of the WAL");
   recovered = std::move(result->core);
   return absl::OkStatus();
+}
+
+absl::Status Storage::Confirm(FileSystem& fs, const Options& options) {
+  if (!fs.Exists(MarkerOf(options))) return absl::OkStatus();
+  const absl::Status removed = fs.Remove(MarkerOf(options));
+  return removed.ok() ? fs.SyncDirectory(options.directory) : removed;
 }
 
 }  // namespace conclave::raft::library

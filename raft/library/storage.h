@@ -20,6 +20,9 @@ struct Storage {
   // Opens the directory. If it has no data, creates that of the cluster which `founders` returns.
   // The WAL's callbacks run on `main`. Blocks, and returns the errors of Node::Start.
   absl::Status Open(FileSystem& fs, const Options& options, Executor* main, Founders founders);
+  // Makes the data that Open has created permanent. Until then the next Open creates it again, so a
+  // start that fails does not fix the cluster's founders. The member must not vote before.
+  static absl::Status Confirm(FileSystem& fs, const Options& options);
 
   std::unique_ptr<DirectoryLock> lock;
   std::unique_ptr<SnapshotStore> snapshots;

@@ -10,10 +10,11 @@
 //
 // Threads: any thread may call any function of Node. All of your code that a node calls runs on its
 // apply thread, one call at a time, so a state machine needs no lock. That code must not throw.
-// While it runs, this member applies nothing else, but keeps voting and replicating.
+// While it runs, this member keeps voting and replicating, but its commands, queries and callbacks
+// wait, even beyond their time limit. Callbacks may run before Node::Start has returned.
 //
-// A node exits the process with status 1 and a message on standard error if it cannot write its
-// log or install a snapshot, because it could then break what it has promised to other members.
+// A node exits the process with status 1 and a message on standard error if it cannot continue
+// safely, such as when it cannot write its log, install a snapshot or read a committed entry.
 #pragma once
 
 #include <chrono>
@@ -47,8 +48,9 @@ class StateMachine {
   virtual std::string Apply(uint64_t index, std::string_view command) = 0;
 
   // Writes the whole state. The node adds a checksum, stores the snapshot and sends it to members
-  // that are too far behind. If `out` is in a failed state afterwards, the node keeps its log.
-  virtual void Save(std::ostream& out) const = 0;
+  // that are too far behind. After an error, or if `out` has failed, the node keeps its log.
+  // Neither this stream nor that of Restore can seek.
+  virtual absl::Status Save(std::ostream& out) const = 0;
 
   // Replaces the whole state with one that Save wrote, on this member or another. An error fails
   // Node::Start, and exits the process later on.
@@ -78,9 +80,9 @@ struct Options {
   // them.
   uint64_t snapshot_every = 10'000;
 
-  // Receives the new leader's ID, or 0 while there is none. A former leader learns of its successor
-  // late, so do not use this for mutual exclusion.
-  std::function<void(uint64_t leader)> on_leader_change = nullptr;
+  // Receives the new leader's ID, or 0 while there is none, and the term. A former leader learns of
+  // its successor late, so do not use this for mutual exclusion.
+  std::function<void(uint64_t leader, uint64_t term)> on_leader_change = nullptr;
   // Receives lines about connections, elections and snapshots. They show IDs in hexadecimal.
   std::function<void(std::string_view line)> log = nullptr;
 };
@@ -105,7 +107,7 @@ struct NodeStatus {
 
 // One member of a cluster. Requests work on any member, because followers forward them, and wait
 // for a leader. They can fail with these errors:
-//   Unavailable         no leader accepted the request in time; it had no effect
+//   Unavailable         no leader accepted the command in time; it had no effect
 //   ResourceExhausted   too many requests are pending; it had no effect
 //   FailedPrecondition  this member was removed, or the apply thread made a call that blocks
 //   DeadlineExceeded    no result arrived in time; it may still take effect
@@ -132,9 +134,11 @@ class Node {
   // the result of Apply. One call applies a command at most once, even across leader changes.
   // Returns InvalidArgument for a command of more than kCommandBytesMax bytes.
   absl::StatusOr<std::string> Submit(std::string_view command);
-  // Like Submit, but returns at once. Calls `done` once: on the apply thread, or on the caller's if
-  // the node has stopped. Commands that are pending together may be applied in any order.
-  void Submit(std::string_view command, std::function<void(absl::StatusOr<std::string>)> done);
+  // Like Submit, but does not block. If it returns OK, it calls `done` once, on the apply thread.
+  // Otherwise the command had no effect. At most 65,536 commands or 256 MiB may be pending, and
+  // those may be applied in any order.
+  absl::Status Submit(std::string_view command,
+                      std::function<void(absl::StatusOr<std::string>)> done);
 
   // Runs `query` on the apply thread once the state contains every command that was acknowledged
   // before this call, on any member. Blocks until it has run. After an error it does not run.
@@ -145,10 +149,12 @@ class Node {
   // Adds a member, which you then start with Options::join. It becomes a voter when it has caught
   // up. Returns AlreadyExists if the ID is or was in use, or another member has the address.
   absl::Status AddMember(uint64_t id, const std::string& address);
-  // Removes another member for good. Returns NotFound if there is no such member, and
-  // InvalidArgument for this member's own ID.
+  // Removes another member for good. Returns NotFound if there is no such member, InvalidArgument
+  // for this member's own ID, and FailedPrecondition if the remaining members would have no
+  // majority.
   absl::Status RemoveMember(uint64_t id);
-  // Makes the voter `id` the leader. Returns FailedPrecondition unless this member leads.
+  // Makes the voter `id` the leader. Returns FailedPrecondition if it is no voter, or if this
+  // member does not lead.
   absl::Status TransferLeadership(uint64_t id);
 
   // Returns this member's view, which is empty after Stop. The apply thread may call it too.
