@@ -205,7 +205,7 @@ constexpr FlowControlOptions kLimitsBelowOneValue = {.window_bytes = 1, .followe
 TEST_F(FlowControlTest, AMemberWithALongBacklogClaimsNoPriority) {
   Start();
   Backlog backlog = OneValue();
-  const FlowControl flow(kLimitsBelowOneValue, &node(follower_).core(), &backlog, nullptr,
+  const FlowControl flow(kLimitsBelowOneValue, &node(follower_).core(), &backlog, nullptr, nullptr,
                          [] { return false; });
   const auto claimed = [&] {
     raft::HeartbeatResponse response;
@@ -226,7 +226,7 @@ TEST_F(FlowControlTest, ASlowFollowerAnswersARepeatedProbeWithoutTakingItsEntrie
   Puts(leader_, 1);
   cluster_->Run(Milliseconds(500));
   const Backlog backlog = OneValue();
-  FlowControl flow(kLimitsBelowOneValue, &node(follower_).core(), &backlog, nullptr,
+  FlowControl flow(kLimitsBelowOneValue, &node(follower_).core(), &backlog, nullptr, nullptr,
                    [] { return false; });
   const auto append_after = [&](uint64_t index) {
     raft::AppendRequest request;
