@@ -126,7 +126,13 @@ void KeyRestorer::Commit(const std::vector<Write>& writes) {
     return;
   }
   const bool too_large = IsTooLarge(written.status());
-  if (!written.ok() && !too_large && !core::Says(written.status(), "lease not found")) {
+  const bool denied = absl::IsPermissionDenied(written.status());
+  if (denied && writes.size() == 1) {
+    throw Failure(kError, fmt::format("cannot restore {}: {}; {} keys before it were restored",
+                                      NameOf(writes[0].key), Tool::TextOf(written.status()),
+                                      counts_.restored));
+  }
+  if (!written.ok() && !too_large && !denied && !core::Says(written.status(), "lease not found")) {
     // The write may have been applied, so a retry could not report what this command changed.
     throw Failure(kError, fmt::format("cannot restore the remaining keys: {}; {} keys were "
                                       "restored, and repeating the command continues after them",
@@ -148,8 +154,11 @@ void KeyRestorer::Commit(const std::vector<Write>& writes) {
 
 void KeyRestorer::PrintKey(std::string_view action, std::string_view key,
                            std::string_view reason) const {
-  key.remove_prefix(NamespaceOf(cluster_).prefix().size());
-  Print(fmt::format("{} {}{}{}\n", action, Quoted(key), reason.empty() ? "" : ": ", reason));
+  Print(fmt::format("{} {}{}{}\n", action, NameOf(key), reason.empty() ? "" : ": ", reason));
+}
+
+std::string KeyRestorer::NameOf(std::string_view key) const {
+  return Quoted(key.substr(NamespaceOf(cluster_).prefix().size()));
 }
 
 }  // namespace conclave::ctl

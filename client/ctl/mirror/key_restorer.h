@@ -46,6 +46,8 @@ class KeyRestorer : private BatchedWriter {
   // Returns false if a key exists that must not be overwritten. Nothing is written then.
   absl::StatusOr<bool> Send(const std::vector<Write>& writes) const;
   void PrintKey(std::string_view action, std::string_view key, std::string_view reason = "") const;
+  // Returns the key as the user knows it: quoted, and without the namespace.
+  std::string NameOf(std::string_view key) const;
 
   const Client cluster_;
   const Client source_;

@@ -88,6 +88,15 @@ class UndeleteTest(unittest.TestCase):
         self.store.call("KV.Compact", revision=deletion)
         self.assertRegex(self.undelete("a", "--rev", revision, status=1), "compacted.*--from")
 
+    def test_names_the_key_that_the_user_may_not_write(self) -> None:
+        revision = self.put({b"a": b"1", b"b": b"2", b"c": b"3"})
+        self.delete_all()
+        for command in ("user add root:secret", "user grant-role root root", "user add app:secret", "role add app", "user grant-role app app",
+                        "role grant-permission app read a z", "role grant-permission app write a", "auth enable"):
+            run_ctl("--endpoints", self.endpoint, *command.split())
+        said = self.undelete("a", "z", "--rev", revision, "--user", "app:secret", status=1)
+        self.assertRegex(said, 'cannot restore "b": .*permission denied.*; 1 keys before it were restored')
+
     def test_copies_a_namespace_from_another_member(self) -> None:
         source = self.enterContext(Cluster(Binary.of(SERVER), 1)).endpoints[0]
         for key in ("team/a", "team/b", "z"):
