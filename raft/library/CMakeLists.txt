@@ -19,7 +19,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()
 endif()
 
-conclave_test(raft_library_test SOURCES node_test.cc snapshot_store_test.cc DEPS conclave_raft_library ASAN)
+conclave_test(raft_library_test SOURCES node_test.cc snapshot_store_test.cc user_machine_test.cc DEPS conclave_raft_library ASAN)
 
 add_executable(counter ../example/counter.cc)
 target_link_libraries(counter PRIVATE conclave::raft)

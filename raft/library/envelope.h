@@ -16,7 +16,7 @@ struct Envelope {
   // The numbers are stored. Never change or reuse one.
   enum class Kind : uint8_t {
     kUser = 1,     // the body is the user's command
-    kStarted = 2,  // the proposer has started with its data
+    kStarted = 2,  // the proposer has started, and the body is its data ID (8 bytes)
     kAdd = 3,      // the subject is a new member, and the body its address
     kPromote = 4,
     kRemove = 5,

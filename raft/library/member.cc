@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/coding.h"
 #include "base/text.h"
 #include "raft/library/first_start.h"
 
@@ -25,7 +26,8 @@ server::ReplicaOptions ReplicaOptionsOf(const Options& options, uint64_t seed) {
   replica.core.election_timeout = options.election_timeout;
   replica.core.heartbeat_interval = replica.core.election_timeout / 10;
   replica.core.tail_entries_max = std::min(replica.core.tail_entries_max, options.snapshot_every);
-  replica.log_keeper = {.entries_max = options.snapshot_every, .bytes_max = 64 << 20};
+  replica.log_keeper = {.entries_max = options.snapshot_every,
+                        .bytes_max = options.snapshot_every_bytes};
   replica.log_watchdog.stall_max = {};  // a slow disk must not end the user's process
   return replica;
 }
@@ -50,6 +52,11 @@ absl::Status Member::Start(server::EventLoop* loop, Storage& storage, uint64_t s
   network.log = [this](std::string_view line) { Log(line); };
   network.is_removed = [this](NodeId id) { return machine_->table().removed.contains(id); };
   network.removed = [this] { OnRemoved(); };
+  PutFixed64(data_id_, storage.data_id);
+  network.instance = storage.data_id;
+  network.check_caller = [this](const server::Hello& hello, auto done) {
+    done(ReasonToReject(hello));
+  };
   auto started = server::PeerNetwork::Start(loop, threads_.names, std::move(network));
   if (!started.ok()) return started.status();
   network_ = *std::move(started);
@@ -128,7 +135,7 @@ NodeStatus Member::status() const {
   NodeStatus status{.leader = leader_.value(),
                     .term = core.term().value(),
                     .commit_index = core.commit().value(),
-                    .applied_index = core.applied().value(),
+                    .applied_index = machine_->applied_index(),
                     .snapshot_index = machine_->SnapshotPosition().index.value(),
                     .snapshots_installed = replica_->stats().snapshots_fetched.installed,
                     .removed = removed_,
@@ -172,7 +179,7 @@ void Member::Tick() {
   tick_timer_ = threads_.main->RunAt(threads_.main->Now() + kTickInterval, [this] { Tick(); });
   const MemberTable& table = machine_->table();
   if (table.members.contains(id_) && !table.started.contains(id_)) {
-    ProposeOwn({.kind = Envelope::Kind::kStarted}, {});
+    ProposeOwn({.kind = Envelope::Kind::kStarted, .body = data_id_}, {});
   }
   if (leader_ == id_) PromoteLearner();
   commit_at_last_tick_ = replica_->core().commit();
@@ -226,6 +233,15 @@ void Member::OnSnapshotFailed(const absl::Status& why) {
 
 void Member::OnRemoved() {
   if (!std::exchange(removed_, true)) Log(MessageOf(Removed()));
+}
+
+// A member that started with an empty directory while the others were down is caught only here.
+std::string Member::ReasonToReject(const server::Hello& hello) const {
+  const MemberTable table = logged_.Extend(machine_->table());
+  const auto known = table.started.find(hello.from);
+  if (known == table.started.end() || known->second == server::InstanceOf(hello)) return {};
+  return fmt::format("member {} has lost its data; remove it, and add a member with a new ID",
+                     HexId(hello.from));
 }
 
 Addresses Member::KnownAddresses() const {

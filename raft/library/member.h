@@ -57,6 +57,8 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   void Tick();
   void PromoteLearner();
   void OnRemoved();
+  // Returns why the sender of `hello` may not connect, or an empty string.
+  std::string ReasonToReject(const server::Hello& hello) const;
   // Returns true if a majority of the voters other than `id` is connected to this member.
   bool HasQuorumWithout(NodeId id) const;
   Addresses KnownAddresses() const;
@@ -66,6 +68,7 @@ class Member : private server::ReplicaOwner, private UserMachine::Observer {
   const NodeId id_;
   const Threads threads_;
   UserMachine* const machine_;
+  std::string data_id_;  // encoded
   LoggedMembers logged_;
   NodeId leader_;
   bool removed_ = false;

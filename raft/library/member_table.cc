@@ -16,11 +16,6 @@ void PutAddresses(std::string& out, const Addresses& addresses) {
   }
 }
 
-void PutIds(std::string& out, const std::set<NodeId>& ids) {
-  PutVarint(out, ids.size());
-  for (const NodeId id : ids) PutVarint(out, id.value());
-}
-
 Addresses ReadAddresses(ByteReader& reader) {
   Addresses addresses;
   for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
@@ -30,28 +25,32 @@ Addresses ReadAddresses(ByteReader& reader) {
   return addresses;
 }
 
-std::set<NodeId> ReadIds(ByteReader& reader) {
-  std::set<NodeId> ids;
-  for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    ids.emplace(reader.Varint());
-  }
-  return ids;
-}
-
 }  // namespace
 
 std::string MemberTable::Encode() const {
   std::string out;
   PutAddresses(out, founders);
   PutAddresses(out, members);
-  PutIds(out, started);
-  PutIds(out, removed);
+  PutVarint(out, started.size());
+  for (const auto& [id, data_id] : started) {
+    PutVarint(out, id.value());
+    PutFixed64(out, data_id);
+  }
+  PutVarint(out, removed.size());
+  for (const NodeId id : removed) PutVarint(out, id.value());
   return out;
 }
 
 absl::StatusOr<MemberTable> MemberTable::Decode(std::string_view bytes) {
   ByteReader reader(bytes);
-  MemberTable table{ReadAddresses(reader), ReadAddresses(reader), ReadIds(reader), ReadIds(reader)};
+  MemberTable table{ReadAddresses(reader), ReadAddresses(reader), {}, {}};
+  for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
+    const NodeId id(reader.Varint());
+    table.started[id] = reader.Fixed64();
+  }
+  for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
+    table.removed.emplace(reader.Varint());
+  }
   if (!reader.finished() || table.founders.empty()) {
     return absl::DataLossError("malformed member table");
   }
@@ -62,7 +61,7 @@ void MemberTable::Apply(const Envelope& command) {
   if (command.kind == Envelope::Kind::kAdd) {
     members[command.subject] = command.body;
   } else if (command.kind == Envelope::Kind::kStarted && members.contains(command.proposer)) {
-    started.insert(command.proposer);
+    started.try_emplace(command.proposer, ByteReader(command.body).Fixed64());
   } else if (command.kind == Envelope::Kind::kRemove) {
     members.erase(command.subject);
     started.erase(command.subject);

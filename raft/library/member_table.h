@@ -32,8 +32,9 @@ struct MemberTable {
 
   Addresses founders;
   Addresses members;
-  // Members that may have voted or acknowledged entries, and so must not return without their data.
-  std::set<NodeId> started;
+  // The data ID of each member that may have voted or acknowledged entries. It must not return with
+  // other data.
+  std::map<NodeId, uint64_t> started;
   std::set<NodeId> removed;
 };
 

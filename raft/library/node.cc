@@ -55,7 +55,8 @@ absl::Status CheckOptions(const Options& options) {
        "Options::election_timeout must be between 50 ms and one hour"},
       {options.request_timeout > milliseconds(0) && options.request_timeout <= hours(24),
        "Options::request_timeout must be between 1 ms and one day"},
-      {options.snapshot_every > 0, "Options::snapshot_every must not be 0"}};
+      {options.snapshot_every > 0 && options.snapshot_every_bytes > 0,
+       "Options::snapshot_every and snapshot_every_bytes must not be 0"}};
   for (const auto& [holds, message] : rules) {
     if (!holds) return absl::InvalidArgumentError(message);
   }
@@ -66,6 +67,12 @@ absl::Status CheckSize(std::string_view command) {
   if (command.size() <= Node::kCommandBytesMax) return absl::OkStatus();
   return absl::InvalidArgumentError(fmt::format("the command has {} bytes, and the limit is {}",
                                                 command.size(), Node::kCommandBytesMax));
+}
+
+// Returns a random number other than 0.
+uint64_t RandomId() {
+  std::random_device random;
+  return (uint64_t{random()} << 32) | random() | 1;
 }
 
 // Runs `work` on `executor`, and blocks until it has run.
@@ -85,7 +92,7 @@ class Node::Impl {
 
   absl::Status Start(StateMachine* user) {
     RunOn(*apply_, [this] { apply_thread_ = std::this_thread::get_id(); });
-    absl::Status status = storage_->Open(*fs_, options_, loop_.get(), [this] {
+    absl::Status status = storage_->Open(*fs_, options_, loop_.get(), RandomId(), [this] {
       return library::FindFounders(options_, loop_.get(), names_.get());
     });
     if (status.ok() && storage_->snapshot->index() != LogIndex(0)) {
@@ -98,8 +105,7 @@ class Node::Impl {
                                                       std::move(storage_->snapshot));
     member_ = std::make_unique<library::Member>(&options_, threads, machine_.get());
     loop_->RunTurn(Duration::zero());  // updates Now, so that the election timeout starts here
-    std::random_device random;
-    status = member_->Start(loop_.get(), *storage_, (uint64_t{random()} << 32) | random());
+    status = member_->Start(loop_.get(), *storage_, RandomId());
     if (status.ok()) status = library::Storage::Confirm(*fs_, options_);
     if (status.ok()) main_thread_ = std::thread([this] { loop_->Run(); });
     return status;
@@ -113,7 +119,7 @@ class Node::Impl {
   // Submits a command whose result goes to `done` on the apply thread, unless it returns an error.
   absl::Status Submit(std::string_view command, std::function<void(Result)> done) {
     const size_t weight = command.size() + kCallbackBytes;
-    if (pending_bytes_.fetch_add(weight) >= kPendingBytesMax) {
+    if (pending_bytes_.fetch_add(weight) + weight > kPendingBytesMax) {
       pending_bytes_ -= weight;
       return ErrorValues().too_many_requests;
     }

@@ -223,6 +223,28 @@ TEST_F(RaftNodeTest, RestartedMembersKnowTheMembersInTheirLog) {
   EXPECT_THAT(node(2).RemoveMember(3).ToString(), HasSubstr("no majority"));
 }
 
+TEST_F(RaftNodeTest, EmptiedMemberThatStartsFirstCannotElectAStaleOne) {
+  StartCluster(3);
+  Append(2, 1, "old");
+  ASSERT_EQ(Read(3), "old");
+  running_.erase(3);
+  Append(1, 1, "new");
+  running_.clear();
+  std::filesystem::remove_all(OptionsOf(2).directory);
+  ASSERT_EQ(Start(OptionsOf(2)), absl::OkStatus());
+  const auto rejected = std::make_shared<std::atomic<bool>>(false);
+  Options third = OptionsOf(3);
+  third.log = [rejected](std::string_view line) {
+    if (line.find("member 2 has lost its data") != std::string_view::npos) *rejected = true;
+  };
+  ASSERT_EQ(Start(third), absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] { return rejected->load(); }));
+  EXPECT_EQ(node(3).status().leader, 0u);
+  running_.erase(2);
+  ASSERT_EQ(Start(OptionsOf(1)), absl::OkStatus());
+  EXPECT_EQ(Read(3), "oldnew");
+}
+
 TEST_F(RaftNodeTest, FailedFirstStartLeavesNoCluster) {
   StartCluster(1);
   Options options = OptionsOf(2);
@@ -309,7 +331,7 @@ TEST_F(RaftNodeTest, RejectsDirectoriesThatItCannotUse) {
   other.id = 2;
   other.members = {{2, addresses_[1]}};
   EXPECT_TRUE(absl::IsFailedPrecondition(Start(other)));
-  for (const char* name : {"/wal", "/snapshot"}) {
+  for (const char* name : {"/wal", "/snapshot", "/data-id"}) {
     std::filesystem::rename(options.directory + name, directory_ + name);
     EXPECT_TRUE(absl::IsDataLoss(Start(options))) << name;
     std::filesystem::rename(directory_ + name, options.directory + name);

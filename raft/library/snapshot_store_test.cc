@@ -31,7 +31,7 @@ class SnapshotStoreTest : public ::testing::Test {
   SnapshotStoreTest() {
     EXPECT_TRUE(fs_.CreateDirectory("a").ok());
     EXPECT_TRUE(fs_.CreateDirectory("b").ok());
-    table_.started = {NodeId(1)};
+    table_.started = {{NodeId(1), 77}};
     table_.removed = {NodeId(9)};
   }
 

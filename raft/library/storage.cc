@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <charconv>
 #include <string_view>
 #include <utility>
 
@@ -22,7 +23,19 @@ absl::Status Lost(std::string_view what) {
 // Returns the path of a file that exists while the directory's data is being created.
 std::string MarkerOf(const Options& options) { return options.directory + "/creating"; }
 
-absl::Status CreateData(FileSystem& fs, const Options& options, WalOptions wal,
+std::string DataIdPathOf(const Options& options) { return options.directory + "/data-id"; }
+
+absl::StatusOr<uint64_t> ReadDataId(FileSystem& fs, const Options& options) {
+  const absl::StatusOr<std::string> text = ReadFile(fs, DataIdPathOf(options));
+  if (!text.ok())
+    return absl::IsNotFound(text.status()) ? Lost(MessageOf(text.status())) : text.status();
+  uint64_t id = 0;
+  std::from_chars(text->data(), text->data() + text->size(), id, 16);
+  if (id == 0 || *text != HexId(id)) return Lost(DataIdPathOf(options) + " is corrupt");
+  return id;
+}
+
+absl::Status CreateData(FileSystem& fs, const Options& options, WalOptions wal, uint64_t data_id,
                         const Addresses& founders) {
   Configuration configuration;
   for (const auto& [id, address] : founders) configuration.voters.push_back(id);
@@ -31,6 +44,7 @@ absl::Status CreateData(FileSystem& fs, const Options& options, WalOptions wal,
   SnapshotStore snapshots(&fs, options.directory);
   absl::Status status = ReplaceFile(fs, MarkerOf(options), "");
   if (status.ok()) status = fs.RemoveTree(wal.directory);
+  if (status.ok()) status = ReplaceFile(fs, DataIdPathOf(options), HexId(data_id));
   if (status.ok()) status = snapshots.Save(header, nullptr);
   if (status.ok()) status = snapshots.Commit().status();
   wal.cluster_id = header.table.ClusterId();
@@ -40,7 +54,7 @@ absl::Status CreateData(FileSystem& fs, const Options& options, WalOptions wal,
 }  // namespace
 
 absl::Status Storage::Open(FileSystem& fs, const Options& options, Executor* main,
-                           Founders founders) {
+                           uint64_t new_data_id, Founders founders) {
   if (absl::Status status = fs.CreateDirectory(options.directory); !status.ok()) return status;
   absl::StatusOr<std::unique_ptr<DirectoryLock>> locked = fs.Lock(options.directory);
   if (!locked.ok()) return locked.status();
@@ -51,10 +65,14 @@ absl::Status Storage::Open(FileSystem& fs, const Options& options, Executor* mai
   if (fs.Exists(MarkerOf(options)) || (!snapshots->Exists() && !Wal::Exists(fs, wal_options))) {
     const absl::StatusOr<Addresses> found = founders();
     if (!found.ok()) return found.status();
-    if (absl::Status status = CreateData(fs, options, wal_options, *found); !status.ok())
+    if (absl::Status status = CreateData(fs, options, wal_options, new_data_id, *found);
+        !status.ok())
       return status;
   }
   if (!Wal::Exists(fs, wal_options)) return Lost(wal_options.directory + " is missing");
+  const absl::StatusOr<uint64_t> id = ReadDataId(fs, options);
+  if (!id.ok()) return id.status();
+  data_id = *id;
 
   absl::StatusOr<SnapshotFile::Shared> current = snapshots->Open();
   if (absl::IsNotFound(current.status()) || absl::IsDataLoss(current.status())) {

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
 #include <future>
+#include <iterator>
 
 #include "base/check.h"
 #include "base/text.h"
@@ -11,6 +13,9 @@
 namespace conclave::raft::library {
 
 namespace {
+
+// With a slow Apply, a result must not wait for the rest of a large batch.
+constexpr Duration kReportAfter = Milliseconds(2);
 
 template <typename T>
 T ParsedOrDie(absl::StatusOr<T> parsed, const Entry& entry) {
@@ -29,7 +34,8 @@ UserMachine::UserMachine(NodeId member, const Threads& threads, raft::StateMachi
       store_(store),
       snapshot_(std::move(snapshot)),
       table_(snapshot_->header().table),
-      applied_(snapshot_->header()) {}
+      applied_(snapshot_->header()),
+      applied_index_(snapshot_->index().value()) {}
 
 absl::Status UserMachine::Check(std::string_view command) const {
   return DecodeEnvelope(command).status();
@@ -42,11 +48,18 @@ bool UserMachine::IsControl(std::string_view command) const {
 
 void UserMachine::Apply(std::vector<Entry> entries) {
   threads_.apply->Post([this, entries = std::move(entries)] {
-    Batch batch;
-    for (const Entry& entry : entries) ApplyEntry(entry, batch);
-    batch.last = entries.back();
-    threads_.main->Post(
-        [this, batch = std::move(batch)]() mutable { OnApplied(std::move(batch)); });
+    using Clock = std::chrono::steady_clock;
+    for (auto entry = entries.begin(); entry != entries.end();) {
+      Batch batch;
+      const Clock::time_point report_at = Clock::now() + kReportAfter;
+      do {
+        ApplyEntry(*entry, batch);
+      } while (++entry != entries.end() && Clock::now() < report_at);
+      batch.last = *std::prev(entry);
+      applied_index_ = batch.last.index.value();
+      threads_.main->Post(
+          [this, batch = std::move(batch)]() mutable { OnApplied(std::move(batch)); });
+    }
   });
 }
 
@@ -117,6 +130,7 @@ void UserMachine::Activate(const SnapshotFile::Shared& snapshot) {
     if (const absl::Status status = snapshot->Restore(*user_); !status.ok())
       Fatal(MessageOf(status));
     applied_ = snapshot->header();
+    applied_index_ = snapshot->index().value();
   });
   installed_ = snapshot->index();
   SetSnapshot(snapshot);

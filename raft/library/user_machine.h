@@ -3,6 +3,7 @@
 // outlive the tasks of all three executors.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -50,6 +51,8 @@ class UserMachine : public server::StateMachine {
   void SetObserver(Observer* observer) { observer_ = observer; }
   // Returns the table as of the last applied entry.
   const MemberTable& table() const { return table_; }
+  // Returns the last entry that the user's state contains.
+  uint64_t applied_index() const { return applied_index_; }
 
   absl::Status Check(std::string_view command) const override;
   bool IsControl(std::string_view command) const override;
@@ -83,6 +86,7 @@ class UserMachine : public server::StateMachine {
   MemberTable table_;
   LogIndex installed_;      // of the last snapshot from another member
   SnapshotHeader applied_;  // belongs to the apply executor
+  std::atomic<uint64_t> applied_index_;
 };
 
 }  // namespace conclave::raft::library

@@ -76,9 +76,10 @@ struct Options {
   std::chrono::milliseconds election_timeout{1000};
   // The time limit of each request, and of joining.
   std::chrono::milliseconds request_timeout{7000};
-  // The node saves a snapshot and compacts its log after this many entries, or after 64 MiB of
-  // them.
+  // The node saves a snapshot and compacts its log after this many entries, or after this many
+  // bytes of them. It keeps the log in memory too.
   uint64_t snapshot_every = 10'000;
+  uint64_t snapshot_every_bytes = 64 << 20;
 
   // Receives the new leader's ID, or 0 while there is none, and the term. A former leader learns of
   // its successor late, so do not use this for mutual exclusion.
@@ -134,9 +135,9 @@ class Node {
   // the result of Apply. One call applies a command at most once, even across leader changes.
   // Returns InvalidArgument for a command of more than kCommandBytesMax bytes.
   absl::StatusOr<std::string> Submit(std::string_view command);
-  // Like Submit, but does not block. If it returns OK, it calls `done` once, on the apply thread.
-  // Otherwise the command had no effect. At most 65,536 commands or 256 MiB may be pending, and
-  // those may be applied in any order.
+  // Like Submit, but does not block. If it returns OK, it calls `done` once, on the apply thread,
+  // with the result or one of the errors above. Otherwise the command had no effect. At most 65,536
+  // commands or 256 MiB may be pending, and those may be applied in any order.
   absl::Status Submit(std::string_view command,
                       std::function<void(absl::StatusOr<std::string>)> done);
 
