@@ -103,6 +103,8 @@ class ConfigWorkload : public Workload {
 
   // One program on one machine: a process after the other.
   struct Service {
+    // Stays the same when the final reads restart it. Readers that share a name write warnings.
+    std::string instance;
     MemoryFileSystem disk;
     std::unique_ptr<LibraryProcess> process;
     size_t members = 0;  // the first so many are the endpoints that the process was given
@@ -149,7 +151,7 @@ Co<void> ConfigWorkload::Open(std::shared_ptr<Service> service, Session& session
   service->members = site().size();
   service->process = NewProcess(session, &service->disk);
   Future<internal::ConfigHandle> open = internal::ConfigHandle::Open(
-      service->process->NewClient(), RequestFor(name_, std::to_string(session.client())));
+      service->process->NewClient(), RequestFor(name_, service->instance));
   absl::StatusOr<internal::ConfigHandle> opened = co_await open;
   if (opened.ok()) service->config.emplace(*std::move(opened));
 }
@@ -167,6 +169,7 @@ void ConfigWorkload::Observe(const Service& service, bool at_rest) {
 }
 
 Co<void> ConfigWorkload::Serve(std::shared_ptr<Service> service, Session& session) {
+  service->instance = std::to_string(session.client());
   while (loading()) {
     if (!service->config.has_value()) {
       service->process.reset();

@@ -205,8 +205,9 @@ TEST_F(ReadingTest, NoWarningForADeadProcessALongerNameOrAnotherReaderOfTheClien
     world().network().Cut(world().member(i).end(), process("dead").end());
     world().network().Cut(process("dead").end(), world().member(i).end());
   }
-  const JsonConfig restarted = Open("a");
-  const JsonConfig same_client = Open("a");
+  const conclave::Client one_client = client("a");
+  const JsonConfig restarted(*Await(Opening(one_client, "a")));
+  const JsonConfig same_client(*Await(Opening(one_client, "a")));
   const JsonConfig longer_name = Open("a/1");
   EXPECT_FALSE(RunUntil([&] { return !restarted.state().trouble.empty(); }, Seconds(60)))
       << restarted.state().trouble;
