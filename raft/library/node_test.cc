@@ -88,7 +88,6 @@ class RaftNodeTest : public ::testing::Test {
     return {.id = id,
             .members = addresses_,
             .directory = directory_ + "/" + std::to_string(id),
-            .election_timeout = 300ms,
             .request_timeout = 30s,
             .snapshot_every = 20};
   }
@@ -149,10 +148,25 @@ TEST_F(RaftNodeTest, AppliesConcurrentCommandsOnceAndReadsThemEverywhere) {
   EXPECT_EQ(Read(2), Read(1));
   EXPECT_EQ(Read(3), Read(1));
   EXPECT_EQ(*node(2).Submit(""), "120");
-  EXPECT_EQ(*node(2).Submit(std::string(Node::kCommandBytesMax, 'z')),
-            std::to_string(120 + Node::kCommandBytesMax));
-  EXPECT_TRUE(absl::IsInvalidArgument(
-      node(2).Submit(std::string(Node::kCommandBytesMax + 1, 'z')).status()));
+}
+
+// With a sanitizer, such a command occupies the main event loop for longer than a usual election
+// timeout. So the timeout is long, and the cluster begins with one member, which leads at once.
+TEST_F(RaftNodeTest, ForwardsAndReplicatesTheLargestCommand) {
+  for (const uint64_t id : {1, 2}) {
+    addresses_[id] = FreeAddress();
+    Options options = OptionsOf(id);
+    options.election_timeout = 20s;
+    options.join = id == 2;
+    if (options.join) {
+      ASSERT_EQ(node(1).AddMember(id, addresses_[id]), absl::OkStatus());
+    }
+    ASSERT_EQ(Start(options), absl::OkStatus());
+  }
+  std::string command(Node::kCommandBytesMax, 'z');
+  EXPECT_EQ(node(2).Submit(command).value_or("failed"), std::to_string(command.size()));
+  EXPECT_TRUE(absl::IsInvalidArgument(node(2).Submit(command.append("z")).status()));
+  EXPECT_EQ(node(1).RemoveMember(2), absl::OkStatus());  // so that Stop awaits no successor
 }
 
 TEST_F(RaftNodeTest, CatchesUpFromASnapshotAndRestartsFromIt) {
@@ -177,7 +191,7 @@ TEST_F(RaftNodeTest, ReplacesAMemberThatLostItsData) {
   running_.erase(3);
   std::filesystem::remove_all(OptionsOf(3).directory);
   EXPECT_THAT(Start(OptionsOf(3)).ToString(), HasSubstr("has run before"));
-  ASSERT_EQ(node(1).RemoveMember(3), absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] { return node(1).RemoveMember(3).ok(); })) << "needs member 2";
   EXPECT_TRUE(absl::IsNotFound(node(2).RemoveMember(3)));
   EXPECT_TRUE(absl::IsAlreadyExists(node(2).AddMember(3, addresses_[3])));
   EXPECT_TRUE(absl::IsAlreadyExists(node(2).AddMember(4, addresses_[1])));
