@@ -31,7 +31,7 @@ class ConfigRules {
         last_revision_(log.last_revision()),
         document_("config/" + history.name),
         stage_("config.stage/" + history.name) {
-    for (int64_t revision = 2; revision <= last_revision_; ++revision) {
+    for (int64_t revision = log.first_revision(); revision <= last_revision_; ++revision) {
       for (const KvEvent& event : log.At(revision)) {
         if (event.key != document_ && !event.key.starts_with(document_ + "@")) continue;
         if (changes_.empty() || changes_.back() != revision) changes_.push_back(revision);

@@ -70,7 +70,7 @@ T* Pick(std::vector<T>& items, Random& random, Suits suits) {
 inline EventLog Edited(const EventLog& log, int64_t revision,
                        const std::function<void(std::vector<KvEvent>&)>& edit) {
   EventLog edited;
-  for (int64_t at = 2; at <= log.last_revision(); ++at) {
+  for (int64_t at = log.first_revision(); at <= log.last_revision(); ++at) {
     std::vector<KvEvent> events = log.At(at);
     if (at == revision) edit(events);
     edited.Add(at, std::move(events), log.applied_ns(at));

@@ -22,7 +22,7 @@ std::string TextOf(const OnceWrite& write) {
 class ExactlyOnce {
  public:
   explicit ExactlyOnce(const EventLog& log) {
-    for (int64_t revision = 2; revision <= log.last_revision(); ++revision) {
+    for (int64_t revision = log.first_revision(); revision <= log.last_revision(); ++revision) {
       for (const KvEvent& event : log.At(revision)) {
         if (!event.is_delete) puts_[{event.key, event.value}].push_back(revision);
       }

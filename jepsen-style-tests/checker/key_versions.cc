@@ -8,7 +8,7 @@ namespace conclave::checker {
 using mvccpb::KeyValue;
 
 KeyVersions::KeyVersions(const EventLog& log) {
-  for (int64_t revision = 2; revision <= log.last_revision(); ++revision) {
+  for (int64_t revision = log.first_revision(); revision <= log.last_revision(); ++revision) {
     for (const KvEvent& event : log.At(revision)) {
       Versions& versions = keys_[event.key];
       if (versions.empty() || versions.back().revision != revision) versions.emplace_back();

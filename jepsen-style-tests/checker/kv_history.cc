@@ -99,7 +99,7 @@ int64_t EventLog::applied_ns(int64_t revision) const {
 Report EventLog::Check(uint64_t revisions_min) const {
   ReportDraft report("event-log", "revisions");
   if (!divergence_.empty()) report.Fail("diverged-events", divergence_);
-  for (int64_t revision = before_ + 1; revision <= last_revision(); ++revision) {
+  for (int64_t revision = first_revision(); revision <= last_revision(); ++revision) {
     if (!At(revision).empty()) continue;
     report.Fail("missing-revision", fmt::format("revision {} has no events, the newest is {}",
                                                 revision, last_revision()));

@@ -49,6 +49,8 @@ class EventLog {
   // at which it saw the revision, never an earlier one.
   void Add(int64_t revision, std::vector<KvEvent> events, int64_t applied_ns);
 
+  // Returns the oldest revision that can have events. In a restored cluster it is above 10^15.
+  int64_t first_revision() const { return before_ + 1; }
   // The newest revision added; `before` if there is none.
   int64_t last_revision() const { return before_ + static_cast<int64_t>(revisions_.size()); }
   // Empty if the revision was never added.

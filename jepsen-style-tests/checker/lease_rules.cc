@@ -113,7 +113,7 @@ class LeaseRules {
           life.ends.begin(), life.ends.end(),
           [](const LeaseEnd* a, const LeaseEnd* b) { return a->applied_ns < b->applied_ns; });
     }
-    for (int64_t revision = 2; revision <= log_.last_revision(); ++revision) {
+    for (int64_t revision = log_.first_revision(); revision <= log_.last_revision(); ++revision) {
       for (const KvEvent& event : log_.At(revision)) {
         if (event.lease != 0) lives_[event.lease].last_attach = revision;
       }
@@ -283,7 +283,7 @@ class LeaseRules {
 std::vector<LeaseEnd> LeaseEndsOf(const EventLog& log, const std::set<int64_t>& operations) {
   const KeyVersions versions(log);
   std::vector<LeaseEnd> ends;
-  for (int64_t revision = 2; revision <= log.last_revision(); ++revision) {
+  for (int64_t revision = log.first_revision(); revision <= log.last_revision(); ++revision) {
     if (operations.contains(revision)) continue;
     const int64_t lease = LeaseOfDeletes(log, versions, revision);
     if (lease != 0) ends.push_back({lease, revision, log.applied_ns(revision)});

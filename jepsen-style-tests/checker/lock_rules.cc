@@ -176,7 +176,7 @@ class LockRules {
     for (const FencedUpdate& update : history_.updates) {
       updates[{update.target, update.value}] = &update;
     }
-    for (int64_t revision = 2; revision <= log_.last_revision(); ++revision) {
+    for (int64_t revision = log_.first_revision(); revision <= log_.last_revision(); ++revision) {
       for (const KvEvent& event : log_.At(revision)) {
         if (event.is_delete) continue;
         const auto found = updates.find({event.key, event.value});

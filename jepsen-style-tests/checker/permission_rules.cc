@@ -297,7 +297,7 @@ class PermissionRules {
         if (operation.outcome == Outcome::kInfo) open_.emplace(value, 0);
       }
     }
-    for (int64_t revision = 2; revision <= log_.last_revision(); ++revision) {
+    for (int64_t revision = log_.first_revision(); revision <= log_.last_revision(); ++revision) {
       for (const KvEvent& event : log_.At(revision)) {
         if (event.is_delete) continue;
         if (const auto open = open_.find(event.value); open != open_.end()) open->second = revision;

@@ -228,7 +228,8 @@ class AttemptRules {
     const int64_t synced = canceled ? 0 : synced_revision_.value_or(0);
     const int64_t horizon = std::min(std::max({last, progress_, synced}), log_.last_revision());
     const std::set<Position> delivered(delivered_.begin(), delivered_.end());
-    for (int64_t revision = std::max<int64_t>(first_, 2); revision <= horizon; ++revision) {
+    for (int64_t revision = std::max(first_, log_.first_revision()); revision <= horizon;
+         ++revision) {
       for (const KvEvent& event : log_.At(revision)) {
         if (!InRange(event.key) || Filtered(event.is_delete)) continue;
         if (delivered.contains({event.revision, event.sub})) continue;

@@ -47,7 +47,7 @@ Co<checker::FinalState> ReadFinalState(Session& session, size_t member, bool ser
 std::set<int64_t> SharedRevisions(const World& world, const History& history) {
   std::set<int64_t> shared;
   const checker::EventLog& log = world.events();
-  for (int64_t revision = 2; revision <= log.last_revision(); ++revision) {
+  for (int64_t revision = log.first_revision(); revision <= log.last_revision(); ++revision) {
     const std::vector<checker::KvEvent>& events = log.At(revision);
     const bool all = std::ranges::all_of(events, [&](const checker::KvEvent& event) {
       return std::ranges::any_of(history.shared_keys(), [&](const std::string& prefix) {

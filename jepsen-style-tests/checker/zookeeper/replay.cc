@@ -42,7 +42,8 @@ class Replayer {
 
   Replayed Run() && {
     for (const Connection& connection : history_.connections) Collect(connection);
-    for (zxid_ = 2; zxid_ <= log_.last_revision() && !report_.failed(); ++zxid_) {
+    for (zxid_ = log_.first_revision(); zxid_ <= log_.last_revision() && !report_.failed();
+         ++zxid_) {
       change_ = StoredChangeOf(log_.At(zxid_), history_.root);
       if (const auto acknowledged = acknowledged_.extract(zxid_)) {
         ReplayAcknowledged(acknowledged.mapped());

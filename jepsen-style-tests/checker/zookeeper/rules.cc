@@ -94,7 +94,7 @@ class Rules {
   // Revisions order all writes, so writes are linearizable if that order respects real time.
   void CheckRealTime() {
     std::vector<std::pair<int64_t, int64_t>> newest;  // a time, and the newest revision until then
-    for (int64_t revision = 2; revision <= log_.last_revision(); ++revision) {
+    for (int64_t revision = log_.first_revision(); revision <= log_.last_revision(); ++revision) {
       if (!log_.At(revision).empty()) newest.emplace_back(log_.applied_ns(revision), revision);
     }
     for (const Exchange& exchange : answered_) {
