@@ -88,7 +88,7 @@ class CorruptionTest : public ::testing::Test {
   }
   void ExpectIntactOnDisk() {
     EXPECT_THAT(scrubber().report().unrepaired, IsEmpty());
-    store_.Restart();
+    store_.Crash();  // a repair must be durable
     Scrub();
     EXPECT_EQ(scrubber().report().repaired + scrubber().report().unrepaired.size(), 0u);
   }

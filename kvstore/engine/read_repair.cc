@@ -91,7 +91,7 @@ absl::Status ReadRepair::RereadBlock(File& file, const std::string& path, uint64
   const auto overwrite = [&] {
     // `file` may be shared with other threads, which allows only reads.
     const auto own = fs_->Open(path, OpenMode::kMustExist);
-    return own.ok() && (*own)->WriteAt(offset, bytes).ok();
+    return own.ok() && (*own)->WriteAt(offset, bytes).ok() && (*own)->Sync().ok();
   };
   if (corrected && overwrite()) {
     CountRepair(std::string(MessageOf(status)));

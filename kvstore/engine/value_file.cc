@@ -202,7 +202,9 @@ absl::Status ValueFileReader::Overwrite(FileSystem& fs, ValueId id, std::string_
   const absl::StatusOr<uint32_t> offset = OffsetOf(id);
   if (!offset.ok()) return offset.status();
   const absl::StatusOr<std::unique_ptr<File>> file = fs.Open(path_, OpenMode::kMustExist);
-  return file.ok() ? (*file)->WriteAt(*offset, value) : file.status();
+  if (!file.ok()) return file.status();
+  const absl::Status written = (*file)->WriteAt(*offset, value);
+  return written.ok() ? (*file)->Sync() : written;
 }
 
 absl::StatusOr<uint32_t> ValueFileReader::OffsetOf(ValueId id) const {
