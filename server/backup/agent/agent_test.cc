@@ -395,6 +395,20 @@ TEST_F(AgentTest, PrunesOnlyItsOwnTimelineAndKeepsTheWindow) {
   EXPECT_EQ(Timelines()[0].segments.size(), old_segments);
 }
 
+TEST_F(AgentTest, VerificationAcceptsAConcurrentPruneButNoOtherLoss) {
+  options_.keep_ms = kMinuteMs;
+  Restart();
+  Work(100);
+  Timeline listed = Timelines()[0];
+  Work(100);
+  ASSERT_THAT(VerifyTimeline(store_, listed, workspace_)->problems, Contains(HasSubstr("missing")));
+  EXPECT_THAT(VerifyLiveTimeline(store_, listed, workspace_)->problems, IsEmpty());
+
+  store_.objects.erase(listed.KeyOf(listed.snapshots.front()));
+  EXPECT_THAT(VerifyLiveTimeline(store_, listed, workspace_)->problems,
+              Contains(HasSubstr("missing")));
+}
+
 TEST_F(AgentTest, DoesNotPruneWhileSnapshotsDifferFromTheReplay) {
   options_.keep_ms = 1'000;
   Restart();

@@ -239,11 +239,11 @@ int ListArchive(const Invocation& invocation) {
 int VerifyArchive(const Invocation& invocation) {
   const auto store = invocation.OpenStore(/*create=*/false, invocation.stopping);
   const Workspace workspace = invocation.MakeWorkspace(PrintLine);
-  const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
+  std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
   if (timelines.empty()) throw ctl::Failure(ctl::kError, "the archive contains no backup");
   bool passed = true;
-  for (const Timeline& timeline : timelines) {
-    const Verification result = Require(VerifyTimeline(*store, timeline, workspace));
+  for (Timeline& timeline : timelines) {
+    const Verification result = Require(VerifyLiveTimeline(*store, timeline, workspace));
     for (const std::string& problem : result.problems) fmt::print("{}\n", problem);
     fmt::print("{}: {}: {} snapshots ({} equal to a replay), {} segments, revisions {}\n",
                timeline.name(), result.problems.empty() ? "OK" : "FAILED",

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "server/backup/agent/archive.h"
 #include "server/backup/agent/replay.h"
 #include "server/backup/agent/segment_reader.h"
 
@@ -103,12 +104,35 @@ class Verifier {
   absl::Status error_;
 };
 
+// An agent records how far it prunes before it deletes, unless the archive is full.
+bool WasPruned(const Timeline& before, const Timeline& now) {
+  return now.oldest != before.oldest || (!before.snapshots.empty() && !now.snapshots.empty() &&
+                                         now.snapshots.front() != before.snapshots.front());
+}
+
 }  // namespace
 
 absl::StatusOr<Verification> VerifyTimeline(ObjectStore& store, const Timeline& timeline,
                                             const Workspace& workspace,
                                             std::optional<size_t> first_snapshot) {
   return Verifier(store, timeline, workspace, first_snapshot).Run();
+}
+
+absl::StatusOr<Verification> VerifyLiveTimeline(ObjectStore& store, Timeline& timeline,
+                                                const Workspace& workspace) {
+  constexpr int kAttemptsMax = 10;
+  for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+    absl::StatusOr<Verification> result = VerifyTimeline(store, timeline, workspace);
+    if (!result.ok() || result->problems.empty()) return result;
+    absl::StatusOr<std::vector<Timeline>> listed = ListTimelines(store);
+    if (!listed.ok()) return listed.status();
+    const auto now = std::ranges::find(*listed, timeline.name(), &Timeline::name);
+    if (now == listed->end() || !WasPruned(timeline, *now)) return result;
+    timeline = std::move(*now);
+  }
+  return absl::AbortedError(fmt::format(
+      "cannot verify {}: the agent prunes it faster than it can be read; raise --snapshot-every",
+      timeline.name()));
 }
 
 }  // namespace conclave::backup

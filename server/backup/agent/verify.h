@@ -25,4 +25,9 @@ absl::StatusOr<Verification> VerifyTimeline(ObjectStore& store, const Timeline& 
                                             const Workspace& workspace,
                                             std::optional<size_t> first_snapshot = {});
 
+// Checks all objects while an agent may be pruning them. If it has pruned some meanwhile, this
+// lists `timeline` again and repeats the check. Returns Aborted if that happens every time.
+absl::StatusOr<Verification> VerifyLiveTimeline(ObjectStore& store, Timeline& timeline,
+                                                const Workspace& workspace);
+
 }  // namespace conclave::backup
