@@ -197,3 +197,26 @@ class IdentityTest(unittest.TestCase):
             replica.wait_ready()
             self.assertEqual(replica.ids()[0], voters[0].ids()[0])
             self.assertEqual(nodes.ctl("get", "k", via=[replica]), "k\nsaved\n")
+
+    def test_a_replica_follows_a_recovery_although_its_join_lists_a_replaced_machine(self):
+        with Nodes(5) as nodes:
+            survivor, lost, replaced = nodes.form()
+            replica, successor = nodes.members[3:]
+            replica.set_flag("--replica")
+            nodes.start([replica])
+            nodes.remove(replaced, stop=True)
+            voters = [survivor, lost, successor]
+            for node in voters:
+                node.cluster_flags = [*join_flags(voters), "--join-insecure"]
+            nodes.start([successor])
+            nodes.wait_voters(voters)
+            nodes.ctl("put", "k", "kept", via=[survivor])
+            nodes.ctl("get", "k", via=[replica])
+            survivor.set_flag("--recover", "{:x}:{:x}".format(*survivor.ids()))
+            survivor.kill()
+            lost.wipe()
+            successor.wipe()
+            nodes.start(voters)
+            replica.wait(lambda: int(replica.roster().get("header", {}).get("cluster_id", 0)) == survivor.ids()[0], "the new cluster")
+            replica.wait_ready()
+            self.assertEqual(nodes.ctl("get", "k", via=[replica]), "k\nkept\n")

@@ -269,27 +269,35 @@ void MemberLocator::Tick() {
 
 void MemberLocator::StartRound() {
   std::set<std::string> urls(join_urls_.begin(), join_urls_.end());
-  for (const auto& [id, listed] : Listed()) urls.insert(listed.begin(), listed.end());
-  round_ = {.pending = urls.size()};
+  std::set<std::string> voters;
+  for (const auto& [id, listed] : Listed()) {
+    urls.insert(listed.begin(), listed.end());
+    if (node_ != nullptr && node_->core().configuration().IsVoter(id)) {
+      voters.insert(listed.begin(), listed.end());
+    }
+  }
+  round_ = {.pending = urls.size(), .voters_incomplete = voters.empty()};
   round_wanted_ = false;
   ticks_ = 0;
   peerpb::JoinRequest request = OwnRequest();
   for (const std::string& url : urls) {
     const bool from_join = std::ranges::count(join_urls_, url) != 0;
+    const bool from_voter = voters.contains(url);
     request.set_through_join(from_join || identified_);
     parts_.transport->Ask(url, request.SerializeAsString(),
-                          [this, alive = alive_, from_join](const auto& replies) {
+                          [this, alive = alive_, from_join, from_voter](const auto& replies) {
                             if (!*alive) return;
-                            for (const auto& reply : replies) OnReply(reply, from_join);
+                            for (const auto& reply : replies) OnReply(reply, from_join, from_voter);
                             if (--round_.pending == 0) FinishRound();
                           });
   }
 }
 
-void MemberLocator::OnReply(const JoinTransport::Reply& reply, bool from_join) {
+void MemberLocator::OnReply(const JoinTransport::Reply& reply, bool from_join, bool from_voter) {
   peerpb::JoinResponse response;
   if (!reply.response.ok() || !response.ParseFromString(*reply.response)) {
     round_.join_incomplete |= from_join;
+    round_.voters_incomplete |= from_voter;
     return;
   }
   const MemberProcess other = response.process();
@@ -328,7 +336,9 @@ void MemberLocator::FinishRound() {
   const auto& responses = round_.responses;
   if (node_ != nullptr) {
     const auto is_replica = [](const auto& response) { return response.process().replica(); };
-    if (process_.replica() && !HasLeader() && round_.other_cluster && !round_.join_incomplete &&
+    // The --join of a running process keeps the addresses of machines that have been replaced.
+    const bool all_responded = !round_.join_incomplete || !round_.voters_incomplete;
+    if (process_.replica() && !HasLeader() && round_.other_cluster && all_responded &&
         std::ranges::all_of(responses, is_replica)) {
       events_.orphaned();
     }

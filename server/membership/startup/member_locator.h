@@ -89,6 +89,7 @@ class MemberLocator {
     size_t pending = 0;
     std::vector<peerpb::JoinResponse> responses = {};  // of this cluster's other members
     bool join_incomplete = false;                      // an address of --join did not respond
+    bool voters_incomplete = false;                    // likewise, the address of a listed voter
     bool other_cluster = false;  // one that has a leader responded at an address of --join
   };
 
@@ -105,7 +106,7 @@ class MemberLocator {
 
   void Tick();
   void StartRound();
-  void OnReply(const JoinTransport::Reply& reply, bool from_join);
+  void OnReply(const JoinTransport::Reply& reply, bool from_join, bool from_voter);
   void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
   void FinishRound();
   void BecomeCopy();
