@@ -107,10 +107,10 @@ bool MemberList::IsPublished() const {
 }
 
 void MemberList::Publish() {
-  if (publishing_ || published_ || parts_.quarantined()) return;
+  if (published_ || parts_.quarantined()) return;
   if (parts_.role->leader == raft::kNoNode) return;
   if (IsPublished()) return OnPublishResult(absl::OkStatus());
-  publishing_ = true;
+  if (std::exchange(publishing_, true)) return;
   etcdserverpb::Member self;
   self.set_id(parts_.member.value());
   self.set_name(parts_.name);
@@ -121,6 +121,7 @@ void MemberList::Publish() {
 }
 
 void MemberList::OnPublishResult(const absl::Status& status) {
+  if (published_) return;  // a snapshot had the entry
   publishing_ = false;
   published_ = status.ok();
   if (published_) return parts_.observers->Notify(&NodeObserver::OnPublished);

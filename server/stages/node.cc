@@ -337,6 +337,7 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
   rebuild_.OnInstalled();
   SetReplacing(false);
   leases_.OnApplied(start.term);
+  members_.Publish();  // if the snapshot contains that entry, its proposal gets no result
 }
 
 // ---- A state that is wrong. ----

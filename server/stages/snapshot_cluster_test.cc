@@ -29,8 +29,9 @@ NodeOptions SmallLogs() {
 class SnapshotClusterTest : public ::testing::Test {
  protected:
   // Three members, one of them cut off until the others have let go of what it lacks.
-  void Start(uint64_t seed, const NodeOptions& options = SmallLogs(), Duration background = {}) {
-    cluster_ = std::make_unique<TestCluster>(3, seed, options, background);
+  void Start(uint64_t seed, const NodeOptions& options = SmallLogs(), Duration background = {},
+             TestCluster::NodeFactory new_node = nullptr) {
+    cluster_ = std::make_unique<TestCluster>(3, seed, options, background, std::move(new_node));
     ASSERT_TRUE(cluster_->RunUntilLeader());
     cluster_->Run(Seconds(1));
     leader_ = cluster_->leader();
@@ -89,6 +90,39 @@ class SnapshotClusterTest : public ::testing::Test {
   std::map<std::string, std::string> expected_;
   int writes_ = 0;
 };
+
+TEST_F(SnapshotClusterTest, MemberWhoseNameArrivesInASnapshotIsPublishedWithoutATimeout) {
+  struct Publications : NodeObserver {
+    void OnPublished() override { ++count; }
+    int count = 0;
+  } publications;
+  std::string suffix;
+  const auto new_node = [&suffix](NodeOptions options, const Executors& executors, Clock* clock,
+                                  TestMember& member) {
+    options.name += suffix;
+    return std::make_shared<Node>(options, executors, clock, member.storage.get(),
+                                  member.transport.get(), member.peers.get());
+  };
+  Start(1, SmallLogs(), Milliseconds(20), new_node);
+  LeaveBehind();
+  cluster_->Crash(behind_);
+  suffix = "-renamed";
+  cluster_->Restart(behind_);
+  cluster_->node(behind_).AddObserver(&publications);
+  cluster_->Heal();
+  // The first transfer is interrupted, so the next snapshot is sure to contain the new name.
+  ASSERT_TRUE(RunUntilFetchedBytes(1));
+  cluster_->Isolate(behind_);
+  Write(leader_, 20);
+  cluster_->Crash(leader_);
+  cluster_->Restart(leader_);
+  cluster_->Heal();
+  ASSERT_TRUE(RunUntil([&] { return fetched().installed == 1; }));
+  EXPECT_EQ(publications.count, 1);
+  cluster_->Run(Seconds(10));
+  EXPECT_EQ(publications.count, 1);
+  cluster_.reset();  // before the observer and the factory's suffix
+}
 
 TEST_F(SnapshotClusterTest, MemberThatIsBehindGetsTheStateAndGoesOnFromTheLog) {
   Start(1);
