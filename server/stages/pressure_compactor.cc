@@ -62,6 +62,7 @@ void PressureCompactor::Tick() {
   Executor& executor = *parts_.executor;
   timer_ = executor.RunAt(executor.Now() + kPressureCheckInterval, [this] { Tick(); });
   paused_ = false;
+  if (last_ && last_->for_disk && parts_.space->disk_headroom() > ample_headroom_) last_.reset();
   if (!IsReady()) return;
   const bool has_new_history = parts_.store->revision() != scanned_revision_;
   CheckQuota(parts_.space->TakeRejectedBytes(),
@@ -96,6 +97,8 @@ void PressureCompactor::CheckDisk(bool has_new_history) {
   if (!parts_.space->Reclaim(*awaited_reclaim_)) return;
   awaited_reclaim_.reset();
   disk_trigger_.OnDecided(headroom);
+  // An empty store would free its files and its reserve, which is about as large at most.
+  ample_headroom_ = 3 * low + 2 * static_cast<int64_t>(parts_.store->SizeBytes());
   // Sparing must end before the alarm, because one revision may hold most of the history.
   kv::CompactionGoal goal = GoalFor(headroom, low, headroom - low / 4);
   // The history stays if other files have filled the disk, and it is too small to help.

@@ -47,7 +47,8 @@ class PressureCompactor {
 
   // Returns true if this member compacts under pressure.
   bool enabled() const;
-  // Returns the latest compaction that this run of the member needed.
+  // Returns the latest compaction that this run of the member needed, unless its cause was a
+  // disk that has since been enlarged or cleared of other files.
   const std::optional<Compaction>& last() const { return last_; }
 
  private:
@@ -77,6 +78,7 @@ class PressureCompactor {
   bool busy_ = false;
   bool paused_ = false;  // until the next periodic check
   std::optional<Compaction> last_;
+  int64_t ample_headroom_ = 0;  // more than the store itself could have freed since the decision
   TimerId timer_ = 0;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -257,6 +257,11 @@ TEST_F(SpaceRecoveryTest, AFollowersDiskCausesACompactionOnlyIfThatHelps) {
   EXPECT_NEAR(store().compact_revision(), 50, 5);
   ASSERT_TRUE(node().pressure().last());
   EXPECT_TRUE(node().pressure().last()->for_disk);
+
+  SetFreeBytes(kFreeMin + (32 << 20));
+  EXPECT_TRUE(node().pressure().last()) << "a compaction can free that much";
+  SetFreeBytes(kFreeMin + (1 << 30));
+  EXPECT_FALSE(node().pressure().last()) << "the operator has enlarged the disk";
 }
 
 }  // namespace
