@@ -40,6 +40,7 @@ def passed(seconds: int = 600, workloads: tuple[str, ...] = WORKLOADS) -> dict[s
                       "checked": 900 * seconds, "unit": "operations", "operations": []} for workload in workloads],
         "properties": [{"name": "one leader at a time", "verdict": "PASS", "explanation": "", "checked": 40, "unit": "hand-overs"}],
         "reduced": None,
+        "resources": [{"name": "memory", "unit": "MiB", "samples": [[at_s, 80 + at_s % 90] for at_s in range(0, seconds, 3)]}],
     }
 
 

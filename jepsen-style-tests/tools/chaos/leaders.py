@@ -43,7 +43,8 @@ class LeaderWatch:
     """Asks each member on a thread of its own, for one that stands still answers late. A context manager, at whose end all were
     asked at least once."""
 
-    def __init__(self, addresses: Mapping[str, str], clock: Callable[[], float]):
+    def __init__(self, addresses: Mapping[str, str], clock: Callable[[], float], every_s: float = EVERY_S):
+        self._every_s = every_s
         self._log = LeaderLog()
         self._lock = threading.Lock()
         self._clock = clock
@@ -85,5 +86,5 @@ class LeaderWatch:
                 leads = status.get("leader", "0") == status["header"]["member_id"]
                 with self._lock:
                     self._log.note(self._clock(), name, int(status.get("raftTerm", 0)), leads)
-            if self._stop.wait(EVERY_S):
+            if self._stop.wait(self._every_s):
                 return

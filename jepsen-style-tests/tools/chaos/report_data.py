@@ -128,6 +128,7 @@ RESULT = _record(
     properties=_list(_record(name=_text(), **JUDGED)),
     reduced=_optional(_record(command=_text(COMMAND_MAX), faults=FAULTS)),
     service=_optional(SERVICE), cpu_waits=_list(_sample),
+    resources=_list(_record(name=_name, unit=_name, samples=_list(_sample))),
 )
 
 

@@ -22,7 +22,7 @@ from cluster.programs import find_beside
 from chaos.display import Display
 from chaos.history import History
 from chaos.kinds import KINDS
-from chaos.leaders import LeaderWatch
+from chaos.leaders import EVERY_S, LeaderWatch
 from chaos.load import LOOK_EVERY_S, Load, compared
 from chaos.nemesis import LOOK_AT_LEASE_EVERY_S, Nemesis
 from chaos.overload import Overload
@@ -72,6 +72,7 @@ class Trial:
         self._leaders: list[dict[str, Any]] = []
         self._faults: list[dict[str, Any]] = []
         self._seconds: list[dict[str, Any]] = []
+        self._resources: list[dict[str, Any]] = []
         self._returns: list[dict[str, Any]] = []
         self._verdicts: list[dict[str, Any]] = []
         self._checks: list[dict[str, Any]] = []
@@ -92,12 +93,12 @@ class Trial:
             self.check(ENDS, not ended, "\n".join(map(last_words, ended)), cluster.size, "members")
 
     @contextlib.contextmanager
-    def watched(self, cluster: AnyCluster) -> Iterator[AnyCluster]:
-        """The same for a cluster of another kind."""
+    def watched(self, cluster: AnyCluster, ask_every_s: float = EVERY_S) -> Iterator[AnyCluster]:
+        """The same for a cluster of another kind. `ask_every_s` is how often each member is asked whether it leads."""
         with cluster, as_root(cluster), self._overload.recording(self.clock):
             addresses = {member.name: member.client_address for member in cluster.members}
             self._meet(addresses)
-            leaders = LeaderWatch(addresses, self.clock)
+            leaders = LeaderWatch(addresses, self.clock, ask_every_s)
             self._cluster = cluster
             self._nemesis = Nemesis(Schedule(0, ()), cluster.faults, cluster.members, self._copies, self.clock, leaders.now, self)
             try:
@@ -181,6 +182,10 @@ class Trial:
         """Notes what clients of the scenario's own did, second by second; times as above."""
         self._seconds += [{**second, "at_s": round(second["at_s"] - self._began, 3)} for second in seconds]
 
+    def measured(self, name: str, unit: str, samples: Sequence[tuple[float, float]]) -> None:
+        """Adds a plot to the report. Each sample is a time from `clock()` and a value."""
+        self._resources.append({"name": name, "unit": unit, "samples": [[round(at_s, 3), round(value, 3)] for at_s, value in samples]})
+
     @contextlib.contextmanager
     def service(self, programs: Mapping[str, Any], properties: Sequence[Any] = ()) -> Iterator[None]:
         """Programs beside the cluster until the block ends, and what they must keep: both in the words of scenarios in YAML. Paths are
@@ -256,7 +261,7 @@ class Trial:
             "verdict": self._verdict(), "clients": self._seconds, "leaders": self._leaders,
             "faults": sorted(self._faults, key=lambda fault: float(fault["from_s"])), "recoveries": self._returns,
             "verdicts": self._verdicts, "properties": list(map(self._overload.applied, self._checks)), "reduced": None,
-            "cpu_waits": self._overload.samples, "service": self._service_summary,
+            "cpu_waits": self._overload.samples, "service": self._service_summary, "resources": self._resources,
         }
 
     def clock(self) -> float:

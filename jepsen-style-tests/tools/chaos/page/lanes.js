@@ -88,6 +88,21 @@ function rateLane(series) {
 }
 
 /**
+ * Plots a measurement on a scale from zero. The highest 2 % of the samples are clipped, so that a spike does not flatten the others.
+ * @param {{name: string, unit: string, samples: [number, number][]}} resource
+ */
+function resourceLane({ name, unit, samples }) {
+  const sorted = samples.map(([, value]) => value).sort((one, other) => one - other);
+  const top = sorted[Math.floor(0.98 * sorted.length)] || 1;
+  const say = (/** @type {number | undefined} */ value) => value === undefined ? "–" : `${count(value)} ${unit}`;
+  return new Lane(name, "resource", (view) => {
+    const x = (/** @type {number} */ at_s) => (1000 * Math.max(0, Math.min(1, view.place(at_s)))).toFixed(1);
+    const steps = samples.map(([at_s, value]) => `H${x(at_s)}V${(100 - 94 * Math.min(1, value / top)).toFixed(1)}`);
+    return [drawing({ className: "area", path: `M${x(samples[0][0])} 100${steps.join("")}V100` })];
+  }, (at_s) => at_s === null ? `median ${say(sorted[sorted.length >> 1])}` : say(samples.filter(([sampled_s]) => sampled_s <= at_s).at(-1)?.[1]));
+}
+
+/**
  * Operations a second that ended in another way.
  * @param {string} name
  * @param {"fail" | "info"} field

@@ -128,6 +128,8 @@ class Timeline {
       return spanLane(member, "leader", spans, `led ${lengthOf(spans, this.end)}`, () => "leads");
     }));
 
+    this.add("Resources", ...result.resources.filter((/** @type {any} */ one) => one.samples.length).map(resourceLane));
+
     if (!this.series.length) return;
     this.add("Acknowledged operations per second", ...this.series.map(rateLane));
     const chosen = () => this.chosen;
