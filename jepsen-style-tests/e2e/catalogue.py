@@ -59,6 +59,7 @@ BENCH = "conclave conclave-bench"
 CHAOS = "conclave conclave-chaos conclave-chaos-clients conclave-links libconclave_faults.so"
 ETCD = "etcd etcdctl protoc"
 NGINX = "/usr/sbin/nginx"
+LIFETIME = "conclavectl conclave-backup conclave-snapshot conclave-candidate"
 CHROMIUM = "chromium|google-chrome"
 
 # ---- tier 1: unit tests ----
@@ -71,6 +72,7 @@ for topic in ("duplicate_keys", "random_replies"):
     add(f"{topic}_test", "unit", f"e2e.compat.differential.{topic}_test", tools="protoc")
 add("crash_gaps_test", "unit", "e2e.support.gaps_test")
 add("election_checker_test", "unit", "e2e.faults.election.checker_test")
+add("lifetime_checker_test", "unit", "e2e.faults.lifetime.checker_test")
 add("bench_judge_test", "unit", "benchmarks.judge_test")
 add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
 for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history"):
@@ -187,6 +189,7 @@ add_scenario("damage", "ci", "damage --alone", "conclave-crash-load")
 add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-load conclave-wal")
 add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
+add_scenario("lifetime_short", "ci", "lifetime --seed 1 --steps replace,rotate,restore", LIFETIME, "cc")
 add("raft_counter", "e2e ci", "e2e.faults.raft_counter", "examples/counter")
 add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
 add("packaging_parsers", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
@@ -205,6 +208,10 @@ add("chaos_zookeeper_gallery", "e2e slow full load", "e2e.tools.chaos.gallery_te
 add_variant("chaos_zookeeper_gallery_production", "e2e slow full load", "chaos_zookeeper_gallery", arguments="--production")
 add_scenario("chaos_election", "full slow", "election", "conclavectl conclave-candidate", "cc")
 add("chaos_election_wrong_watcher", "e2e full load", "e2e.faults.election.wrong_watcher", f"{CHAOS} conclavectl conclave-candidate", "cc")
+for seed in range(1, 7):
+    upgrade = " --upgrade-from latest" if seed == 6 else ""
+    add_scenario(f"lifetime_{seed}", "full slow", f"lifetime --seed {seed}{upgrade}", LIFETIME, "cc git cmake ninja")
+add_scenario("lifetime_long", "full slow", "lifetime --seed 7 --time 40m", LIFETIME, "cc")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
 add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)

@@ -98,7 +98,7 @@ class Load:
         self._events: queue.Queue[dict[str, Any]] = queue.Queue()
         self._clients = Clients(program, endpoints, workloads, seed, rate, self._events.put, history, zookeeper)
         self._recoveries = recoveries
-        self._is_over = False
+        self.is_over = False
         self.began = time.monotonic()
         self.seconds: list[dict[str, Any]] = []
         self.verdicts: list[dict[str, Any]] = []
@@ -122,10 +122,14 @@ class Load:
         """Nothing is broken any more: they say when they are served again."""
         self._clients.say("healed")
 
+    def begin_finish(self) -> None:
+        """Ends the load and starts the checks. `is_over` becomes true once `hear` has taken all verdicts."""
+        self._clients.say("finish")
+
     def finish(self) -> None:
         """They read the final state and judge, which takes as long as it takes."""
-        self._clients.say("finish")
-        while not self._is_over:
+        self.begin_finish()
+        while not self.is_over:
             self.hear(LOOK_EVERY_S)
 
     def hear(self, within_s: float) -> str | None:
@@ -142,8 +146,8 @@ class Load:
         elif kind == "verdict":
             self.verdicts.append(_verdict(event, self.began))
         elif kind == "end":
-            self._is_over = True
-        elif kind == "gone" and not self._is_over:
+            self.is_over = True
+        elif kind == "gone" and not self.is_over:
             raise self._clients.failure()
         return kind
 

@@ -46,7 +46,7 @@ class Faults:
         for member, for_clients, for_member in zip(self._members, ports[::2], ports[1::2], strict=True):
             self._links.stand_before(member, for_clients, for_member)
             if self.why_not("slow_disk") is None:
-                library = None if self._binary.kind == "etcd" else find_beside(self._binary.path, LIBRARY)
+                library = None if self._binary.kind == "etcd" else find_own(LIBRARY) or find_beside(self._binary.path, LIBRARY)
                 preload = Preload(library, os.path.join(directory, f"{member.name}.faults"), member.data_dir)
                 member.environment = preload.environment
                 self._preloads[member.name] = preload
@@ -56,6 +56,10 @@ class Faults:
     def forward_zookeeper(self, member: Member, port: int, listens_at: int) -> None:
         """Puts the relay at `port`, in front of the member's ZooKeeper listener. Faults of clients then reach its connections."""
         self._relay("cut_clients").forward_zookeeper(member.name, (port, listens_at))
+
+    def forward_peers(self, member: Member, unused_port: int) -> None:
+        """Puts the relay in front of a member's new peer port. The relay needs one more free port for that."""
+        self._relay("cut").forward(member.name, (unused_port, member.client_port), (member.peer_port, member.listen_peer_port))
 
     def close(self) -> None:
         """To be called when the members have ended."""

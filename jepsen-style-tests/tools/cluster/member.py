@@ -113,6 +113,11 @@ class Member:
         if self.is_running():
             self._process.kill()
 
+    def send_signal(self, number: int) -> None:
+        """Sends a signal if the process is running."""
+        if self._process is not None:
+            self._process.send_signal(number)
+
     def kill(self) -> None:
         """kill -9, and the process is gone on return."""
         self.send_kill()

@@ -84,6 +84,8 @@ class ProductionCluster(Cluster):
     Clients are root by their certificate, or by `root_password` on the JSON gateway. The other arguments are those of Cluster.
     Raises ValueError as check_options does, and FileNotFoundError without conclavectl."""
 
+    member_type = ProductionMember
+
     def __init__(self, binary: Binary, voters: int = 3, keep: bool = False, flags: tuple[str, ...] = (),
                  prepare: Callable[[Member], None] | None = None, links: bool = False, client_port: int = 0, root_password: str = ""):
         check_options(binary, flags)
@@ -106,7 +108,7 @@ class ProductionCluster(Cluster):
 
     def environment_of(self, user: str) -> dict[str, str]:
         """Returns the variables for the programs of a user who has a certificate. Only root gets root's password."""
-        tls = self._tls_of(user)
+        tls = self.tls_of(user)
         password = {"CONCLAVE_ROOT_PASSWORD": self.root_password} if user == "root" else {}
         return super().environment | password | {
             "ETCDCTL_CACERT": tls.authority, "ETCDCTL_CERT": tls.client.cert, "ETCDCTL_KEY": tls.client.key,
@@ -121,17 +123,18 @@ class ProductionCluster(Cluster):
         """Returns a new client certificate that authenticates as the user. Raises OSError."""
         self._ctl("cert", "client", f"--dir={self.certs}", "--", user)
         self._write_keystore(user)
-        return self._tls_of(user).client
+        return self.tls_of(user).client
 
     def _keystore_of(self, user: str) -> pathlib.Path:
         return self.certs / f"{user}.pem"
 
     def _write_keystore(self, user: str) -> None:
         """Writes the user's key and certificate into one file, as ZooKeeper's Java client needs them."""
-        pair = self._tls_of(user).client
+        pair = self.tls_of(user).client
         self._keystore_of(user).write_bytes(b"".join(pathlib.Path(path).read_bytes() for path in (pair.key, pair.cert)))
 
-    def _tls_of(self, user: str) -> Tls:
+    def tls_of(self, user: str) -> Tls:
+        """Returns the TLS files of a user who has a certificate."""
         folder = self.certs / "clients" / user
         pair = Pair(str(folder / "tls.crt"), str(folder / "tls.key"))
         return Tls(str(folder / "ca.crt"), pair, pair)
@@ -146,11 +149,11 @@ class ProductionCluster(Cluster):
 
     def _make_members(self, pairs: list[tuple[int, int]]) -> None:
         self._ctl("cert", "init", f"--dir={self.certs}")
-        self._tls = tls = self._tls_of("root")
+        self._tls = tls = self.tls_of("root")
         self._write_keystore("root")
         self._zookeeper_tls = ssl.create_default_context(cafile=tls.authority)
         self._zookeeper_tls.load_cert_chain(self._keystore_of("root"))
-        members = [ProductionMember(self.binary, f"m{i}", self.directory, *pair, tls) for i, pair in enumerate(pairs)]
+        members = [self.member_type(self.binary, f"m{i}", self.directory, *pair, tls) for i, pair in enumerate(pairs)]
         # The server rejects a flag that a variable sets too, and an earlier release rejects a newer flag.
         usage = _usage_of(self.binary)
         defaults = [f"--{name}={value}" for name, value in DEFAULTS.items()

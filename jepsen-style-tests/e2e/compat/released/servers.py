@@ -1,4 +1,4 @@
-"""Builds the server of a release from the git history, once, and keeps it as build/released/COMMIT/conclave."""
+"""Builds the programs of a release from the git history, once, and keeps them in build/released."""
 
 import fcntl
 import os
@@ -11,6 +11,7 @@ from e2e import REPOSITORY
 from e2e.compat.released import releases
 
 CACHE = REPOSITORY / "build/released"
+TOOLS = ("conclavectl", "conclave-backup", "conclave-snapshot")
 
 
 def export(release: str, source: pathlib.Path) -> None:
@@ -22,27 +23,30 @@ def export(release: str, source: pathlib.Path) -> None:
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
 
 
-def build(release: str, program: pathlib.Path) -> None:
-    """Builds the server, and removes the sources and objects. Exits if the build fails."""
+def build(release: str, program: pathlib.Path, tools: tuple[str, ...]) -> None:
+    """Builds the server with the tools beside it, and removes the sources and objects. Exits if the build fails."""
     source, log_path = program.parent / "source", program.parent / "build.log"
     export(release, source)
     print(f"building the server of {release}, which takes several minutes; the output is in {log_path}", flush=True)
     # The first releases use -Werror, and a newer compiler has more warnings.
     configure = ["cmake", "--preset", "release", "-DCMAKE_CXX_FLAGS=-w"]
-    compile_server = ["cmake", "--build", "build/release", "--target", "conclave", "--parallel", str(len(os.sched_getaffinity(0)))]
+    compile_server = ["cmake", "--build", "build/release", "--target", "conclave", *tools, "--parallel", str(len(os.sched_getaffinity(0)))]
     with log_path.open("wb") as log:
         for command in (configure, compile_server):
             if subprocess.run(command, cwd=source, stdout=log, stderr=log, check=False).returncode != 0:
                 sys.exit(f"cannot build the server of {release}: `{' '.join(command)}` failed; see {log_path}")
-    (source / "build/release/bin/conclave").rename(program)
+    for name in (*tools, program.name):
+        (source / "build/release/bin" / name).rename(program.with_name(name))
     shutil.rmtree(source)
 
 
-def find(previous: str) -> str:
-    """Returns the path of a release's server, which it builds if necessary. Any other name is a program, and is returned unchanged."""
+def find(previous: str, with_tools: bool = False) -> str:
+    """Returns the path of a release's server, which it builds if necessary. Any other name is a program, and is returned unchanged.
+
+    With `with_tools`, that release's TOOLS are beside the server. That takes another folder, because clusters prefer the tools beside a server."""
     if previous not in releases.ARCHIVES:
         return previous
-    program = CACHE / previous / "conclave"
+    program = CACHE / (f"{previous}-with-tools" if with_tools else previous) / "conclave"
     program.parent.mkdir(parents=True, exist_ok=True)
     with (program.parent / "lock").open("w") as lock:
         try:
@@ -51,5 +55,5 @@ def find(previous: str) -> str:
             print(f"waiting for another test to build the server of {previous}", flush=True)
             fcntl.flock(lock, fcntl.LOCK_EX)
         if not program.exists():
-            build(previous, program)
+            build(previous, program, TOOLS if with_tools else ())
     return str(program)

@@ -1,0 +1,1 @@
+"""The scenario `lifetime`: one production cluster under all its users, through everything that operators do to it."""
