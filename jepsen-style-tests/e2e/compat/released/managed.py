@@ -95,9 +95,9 @@ def answers(host: str) -> dict[str, object]:
             "setting": ctl(host, "config", "get", "shop.toml", "/pool/size")}
 
 
-def check(release: str) -> bool:
+def check(release: str, folder: pathlib.Path) -> bool:
     """Returns true if every member and the restored backup give the recorded answers. Works in the current directory."""
-    releases.unpack(release, releases.MANAGED, ".")
+    releases.unpack(release, releases.MANAGED, ".", folder)
     expected = json.loads(EXPECTED.read_text())
     with serving(CLUSTER):
         got = {host: answers(host) for host in HOSTS}
@@ -123,7 +123,7 @@ def fill(host: str) -> None:
     ctl(host, "config", "publish", "shop.toml", "-m", "first")
 
 
-def record(release: str) -> None:
+def record(release: str, folder: pathlib.Path) -> None:
     """Writes the archive of a release. Works in the current directory."""
     def archived(pattern: str) -> None:
         wait_until(lambda: any(pathlib.Path("archive").glob(pattern)), HANG_LIMIT_S, f"the backup to write {pattern}")
@@ -139,11 +139,12 @@ def record(release: str) -> None:
             EXPECTED.write_text(json.dumps(answers(host)))
             revision = json.loads(ctl(host, "put", "last", "1", "-w", "json"))["header"]["revision"]
             archived(f"*/segments/[0-9]*-{revision:012}-*")
-    releases.pack(release, releases.MANAGED, ".")
+    releases.pack(release, releases.MANAGED, ".", folder)
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--record", metavar="COMMIT", help="first write the archive of this release, and check only that one")
+    releases.add_folder_option(parser)
 
 
 def main(options: argparse.Namespace) -> int:
@@ -152,8 +153,8 @@ def main(options: argparse.Namespace) -> int:
     with hold_released_ports():
         if options.record:
             with tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory, contextlib.chdir(directory):
-                record(options.record)
+                record(options.record, options.folder)
         for release in [options.record] if options.record else releases.having(releases.MANAGED):
             with tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory, contextlib.chdir(directory):
-                passed &= check(release)
+                passed &= check(release, options.folder)
     return 0 if passed else 1

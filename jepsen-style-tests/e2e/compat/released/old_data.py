@@ -11,6 +11,7 @@ A release whose data is not here yet gets it by record.py.
 import argparse
 import json
 import os
+import pathlib
 import tempfile
 
 from cluster import Binary, Member
@@ -26,10 +27,10 @@ def differences(member: Member, expected: dict) -> list[str]:
     return [f"{member.name}: {part} differ" for part in expected if got[part] != expected[part]]
 
 
-def check(binary: Binary, release: str, cluster: str) -> list[str]:
+def check(binary: Binary, release: str, cluster: str, folder: pathlib.Path) -> list[str]:
     """What is wrong once this program has opened the data; nothing if all is well."""
     with tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory:
-        releases.unpack(release, releases.DATA, directory)
+        releases.unpack(release, releases.DATA, directory, folder)
         with open(os.path.join(directory, f"{cluster}.json"), encoding="utf-8") as file:
             expected = json.load(file)
         passwords = expected.pop("passwords", {})  # the first release had no users
@@ -61,6 +62,7 @@ def check(binary: Binary, release: str, cluster: str) -> list[str]:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--release", action="append", help="only this one; may be given more than once")
+    releases.add_folder_option(parser)
 
 
 def main(options: argparse.Namespace) -> int:
@@ -69,7 +71,7 @@ def main(options: argparse.Namespace) -> int:
     with hold_released_ports():
         for release in options.release or releases.having(releases.DATA):
             for cluster in data.CLUSTERS:
-                faults = check(binary, release, cluster)
+                faults = check(binary, release, cluster, options.folder)
                 well &= not faults
                 print(*(f"{release} {cluster}: {fault}" for fault in faults or ["as it was"]), sep="\n", flush=True)
     return 0 if well else 1

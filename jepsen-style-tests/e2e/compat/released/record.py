@@ -2,7 +2,7 @@
 
     python3 -m e2e released_record --release COMMIT
 
-Run it with the program of the commit that is released, add the folder to the tree, and list the release in releases.py.
+scripts/release runs it with the program of the commit that is released. Then add the folder to the tree, and list the release in releases.py.
 """
 
 import argparse
@@ -78,6 +78,7 @@ def record(binary: Binary, cluster: str, directory: str) -> None:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--release", required=True, help="its commit, which names the folder")
+    releases.add_folder_option(parser)
 
 
 def main(options: argparse.Namespace) -> int:
@@ -85,5 +86,5 @@ def main(options: argparse.Namespace) -> int:
     with hold_released_ports(), tempfile.TemporaryDirectory(prefix="conclave-test-released-") as directory:
         for cluster in data.CLUSTERS:
             record(binary, cluster, directory)
-        releases.pack(options.release, releases.DATA, directory)
+        releases.pack(options.release, releases.DATA, directory, options.folder)
     return 0

@@ -1,5 +1,6 @@
 """Lists the releases and their archives. The list is explicit, so that a lost archive fails a test instead of removing it."""
 
+import argparse
 import pathlib
 import tarfile
 
@@ -21,18 +22,23 @@ def having(archive: str) -> list[str]:
     return listed
 
 
-def unpack(release: str, archive: str, directory: str) -> None:
+def add_folder_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--folder", type=lambda text: pathlib.Path(text).resolve(), default=FOLDER,
+                        help="holds a folder of archives for each release (default: the one in the repository)")
+
+
+def unpack(release: str, archive: str, directory: str, folder: pathlib.Path = FOLDER) -> None:
     """Extracts an archive into the directory. Raises FileNotFoundError if the archive is missing."""
-    with tarfile.open(FOLDER / release / archive) as packed:
+    with tarfile.open(folder / release / archive) as packed:
         packed.extractall(directory)
 
 
-def pack(release: str, archive: str, directory: str) -> None:
+def pack(release: str, archive: str, directory: str, folder: pathlib.Path) -> None:
     """Writes the directory as a new archive. Raises FileExistsError if the release already has it."""
     for reserve in pathlib.Path(directory).glob("*/member/wal/reserve"):
         reserve.write_bytes(bytes(reserve.stat().st_size))  # random filler that is never read, and would not compress
-    path = FOLDER / release / archive
-    path.parent.mkdir(exist_ok=True)
+    path = folder / release / archive
+    path.parent.mkdir(parents=True, exist_ok=True)
     with tarfile.open(path, "x:xz", preset=2) as packed:
         packed.add(directory, arcname=".")
     print(f"{path}: {path.stat().st_size} bytes")
