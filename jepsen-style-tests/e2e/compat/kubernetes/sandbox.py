@@ -32,18 +32,19 @@ def error_of(*command: object) -> str:
     return done.stdout + done.stderr
 
 
-def run_in_sandbox(test: Callable[[pathlib.Path], int], prepare: Callable[[pathlib.Path], None] = lambda _: None) -> int:
+def run_in_sandbox(test: Callable[[pathlib.Path], int], prepare: Callable[[pathlib.Path], None] = lambda _: None,
+                   programs: tuple[str, ...] = KUBERNETES_PROGRAMS) -> int:
     """Calls `prepare` with a temporary folder, then restarts this program in the sandbox, where it calls `test` with that folder."""
     if FOLDER_VARIABLE in os.environ:
         folder = pathlib.Path(os.environ[FOLDER_VARIABLE])
         _create_network(folder)
         return test(folder)
     os.environ["PATH"] = f"{REPOSITORY}/build/kubernetes/bin:{os.environ['PATH']}"
-    if missing := [name for name in KUBERNETES_PROGRAMS if not shutil.which(name)]:
+    if missing := [name for name in programs if not shutil.which(name)]:
         print(f"SKIPPED: Kubernetes: {', '.join(missing)} not found; install micromamba and run scripts/install-deps --full")
         return SKIPPED
     if subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0:
-        print("SKIPPED: Kubernetes: namespaces need root with the right to mount")
+        print("SKIPPED: namespaces need root with the right to mount")
         return SKIPPED
     with tempfile.TemporaryDirectory(prefix="conclave-kubernetes-") as name:
         prepare(pathlib.Path(name))

@@ -1,0 +1,1 @@
+"""Tests the tarball of scripts/release in bare Debian systems."""
