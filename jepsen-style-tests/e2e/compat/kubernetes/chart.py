@@ -18,7 +18,7 @@ from e2e.compat.kubernetes.container import Image
 from e2e.compat.kubernetes.control_plane import NODES, ControlPlane
 from e2e.compat.kubernetes.kubelet import DNS_DELAY_S, Kubelet
 from e2e.compat.kubernetes.release import CHART, TIMEOUT, Release, repeating, wait
-from e2e.compat.kubernetes.sandbox import error_of, run, run_in_sandbox
+from e2e.support.sandbox import error_of, run, run_in_sandbox
 from e2e.support.settings import BIN
 
 Case = Callable[[Release], None]

@@ -13,7 +13,7 @@ import tempfile
 import time
 
 from e2e.compat.kubernetes.control_plane import ControlPlane
-from e2e.compat.kubernetes.sandbox import resolver_settings
+from e2e.support.sandbox import resolver_settings
 from e2e.support.settings import BIN
 
 PROGRAMS = ("conclave", "conclavectl", "conclave-snapshot", "conclave-backup")

@@ -13,7 +13,7 @@ import threading
 import time
 
 from cluster import HANG_LIMIT_S, wait_until
-from e2e.compat.kubernetes.sandbox import GATEWAY, run
+from e2e.support.sandbox import GATEWAY, run
 from e2e.support.settings import SERVER
 
 PORT = 6443

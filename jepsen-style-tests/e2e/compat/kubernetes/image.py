@@ -9,7 +9,7 @@ import pathlib
 
 from e2e.compat.kubernetes.chart import run_cases
 from e2e.compat.kubernetes.container import Image
-from e2e.compat.kubernetes.sandbox import run_in_sandbox
+from e2e.support.sandbox import run_in_sandbox
 from e2e.support.settings import BUILD
 from release.image import IMAGE, build_image, build_packages, buildah
 

@@ -17,7 +17,7 @@ import traceback
 
 from e2e.compat.kubernetes.container import Container, Image
 from e2e.compat.kubernetes.control_plane import ApiError, ControlPlane
-from e2e.compat.kubernetes.sandbox import BRIDGE, GATEWAY, run
+from e2e.support.sandbox import BRIDGE, GATEWAY, run
 
 TICK_S = 0.25
 RESTART_DELAY_S = 2

@@ -12,7 +12,7 @@ from cluster import HANG_LIMIT_S, wait_until
 from e2e import REPOSITORY
 from e2e.compat.kubernetes.container import volume_folder
 from e2e.compat.kubernetes.kubelet import Kubelet, Pod, http_get
-from e2e.compat.kubernetes.sandbox import run
+from e2e.support.sandbox import run
 from e2e.support.settings import CTL
 
 CHART = REPOSITORY / "packaging/helm"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import yaml
 
 from e2e.compat.kubernetes.release import CHART, Release
-from e2e.compat.kubernetes.sandbox import error_of, run
+from e2e.support.sandbox import error_of, run
 
 ALL_COMPONENTS = "--set=readReplicas.count=2,backup.to=s3://bucket/prod,backup.credentialsSecret=s3"
 DIGEST_IMAGE = f"registry.example:5000/conclave@sha256:{'a' * 64}"

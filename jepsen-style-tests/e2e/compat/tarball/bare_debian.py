@@ -16,10 +16,10 @@ from collections.abc import Iterator
 
 from cluster import HANG_LIMIT_S, Authority, wait_until
 from e2e import REPOSITORY
-from e2e.compat.kubernetes.sandbox import BRIDGE, GATEWAY, run, run_in_sandbox
 from e2e.compat.tarball.system import HOME, System, create_system
 from e2e.support.manual import blocks
 from e2e.support.s3_mock import Mock
+from e2e.support.sandbox import BRIDGE, GATEWAY, run, run_in_sandbox
 from e2e.support.settings import BUILD
 from release.checkout import read_checkout
 from release.tarball import LIBRARIES, NOTICES, build_tarball

@@ -7,7 +7,7 @@ import subprocess
 from collections.abc import Iterator, Sequence
 
 from cluster import HANG_LIMIT_S
-from e2e.compat.kubernetes.sandbox import run
+from e2e.support.sandbox import run
 
 HOME = "/home/a newcomer"
 NOBODY = "65534:65534"

@@ -46,7 +46,7 @@ def run_in_sandbox(test: Callable[[pathlib.Path], int], prepare: Callable[[pathl
     if subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0:
         print("SKIPPED: namespaces need root with the right to mount")
         return SKIPPED
-    with tempfile.TemporaryDirectory(prefix="conclave-kubernetes-") as name:
+    with tempfile.TemporaryDirectory(prefix="conclave-sandbox-") as name:
         prepare(pathlib.Path(name))
         return subprocess.run(["setpriv", "--pdeathsig=KILL", *UNSHARE, sys.executable, *sys.orig_argv[1:]],
                               env=os.environ | {FOLDER_VARIABLE: name}, check=False).returncode
