@@ -4,6 +4,8 @@
 #   full                   tier 3 only
 #   timing                 tier 3 only: it checks real latency, and runs alone
 #   load                   it keeps the machine busy, and runs alone
+#   slow                   with `full`, its time limit is two hours instead of 20 minutes
+# .ci/parts divides the tests among the parts of tier 3.
 
 # Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, all other
 # tests, and those of them in tier 1.
@@ -39,6 +41,9 @@ function(conclave_add_test name)
   # The time limit only ends a test that hangs. It must never fail a test on a slow machine.
   set_tests_properties(${name} PROPERTIES
     LABELS "${ARG_LABELS}" ENVIRONMENT "${ARG_ENVIRONMENT}" SKIP_RETURN_CODE 77 TIMEOUT 1200)
+  if("slow" IN_LIST ARG_LABELS AND "full" IN_LIST ARG_LABELS)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
+  endif()
   if(ARG_COST)
     set_tests_properties(${name} PROPERTIES COST ${ARG_COST})
   endif()

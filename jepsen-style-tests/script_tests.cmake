@@ -22,6 +22,3 @@ block()
     endif()
   endforeach()
 endblock()
-
-# The first run of these tests builds the server of an earlier release.
-set_tests_properties(released_mixed released_mixed_437198c zookeeper_upgrade PROPERTIES TIMEOUT 7200)

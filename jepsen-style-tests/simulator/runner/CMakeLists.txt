@@ -25,4 +25,3 @@ conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --
   --mutant replica-skips-read-index --mutant replica-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants)
-set_tests_properties(sim_mutants PROPERTIES TIMEOUT 7200)
