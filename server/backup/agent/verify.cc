@@ -121,13 +121,22 @@ absl::StatusOr<Verification> VerifyTimeline(ObjectStore& store, const Timeline& 
 absl::StatusOr<Verification> VerifyLiveTimeline(ObjectStore& store, Timeline& timeline,
                                                 const Workspace& workspace) {
   constexpr int kAttemptsMax = 10;
+  std::vector<std::string> earlier;
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
     absl::StatusOr<Verification> result = VerifyTimeline(store, timeline, workspace);
     if (!result.ok() || result->problems.empty()) return result;
+    // A pruned object is in one listing only, so a problem that returns is real.
+    std::vector<std::string> repeated = result->problems;
+    std::erase_if(repeated, [&](const auto& one) { return std::ranges::count(earlier, one) == 0; });
+    earlier = result->problems;
     absl::StatusOr<std::vector<Timeline>> listed = ListTimelines(store);
     if (!listed.ok()) return listed.status();
     const auto now = std::ranges::find(*listed, timeline.name(), &Timeline::name);
     if (now == listed->end() || !WasPruned(timeline, *now)) return result;
+    if (!repeated.empty()) {
+      result->problems = std::move(repeated);
+      return result;
+    }
     timeline = std::move(*now);
   }
   return absl::AbortedError(fmt::format(

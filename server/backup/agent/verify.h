@@ -26,7 +26,7 @@ absl::StatusOr<Verification> VerifyTimeline(ObjectStore& store, const Timeline& 
                                             std::optional<size_t> first_snapshot = {});
 
 // Checks all objects while an agent may be pruning them. If it has pruned some meanwhile, this
-// lists `timeline` again and repeats the check. Returns Aborted if that happens every time.
+// lists `timeline` again and repeats the check. Returns Aborted if each check has other problems.
 absl::StatusOr<Verification> VerifyLiveTimeline(ObjectStore& store, Timeline& timeline,
                                                 const Workspace& workspace);
 
