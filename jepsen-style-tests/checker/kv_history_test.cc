@@ -20,6 +20,14 @@ KvEvent Delete(std::string key) {
   return event;
 }
 
+TEST(EventLog, TheRevisionsBeforeARestoreCostNothing) {
+  constexpr int64_t kRestored = 1'800'000'000'000'000;
+  EventLog log(kRestored);
+  log.Add(kRestored + 1, {Put("a", "1")}, 10);
+  EXPECT_EQ(log.first_revision(), kRestored + 1);
+  EXPECT_NE(KeyVersions(log).Get("a", kRestored + 1), nullptr);
+}
+
 TEST(EventLog, RevisionsMayComeInAnyOrderAndAgain) {
   EventLog log;
   EXPECT_EQ(log.last_revision(), 1);

@@ -5,6 +5,7 @@
 
 import re
 import shutil
+import time
 import unittest
 
 from cluster.production import join_flags
@@ -216,6 +217,9 @@ class IdentityTest(unittest.TestCase):
             survivor.kill()
             lost.wipe()
             successor.wipe()
+            nodes.start([survivor, lost])
+            time.sleep(7)  # two rounds of the replica's questions
+            self.assertNotIn("the new cluster at --join", replica.log(), "a silent voter may still be serving the old cluster")
             nodes.start(voters)
             replica.wait(lambda: int(replica.roster().get("header", {}).get("cluster_id", 0)) == survivor.ids()[0], "the new cluster")
             replica.wait_ready()
