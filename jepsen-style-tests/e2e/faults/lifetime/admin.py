@@ -41,7 +41,7 @@ class Done:
 def ctl_environment(fleet: Fleet, user: str) -> dict[str, str]:
     """Returns the variables with which a program connects as the user, through the links that faults reach."""
     return tool_environment() | fleet.environment_of(user) | {
-        "XDG_CONFIG_HOME": fleet.directory, "ETCDCTL_COMMAND_TIMEOUT": "10s", "ETCDCTL_DIAL_TIMEOUT": "3s"}
+        "XDG_CONFIG_HOME": fleet.directory, "ETCDCTL_COMMAND_TIMEOUT": "5s", "ETCDCTL_DIAL_TIMEOUT": "3s"}
 
 
 class Admin:
@@ -142,6 +142,7 @@ class Admin:
         if machine.is_running():
             machine.send_signal(signal.SIGTERM)
             self.until(lambda: not machine.is_running(), f"{machine.name} to exit after SIGTERM", TICK_S)
+            self.faults.note_crash(machine)
 
     def switch_off(self, machine: Machine) -> None:
         """Ends the machine without notice."""

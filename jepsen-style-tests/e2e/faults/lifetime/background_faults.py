@@ -2,6 +2,7 @@
 
 import dataclasses
 import math
+import signal
 import time
 from collections.abc import Sequence
 
@@ -65,6 +66,11 @@ class BackgroundFaults:
         self._full_disk = machine
         self._heal()
 
+    def note_crash(self, machine: Machine) -> None:
+        """Records an exit by a signal that nobody has sent. No fault excuses that."""
+        if machine.exit_status < 0 and -machine.exit_status not in (signal.SIGKILL, signal.SIGTERM):
+            self.exits.append((self._trial.clock(), last_words(machine)))
+
     def tick(self) -> None:
         self._restart_exited()
         now = time.monotonic()
@@ -97,6 +103,9 @@ class BackgroundFaults:
                 fault.kind.end(fault.hit)
             self._trial.happened_to([target.name for target in fault.hit.targets], fault.kind.name, fault.kind.tells(fault.hit),
                                     fault.from_s, time.monotonic())
+        for machine in self._fleet.switched_on():
+            if not machine.is_running():
+                self.note_crash(machine)
         self._fleet.faults.heal()
         if self._full_disk is not None:
             self._fleet.faults.full_disk(self._full_disk)
@@ -114,7 +123,9 @@ class BackgroundFaults:
             elif machine.name not in self._restart_at:
                 self._restart_at[machine.name] = time.monotonic() + RESTART_AFTER_S
                 self._trial.happened(f"  {machine.name} exited with status {machine.exit_status}")
-                if machine is not self._full_disk:
+                if machine is self._full_disk:
+                    self.note_crash(machine)
+                else:
                     self.exits.append((self._trial.clock(), last_words(machine)))
             elif time.monotonic() >= self._restart_at[machine.name]:
                 del self._restart_at[machine.name]

@@ -11,7 +11,8 @@ from cluster.programs import find_beside
 from e2e.support.certs_dir import give_member_folder
 from e2e.support.joining import Node
 
-FLAGS = ("--auto-compaction-retention=1m", "--bcrypt-cost=4")
+# The history and the WAL reach their lasting size within about a minute, as they do in days with the default flags.
+FLAGS = ("--auto-compaction-retention=1m", "--snapshot-count=2000", "--snapshot-catchup-entries=1000", "--bcrypt-cost=4")
 
 
 class Machine(Node, ProductionMember):
@@ -19,6 +20,7 @@ class Machine(Node, ProductionMember):
 
     is_on = False  # its service is enabled, so it restarts after every exit
     generation = 0  # how often the machine was replaced
+    running_join = ""  # the --join of its latest start
 
     @property
     def node_name(self) -> str:
@@ -29,6 +31,7 @@ class Machine(Node, ProductionMember):
         """Starts the process, unless the machine is off."""
         if self.is_on:
             self.set_flag("--name", self.node_name)
+            self.running_join = next(flag for flag in self.cluster_flags if flag.startswith("--join="))
             super().start()
 
     def discard_data(self) -> None:

@@ -80,8 +80,12 @@ def clone(life: Life) -> None:
     admin.start(original)
     admin.wait_ready(original)
     admin.start(copy)
-    admin.until(lambda: copy.request("/readyz")[0] == 200 or "is a copy of member" in copy.request("/readyz")[1], "the copy to notice what it is")
-    assert copy.request("/readyz")[0] != 200, f"a copy of {original.node_name} serves clients beside the original"
+
+    def waits_as_copy() -> bool:
+        status, reason = copy.request("/readyz")
+        assert status != 200, f"a copy of {original.node_name} serves clients beside the original"
+        return "is a copy of member" in reason
+    admin.until(waits_as_copy, f"{copy.name} to find out that it is a copy")
     admin.expect_finding("members", copy)
     admin.stop(copy)
     copy.discard_data()
@@ -192,7 +196,8 @@ def damage(life: Life) -> None:
     assert damaged, f"no file of {machine.name} holds {key}"
     admin.start(machine)
     life.ledger.read_through(machine.client_address)
-    admin.until(lambda: "\nconclave_scrub_passes_total 0\n" not in machine.request("/metrics")[1], "the scrubber, which finds the copy in the history")
+    admin.until(lambda: re.search(r"^conclave_scrub_passes_total [1-9]", machine.request("/metrics")[1], re.MULTILINE),
+                "the scrubber, which finds the copy in the history")
     admin.expect_finding("files", machine)
     life.resume_faults()
     admin.restart(machine)  # doctor's remedy
@@ -203,6 +208,21 @@ def damage(life: Life) -> None:
 def _wait_for_old_leases(life: Life) -> None:
     """Lets the locks of the old cluster run out, as the manual asks before the start of a new one."""
     life.admin.sleep(SESSION_TIMEOUT_S)
+
+
+def _restart_replica_if_lost(life: Life) -> None:
+    """A replica finds the new cluster by itself, unless no address of the --join that it runs with is left."""
+    replica = life.fleet.replica
+    if not any(voter.peer_address in replica.running_join for voter in life.fleet.voters):
+        life.admin.stop(replica)
+        life.admin.start(replica)
+
+
+def _delete_old_data_of_replica(life: Life) -> None:
+    """Deletes the copy of the old cluster's data, as the replica's log advises."""
+    life.admin.wait_calm()
+    life.admin.wait_members()
+    shutil.rmtree(pathlib.Path(life.fleet.replica.data_dir, "removed"))
 
 
 def recover(life: Life) -> None:
@@ -232,7 +252,9 @@ def recover(life: Life) -> None:
     life.after_rollback()
     life.resume_faults()
     admin.start(*lost)
+    _restart_replica_if_lost(life)
     admin.wait_members()
+    _delete_old_data_of_replica(life)
 
 
 def restore(life: Life) -> None:
@@ -256,11 +278,13 @@ def restore(life: Life) -> None:
     first.set_flag("--bootstrap-member", first.node_name)
     life.resume_faults()
     admin.start(*fleet.voters)
+    _restart_replica_if_lost(life)
     admin.repeat("status")
     first.set_flag("--bootstrap-from", None)
     first.set_flag("--bootstrap-member", None)
     admin.wait_calm()
     life.after_rollback()
+    _delete_old_data_of_replica(life)
 
 
 STEPS: dict[str, Callable[[Life], None]] = {

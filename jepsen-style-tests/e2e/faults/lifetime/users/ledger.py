@@ -16,7 +16,7 @@ from e2e.faults.lifetime.users.user import USER, User
 from e2e.support import rpc
 
 # The number of keys, by the size of their values.
-HOT = {100: 60, 2_000: 24, 30_000: 12, 400_000: 4}
+HOT = {100: 65, 2_000: 24, 30_000: 10, 400_000: 1}
 COLD = {200: 3000, 4_000: 300, 60_000: 20}
 DIGITS = 12  # a hot value begins with the number of its write
 PAGE = 250

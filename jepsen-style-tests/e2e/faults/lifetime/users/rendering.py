@@ -72,7 +72,7 @@ class Rollouts(User):
 
 
 class Mirror(User):
-    """No key is written twice, so a file that has missed a change, or has kept a key that a rollback undid, never becomes right."""
+    """No key is written twice, so later changes do not correct a file that has missed a delete, or has kept a key that a rollback undid."""
 
     def __init__(self, admin: Admin):
         super().__init__(admin)
@@ -104,6 +104,7 @@ class Mirror(User):
 
     def _change(self) -> None:
         number = next(self._numbers)
+        key = f"mirror/kept-{number}" if number % MIRRORED_KEYS == 0 else f"mirror/{number:08}"  # few stay, so that a missed put stays visible
         self._ask("kv/txn", success=[
             {"request_delete_range": {"key": encoded("mirror/"), "range_end": encoded(f"mirror/{number - MIRRORED_KEYS:08}")}},
-            {"request_put": {"key": encoded(f"mirror/{number:08}"), "value": encoded(str(self.clock()))}}])
+            {"request_put": {"key": encoded(key), "value": encoded(str(self.clock()))}}])
