@@ -10,7 +10,7 @@ conclave_library(conclave_backup_archive
   DEPS conclave_archive_protos conclave_kv_backup conclave_restore conclave_snapshot_writer OpenSSL::Crypto absl::strings absl::time fmt::fmt
   OWN conclave_config_text absl::cleanup CURL::libcurl pugixml::pugixml ZLIB::ZLIB)
 conclave_test(backup_test SOURCES agent_test.cc folder_store_test.cc s3_settings_test.cc storage_fault_test.cc restore_time_test.cc restore_revision_test.cc
-  APART segment_reader_test.cc
+  verify_test.cc APART segment_reader_test.cc
   DEPS conclave_backup_archive SLOW_UNDER_TSAN)
 conclave_long_test(backup_storage_faults PROGRAM backup_test FILTER "*TheAgentRecovers*" SCALE 6)
 
