@@ -69,7 +69,14 @@ std::vector<Exchange> ExchangesOf(const Connection& connection) {
   for (const Request& request : connection.requests) exchanges.push_back({&connection, &request});
   auto next = exchanges.begin();
   for (const Frame& frame : connection.frames) {
-    if (frame.xid != kNotificationXid && next != exchanges.end()) (next++)->reply = &frame;
+    if (frame.xid == kNotificationXid || next == exchanges.end()) continue;
+    if (frame.xid == kPingXid) {
+      const auto ping = std::find_if(next, exchanges.end(), [](const Exchange& exchange) {
+        return exchange.request->xid == kPingXid;
+      });
+      if (ping != exchanges.end()) std::rotate(next, ping, ping + 1);
+    }
+    (next++)->reply = &frame;
   }
   return exchanges;
 }

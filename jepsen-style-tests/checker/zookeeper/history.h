@@ -131,7 +131,8 @@ bool IsWrite(const Request& request);
 bool Succeeded(const std::vector<Result>& results);
 // Returns the path without its last name.
 std::string ParentOf(const std::string& path);
-// Pairs the requests of a connection with its replies, by position.
+// Pairs the requests of a connection with its replies, in the order of the replies. Only a ping may
+// overtake other requests, as it does while they wait for memory.
 std::vector<Exchange> ExchangesOf(const Connection& connection);
 
 // Each returns one line for an explanation.

@@ -130,6 +130,18 @@ TEST_F(ZooKeeperRulesTest, RepliesMustBeWellFormedAndInTurn) {
   EXPECT_EQ(Anomaly(), "reply-out-of-turn");
 }
 
+TEST_F(ZooKeeperRulesTest, TheReplyToAPingMayOvertakeButNotBeOvertaken) {
+  Send(*b_, Children(false));
+  Send(*b_, {.op = Op::kPing});
+  Reply(*b_);
+  Reply(*b_).xid = b_->requests.back().xid = kPingXid;
+  std::swap(b_->frames[0].xid, b_->frames[1].xid);
+  EXPECT_EQ(Anomaly(), "none");
+  std::swap(b_->frames[0], b_->frames[1]);
+  std::swap(b_->requests[0], b_->requests[1]);
+  EXPECT_EQ(Anomaly(), "reply-out-of-turn");
+}
+
 TEST_F(ZooKeeperRulesTest, AReadMayBeStaleUnlessItsClientHasSeenMore) {
   CreateChild("x");
   Call(*b_, Children(false)).zxid = 2;

@@ -74,13 +74,29 @@ void Link::OnHandshake(std::string_view bytes) {
 }
 
 void Link::OnFrame(std::string_view bytes) {
-  const Request* const oldest = unanswered() > 0 ? &record().requests[answered_] : nullptr;
-  Frame& frame = record().frames.emplace_back(DecodeFrame(bytes, oldest));
+  const std::vector<Request>& requests = record().requests;
+  const Request* request = unanswered() > 0 ? &requests[answered_] : nullptr;
+  Frame& frame = record().frames.emplace_back(DecodeFrame(bytes, request));
+  const bool overtakes = frame.xid == kPingXid && request != nullptr && request->op != Op::kPing;
+  if (overtakes) {
+    request = NextUnansweredPing();
+    frame = DecodeFrame(bytes, request);
+  }
   frame.received_ns = last_received_ns_;
   const bool is_reply = frame.xid != kNotificationXid;
   if (frame.malformed || (is_reply && frame.results.empty())) return Close();
-  if (is_reply) ++answered_;
-  events_.received(is_reply ? oldest : nullptr, frame);
+  if (is_reply) ++(overtakes ? early_pings_ : answered_);
+  for (; early_pings_ > 0 && requests[answered_].op == Op::kPing; --early_pings_) ++answered_;
+  events_.received(is_reply ? request : nullptr, frame);
+}
+
+const Request* Link::NextUnansweredPing() const {
+  const std::vector<Request>& requests = record().requests;
+  size_t skipped = 0;
+  for (size_t i = answered_; i < requests.size(); ++i) {
+    if (requests[i].op == Op::kPing && skipped++ == early_pings_) return &requests[i];
+  }
+  return nullptr;
 }
 
 void Link::OnTimer() {

@@ -52,6 +52,7 @@ class Link {
   Connection& record() const { return history_.connections[index_]; }
   void OnHandshake(std::string_view bytes);
   void OnFrame(std::string_view bytes);
+  const Request* NextUnansweredPing() const;
   void OnTimer();
   void Close();
 
@@ -65,6 +66,7 @@ class Link {
   int64_t last_sent_ns_;
   int64_t last_received_ns_;
   size_t answered_ = 0;
+  size_t early_pings_ = 0;  // whose replies have overtaken that to the oldest unanswered request
   bool closed_ = false;
 };
 
