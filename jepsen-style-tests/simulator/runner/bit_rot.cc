@@ -14,6 +14,7 @@ struct RottenValue {
   Member* member;
   std::string key;
   std::string value;
+  uint64_t passes = 0;  // of the scrubber, when the value was corrupted
 };
 
 namespace {
@@ -35,6 +36,10 @@ std::vector<std::string> FilesWith(Member& member, const std::string& bytes) {
   return paths;
 }
 
+uint64_t ScrubPasses(Member& member) {
+  return member.running() ? member.node().stats().scrub_passes : 0;
+}
+
 Co<void> ReadRotten(World& world, Session& session, const RottenValue& rotten) {
   session.GoTo(rotten.member->position());
   const auto read = co_await session.Get(rotten.key);
@@ -45,14 +50,17 @@ Co<void> ReadRotten(World& world, Session& session, const RottenValue& rotten) {
 
 // Looks at the disks, because a read would repair the values.
 Co<void> AwaitRepairs(World& world, Session& session, std::vector<RottenValue> left) {
-  const Instant deadline = world.scheduler().Now() + kRepairedWithin;
+  const Instant began = world.scheduler().Now();
   while (!left.empty()) {
     co_await session.Sleep(kRotPause);
     std::erase_if(left, [&](const RottenValue& rotten) {
       const std::string name = rotten.member->name();
+      // The first pass to end may have begun before the corruption.
+      const bool scrubbed = ScrubPasses(*rotten.member) >= rotten.passes + 2;
       if (!FilesWith(*rotten.member, Member::WrongCopy(rotten.value)).empty()) {
         world.Report(fmt::format("scrub: wrong repair: {} has stored a wrong copy", name));
-      } else if (world.scheduler().Now() > deadline) {
+      } else if (world.scheduler().Now() >
+                 began + (scrubbed ? kRepairedWithin : kTwoPassesWithin)) {
         world.Report(fmt::format("scrub: not repaired: {} still has a corrupt value", name));
       }
       return !FilesWith(*rotten.member, rotten.value).empty();
@@ -92,7 +100,8 @@ Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random r
   };
   while (!std::ranges::all_of(all, is_ready)) co_await session.Sleep(kRotPause);
   world.Note("a value rots on every voter");
-  for (const RottenValue& rotten : all) {
+  for (RottenValue& rotten : all) {
+    rotten.passes = ScrubPasses(*rotten.member);
     SimDisk& disk = rotten.member->disk();
     rotten.member->node().engine().Flush();
     rotten.member->ExpectRot();

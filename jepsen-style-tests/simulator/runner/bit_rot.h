@@ -10,6 +10,9 @@
 
 namespace conclave::sim {
 
+// The scrubber pauses for twenty times as long as a pass takes, which grows with the store's files.
+inline constexpr Duration kTwoPassesWithin = Seconds(600);
+
 // Ends when all values are repaired. With `may_quarantine` it then corrupts the index of a value
 // file, which only a new store repairs. Requires at least three voters.
 Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random random);

@@ -336,9 +336,9 @@ class Run {
                     "writes do not continue with a full replica");
   }
 
-  bool RunDrill(Co<void> drill, std::string_view failure) {
+  bool RunDrill(Co<void> drill, std::string_view failure, Duration most = kDrillMax) {
     drill.Start();
-    if (RunUntil([&] { return drill.done(); }, kDrillMax)) return Sound();
+    if (RunUntil([&] { return drill.done(); }, most)) return Sound();
     if (Sound()) world_.Report(fmt::format("liveness: {}", failure));
     return false;
   }
@@ -385,7 +385,7 @@ class Run {
     if (!RunUntil([&] { return world_.MembersSettled(); }, kSettleMax)) return Sound();
     return !AllVotersServe() ||
            RunDrill(RotValues(world_, session_, !IsWatched(), random_.Stream("rot")),
-                    "a corrupt store is never replaced");
+                    "a corrupt store is never replaced", kTwoPassesWithin + kDrillMax);
   }
 
   bool FinalReads() {
