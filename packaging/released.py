@@ -15,7 +15,7 @@ import shutil
 import tempfile
 from collections.abc import Callable
 
-from e2e.compat.released import releases
+from e2e.support import releases
 from e2e.support.settings import BUILD
 from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
 

@@ -320,6 +320,7 @@ WITH_IO_THREADS = """
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
     zookeeper_silent_client
     zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
+    lifetime_1 lifetime_2 lifetime_3 lifetime_4 lifetime_5 lifetime_6 lifetime_long
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

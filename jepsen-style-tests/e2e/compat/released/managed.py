@@ -22,7 +22,7 @@ from kazoo.security import make_digest_acl
 
 from cluster import HANG_LIMIT_S, wait_until
 from cluster.ports import RELEASED_PORTS, hold_released_ports
-from e2e.compat.released import releases
+from e2e.support import releases
 from e2e.support.ctl import Started, run_ctl, tool_environment
 from e2e.support.settings import CTL, SERVER
 

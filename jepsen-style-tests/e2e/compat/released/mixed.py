@@ -21,8 +21,7 @@ import grpc
 
 from cluster import HANG_LIMIT_S, Binary, Cluster, Member, MemberFailed, wait_until
 from cluster.cluster import member_id
-from e2e.compat.released import releases, servers
-from e2e.support import rpc
+from e2e.support import released_servers, releases, rpc
 from e2e.support.churn import Churn
 from e2e.support.crash_load import CrashTest, now_us
 from e2e.support.grpc_cluster import GrpcCluster
@@ -181,7 +180,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    previous, server = Binary.of(servers.find(options.previous)), Binary.of(SERVER)
+    previous, server = Binary.of(released_servers.find(options.previous)), Binary.of(SERVER)
     for upgrade in (with_small_values, with_large_values):
         with GrpcCluster(previous, 3, options.keep, SHORT_LOGS) as cluster:
             test = MixedTest(cluster, f"{BIN}/conclave-crash-load")

@@ -16,8 +16,8 @@ import tempfile
 
 from cluster import Binary, Member
 from cluster.ports import hold_released_ports
-from e2e.compat.released import data, releases, users
-from e2e.support import rpc
+from e2e.compat.released import data, users
+from e2e.support import releases, rpc
 from e2e.support.settings import SERVER
 
 

@@ -2,7 +2,7 @@
 
     python3 -m e2e released_record --release COMMIT
 
-scripts/release runs it with the program of the commit that is released. Then add the folder to the tree, and list the release in releases.py.
+scripts/release runs it with the program of the commit that is released. Then add the folder to the tree, and list the release in support/releases.py.
 """
 
 import argparse
@@ -12,8 +12,8 @@ import tempfile
 
 from cluster import Binary, Member
 from cluster.ports import hold_released_ports
-from e2e.compat.released import data, releases, users
-from e2e.support import rpc
+from e2e.compat.released import data, users
+from e2e.support import releases, rpc
 from e2e.support.settings import SERVER
 
 KEYS = 400

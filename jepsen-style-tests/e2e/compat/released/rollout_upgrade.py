@@ -11,7 +11,7 @@ import unittest
 from unittest import mock
 
 from cluster import HANG_LIMIT_S, Binary, ProductionCluster, wait_until
-from e2e.compat.released import servers
+from e2e.support import released_servers
 from e2e.support.ctl import Started
 from e2e.support.settings import BIN, CTL, SERVER
 from e2e.support.tool import Tool
@@ -27,7 +27,7 @@ class RolloutUpgradeTest(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         # The cluster needs conclavectl for its certificates, and the release's folder has none.
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}"))
-        self.cluster = self.enterContext(ProductionCluster(Binary.of(servers.find(PREVIOUS))))
+        self.cluster = self.enterContext(ProductionCluster(Binary.of(released_servers.find(PREVIOUS))))
         self.root = Tool(CTL, self.cluster, self.folder)
         self.cluster.issue_certificate("ci")
         self.root.run("user", "add", "ci", "--no-password")

@@ -7,9 +7,8 @@ import argparse
 import time
 
 from cluster import Binary, Member
-from e2e.compat.released import servers
 from e2e.compat.released.zookeeper_upgrade import restart
-from e2e.support import rpc
+from e2e.support import released_servers, rpc
 from e2e.support.settings import SERVER
 from e2e.support.zookeeper.listening import ListeningCluster
 from e2e.support.zookeeper.wire import Event, Op, create_body, read_body
@@ -35,7 +34,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> None:
-    with ListeningCluster(binary=Binary.of(servers.find(options.previous))) as cluster:
+    with ListeningCluster(binary=Binary.of(released_servers.find(options.previous))) as cluster:
         first, second, old = cluster.members
         for member in (first, second):
             restart(member, Binary.of(SERVER))

@@ -7,8 +7,7 @@ import argparse
 import pathlib
 
 from cluster import HANG_LIMIT_S, Binary, Member, wait_until
-from e2e.compat.released import servers
-from e2e.support import rpc
+from e2e.support import released_servers, rpc
 from e2e.support.settings import SERVER
 from e2e.support.zookeeper.listening import ListeningCluster
 from e2e.support.zookeeper.wire import Op, Wire, create_body, read_body
@@ -42,7 +41,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> None:
-    previous, current = Binary.of(servers.find(options.previous)), Binary.of(SERVER)
+    previous, current = Binary.of(released_servers.find(options.previous)), Binary.of(SERVER)
     with ListeningCluster(binary=previous, listening=False) as cluster:
         first, second, old = cluster.members
         for member in (first, second):

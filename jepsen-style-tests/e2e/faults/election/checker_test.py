@@ -4,8 +4,8 @@ import math
 import unittest
 
 from chaos.evidence import Write
-from e2e.faults.election.checker import COVERED, EXCLUSIVE, FENCED, RISING, check
-from e2e.faults.election.history import ELECTION, WORK_KEY, History, Injection
+from e2e.support.election.checker import COVERED, EXCLUSIVE, FENCED, RISING, check
+from e2e.support.election.history import ELECTION, WORK_KEY, History, Injection
 
 # C leads from 1 s, and renews until 6 s. It is paused from 3 s to 8 s, and Python leads from 7 s.
 BEFORE_PAUSE = ["holds 2 1000000 4000000", "wrote 2 1000000", "holds 2 2000000 4000000"]

@@ -27,11 +27,11 @@ from chaos.witness import Witness
 from cluster import HANG_LIMIT_S, ProductionCluster, wait_until
 from cluster.links import RELAY
 from cluster.stale_variables import remove_stale_variables
-from e2e.faults.election.checker import Case, check
-from e2e.faults.election.history import ELECTION, PREFIX, WORK_KEY, History, Injection, Place, latest_queue
-from e2e.faults.election.kinds import KINDS, Kind
 from e2e.faults.election.processes import Proxy, Service, is_paused, signalled
 from e2e.support.candidates import LANGUAGES, Candidates
+from e2e.support.election.checker import Case, check
+from e2e.support.election.history import ELECTION, PREFIX, WORK_KEY, History, Injection, Place, latest_queue
+from e2e.support.election.kinds import KINDS, Kind
 
 USER = "candidate"
 

@@ -5,9 +5,9 @@ import subprocess
 import tempfile
 
 from chaos.output import VIOLATED
-from e2e.faults.election.checker import EXCLUSIVE
 from e2e.support import settings
 from e2e.support.candidates import LANGUAGES
+from e2e.support.election.checker import EXCLUSIVE
 
 
 def main() -> None:

@@ -16,10 +16,10 @@ from chaos.times import seconds_of
 from chaos.trial import BROKEN, Trial
 from cluster import Binary
 from cluster.stale_variables import remove_stale_variables
-from e2e.compat.released import releases, servers
 from e2e.faults.lifetime.life import Life
 from e2e.faults.lifetime.machines import Fleet
 from e2e.faults.lifetime.steps import STEPS, upgrade
+from e2e.support import released_servers, releases
 
 AGEING_S = 20  # under faults, before an upgrade
 ASK_FOR_LEADER_EVERY_S = 0.7  # each question costs a TLS handshake
@@ -59,8 +59,8 @@ def first_server(trial: Trial) -> Binary:
     """Returns the server that the cluster starts on. Raises Refused or FileNotFoundError."""
     if not (given := trial.options.upgrade_from):
         return trial.server
-    server = Binary.of(servers.find(releases.LATEST if given == "latest" else given, with_tools=True))
-    if missing := [tool for tool in servers.TOOLS if not os.path.exists(os.path.join(os.path.dirname(server.path), tool))]:
+    server = Binary.of(released_servers.find(releases.LATEST if given == "latest" else given, with_tools=True))
+    if missing := [tool for tool in released_servers.TOOLS if not os.path.exists(os.path.join(os.path.dirname(server.path), tool))]:
         raise Refused(f"cannot upgrade from {server.path}: {' and '.join(missing)} of that release must be in the same folder")
     return server
 

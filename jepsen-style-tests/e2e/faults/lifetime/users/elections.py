@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from chaos.evidence import Keys, Outcome
 from chaos.witness import Witness
 from cluster import HANG_LIMIT_S
-from e2e.faults.election.checker import EXCLUSIVE, FENCED, RISING, check
-from e2e.faults.election.history import ELECTION, PREFIX, WORK_KEY, History
 from e2e.faults.lifetime.admin import Admin
 from e2e.faults.lifetime.checker import Rollback, outcome
 from e2e.faults.lifetime.users.user import User
 from e2e.support.candidates import LANGUAGES, Candidates
+from e2e.support.election.checker import EXCLUSIVE, FENCED, RISING, check
+from e2e.support.election.history import ELECTION, PREFIX, WORK_KEY, History
 
 TTL_S = 4
 HAND_OVER_EVERY_S = 2.0

@@ -4,8 +4,8 @@ import itertools
 from collections.abc import Sequence
 
 from chaos.evidence import Line, Outcome
-from e2e.faults.election.history import WORK_KEY, History, Injection, Term, replay
-from e2e.faults.election.kinds import KINDS, Effect
+from e2e.support.election.history import WORK_KEY, History, Injection, Term, replay
+from e2e.support.election.kinds import KINDS, Effect
 
 EXCLUSIVE = "no two live processes hold unexpired leaderships"
 FENCED = "no stale fenced write succeeds"

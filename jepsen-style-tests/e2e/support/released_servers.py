@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from e2e import REPOSITORY
-from e2e.compat.released import releases
+from e2e.support import releases
 
 CACHE = REPOSITORY / "build/released"
 TOOLS = ("conclavectl", "conclave-backup", "conclave-snapshot")

@@ -4,8 +4,10 @@ import argparse
 import pathlib
 import tarfile
 
-FOLDER = pathlib.Path(__file__).resolve().parent
-DATA = "data.tar.xz"  # see data.py
+from e2e import REPOSITORY
+
+FOLDER = REPOSITORY / "jepsen-style-tests/e2e/compat/released"
+DATA = "data.tar.xz"  # see data.py there
 MANAGED = "managed.tar.xz"  # see managed.py
 # By commit, the oldest first.
 ARCHIVES = {"52b0e14": (DATA,), "437198c": (DATA,), "0a9ce963": (DATA, MANAGED)}

@@ -1,0 +1,1 @@
+"""The history of an election under faults, and its checker."""
