@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 
 from chaos.dice import Dice
-from chaos.evidence import Interval, Outcome
+from chaos.evidence import Interval, Line, Outcome
 from chaos.run import ENDS
 from chaos.store import credentials_for, using
 from chaos.trial import Trial
@@ -35,7 +35,8 @@ class Life(contextlib.ExitStack):
         self.rollbacks: list[Rollback] = []
         self.full_disks: list[Interval] = []
         self._resources = Resources(fleet.permanent, trial.clock)
-        self._steps_done = 0
+        self._settlings = 0
+        self._unsettled: list[Line] = []
         self._add_user()
         self.ledger, self.archive, self.workloads = Ledger(self.admin), Archive(self.admin), Workloads(self.admin)
         self._users: list[User] = [self.ledger, Elections(self.admin), Rollouts(self.admin), Mirror(self.admin), ZooKeeperClients(self.admin),
@@ -59,7 +60,6 @@ class Life(contextlib.ExitStack):
         try:
             yield
             self._settle()
-            self._steps_done += 1
         except TimeoutError as error:
             raise TimeoutError(f"{name}: {error}") from None
         finally:
@@ -88,12 +88,12 @@ class Life(contextlib.ExitStack):
         self.before_rollback()
         self.archive.verify()
         self.trial.compare({machine.name: machine.client_address for machine in self.fleet.switched_on()})
-        self.trial.check("doctor is silent, and every client works without a restart", True, checked=self._steps_done, unit="steps")
 
     def add_verdicts(self) -> None:
         """Checks what was recorded, also if the run was cut short."""
         admin = self.admin
         outcomes: dict[str, Outcome] = {ENDS: outcome(admin.faults.exits, len(self.fleet.members), "members")}
+        outcomes["doctor is silent, and every client works without a restart"] = outcome(self._unsettled, self._settlings, "times")
         if admin.findings_expected:
             outcomes["doctor names each lasting fault"] = outcome(admin.findings_missed, admin.findings_expected, "faults")
         for user in self._users:
@@ -107,9 +107,14 @@ class Life(contextlib.ExitStack):
         self.admin.wait_calm()
         self.admin.wait_members()
         since_s = self.trial.clock()
-        for user in self._users:
-            user.wait_working(since_s)
-        self.admin.expect_silence()
+        self._settlings += 1
+        try:
+            for user in self._users:
+                user.wait_working(since_s)
+            self.admin.expect_silence()
+        except TimeoutError as error:
+            self._unsettled.append((self.trial.clock(), str(error)))
+            raise
 
     def _add_user(self) -> None:
         self.fleet.issue_certificate(USER)

@@ -79,19 +79,24 @@ class Mirror(User):
         self._path = pathlib.Path(self.fleet.directory, "mirror.json")
         self._numbers = itertools.count(MIRRORED_KEYS)
         self._comparisons = 0
+        self._violations: list[Line] = []
 
     def start(self) -> None:
         self._launch("mirror", [self._ctl, "config", "render", "--prefix=keys=mirror/", f"--to={self._path}"])
         self._repeat(self._change, 1.0)
 
     def wait_working(self, since_s: float) -> None:
-        self.admin.until(lambda: (stored := self._stored()) and any(float(value) > since_s for value in stored.values())
-                         and stored == _rendered(self._path).get("keys"),
-                         lambda: f"the rendered file to equal the prefix: it has {_rendered(self._path)}, and the store {self._stored()}", 0.4)
+        self.admin.until(lambda: any(float(value) > since_s for value in self._stored().values()), "a new key in the watched prefix", 0.4)
         self._comparisons += 1
+        try:
+            self.admin.until(lambda: (stored := self._stored()) and stored == _rendered(self._path).get("keys"),
+                             lambda: f"the rendered file to equal the prefix: it has {_rendered(self._path)}, and the store {self._stored()}", 0.4)
+        except TimeoutError as error:
+            self._violations.append((self.clock(), str(error)))
+            raise
 
     def check(self, rollbacks: Sequence[Rollback]) -> Mapping[str, Outcome]:
-        return {"render: a watched prefix equals the store after each step": outcome((), self._comparisons, "comparisons")}
+        return {"render: a watched prefix equals the store after each step": outcome(self._violations, self._comparisons, "comparisons")}
 
     def _ask(self, method: str, **fields: Any) -> dict[str, Any]:
         with contextlib.suppress(NoAnswer):
