@@ -45,6 +45,8 @@ class ByteStream {
   // kRecordBytesMax.
   virtual Input Read(char* buffer, size_t size, size_t portion) = 0;
   virtual Output Write(std::string_view bytes) = 0;
+  // Ends a TLS record after the next `bytes` that Write takes. These ends must be in order.
+  virtual void EndRecordAfter(size_t /*bytes*/) {}
   // Tells the peer that nothing more comes. Only while nothing is blocked.
   virtual void EndOutput() = 0;
   // nullptr if the peer has not shown a certificate that was verified.

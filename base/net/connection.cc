@@ -73,6 +73,10 @@ void Connection::WriteAndClear(std::string& bytes) {
   bytes.clear();
 }
 
+void Connection::EndRecord() {
+  if (!closing_ && queued_bytes() > 0) stream_->EndRecordAfter(queued_bytes());
+}
+
 bool Connection::AdmitOutput(size_t bytes) {
   if (closing_ || bytes == 0) return false;
   if (queued_bytes() + bytes <= options_.output_bytes_max) return true;

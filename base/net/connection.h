@@ -71,6 +71,8 @@ class Connection : private IoHandler, private TurnEndListener {
   // Adds `bytes` to the output like Write, and leaves it empty. Takes its buffer instead of
   // copying if nothing is queued.
   void WriteAndClear(std::string& bytes);
+  // With TLS, makes later output begin in a new record.
+  void EndRecord();
   // Output not yet taken by the kernel, in bytes.
   size_t queued_bytes() const { return output_.size() - sent_; }
   bool Writable() const { return queued_bytes() < options_.output_high_mark; }

@@ -211,15 +211,26 @@ ByteStream::Output TlsStream::Write(std::string_view bytes) {
       output.blocked = true;  // the socket is writable, so the next turn goes on
       return output;
     }
-    const std::string_view batch = bytes.substr(output.taken, kBatchBytes);
+    Seal(bytes.substr(output.taken), output);
+    if (!output.failure.ok()) return output;
+  }
+}
+
+void TlsStream::Seal(std::string_view bytes, Output& output) {
+  while (!bytes.empty() && sealed_.size() < kBatchBytes) {
+    while (!record_ends_.empty() && record_ends_.front() <= taken_) record_ends_.pop();
+    size_t size = std::min(bytes.size(), kBatchBytes - sealed_.size());
+    if (!record_ends_.empty()) size = std::min<uint64_t>(size, record_ends_.front() - taken_);
     size_t took = 0;
     ERR_clear_error();
-    const int result = SSL_write_ex(ssl_.get(), batch.data(), batch.size(), &took);
+    const int result = SSL_write_ex(ssl_.get(), bytes.data(), size, &took);
     if (result != 1) {
       output.failure = FailureOf(SSL_get_error(ssl_.get(), result));
-      return output;
+      return;
     }
+    bytes.remove_prefix(took);
     output.taken += took;
+    taken_ += took;
     sealed_by_key_ += took;
     if (sealed_by_key_ > kKeyBytesMax) RenewKey();
   }

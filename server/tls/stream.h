@@ -4,8 +4,10 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
+#include <queue>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -47,6 +49,7 @@ class TlsStream final : public ByteStream {
   int fd() const override { return socket_->fd(); }
   Input Read(char* buffer, size_t size, size_t portion) override;
   Output Write(std::string_view bytes) override;
+  void EndRecordAfter(size_t bytes) override { record_ends_.push(taken_ + bytes); }
   void EndOutput() override;
   const PeerCertificate* peer_certificate() const override {
     return peer_certificate_.has_value() ? &*peer_certificate_ : nullptr;
@@ -59,6 +62,8 @@ class TlsStream final : public ByteStream {
   static int BioWrite(BIO* bio, const char* from, size_t size, size_t* took);
   static long BioControl(BIO* bio, int command, long number, void* pointer);
 
+  // Seals one batch from the front of `bytes`, and adds its size to `output`.
+  void Seal(std::string_view bytes, Output& output);
   // Sends what is sealed. `blocked` if the socket did not take all.
   Output Flush();
   void SendAnswers(Input& input);
@@ -72,6 +77,9 @@ class TlsStream final : public ByteStream {
   std::shared_ptr<const void> certificate_use_;
   std::string sealed_;  // records to be sent
   size_t sealed_sent_ = 0;
+  uint64_t taken_ = 0;  // by all calls of Write
+  // Values of `taken_` at which a record must end. Unlike a deque, an empty list needs no memory.
+  std::queue<uint64_t, std::list<uint64_t>> record_ends_;
   uint64_t sealed_by_key_ = 0;  // bytes
   size_t may_read_ = 0;         // from the socket, in the call under way
   bool heard_ = false;

@@ -56,6 +56,8 @@ class SocketCall final : public Call {
     if (open()) socket_->Write(frame);
   }
   void BeginMessage(size_t bytes) override {
+    // kazoo waits for the socket after each frame, so it would not see the rest of a TLS record.
+    if (open()) socket_->EndRecord();
     std::string length;
     kv::tree::PutCount(length, bytes);
     SendPart(std::move(length));

@@ -73,6 +73,16 @@ class TlsTest(AccessTest):
         self.assertEqual(wire.ok(Op.GET_DATA, read_body("/a")).buffer(), data)
         self.assertIn(f"clientPort=-1\nsecureClientPort={self.address[1]}\n", self.cluster.word(self.member, "conf"))
 
+    def test_no_tls_record_holds_two_frames(self) -> None:
+        self.start(tls=self.tls)
+        wire, sizes = self.session(), [0, 10, 20_000, 300_000]
+        for size in sizes:
+            wire.ok(Op.CREATE, create_body(f"/{size}", b"x" * size))
+        wire.socket.sendall(b"".join(wire.packet(Op.GET_DATA, read_body(f"/{size}")) for size in sizes * 50))
+        for size in sizes * 50:
+            self.assertEqual(wire.receive().buffer(), b"x" * size)
+            self.assertEqual(wire.socket.pending(), 0, "a client that waits with select() would stall")
+
     def test_x509_acl_matches_the_whole_subject(self) -> None:
         self.start("--zookeeper-super-user=CN=boss", tls=self.tls)
         ann, namesake = self.session(), self.session_of("ann/O=elsewhere")
