@@ -221,7 +221,8 @@ absl::Status Server::StartMember(uint64_t seed) {
   locator_->Attach(node_, peers_.get(),
                    {.urls_changed = [this] { UpdatePeers(); },
                     .duplicated = [this] { Disqualify(); },
-                    .orphaned = [this] { EndRemoved("the new cluster at --join"); }});
+                    .orphaned = [this] { EndRemoved("the new cluster at --join"); },
+                    .stranded = LogWarning});
   OnMembersChanged();
   return absl::OkStatus();
 }

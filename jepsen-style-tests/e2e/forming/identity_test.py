@@ -199,6 +199,49 @@ class IdentityTest(unittest.TestCase):
             self.assertEqual(replica.ids()[0], voters[0].ids()[0])
             self.assertEqual(nodes.ctl("get", "k", via=[replica]), "k\nsaved\n")
 
+    def lose_the_voters_of_a_replica(self, nodes):
+        """Leaves the voters waiting without data, and the replica stopped."""
+        voters, replica = nodes.form(), nodes[3]
+        replica.set_flag("--replica")
+        nodes.start([replica])
+        nodes.ctl("put", "k", "last copy", via=[replica])
+        for node in voters:
+            node.wipe()
+        for node in voters:
+            node.start()
+        voters[0].wait_waiting("only the read replica")
+        ids = replica.ids()
+        replica.stop()
+        voters[0].wait_waiting("has data, but no longer responds")
+        return voters, replica, ids
+
+    def test_a_cluster_is_recovered_from_its_replica(self):
+        with Nodes(4) as nodes:
+            voters, replica, ids = self.lose_the_voters_of_a_replica(nodes)
+            replica.set_flag("--replica", None)
+            replica.set_flag("--recover", "{:x}:{:x}".format(*ids))
+            nodes.start([replica])
+            voters[0].wait_waiting("--join leads to none of its members")
+            time.sleep(3)  # ten rounds
+            voters[0].wait_waiting("--join leads to none of its members")
+            for node in voters:
+                node.kill()
+                node.cluster_flags = [*join_flags([replica, *voters[:2]]), "--join-insecure"]
+            nodes.start(voters[:2])
+            nodes.wait_voters([replica, *voters[:2]])
+            self.assertEqual(nodes.ctl("get", "k", via=voters[:1]), "k\nlast copy\n")
+
+    def test_a_replica_keeps_its_data_from_an_empty_cluster(self):
+        with Nodes(4) as nodes:
+            voters, replica, ids = self.lose_the_voters_of_a_replica(nodes)
+            for node in voters:
+                node.kill()
+            nodes.form()
+            replica.start()
+            replica.wait(lambda: "that cluster has a lower revision" in replica.log(), "the reason in its log")
+            self.assertEqual(replica.ids(), ids)
+            self.assertEqual(nodes.ctl("get", "k", "--consistency=s", via=[replica]), "k\nlast copy\n")
+
     def test_a_replica_follows_a_recovery_although_its_join_lists_a_replaced_machine(self):
         with Nodes(5) as nodes:
             survivor, lost, replaced = nodes.form()
@@ -218,7 +261,8 @@ class IdentityTest(unittest.TestCase):
             lost.wipe()
             successor.wipe()
             nodes.start([survivor, lost])
-            time.sleep(7)  # two rounds of the replica's questions
+            replica.wait(lambda: "may still serve the old cluster" in replica.log(), "the reason in its log")
+            time.sleep(4)  # another round of the replica's questions
             self.assertNotIn("the new cluster at --join", replica.log(), "a silent voter may still be serving the old cluster")
             nodes.start(voters)
             replica.wait(lambda: int(replica.roster().get("header", {}).get("cluster_id", 0)) == survivor.ids()[0], "the new cluster")

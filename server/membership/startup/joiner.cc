@@ -44,11 +44,14 @@ const etcdserverpb::Member* MemberAt(const peerpb::MembersResponse& cluster,
 }
 
 // Earlier releases show a read replica only as a learner in the member list.
-bool IsOrphanedReplica(const peerpb::JoinResponse& response) {
+bool IsReplica(const peerpb::JoinResponse& response) {
   const auto& members = response.cluster().members();
   const auto self = std::ranges::find(members, response.member_id(), &etcdserverpb::Member::id);
-  const bool replica = response.process().replica() || (self != members.end() && self->islearner());
-  return replica && !response.process().has_leader();
+  return response.process().replica() || (self != members.end() && self->islearner());
+}
+
+bool IsOrphanedReplica(const peerpb::JoinResponse& response) {
+  return IsReplica(response) && !response.process().has_leader();
 }
 
 }  // namespace
@@ -130,13 +133,15 @@ void Joiner::OnReplies(const std::string& url, const std::vector<JoinTransport::
     if (decided_) return;
     absl::StatusOr<peerpb::JoinResponse> message = ParseJoinResponse(reply.response);
     if (message.ok()) {
-      orphan_urls_.erase(url);
+      // A replica that has been recovered holds the data that the empty nodes have lost.
+      const bool was_orphan = orphan_urls_.erase(url) != 0;
+      listed_elsewhere_ |= was_orphan && message->has_cluster() && !IsReplica(*message);
       if (IsOrphanedReplica(*message)) Learn(std::vector{url}, orphan_urls_);
       Learn(message->empty().seen_urls(), reported_urls_);
       if (message->has_cluster()) OnMemberResponse(url, *message);
     }
-    // A replica cannot revive its cluster. It prevents only an empty one, and only while it runs.
-    const bool ignored = message.ok() ? options_.has_backup : !IsJoinUrl(url);
+    // A replica cannot revive its cluster. It prevents only an empty one, also while it is down.
+    const bool ignored = options_.has_backup && (message.ok() || !IsJoinUrl(url));
     if (ignored && orphan_urls_.contains(url)) continue;
     responses_.push_back({url, reply.address, std::move(message)});
   }
@@ -258,7 +263,7 @@ std::string Joiner::ReasonOfCluster() const {
   if (IsOrphanedReplica(message)) {
     return fmt::format(
         "cluster {}: only the read replica at {} responds; start the voters, or if they have lost "
-        "their data, restore a backup with --bootstrap-from",
+        "their data, restore a backup with --bootstrap-from or start the replica with --recover",
         cluster, best->address);
   }
   if (!is_own(message)) {
@@ -275,6 +280,12 @@ std::string Joiner::ReasonOfCluster() const {
 std::string Joiner::ObstacleOf(const Response& response) const {
   if (!response.message.ok()) {
     if (SEEDED_BUG(kSilenceCountsAsEmpty)) return "";
+    if (orphan_urls_.contains(response.url)) {
+      return fmt::format(
+          "the read replica at {} has data, but no longer responds; start it, or to create an "
+          "empty cluster, stop all nodes and start them again",
+          response.address);
+    }
     const std::string error(MessageOf(response.message.status()));
     if (error.find(" certificate") != std::string::npos ||
         error.find("unknown ca") != std::string::npos) {

@@ -118,6 +118,7 @@ peerpb::JoinRequest MemberLocator::OwnRequest() const {
   process.set_last_index(node_ == nullptr ? stored_.last_index
                                           : node_->core().last_index().value());
   process.set_has_leader(HasLeader());
+  process.set_revision(parts_.storage->store->revision());
   return request;
 }
 
@@ -302,7 +303,10 @@ void MemberLocator::OnReply(const JoinTransport::Reply& reply, bool from_join, b
   }
   const MemberProcess other = response.process();
   if (response.cluster().cluster_id() != identity_.cluster_id) {
-    round_.other_cluster |= from_join && response.formed() && other.has_leader();
+    const bool newest =
+        !round_.other_cluster || other.revision() > round_.other_cluster->revision();
+    if (from_join && response.formed() && other.has_leader() && newest)
+      round_.other_cluster = other;
     return;
   }
   if (process_.state() == MemberProcess::COPY) return;
@@ -333,17 +337,8 @@ void MemberLocator::LearnMoves(const peerpb::JoinResponse& response, bool from_j
 
 void MemberLocator::FinishRound() {
   if (process_.state() == MemberProcess::COPY) return;
+  if (node_ != nullptr) return ConsiderOtherCluster();
   const auto& responses = round_.responses;
-  if (node_ != nullptr) {
-    const auto is_replica = [](const auto& response) { return response.process().replica(); };
-    // The --join of a running process keeps the addresses of machines that have been replaced.
-    const bool all_responded = !round_.join_incomplete || !round_.voters_incomplete;
-    if (process_.replica() && !HasLeader() && round_.other_cluster && all_responded &&
-        std::ranges::all_of(responses, is_replica)) {
-      events_.orphaned();
-    }
-    return;
-  }
   const peerpb::JoinRequest own = OwnRequest();
   removed_ |= !may_start_ && std::ranges::any_of(responses, &peerpb::JoinResponse::id_removed);
   if (removed_) return;
@@ -351,6 +346,30 @@ void MemberLocator::FinishRound() {
                 std::ranges::any_of(responses, std::bind_front(ConfirmsAddress, own)) ||
                 MayMove(own, stored_.configuration, responses);
   if (!may_start_) process_.set_state(MemberProcess::WAITING);
+}
+
+// A read replica follows a restore or a recovery, which raise the revision. An empty cluster must
+// not displace its data, which may be the last copy.
+void MemberLocator::ConsiderOtherCluster() {
+  const auto is_replica = [](const auto& response) { return response.process().replica(); };
+  if (!process_.replica() || HasLeader() || !round_.other_cluster ||
+      !std::ranges::all_of(round_.responses, is_replica)) {
+    return;
+  }
+  const int64_t revision = round_.other_cluster->revision();
+  const bool is_behind = revision != 0 && revision < parts_.storage->store->revision();
+  // The --join of a running process keeps the addresses of machines that have been replaced.
+  if (!is_behind && !(round_.join_incomplete && round_.voters_incomplete))
+    return events_.orphaned();
+  std::string reason = fmt::format(
+      "this read replica does not join cluster {} at --join, because {}",
+      HexId(round_.other_cluster->cluster_id()),
+      is_behind ? "that cluster has a lower revision; if it has lost its data, recover it from "
+                  "this replica or restore a backup; otherwise empty this replica's data directory "
+                  "and restart it"
+                : "a voter that does not respond may still serve the old cluster; if it is gone "
+                  "for good, remove it from this replica's --join and restart the replica");
+  if (reason != stranded_) events_.stranded(stranded_ = std::move(reason));
 }
 
 // Without the mark, the copy could take the member's place while the original restarts.

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,8 @@ class MemberLocator {
     std::function<void()> urls_changed;  // Urls has a new result
     std::function<void()> duplicated;    // this process is a copy, and must stop acting at once
     std::function<void()> orphaned;      // another cluster has replaced that of this read replica
+    // This read replica has found another cluster at --join, and does not join it.
+    std::function<void(const std::string& reason)> stranded = [](const std::string&) {};
   };
   using Located = absl::AnyInvocable<void(const peerpb::JoinResponse& response)>;
 
@@ -90,7 +93,8 @@ class MemberLocator {
     std::vector<peerpb::JoinResponse> responses = {};  // of this cluster's other members
     bool join_incomplete = false;                      // an address of --join did not respond
     bool voters_incomplete = false;                    // likewise, the address of a listed voter
-    bool other_cluster = false;  // one that has a leader responded at an address of --join
+    // A member of another cluster that has a leader, and responded at an address of --join.
+    std::optional<peerpb::MemberProcess> other_cluster = {};
   };
 
   bool uses_join() const { return !join_urls_.empty(); }
@@ -109,6 +113,7 @@ class MemberLocator {
   void OnReply(const JoinTransport::Reply& reply, bool from_join, bool from_voter);
   void LearnMoves(const peerpb::JoinResponse& response, bool from_join);
   void FinishRound();
+  void ConsiderOtherCluster();
   void BecomeCopy();
 
   const Parts parts_;
@@ -124,6 +129,7 @@ class MemberLocator {
   std::map<raft::NodeId, Move> moves_;
   CallerCheck caller_check_{parts_.transport};
   Round round_;
+  std::string stranded_;  // the last reason that was reported
   bool round_wanted_ = false;
   int ticks_ = 0;  // since the last round began
   Node* node_ = nullptr;
