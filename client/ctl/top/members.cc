@@ -62,7 +62,9 @@ void Members::AskForList() {
   list_asked_ = std::async(std::launch::async, [client = AnyClient()] {
     Listing listing;
     const auto list = LocalCall<wire::MemberListResponse>(client, "Cluster/MemberList");
-    if (list.ok()) listing.members.assign(list->members().begin(), list->members().end());
+    if (!list.ok()) return listing;
+    listing.cluster_id = list->header().cluster_id();
+    listing.members.assign(list->members().begin(), list->members().end());
     // The member list shows a read replica as a learner.
     if (std::ranges::none_of(listing.members, &wire::Member::islearner)) return listing;
     const auto roster = LocalCall<wire::RosterResponse>(client, "/conclavepb.Roster/Get");
@@ -76,8 +78,9 @@ std::vector<MemberSample> Members::Look(const std::function<bool()>& interrupted
   for (auto& [endpoint, probe] : probes_) Start(probe);
   Wait(interrupted);
   const auto answered = [](const auto& probe) { return probe.second.last.status.has_value(); };
-  if (list_.empty() && std::ranges::any_of(probes_, answered)) {
-    // Without a quorum, only a client with a single endpoint can authenticate.
+  // Without a quorum, only a client with a single endpoint can authenticate. After a recovery, the
+  // list may be from a read replica that is still in the old cluster.
+  if (list_.empty() ? std::ranges::any_of(probes_, answered) : IsListOfOtherCluster()) {
     AskForList();
     Wait(interrupted);
   }
@@ -147,8 +150,21 @@ void Members::Wait(const std::function<bool()>& interrupted) {
 
 void Members::UpdateList() {
   Listing listing = list_asked_.get();
-  if (!listing.members.empty()) list_ = std::move(listing.members);
+  if (listing.members.empty()) return;
+  list_ = std::move(listing.members);
+  list_cluster_id_ = listing.cluster_id;
   if (listing.replicas) replicas_ = *std::move(listing.replicas);
+}
+
+bool Members::IsListOfOtherCluster() const {
+  bool has_voter = false;
+  for (const auto& [endpoint, probe] : probes_) {
+    const auto& status = probe.last.status;
+    if (!status || status->islearner()) continue;
+    if (status->header().cluster_id() == list_cluster_id_) return false;
+    has_voter = true;
+  }
+  return has_voter;
 }
 
 // By the endpoint that the user named, if there is one: others may be out of reach from here.

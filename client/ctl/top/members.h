@@ -46,6 +46,7 @@ class Members {
   };
 
   struct Listing {
+    std::uint64_t cluster_id = 0;
     std::vector<wire::Member> members = {};  // empty if the call failed
     std::optional<std::vector<std::uint64_t>> replicas = {};
   };
@@ -57,6 +58,8 @@ class Members {
   // For what has been asked, but not for long.
   void Wait(const std::function<bool()>& interrupted);
   void UpdateList();
+  // Returns true if voters have answered, but none of the cluster that has sent the list.
+  bool IsListOfOtherCluster() const;
   const MemberSample* LastOf(std::uint64_t id) const;
   std::vector<MemberSample> Samples();
 
@@ -67,6 +70,7 @@ class Members {
   std::vector<std::string> named_;       // of the command line, in order
   std::future<Listing> list_asked_;
   std::vector<wire::Member> list_;
+  std::uint64_t list_cluster_id_ = 0;
   std::vector<std::uint64_t> replicas_;
 };
 

@@ -241,6 +241,9 @@ class IdentityTest(unittest.TestCase):
             replica.wait(lambda: "that cluster has a lower revision" in replica.log(), "the reason in its log")
             self.assertEqual(replica.ids(), ids)
             self.assertEqual(nodes.ctl("get", "k", "--consistency=s", via=[replica]), "k\nlast copy\n")
+            diagnosis = nodes.ctl("doctor", via=[replica, *voters], status=8)
+            self.assertIn("2 different clusters", diagnosis)
+            self.assertNotIn("--recover", diagnosis)
 
     def test_a_replica_follows_a_recovery_although_its_join_lists_a_replaced_machine(self):
         with Nodes(5) as nodes:
