@@ -23,12 +23,32 @@ void SetOutcome(Check& check, Check::Result result, const std::string& summary) 
   check.set_summary(summary);
 }
 
+// A running agent also archives a cluster that has lost its data and formed again. Unlike a
+// restore, that lowers the revision. Returns true if it has added a finding.
+bool ReportLostData(const nlohmann::json& timelines, const nlohmann::json& newest, Check& check) {
+  const std::int64_t revision = newest.at("last_revision").get<std::int64_t>();
+  for (const nlohmann::json& timeline : timelines) {
+    if (&timeline == &newest) break;
+    const std::int64_t earlier = timeline.at("last_revision").get<std::int64_t>();
+    if (timeline.at("cluster_id") == newest.at("cluster_id") || earlier <= revision) continue;
+    AddFinding(check, health::kNotice, "",
+               fmt::format("This cluster may have lost its data: its backup ends at revision {}, "
+                           "but the earlier timeline {} reaches revision {}.",
+                           revision, timeline.at("name").get<std::string>(), earlier),
+               "If this cluster should have that data, check that its data volumes are mounted, or "
+               "restore that timeline. Otherwise move the timeline out of the archive.");
+    return true;
+  }
+  return false;
+}
+
 void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, std::int64_t now,
                     std::int64_t age_max, Check& check) {
   const nlohmann::json* newest = nullptr;
   for (const nlohmann::json& timeline : timelines) {
     if (timeline.at("cluster_id") == fmt::format("{:x}", cluster_id)) newest = &timeline;
   }
+  if (newest != nullptr && ReportLostData(timelines, *newest, check)) return;
   constexpr const char* kRemedy =
       "Start `conclavectl backup run --to URL`. If it is running, read its log.";
   if (newest == nullptr && !timelines.empty()) {

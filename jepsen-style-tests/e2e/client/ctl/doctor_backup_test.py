@@ -47,3 +47,13 @@ class BackupTest(DoctorTest):
             self.expect("warning", {"backup": "in the future"}, option)
         self.cluster()
         self.expect("warning", {"backup": "no backup of this cluster, only of another one"}, option)
+
+    def test_an_agent_that_archives_an_empty_cluster_does_not_hide_the_loss(self) -> None:
+        archive = f"{self.directory}/archive"
+        for puts, result, findings in ((2, "ok", {}), (0, "warning", {"backup": "may have lost its data"}), (3, "ok", {})):
+            cluster = self.cluster(flags=[f"--initial-cluster-token=with-{puts}-puts"])
+            for _ in range(puts):
+                self.run_all("put k v")
+            with Agent(archive, cluster.endpoints) as agent:
+                agent.catch_up()
+                self.expect(result, findings, f"--backup={archive}")
