@@ -74,7 +74,7 @@ Co<absl::Status> CheckRolloutCapacity(RolloutBackend& member, std::string key) {
 
 // Writes the record, and returns its key. Returns an empty string if the stage changed meanwhile.
 Co<absl::StatusOr<std::string>> TryHandOver(RolloutBackend& user, RolloutBackend& member,
-                                            kv::Principal caller,
+                                            kv::Principal caller, uint64_t cluster_id,
                                             const ConfigurationResumeRequest& request,
                                             const std::optional<ConfigTexts>& texts) {
   Co<absl::StatusOr<config::Reading>> read = config::ReadAllLayers(user, request.name());
@@ -94,6 +94,7 @@ Co<absl::StatusOr<std::string>> TryHandOver(RolloutBackend& user, RolloutBackend
   if (absl::Status status = plan->permissions.Check(user); !status.ok()) co_return status;
   plan->record.set_user(std::string(caller.user));
   plan->record.set_auth_revision(caller.revision);
+  plan->record.set_cluster_id(cluster_id);
   const std::string stage_key = request.key_prefix() + config::StageKey(request.name());
   Txn txn;
   txn.If(Compare(stage_key, Field::kModRevision, Relation::kEqual, stage_revision));
@@ -184,7 +185,8 @@ Co<absl::StatusOr<bool>> HandOverRollout(ApiContext context, kv::Principal calle
   RolloutBackend user(context, caller, request.key_prefix());
   RolloutBackend member(context, kv::Principal::Member());
   for (int attempt = 0; attempt < kHandOverAttemptsMax; ++attempt) {
-    Co<absl::StatusOr<std::string>> write = TryHandOver(user, member, caller, request, texts);
+    Co<absl::StatusOr<std::string>> write =
+        TryHandOver(user, member, caller, context.node->options().cluster_id, request, texts);
     const absl::StatusOr<std::string> key = co_await write;
     if (!key.ok()) co_return key.status();
     if (key->empty()) continue;

@@ -172,6 +172,18 @@ TEST_F(RolloutServiceTest, ARevokedPermissionStopsItUntilItIsResumed) {
   ExpectCompleted();
 }
 
+TEST_F(RolloutServiceTest, ARecordFromAnotherClusterStopsItUntilItIsResumed) {
+  Begin();
+  conclavepb::RolloutRecord record;
+  ASSERT_TRUE(record.ParseFromString(Get(kRecord).value()));
+  ASSERT_NE(record.cluster_id(), 0u);
+  record.set_cluster_id(record.cluster_id() + 1);
+  ASSERT_EQ(Put(kRecord, record.SerializeAsString()), absl::OkStatus());
+  ExpectStopped("was restored or recovered");
+  EXPECT_EQ(Resume("root"), absl::OkStatus());
+  ExpectCompleted();
+}
+
 TEST_F(RolloutServiceTest, ADeletedUserStopsIt) {
   EnableAuth();
   Begin();
