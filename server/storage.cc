@@ -43,6 +43,9 @@ absl::Status OpenLog(FileSystem& fs, Executor* lane, Storage& storage) {
   if (storage.member.log.torn_tail) {
     storage.notes.push_back("truncated an unfinished write at the end of the WAL");
   }
+  if (const std::string& damage = storage.member.log.damage; !damage.empty()) {
+    storage.notes.push_back(fmt::format("the WAL is corrupt, so check the disk: {}", damage));
+  }
   return absl::OkStatus();
 }
 

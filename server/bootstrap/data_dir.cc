@@ -277,8 +277,10 @@ absl::Status DataDir::Load(const ServerConfig& config) {
   if (!stored.ok()) {
     return absl::DataLossError(fmt::format(
         "--data-dir: {} {}: expected the file as conclave wrote it; restore it from a copy, or "
-        "replace the member: etcdctl member remove, empty the directory, etcdctl member add",
-        identity_path_, MessageOf(stored.status())));
+        "replace the member: {}",
+        identity_path_, MessageOf(stored.status()),
+        config.join.empty() ? "etcdctl member remove, empty the directory, etcdctl member add"
+                            : "move the directory away, and restart the node"));
   }
   if (absl::Status status = CheckOwner(config, *stored); !status.ok()) return status;
   if (stored->name != config.name) {

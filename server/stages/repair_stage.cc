@@ -119,6 +119,10 @@ void RepairStage::AddTo(NodeStats& stats) const {
   }
   stats.corruptions_repaired = earlier_.repaired + report.repaired;
   stats.last_repair = report.repaired > 0 ? report.last_repair : earlier_.last_repair;
+  if (!storage.recovered.state_lost && !storage.repair_note.empty()) {
+    ++stats.corruptions_repaired;  // the store was replaced at the start
+    if (stats.last_repair.empty()) stats.last_repair = storage.repair_note;
+  }
   stats.scrub_passes = passes_ - std::min<uint64_t>(passes_, 1);
 }
 

@@ -141,6 +141,7 @@ class DamageTest(CrashTest):
         self.await_writes(1)
         resumed = now_us()
         self._await_rejoined(member)
+        assert member.metric("conclave_store_repairs_total") >= 1, f"the metrics of {member.name} do not show the repair"
         self._report(label, f"tables of {member.name} damaged", began, resumed)
 
 
