@@ -95,7 +95,7 @@ std::optional<int64_t> RevisionFlag(std::string_view flag, const std::string& te
 std::optional<int64_t> TimeFlag(const std::string& text) {
   if (text.empty()) return std::nullopt;
   const absl::StatusOr<int64_t> time_ms =
-      ParseRestoreTime(text, absl::Now(), absl::LocalTimeZone());
+      ParseRestoreTime(text, absl::Now(), ZoneOfVariable(std::getenv("TZ")));
   if (time_ms.ok()) return *time_ms;
   throw ctl::Failure(ctl::kBadArguments, fmt::format("--time: {}", MessageOf(time_ms.status())));
 }

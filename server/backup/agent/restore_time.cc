@@ -9,6 +9,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/strip.h"
 
 namespace conclave::backup {
 namespace {
@@ -64,14 +65,27 @@ absl::StatusOr<absl::Time> ResolveLocalTime(absl::Time shown, absl::TimeZone loc
 
 }  // namespace
 
-absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now, absl::TimeZone local) {
+absl::StatusOr<absl::TimeZone> ZoneOfVariable(const char* tz) {
+  const std::string name(absl::StripPrefix(tz == nullptr ? "localtime" : tz, ":"));
+  if (name == "localtime" || name == "/etc/localtime") return absl::LocalTimeZone();
+  absl::TimeZone zone;
+  if (name.empty() || name == "UTC0" || name == "Etc/UTC" || absl::LoadTimeZone(name, &zone))
+    return zone;
+  return absl::InvalidArgumentError(
+      "the variable TZ names no zone of this machine; install tzdata and use a name such as "
+      "Europe/Berlin, or give the time with its zone");
+}
+
+absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now,
+                                         const absl::StatusOr<absl::TimeZone>& local) {
   absl::StripAsciiWhitespace(&text);
   absl::AsciiStrToLower(&text);
   std::optional<absl::Time> time = ParseAgo(text, now);
   if (!time) time = ParseUnixSeconds(text);
   if (!time) time = ParseDateAndTime(text, " %Ez");
   if (const std::optional<absl::Time> shown = ParseDateAndTime(text, "")) {
-    const absl::StatusOr<absl::Time> resolved = ResolveLocalTime(*shown, local);
+    if (!local.ok()) return local.status();
+    const absl::StatusOr<absl::Time> resolved = ResolveLocalTime(*shown, *local);
     if (!resolved.ok()) return resolved.status();
     time = *resolved;
   }

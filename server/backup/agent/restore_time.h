@@ -12,6 +12,12 @@ namespace conclave::backup {
 
 // Returns the Unix milliseconds of a date with a time, of Unix seconds, or of "DURATION ago". Fails
 // with InvalidArgument, also if daylight saving time skips or repeats a time without a zone.
-absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now, absl::TimeZone local);
+// A time without a zone also gets the error of `local`.
+absl::StatusOr<int64_t> ParseRestoreTime(std::string text, absl::Time now,
+                                         const absl::StatusOr<absl::TimeZone>& local);
+
+// Returns the zone for this value of the variable TZ, which may be null. Fails with
+// InvalidArgument if the machine has no such zone.
+absl::StatusOr<absl::TimeZone> ZoneOfVariable(const char* tz);
 
 }  // namespace conclave::backup

@@ -44,5 +44,20 @@ TEST(RestoreTimeTest, RejectsLocalTimesThatDaylightSavingTimeSkipsOrRepeats) {
   EXPECT_EQ(ParsedInBerlin("2026-10-25 02:30+01:00"), "2026-10-25T01:30:00.000Z");
 }
 
+TEST(RestoreTimeTest, AnUnknownZoneIsNotReadAsUtc) {
+  const auto parse = [](const char* text, const char* tz) {
+    const auto time_ms = ParseRestoreTime(text, absl::UnixEpoch(), ZoneOfVariable(tz));
+    return time_ms.ok() ? TimeText(*time_ms) : time_ms.status().ToString();
+  };
+  for (const char* tz : {"CET-1", "Europe/Nowhere"}) {
+    EXPECT_THAT(parse("2026-12-23 17:00", tz), ::testing::HasSubstr("TZ names no zone")) << tz;
+    EXPECT_EQ(parse("2026-12-23 16:00 UTC", tz), "2026-12-23T16:00:00.000Z") << tz;
+  }
+  for (const char* tz : {"", "UTC", "UTC0", "Etc/UTC"}) {
+    EXPECT_EQ(parse("2026-12-23 16:00", tz), "2026-12-23T16:00:00.000Z") << tz;
+  }
+  EXPECT_EQ(parse("2026-12-23 17:00", ":Europe/Berlin"), "2026-12-23T16:00:00.000Z");
+}
+
 }  // namespace
 }  // namespace conclave::backup
