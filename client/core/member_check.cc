@@ -62,7 +62,9 @@ class CheckedConnection final : public Connection {
     if (!answer.ok()) return Reject(MessageOf(answer.status()));
     Response response;
     if (!response.ParseFromString(*answer) || response.header().cluster_id() != check_.cluster_id) {
-      return Reject("the server belongs to another cluster");
+      return Reject(
+          "the server belongs to another cluster; after a restore or recovery, restart this client "
+          "with the current endpoints");
     }
     Report(absl::OkStatus());
   }
