@@ -100,6 +100,19 @@ class BitRotTest(ListenerTest):
             self.assertFalse(said(member, "fetching a snapshot"))
         self.assertIn("has repaired corrupt data", doctor(self.member))
 
+    def test_a_corrupt_wal_is_logged(self):
+        self.start(size=3)
+        self.members = self.cluster.members
+        for key, value in SMALL.items():
+            call(self.member, "KV.Put", key=key, value=value)
+        self.stop_all()
+        segment = min(pathlib.Path(self.member.data_dir).rglob("*.wal"))
+        content = segment.read_bytes()
+        segment.write_bytes(content.replace(SMALL[b"small/100"], bytes(200)))
+        self.cluster.start()
+        self.assertTrue(said(self.member, "the WAL is corrupt, so check the disk"))
+        self.assertEqual(pairs_of(self.member), SMALL)
+
     def test_each_reader_gets_the_repaired_value(self):
         self.fill(3)
         member, other, _ = self.members
