@@ -211,7 +211,7 @@ class IdentityTest(unittest.TestCase):
             node.start()
         voters[0].wait_waiting("only the read replica")
         ids = replica.ids()
-        replica.stop()
+        self.assertEqual(replica.terminate(), 0)
         voters[0].wait_waiting("has data, but no longer responds")
         return voters, replica, ids
 
@@ -238,7 +238,7 @@ class IdentityTest(unittest.TestCase):
                 node.kill()
             nodes.form()
             replica.start()
-            replica.wait(lambda: "that cluster has a lower revision" in replica.log(), "the reason in its log")
+            replica.wait(lambda: "that cluster was created empty" in replica.log(), "the reason in its log")
             self.assertEqual(replica.ids(), ids)
             self.assertEqual(nodes.ctl("get", "k", "--consistency=s", via=[replica]), "k\nlast copy\n")
             diagnosis = nodes.ctl("doctor", via=[replica, *voters], status=8)

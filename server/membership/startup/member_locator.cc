@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
+#include "kvstore/restored_revision.h"
 #include "server/bootstrap/last_members.h"
 #include "server/config/join_flags.h"
 #include "server/membership/startup/data_marks.h"
@@ -348,8 +349,8 @@ void MemberLocator::FinishRound() {
   if (!may_start_) process_.set_state(MemberProcess::WAITING);
 }
 
-// A read replica follows a restore or a recovery, which raise the revision. An empty cluster must
-// not displace its data, which may be the last copy.
+// A read replica follows a restore or a recovery, which raise the revision by a large step. A
+// cluster that was created empty must not displace its data, which may be the last copy.
 void MemberLocator::ConsiderOtherCluster() {
   const auto is_replica = [](const auto& response) { return response.process().replica(); };
   if (!process_.replica() || HasLeader() || !round_.other_cluster ||
@@ -357,18 +358,18 @@ void MemberLocator::ConsiderOtherCluster() {
     return;
   }
   const int64_t revision = round_.other_cluster->revision();
-  const bool is_behind = revision != 0 && revision < parts_.storage->store->revision();
+  const bool began_empty = revision != 0 && revision < kv::kRestoreRevisionStep;
   // The --join of a running process keeps the addresses of machines that have been replaced.
-  if (!is_behind && !(round_.join_incomplete && round_.voters_incomplete))
-    return events_.orphaned();
+  const bool all_responded = !round_.join_incomplete || !round_.voters_incomplete;
+  if (!began_empty && all_responded) return events_.orphaned();
   std::string reason = fmt::format(
       "this read replica does not join cluster {} at --join, because {}",
       HexId(round_.other_cluster->cluster_id()),
-      is_behind ? "that cluster has a lower revision; if it has lost its data, recover it from "
-                  "this replica or restore a backup; otherwise empty this replica's data directory "
-                  "and restart it"
-                : "a voter that does not respond may still serve the old cluster; if it is gone "
-                  "for good, remove it from this replica's --join and restart the replica");
+      began_empty ? "that cluster was created empty; if it should have this replica's data, "
+                    "recover from this replica or restore a backup; otherwise empty this replica's "
+                    "data directory and restart it"
+                  : "a voter that does not respond may still serve the old cluster; if it is gone "
+                    "for good, remove it from this replica's --join and restart the replica");
   if (reason != stranded_) events_.stranded(stranded_ = std::move(reason));
 }
 
