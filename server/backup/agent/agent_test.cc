@@ -408,11 +408,14 @@ TEST_F(AgentTest, RemovesTheLeftoversOfAnotherAgentOnlyWhenTheyAreOld) {
   Work(10);
   const Name part{.kind = Kind::kPart, .first = 5, .last = 5, .from_ms = now_ms_, .to_ms = now_ms_};
   const Name temporary{.first = 5, .last = 5, .to_ms = now_ms_, .unfinished = true};
-  for (const Name& name : {part, temporary}) store_.objects[Timelines()[0].KeyOf(name)] = "";
+  Name numbered = temporary;
+  numbered.writer = UINT32_MAX;
+  for (const Name& name : {part, temporary, numbered})
+    store_.objects[Timelines()[0].KeyOf(name)] = "";
   for (const bool is_old : {false, true}) {
     now_ms_ += 200 * kMinuteMs;
     Pass(5'000);
-    for (const Name& name : {part, temporary}) {
+    for (const Name& name : {part, temporary, numbered}) {
       EXPECT_NE(store_.objects.contains(Timelines()[0].KeyOf(name)), is_old);
     }
   }

@@ -60,14 +60,14 @@ std::optional<Name> Name::Parse(std::string_view text) {
   }
   name.id = TakeNumber<uint64_t>(rest, 16);
   name.unfinished = text.ends_with(kUnfinishedSuffix);
+  name.writer = TakeNumber<uint32_t>(rest);
   if (name.Text() != text || name.last < name.first - 1) return std::nullopt;
   return name;
 }
 
 std::string Name::Text() const {
   return fmt::format("{}/{:012}-{:012}-{}-{}-{:016x}{}", kKindFolders.at(static_cast<size_t>(kind)),
-                     first, last, from_ms, to_ms, id,
-                     unfinished ? kUnfinishedSuffix : std::string_view());
+                     first, last, from_ms, to_ms, id, unfinished ? UnfinishedSuffix(writer) : "");
 }
 
 Name Name::As(Kind other) const {

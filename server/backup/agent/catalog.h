@@ -32,9 +32,12 @@ struct Name {
   int64_t to_ms = 0;
   uint64_t id = 0;            // random, so that agents never overwrite each other's objects
   bool unfinished = false;    // a temporary file of a folder
+  uint32_t writer = 0;        // of a temporary file
   uint32_t listed_bytes = 0;  // the object's size in a listing; not part of the name
 
-  auto Fields() const { return std::tie(kind, first, last, from_ms, to_ms, id, unfinished); }
+  auto Fields() const {
+    return std::tie(kind, first, last, from_ms, to_ms, id, unfinished, writer);
+  }
   std::strong_ordering operator<=>(const Name& other) const { return Fields() <=> other.Fields(); }
   bool operator==(const Name& other) const { return Fields() == other.Fields(); }
 

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <map>
 #include <mutex>
+#include <random>
 #include <set>
 #include <system_error>
 #include <utility>
@@ -194,17 +195,13 @@ class FolderStore : public ObjectStore {
     return absl::OkStatus();
   }
 
-  // Two agents can write the same marker at once, and then share the temporary file. Their bytes
-  // are equal, so this is safe as long as neither empties the file first.
   absl::Status Write(const std::string& path, std::string_view bytes) const {
-    return WithFile(path, O_WRONLY | O_CREAT, [&](int fd) {
+    return WithFile(path, O_WRONLY | O_CREAT | O_TRUNC, [&](int fd) {
       ssize_t wrote = 0;
       for (std::string_view rest = bytes; !rest.empty(); rest.remove_prefix(wrote)) {
         const auto step = [&] { return wrote = write(fd, rest.data(), rest.size()); };
         if (absl::Status s = Call("write", path, step); !s.ok()) return s;
       }
-      const auto cut = [&] { return ftruncate(fd, std::ssize(bytes)); };
-      if (absl::Status s = Call("truncate", path, cut); !s.ok()) return s;
       return Call("sync", path, [fd] { return fdatasync(fd); });
     });
   }
@@ -212,14 +209,10 @@ class FolderStore : public ObjectStore {
   absl::Status Store(const std::string& key, std::string_view bytes) {
     if (absl::Status s = MakeFoldersOf(key); !s.ok()) return s;
     const std::string path = PathOf(key);
-    const std::string temporary = path + std::string(kUnfinishedSuffix);
+    const std::string temporary = path + UnfinishedSuffix(writer_);
     absl::Status status = Write(temporary, bytes);
     if (status.ok()) {
       status = Call("rename", temporary, [&] { return rename(temporary.c_str(), path.c_str()); });
-      // Another agent may have renamed the shared file.
-      if (absl::IsNotFound(status)) {
-        status = Call("stat", path, [&] { return access(path.c_str(), F_OK); });
-      }
     }
     if (status.ok()) return SyncFolderOf(path);
     Unlink(temporary).IgnoreError();  // otherwise the agent removes it as a leftover
@@ -288,6 +281,9 @@ class FolderStore : public ObjectStore {
   const bool create_;
   const RetryPolicy retry_;
   const SystemCallHook hook_;
+  // Two agents can write the same marker at once. With a shared temporary file, one could rename
+  // it before the other has filled it.
+  const uint32_t writer_ = std::max(std::random_device()(), 1U);
   std::set<std::string> durable_folders_;
   std::mutex mutex_;
   std::map<std::string, int> failed_reads_;  // by key; guarded by `mutex_`

@@ -27,6 +27,11 @@ inline constexpr std::string_view kTimelinePrefix = "timeline-";
 // Ends the name of a file in a folder store until it is complete.
 inline constexpr std::string_view kUnfinishedSuffix = ".tmp";
 
+// Returns what a writer appends to a key for its temporary file. Earlier releases are writer 0.
+inline std::string UnfinishedSuffix(uint32_t writer) {
+  return (writer == 0 ? "" : "." + std::to_string(writer)) + std::string(kUnfinishedSuffix);
+}
+
 class ObjectStore {
  public:
   using Visit = absl::FunctionRef<void(std::string_view key, uint64_t bytes)>;
