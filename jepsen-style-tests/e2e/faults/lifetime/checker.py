@@ -99,3 +99,9 @@ def check_growth(samples: Sequence[tuple[float, float]], span: Interval, left_ou
         return Outcome("UNKNOWN", f"a quarter of the run has fewer than {SAMPLES_MIN} samples", 0, "samples")
     before, after = statistics.median(second), statistics.median(last)
     return Outcome("PASS" if after <= GROWTH_MAX * before else "FAIL", f"from {before:.0f} to {after:.0f} {unit}", len(second) + len(last), "samples")
+
+
+def check_growth_with_gaps(samples: Sequence[tuple[float, float]], span: Interval, left_out: Sequence[Interval], unit: str) -> Outcome:
+    """Like check_growth, but takes the quarters of the samples, because a gap can cover a whole quarter of the span."""
+    values = [value for at_s, value in samples if span[0] <= at_s < span[1] and not any(begin <= at_s <= end for begin, end in left_out)]
+    return check_growth(list(enumerate(values)), (0, len(values)), (), unit)

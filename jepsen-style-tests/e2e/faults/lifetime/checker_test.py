@@ -3,7 +3,7 @@
 import math
 import unittest
 
-from e2e.faults.lifetime.checker import Operation, Rollback, check_growth, check_ledger, check_queue, check_tokens
+from e2e.faults.lifetime.checker import Operation, Rollback, check_growth, check_growth_with_gaps, check_ledger, check_queue, check_tokens
 
 RECOVERY = Rollback(kept_until_s=15, stopped_s=35)
 RESTORE = Rollback(kept_until_s=15, stopped_s=35, undone_from_s=25)
@@ -73,6 +73,12 @@ class GrowthTest(unittest.TestCase):
     def test_the_limit_is_one_and_a_half_times(self):
         self.assertEqual(self.verdict(lambda seconds: 150 if seconds >= 400 else 100), "PASS")
         self.assertEqual(self.verdict(lambda seconds: 151 if seconds >= 400 else 100), "FAIL")
+
+    def test_a_gap_of_a_whole_quarter_hides_no_leak(self):
+        for value_at, verdict in ((lambda seconds: 100, "PASS"), (lambda seconds: seconds - 100, "FAIL")):
+            samples = [(seconds, value_at(seconds)) for seconds in range(100, 500) if not 190 < seconds < 310]
+            self.assertEqual(check_growth(samples, (100, 500), (), "µs").verdict, "UNKNOWN")
+            self.assertEqual(check_growth_with_gaps(samples, (100, 500), (), "µs").verdict, verdict)
 
     def test_a_full_disk_is_left_out(self):
         self.assertEqual(self.verdict(lambda seconds: 900 if 400 <= seconds <= 470 else 100, [(400, 470)]), "PASS")

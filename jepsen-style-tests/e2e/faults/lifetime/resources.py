@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from chaos.evidence import Interval
 from chaos.trial import Trial
-from e2e.faults.lifetime.checker import GROWTH_MAX, check_growth
+from e2e.faults.lifetime.checker import GROWTH_MAX, check_growth, check_growth_with_gaps
 from e2e.faults.lifetime.machines import Machine
 
 SAMPLE_EVERY_S = 3.0
@@ -78,6 +78,7 @@ class Resources:
         for name, unit, samples in series:
             trial.measured(name, unit, samples)
             if span[1] - span[0] >= JUDGED_FROM_S:
-                trial.add(check_growth(samples, span, left_out, unit).to_dict(f"{name}: the last quarter is within {GROWTH_MAX} times the second"))
+                check = check_growth_with_gaps if samples is cpu else check_growth  # the workloads pause for each restore and recovery
+                trial.add(check(samples, span, left_out, unit).to_dict(f"{name}: the last quarter is within {GROWTH_MAX} times the second"))
         if span[1] - span[0] < JUDGED_FROM_S:
             trial.happened(f"the use of resources is not checked in a run of less than {JUDGED_FROM_S // 60} minutes")
