@@ -43,23 +43,14 @@ class Relay::Connection {
         dialling_(std::move(dialling)),
         wanted_(wanted),
         ended_(std::move(ended)) {}
-  ~Connection() {
-    if (timer_ != 0) relay_->loop_->CancelTimer(timer_);
-  }
 
-  void FindDialler() {
-    const uint64_t inode = InodeOfOtherEnd(dialling_.get());
+  // Begins the connection, unless its dialler may be a member whose process is not known yet.
+  void FindDialler(const std::map<uint64_t, std::string>& sockets) {
+    const uint64_t inode = InodeOfDialler();
     if (inode == 0) return End();  // it has closed the connection already
-    const std::optional<std::string> from = OwnerOf(inode, relay_->processes_);
-    if (!from.has_value() && relay_->IsMemberStarting() && ++asked_ < kAskedMax) {
-      timer_ = relay_->loop_->RunAt(relay_->loop_->Now() + kAskAgainAfter, [this] {
-        timer_ = 0;
-        FindDialler();
-      });
-      return;
-    }
+    if (const auto found = sockets.find(inode); found != sockets.end()) return Begin(found->second);
     // Somebody else's links have no faults.
-    Begin(from.value_or(""));
+    if (!relay_->IsMemberStarting() || ++asked_ >= kAskedMax) Begin("");
   }
 
   void Begin(const std::string& from) {
@@ -70,6 +61,9 @@ class Relay::Connection {
 
   bool has_begun() const { return links_.there != nullptr; }
   bool Involves(const std::string& member) const { return member == member_ || member == from_; }
+  bool IsOfUnknownPeer() const {
+    return kind_ == PortKind::kForPeers && !has_begun() && ended_ != nullptr;
+  }
   bool IsOfUnknownClient() const {
     return kind_ != PortKind::kForPeers && !program_.has_value() && ended_ != nullptr;
   }
@@ -80,7 +74,6 @@ class Relay::Connection {
   }
 
   void Reset() {
-    if (timer_ != 0) relay_->loop_->CancelTimer(std::exchange(timer_, 0));
     if (passage_.has_value()) passage_->ResetBothOnClose();
     if (dialling_.valid()) ResetOnClose(dialling_.get());
     passage_.reset();
@@ -140,7 +133,6 @@ class Relay::Connection {
   const server::SocketAddress wanted_;
   absl::AnyInvocable<void()> ended_;
   int asked_ = 0;
-  TimerId timer_ = 0;
   std::string from_;
   std::optional<std::string> program_;
   ProgramImpact* impact_ = nullptr;  // set together with `program_`
@@ -152,7 +144,7 @@ class Relay::Connection {
 
 Relay::Relay(server::EventLoop* loop, uint64_t seed) : loop_(loop), random_(seed) {}
 
-Relay::~Relay() = default;
+Relay::~Relay() { loop_->CancelTimer(peer_search_); }
 
 absl::StatusOr<uint16_t> Relay::AddClientPort(const std::string& member, uint16_t port,
                                               uint16_t listens_at) {
@@ -190,9 +182,9 @@ void Relay::Accept(PortKind kind, const std::string& member, const server::Socke
   Connection& connection =
       *(connections_[id] = std::make_unique<Connection>(this, kind, member, std::move(dialling),
                                                         wanted, std::move(ended)));
-  if (kind == PortKind::kForPeers) return connection.FindDialler();
-  if (programs_.empty()) return connection.Begin(kClients);
   // One search serves all connections that have come meanwhile, so its cost is bounded under load.
+  if (kind == PortKind::kForPeers) return FindPeersAfter(Duration(0));
+  if (programs_.empty()) return connection.Begin(kClients);
   if (std::exchange(search_posted_, true)) return;
   loop_->Post([this] {
     search_posted_ = false;
@@ -203,6 +195,18 @@ void Relay::Accept(PortKind kind, const std::string& member, const server::Socke
 bool Relay::IsMemberStarting() const {
   return std::any_of(processes_.begin(), processes_.end(),
                      [](const auto& process) { return process.second == 0; });
+}
+
+void Relay::FindPeersAfter(Duration delay) {
+  if (peer_search_ != 0) return;
+  peer_search_ = loop_->RunAt(loop_->Now() + delay, [this] {
+    peer_search_ = 0;
+    const std::map<uint64_t, std::string> sockets = SocketsOfProcesses(processes_);
+    for (auto& [id, connection] : connections_) {
+      if (connection->IsOfUnknownPeer()) connection->FindDialler(sockets);
+      if (connection->IsOfUnknownPeer()) FindPeersAfter(kAskAgainAfter);
+    }
+  });
 }
 
 void Relay::FindPrograms(bool of_all) {

@@ -73,6 +73,8 @@ class Relay {
               ScopedFd dialling);
   LinkPair LinksBetween(const std::string& from, const std::string& to);
   bool IsMemberStarting() const;
+  // Finds the members that dialled the waiting peer connections, unless a search is already due.
+  void FindPeersAfter(Duration delay);
   // Finds the programs of the client connections that wait for it, or of all that have none, and
   // lets the waiting ones proceed.
   void FindPrograms(bool of_all);
@@ -85,6 +87,7 @@ class Relay {
   std::map<std::string, Program> programs_;
   std::map<std::string, ProgramImpact> impacts_;  // never erased, because passages point to them
   bool search_posted_ = false;
+  TimerId peer_search_ = 0;
   std::map<std::pair<std::string, std::string>, Link> links_;  // from and to
   std::vector<std::unique_ptr<server::Listener>> listeners_;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;

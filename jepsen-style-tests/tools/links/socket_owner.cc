@@ -126,12 +126,12 @@ uint64_t InodeOfOtherEnd(int socket) {
   return can_be_asked ? inode : FindInTables(ends);
 }
 
-std::optional<std::string> OwnerOf(uint64_t inode, const std::map<std::string, pid_t>& processes) {
-  if (inode == 0) return std::nullopt;
+std::map<uint64_t, std::string> SocketsOfProcesses(const std::map<std::string, pid_t>& processes) {
+  std::map<uint64_t, std::string> sockets;
   for (const auto& [name, pid] : processes) {
-    if (SocketsOf(pid).contains(inode)) return name;
+    for (const uint64_t inode : SocketsOf(pid)) sockets.emplace(inode, name);
   }
-  return std::nullopt;
+  return sockets;
 }
 
 std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions) {

@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 
@@ -17,8 +16,8 @@ namespace conclave::links {
 // within this machine; 0 if it is closed.
 uint64_t InodeOfOtherEnd(int socket);
 
-// The name of the process that has this socket open, if it is one of these.
-std::optional<std::string> OwnerOf(uint64_t inode, const std::map<std::string, pid_t>& processes);
+// Returns the sockets that these processes have open: the name of the process by the inode.
+std::map<uint64_t, std::string> SocketsOfProcesses(const std::map<std::string, pid_t>& processes);
 
 // Returns the sockets that the processes of these sessions have open: the session by the inode.
 std::map<uint64_t, pid_t> SocketsOfSessions(const std::set<pid_t>& sessions);
