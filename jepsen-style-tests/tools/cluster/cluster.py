@@ -95,10 +95,14 @@ class Cluster:
         return self
 
     def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
-        if failure is not None and self.members:
-            for member in self.members:
-                print(f"-- the end of {self.binary.kind} {member.name}'s log:\n{member.log_tail()}", file=sys.stderr)
+        if failure is not None:
+            self.print_logs()
         self.close()
+
+    def print_logs(self) -> None:
+        """Prints the end of each member's log to standard error."""
+        for member in self.members:
+            print(f"-- the end of {self.binary.kind} {member.name}'s log:\n{member.log_tail()}", file=sys.stderr)
 
     def _start_new(self) -> None:
         if self._steady:

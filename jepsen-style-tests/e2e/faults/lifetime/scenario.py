@@ -88,5 +88,6 @@ def run(trial: Trial) -> None:
             live(life, seconds)
         except BROKEN as failure:  # the histories may show the cause
             traceback.print_exc()
+            fleet.print_logs()
             trial.failed(failure)
         life.add_verdicts()
