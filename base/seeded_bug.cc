@@ -450,6 +450,8 @@ constexpr Story kStories[] = {
      "a new leader answers a follower before it has committed in its term", "raft: read index"},
     {kLargeDeleteKeepsLeaseKey, "a lease remembers a key that a large delete has removed",
      "check: failed"},
+    {kIndexServesLaterReads, "a read index also serves reads that arrived after it was requested",
+     "linearizability"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

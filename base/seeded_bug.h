@@ -269,7 +269,9 @@
   BUG(kRequestIgnoresOldVoters, 243)    \
   BUG(kRequestBeforeOwnTermCommit, 244) \
   /* The only key of a lease. */        \
-  BUG(kLargeDeleteKeepsLeaseKey, 245)
+  BUG(kLargeDeleteKeepsLeaseKey, 245)   \
+  /* Late read indexes. */              \
+  BUG(kIndexServesLaterReads, 246)
 
 namespace conclave {
 

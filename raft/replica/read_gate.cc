@@ -34,7 +34,8 @@ void ReadGate::Add(Done done, bool awaits_apply) {
 }
 
 std::optional<raft::ReadId> ReadGate::TakeRead() {
-  if (waiting_.empty() || !leader_known_) return std::nullopt;
+  if (!HasRequest()) return std::nullopt;
+  ask_again_ = false;
   ++last_read_;
   Batch& batch = asked_[last_read_];
   batch.asked = lane_->Now();
@@ -44,19 +45,27 @@ std::optional<raft::ReadId> ReadGate::TakeRead() {
 
 void ReadGate::OnReady(const std::vector<raft::ReadReady>& ready) {
   for (const raft::ReadReady& read : ready) {
-    auto node = asked_.extract(read.read);
-    if (node.empty()) {
+    if (!asked_.contains(read.read)) {
       SIM_REACHED("stages.read.late_index");
       continue;
     }
-    if (read.index > applied_) {
-      SIM_REACHED("stages.read.waits_for_apply");
-      SplitOffConfirmed(node.mapped());
+    const auto end =
+        SEEDED_BUG(kIndexServesLaterReads) ? asked_.end() : asked_.upper_bound(read.read);
+    for (auto it = asked_.begin(); it != end; it = asked_.erase(it)) {
+      AwaitApply(std::move(it->second), read.index);
     }
-    const raft::LogIndex wait_for = SEEDED_BUG(kReadBeforeApplied) ? raft::LogIndex(0) : read.index;
-    if (!node.mapped().waiters.empty()) ready_.emplace(wait_for, std::move(node.mapped()));
   }
+  if (asked_.empty()) ask_again_ = false;
   OnApplied(applied_);
+}
+
+void ReadGate::AwaitApply(Batch batch, raft::LogIndex index) {
+  if (index > applied_) {
+    SIM_REACHED("stages.read.waits_for_apply");
+    SplitOffConfirmed(batch);
+  }
+  if (SEEDED_BUG(kReadBeforeApplied)) index = raft::LogIndex(0);
+  if (!batch.waiters.empty()) ready_.emplace(index, std::move(batch));
 }
 
 void ReadGate::SplitOffConfirmed(Batch& batch) {
@@ -91,7 +100,7 @@ void ReadGate::OnRoleChange(const raft::RoleChange& change) {
   leader_known_ = change.leader != raft::kNoNode;
   if (!leader_known_) return;
   EndRest();
-  if (!waiting_.empty()) wake_raft_();
+  if (HasRequest()) wake_raft_();
 }
 
 void ReadGate::OnApplied(raft::LogIndex index) {
@@ -118,26 +127,26 @@ void TakeLate(std::vector<Waiter>& waiters, Instant now, std::vector<Waiter>& la
 
 void ReadGate::Tick() {
   const Instant now = lane_->Now();
-  for (auto it = asked_.begin(); it != asked_.end();) {
-    if (it->second.asked + options_.retry_after > now) {
-      ++it;
-      continue;
-    }
-    SIM_REACHED("stages.read.asked_again_after_silence");
-    ++slow_total_;
-    std::move(it->second.waiters.begin(), it->second.waiters.end(), std::back_inserter(resting_));
-    it = asked_.erase(it);
-  }
   EndRest();
   std::vector<Waiter> late;
   TakeLate(waiting_, now, late);
+  for (auto& [read, batch] : asked_) {
+    TakeLate(batch.waiters, now, late);
+    if (batch.overdue || batch.asked + options_.retry_after > now) continue;
+    SIM_REACHED("stages.read.asked_again_after_silence");
+    batch.overdue = true;
+    ++slow_total_;
+  }
+  // An empty batch stays while its response can serve an earlier one.
+  while (!asked_.empty() && asked_.begin()->second.waiters.empty()) asked_.erase(asked_.begin());
+  ask_again_ = !asked_.empty() && asked_.rbegin()->second.overdue;
   if (!late.empty()) SIM_REACHED("stages.read.timed_out_without_index");
   // A member that was cut off after it got its index may not apply that far for long.
   for (auto& [index, batch] : ready_) TakeLate(batch.waiters, now, late);
   if (!late.empty()) SIM_REACHED("stages.read.timed_out");
   count_ -= late.size();
   for (Waiter& waiter : late) waiter.done(options_.errors.timeout);
-  if (!waiting_.empty() && leader_known_) wake_raft_();
+  if (HasRequest()) wake_raft_();
 }
 
 void ReadGate::ArmTimer() {

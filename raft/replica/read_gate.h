@@ -1,6 +1,7 @@
 // Linearizable reads (ReadIndex, thesis 6.4): all reads that arrive between two drains share one
-// read index; each runs once this member has applied that far. A batch whose answer does not come
-// (a lost message, a new leader) is asked for again: reads change nothing, so that is always safe.
+// read index; each runs once this member has applied that far. An index serves every read that
+// arrived before it was requested. If a response is overdue (a lost message, a new leader, a slow
+// link), the gate sends another request and uses whichever response comes first.
 // On the raft lane.
 #pragma once
 
@@ -23,7 +24,7 @@ struct ReadGateOptions {
   Duration retry_after = Milliseconds(500);
   raft::LogIndex applied = {};  // what the state machine holds from the start
   // First read id of this run. Those of all runs must differ, so that a late answer to an earlier
-  // run is not taken for one to this: a random number.
+  // run is not taken for one to this: a random number below 2^63, so that ids only rise.
   uint64_t first_read_id = 1;
   size_t reads_max = 1 << 20;  // beyond it: too many requests
   raft::ErrorValues errors = {};
@@ -68,12 +69,15 @@ class ReadGate {
   struct Batch {
     Instant asked;
     std::vector<Waiter> waiters;
+    bool overdue = false;
   };
 
   void Add(Done done, bool awaits_apply);
+  void AwaitApply(Batch batch, raft::LogIndex index);
   // Moves the waiters that do not await apply into a batch that is due at once.
   void SplitOffConfirmed(Batch& batch);
   void EndRest();
+  bool HasRequest() const { return leader_known_ && (ask_again_ || !waiting_.empty()); }
   void Tick();
   void ArmTimer();
 
@@ -87,6 +91,7 @@ class ReadGate {
   raft::ReadId last_read_;
   raft::LogIndex applied_;
   bool leader_known_ = false;
+  bool ask_again_ = false;  // the newest batch in `asked_` is overdue
   absl::Status refusal_;
   size_t count_ = 0;
   uint64_t slow_total_ = 0;

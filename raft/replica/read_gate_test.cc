@@ -66,18 +66,62 @@ TEST_F(ReadGateTest, AsksNobodyWithoutALeader) {
   EXPECT_TRUE(gate_.TakeRead());
 }
 
-TEST_F(ReadGateTest, LostAnswerIsAskedForAgainAndTheOldOneIgnored) {
+TEST_F(ReadGateTest, LostAnswerIsAskedForAgain) {
   SetLeader(NodeId(2));
   Read();
-  const auto lost = gate_.TakeRead();
+  ASSERT_TRUE(gate_.TakeRead());
   lane_.Advance(Milliseconds(600));
   const auto again = gate_.TakeRead();
   ASSERT_TRUE(again);
   EXPECT_EQ(gate_.slow_total(), 1u);
-  gate_.OnReady({{*lost, LogIndex(0)}});
-  EXPECT_TRUE(answers_.empty());
+  EXPECT_FALSE(gate_.TakeRead());
   gate_.OnReady({{*again, LogIndex(0)}});
   EXPECT_EQ(answers_.size(), 1u);
+}
+
+TEST_F(ReadGateTest, LateAnswerServesOnlyTheReadsThatCameBeforeItsRequest) {
+  SetLeader(NodeId(2));
+  Read();
+  const auto late = gate_.TakeRead();
+  lane_.Advance(Milliseconds(600));
+  Read();
+  const auto again = gate_.TakeRead();
+  gate_.OnReady({{*late, LogIndex(0)}});
+  EXPECT_EQ(answers_, std::vector<absl::Status>{absl::OkStatus()});
+  gate_.OnReady({{*again, LogIndex(0)}});
+  EXPECT_EQ(answers_, std::vector<absl::Status>(2, absl::OkStatus()));
+}
+
+TEST_F(ReadGateTest, AnswerToAnotherRunIsIgnored) {
+  SetLeader(NodeId(2));
+  Read();
+  const auto read = gate_.TakeRead();
+  gate_.OnReady({{ReadId(read->value() + 1), LogIndex(0)}});
+  EXPECT_TRUE(answers_.empty());
+}
+
+TEST_F(ReadGateTest, RefusedRetryIsRepeatedAfterAPause) {
+  SetLeader(NodeId(2));
+  Read();
+  ASSERT_TRUE(gate_.TakeRead());
+  lane_.Advance(Milliseconds(600));
+  gate_.OnFailed({{gate_.TakeRead().value(), raft::RejectReason::kNoLeader}});
+  EXPECT_FALSE(gate_.TakeRead());
+  lane_.Advance(Milliseconds(50));
+  gate_.OnReady({{gate_.TakeRead().value(), LogIndex(0)}});
+  EXPECT_EQ(answers_, std::vector<absl::Status>{absl::OkStatus()});
+}
+
+TEST_F(ReadGateTest, StopsAskingWhenTheReadHasTimedOut) {
+  SetLeader(NodeId(2));
+  Read();
+  int requests = 0;
+  for (int tick = 0; tick < 400; ++tick) {
+    requests += gate_.TakeRead().has_value();
+    lane_.Advance(Milliseconds(50));
+  }
+  EXPECT_EQ(requests, 14);
+  EXPECT_EQ(answers_, std::vector<absl::Status>{raft::ErrorValues().timeout});
 }
 
 TEST_F(ReadGateTest, RefusedReadIsAskedForAgain) {

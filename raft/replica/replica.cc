@@ -42,7 +42,7 @@ Replica::Replica(const ReplicaOptions& options, const Parts& parts, raft::Recove
                 parts.main, [this] { stage_.Wake(); }),
       reads_({.timeout = options.request_timeout,
               .applied = parts.machine->SnapshotPosition().index,
-              .first_read_id = FirstId(options.seed, "read"),
+              .first_read_id = FirstId(options.seed, "read") / 2,
               .errors = errors_},
              parts.main, [this] { stage_.Wake(); }),
       log_watchdog_(options.log_watchdog, parts.main),
