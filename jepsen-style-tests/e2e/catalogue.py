@@ -222,6 +222,7 @@ for topic, programs in {"replacing": CTL, "recovery": f"{CTL} conclave-backup", 
     add(f"forming_{topic}", "e2e full", f"e2e.forming.{topic}_test", programs)
 add("forming_identity", "e2e full", "e2e.forming.identity_test", CTL)
 add("forming_stale_files", "e2e full", "e2e.forming.stale_files_test", CTL)
+add("forming_slow_handshakes", "e2e full", "e2e.forming.slow_handshakes_test", f"{CTL} conclave-links libconclave_faults.so")
 add("forming_defaults", "e2e full", "e2e.forming.defaults", CTL, "unshare nsenter ip curl", skips=True)
 add("production_systemd", "e2e slow full packaging", "e2e.compat.systemd.production", f"{CTL} conclave-backup conclave-snapshot conclave-bench conclave-wal",
     "cpack mmdebstrap systemd-nspawn unshare nsenter ip pgrep", cost=450, skips=True)

@@ -13,8 +13,7 @@ PeerNetworkOptions NetworkOptionsOf(const GuestOptions& options, std::string* fa
   PeerNetworkOptions network;
   network.cluster_id = options.cluster_id;
   network.id = options.id;
-  network.connect_timeout = options.connect_timeout;
-  network.handshake_timeout = options.connect_timeout;
+  network.handshake_timeout = options.handshake_timeout;
   network.security = options.security;
   network.log = [failure](std::string_view line) { *failure = std::string(line); };
   return network;

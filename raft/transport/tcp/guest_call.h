@@ -21,7 +21,8 @@ struct GuestOptions {
   std::vector<std::string> urls;    // of one member, tried in turn
   uint64_t seed = 0;                // of the pauses between attempts
   Duration ask_again = Seconds(1);  // after an answer
-  Duration connect_timeout = Seconds(1);
+  // Callers often make only one attempt, and nodes that start together all shake hands at once.
+  Duration handshake_timeout = Seconds(3);
   TransportSecurity* security = nullptr;  // as of PeerNetworkOptions
   PeerMethod method = PeerMethod::kMembers;
   std::string request = {};

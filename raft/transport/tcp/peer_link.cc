@@ -13,6 +13,10 @@
 namespace conclave::server {
 namespace {
 
+// The limit of a handshake doubles after a timeout, at most this often. Otherwise members that are
+// short of CPU time would abandon every handshake, and stay overloaded with the next ones.
+constexpr int kDoublingsMax = 2;
+
 // Whatever carries entries may wait for room; the rest is small, and without it a leader loses its
 // quorum.
 bool IsBulk(const raft::Message& message) {
@@ -62,6 +66,7 @@ void PeerLink::DialAtAll() {
   urls_ = std::move(urls);
   url_next_ = 0;
   urls_untried_ = 0;
+  doublings_ = 0;
   addresses_.clear();
   if (stream_ != nullptr) return;
   connector_.reset();
@@ -247,14 +252,14 @@ void PeerLink::OnConnected(absl::StatusOr<ScopedFd> socket) {
   }
   const std::unique_ptr<Connector> done = std::move(connector_);
   if (!tls_host_.has_value()) return Introduce(std::make_unique<SocketStream>(*std::move(socket)));
-  const PeerNetworkOptions& options = *context_->options;
   handshake_ = std::make_unique<SecureDial>(
-      options.security, *std::move(socket), *tls_host_, options.handshake_timeout, context_->loop,
+      context_->options->security, *std::move(socket), *tls_host_, HandshakeLimit(), context_->loop,
       [this](TransportSecurity::Secured secured) { OnSecured(std::move(secured)); });
 }
 
 void PeerLink::OnSecured(TransportSecurity::Secured socket) {
   const std::unique_ptr<SecureDial> done = std::move(handshake_);
+  if (absl::IsDeadlineExceeded(socket.status())) RaiseHandshakeLimit();
   if (!socket.ok()) return AttemptFailed(MessageOf(socket.status()));
   Introduce(*std::move(socket));
 }
@@ -265,13 +270,19 @@ void PeerLink::Introduce(std::unique_ptr<ByteStream> socket) {
   std::string hello;
   AppendHello(OwnHello(), hello);
   stream_->WriteHandshake(hello);
-  timer_ =
-      context_->loop->RunAt(context_->loop->Now() + context_->options->handshake_timeout, [this] {
-        timer_ = 0;
-        DropStream();
-        AttemptFailed("the handshake timed out");
-      });
+  timer_ = context_->loop->RunAt(context_->loop->Now() + HandshakeLimit(), [this] {
+    timer_ = 0;
+    RaiseHandshakeLimit();
+    DropStream();
+    AttemptFailed("the handshake timed out");
+  });
 }
+
+Duration PeerLink::HandshakeLimit() const {
+  return context_->options->handshake_timeout * (1 << doublings_);
+}
+
+void PeerLink::RaiseHandshakeLimit() { doublings_ = std::min(doublings_ + 1, kDoublingsMax); }
 
 void PeerLink::AttemptFailed(std::string_view why) {
   LogOnce(fmt::format("cannot connect to {}: {}", PeerName(), why));
@@ -330,6 +341,7 @@ absl::StatusOr<size_t> PeerLink::OnHandshakeBytes(std::string_view input) {
   doubted_at_ = Instant();
   reported_down_ = false;
   rounds_failed_ = 0;
+  doublings_ = 0;
   overflowing_ = false;
   logged_.clear();
   context_->options->log(fmt::format("connected to {}", PeerName()));

@@ -113,6 +113,9 @@ class PeerLink : private PeerStreamOwner {
   void OnConnected(absl::StatusOr<ScopedFd> socket);
   void OnSecured(TransportSecurity::Secured socket);
   void Introduce(std::unique_ptr<ByteStream> socket);
+  // Applies to the TLS handshake, and again to the hello, whose verdict waits for the peer's TLS.
+  Duration HandshakeLimit() const;
+  void RaiseHandshakeLimit();
   void AttemptFailed(std::string_view why);
   void RoundFailed();
   void ReportDown(bool was_open);
@@ -145,6 +148,7 @@ class PeerLink : private PeerStreamOwner {
   TimerId timer_ = 0;   // of the pause, or of the handshake
   bool pausing_ = false;
   int rounds_failed_ = 0;  // in a row
+  int doublings_ = 0;      // of the handshake limit, since the link was last open
   bool reported_down_ = false;
   bool refused_ = false;  // by a member, in this round: it will not change its mind soon
   bool stopped_ = false;
