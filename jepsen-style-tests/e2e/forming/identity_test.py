@@ -187,11 +187,7 @@ class IdentityTest(unittest.TestCase):
             nodes.ctl("put", "k", "saved", via=voters[:1])
             nodes.ctl("snapshot", "save", backup, via=voters[:1])
             nodes.ctl("put", "k", "lost", via=[replica])
-            for node in voters:
-                node.wipe()
-            for node in voters:
-                node.start()
-            voters[0].wait_waiting("only the read replica")
+            self.wipe_beside_a_replica(voters)
             voters[0].kill()
             voters[0].set_flag("--bootstrap-from", backup)
             nodes.form()
@@ -199,17 +195,20 @@ class IdentityTest(unittest.TestCase):
             self.assertEqual(replica.ids()[0], voters[0].ids()[0])
             self.assertEqual(nodes.ctl("get", "k", via=[replica]), "k\nsaved\n")
 
+    def wipe_beside_a_replica(self, voters):
+        for node in voters:
+            node.wipe()
+        for node in voters:
+            node.start()
+        voters[0].wait_waiting("only the read replica")
+
     def lose_the_voters_of_a_replica(self, nodes):
         """Leaves the voters waiting without data, and the replica stopped."""
         voters, replica = nodes.form(), nodes[3]
         replica.set_flag("--replica")
         nodes.start([replica])
         nodes.ctl("put", "k", "last copy", via=[replica])
-        for node in voters:
-            node.wipe()
-        for node in voters:
-            node.start()
-        voters[0].wait_waiting("only the read replica")
+        self.wipe_beside_a_replica(voters)
         ids = replica.ids()
         self.assertEqual(replica.terminate(), 0)
         voters[0].wait_waiting("has data, but no longer responds")
