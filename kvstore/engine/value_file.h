@@ -85,7 +85,7 @@ class ValueFileReader {
   // Reads `pointer.size` bytes into `out`. Returns NotFound if the file has no such value, and
   // DataLoss if the value or the index is corrupt.
   absl::Status Read(ValueId id, const ValuePointer& pointer, char* out) const;
-  // Writes a value over its corrupt copy. Returns the errors of Read, and those of the disk.
+  // Writes a value over its corrupt copy and syncs it. Returns the errors of Read and of the disk.
   absl::Status Overwrite(FileSystem& fs, ValueId id, std::string_view value) const;
 
  private:
