@@ -55,7 +55,7 @@ Co<void> DivergenceDrill::Diverge() {
   world_->Note("{} is to spoil a put", member.name());
   stage_ = "a put that is spoilt";
   world_->ExpectDivergence(member.id());
-  member.SpoilNextPut();
+  member.SpoilNextPut(kKey);
   const std::vector<size_t> serving = world_->Serving();
   const auto other = std::find_if(serving.begin(), serving.end(),
                                   [this](size_t position) { return position != position_; });

@@ -270,6 +270,25 @@ TEST_F(DivergenceDrillTest, TheStateMayBeRepairedBeforeThePutIsAnswered) {
   ExpectTheDrillToPass();
 }
 
+// A follower may apply a workload's last put after the drill has begun. The workload's readers
+// would get a wrong value before the member is quarantined.
+TEST_F(DivergenceDrillTest, ThePutsOfOtherKeysAreNotCorrupted) {
+  for (const size_t position : world().Members()) {
+    world().network().Cut(kWriter, world().member(position).end());
+  }
+  const int64_t revision = victim_->store().revision();
+  etcdserverpb::PutRequest put;
+  put.set_key("of a workload");
+  Member* const leader = world().leader();
+  leader->lane().Deliver([&] {
+    leader->node().Propose(kv::CommandKind::kPut, put.SerializeAsString(),
+                           [](const kv::ApplyResult&) {});
+  });
+  ASSERT_TRUE(RunUntil([&] { return victim_->store().revision() > revision; }));
+  EXPECT_TRUE(victim_->spoils_next_put());
+  ExpectTheDrillToPass();
+}
+
 // The read is sent during the quarantine and served after the repair. A late alarm quarantines the
 // member again before the response arrives.
 TEST_F(DivergenceDrillTest, AReadMayBeServedBetweenTwoQuarantines) {

@@ -150,7 +150,7 @@ raft::WalOptions Member::wal_options() const {
 server::Node& Member::node() { return process_->api->node(); }
 MemberLane& Member::lane() { return process_->lane; }
 kv::Store& Member::store() { return *process_->store; }
-void Member::SpoilNextPut() { process_->store->SpoilNextPut(); }
+void Member::SpoilNextPut(std::string_view key) { process_->store->SpoilNextPut(key); }
 bool Member::spoils_next_put() const { return running() && process_->store->spoils_next_put(); }
 bool Member::state_is_wrong() const { return running() && process_->store->wrong(); }
 

@@ -107,7 +107,7 @@ class Member {
   kv::Store& store();
   // ObservedStore::SpoilNextPut, whether that is still to happen, and whether it was not undone
   // yet.
-  void SpoilNextPut();
+  void SpoilNextPut(std::string_view key);
   bool spoils_next_put() const;
   bool state_is_wrong() const;
   // While it does not run: nothing of its engine can be read any more. False, and nothing done, if

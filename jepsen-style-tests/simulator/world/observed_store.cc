@@ -10,12 +10,17 @@ namespace conclave::sim {
 
 namespace {
 
+etcdserverpb::PutRequest PutOf(const kv::Command& command) {
+  etcdserverpb::PutRequest put;
+  CHECK(put.ParseFromArray(command.request.data(), static_cast<int>(command.request.size())));
+  return put;
+}
+
 // The same put, of another value.
 Bytes Spoiled(std::string_view command) {
   const absl::StatusOr<kv::Command> decoded = kv::DecodeCommand(command);
   CHECK(decoded.ok());
-  etcdserverpb::PutRequest put;
-  CHECK(put.ParseFromArray(decoded->request.data(), static_cast<int>(decoded->request.size())));
+  etcdserverpb::PutRequest put = PutOf(*decoded);
   put.set_value(put.value() + "!");
   return kv::EncodeCommand(decoded->header, put.SerializeAsString(), {}, decoded->principal);
 }
@@ -31,8 +36,11 @@ ObservedStore::ObservedStore(raft::NodeId member, std::unique_ptr<kv::Store> sto
       observer_(observer) {}
 
 bool ObservedStore::Spoils(std::string_view command) const {
-  if (!spoil_next_put_ || kv::KindOf(command) != kv::CommandKind::kPut) return false;
-  return !kv::DecodeCommand(command)->identity.present();  // none that has a result for others
+  if (!spoils_next_put() || kv::KindOf(command) != kv::CommandKind::kPut) return false;
+  const absl::StatusOr<kv::Command> decoded = kv::DecodeCommand(command);
+  CHECK(decoded.ok());
+  // Not a put that has a result for others.
+  return !decoded->identity.present() && PutOf(*decoded).key() == key_to_spoil_;
 }
 
 kv::ApplyResult ObservedStore::Apply(uint64_t index, uint64_t term, std::string_view command,
@@ -58,7 +66,7 @@ std::optional<kv::ApplyResult> ObservedStore::ApplyIfCached(uint64_t index, uint
 
 void ObservedStore::OnCommand(uint64_t index, uint64_t term, std::string_view command, bool spoiled,
                               const kv::ApplyResult& result) {
-  if (spoiled) spoil_next_put_ = false;
+  if (spoiled) key_to_spoil_.reset();
   wrong_ |= spoiled;
   Tell({.index = index, .term = term, .command = command}, result);
 }

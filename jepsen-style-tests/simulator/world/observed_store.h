@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -47,10 +48,10 @@ class ObservedStore final : public kv::Store {
   // The store's engine, to see what compactions leave in it; what is adopted takes its place.
   void SetEngine(const kv::Engine* engine) { engine_ = engine; }
 
-  // The next put is applied here with another value: from then on this member's state is wrong,
-  // until another one is adopted.
-  void SpoilNextPut() { spoil_next_put_ = true; }
-  bool spoils_next_put() const { return spoil_next_put_; }
+  // The next put of `key` is applied here with another value: from then on this member's state is
+  // wrong, until another one is adopted.
+  void SpoilNextPut(std::string_view key) { key_to_spoil_ = key; }
+  bool spoils_next_put() const { return key_to_spoil_.has_value(); }
   bool wrong() const { return wrong_; }
   // It holds no state, until one is adopted.
   bool lost() const { return lost_; }
@@ -168,7 +169,7 @@ class ObservedStore final : public kv::Store {
   StoreObserver* const observer_;
   std::unique_ptr<FullBuffer> buffer_;  // null: never full
   const kv::Engine* engine_ = nullptr;  // null: nobody looks at it
-  bool spoil_next_put_ = false;
+  std::optional<std::string> key_to_spoil_;
   bool wrong_ = false;
 };
 
