@@ -19,8 +19,8 @@ from e2e import catalogue  # noqa: E402
 # The labels of each test, by build. The release build has the real Python tests, and examples of the others.
 BUILDS = {
     "release": {
-        "wal_test": "unit", "sim_fresh": "sim full", "sim_mutants": "sim full", "lifetime_1": "full", "lifetime_long": "full",
-        "unforeseen": "full", "unlabelled": "",
+        "wal_test": "unit", "sim_fresh": "sim full", "sim_mutants": "sim full", "sim_forming_test_full_1": "full",
+        "lifetime_1": "full", "lifetime_long": "full", "unforeseen": "full", "unlabelled": "",
     } | {test.name: test.labels for test in catalogue.TESTS.values() if test.tier},
     "asan": {"wal_test": "unit", "client_stress": "ci"},
     "tsan": {"wal_test": "unit", "client_stress": "ci"},

@@ -53,14 +53,15 @@ function(conclave_add_test name)
 endfunction()
 
 # conclave_test(<name> SOURCES a_test.cc ... [APART b_test.cc ...] DEPS lib ... [LABELS unit] [COST seconds] [SHARDS n]
-# [ONE_THREAD | SLOW_UNDER_TSAN] [ASAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
+# [FULL_SHARDS n] [ONE_THREAD | SLOW_UNDER_TSAN] [ASAN]): a GoogleTest program and its ctest entry, or n entries that share its tests.
 #   APART             starts another unit of joined sources (cmake/joined_sources.cmake)
+#   FULL_SHARDS       its Full suites take many minutes, so n entries with the label `slow` share them
 #   ONE_THREAD        it starts no thread, so the TSan build leaves it out
 #   SLOW_UNDER_TSAN   it takes long to build or to run with TSan, so only tier 3 and `scripts/test --tsan` do that
 #   ASAN              tier 2 runs it under ASan instead of on the dev build. Tier 3 runs all unit tests under ASan
 # Suites whose names end in Timing or Full get entries of their own, <name>_timing and <name>_full, with that label.
 function(conclave_test name)
-  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;ASAN" "COST;SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "ONE_THREAD;SLOW_UNDER_TSAN;ASAN" "COST;SHARDS;FULL_SHARDS" "SOURCES;DEPS;LABELS" ${ARGN})
   if(NOT PROJECT_IS_TOP_LEVEL OR (ARG_ONE_THREAD AND CONCLAVE_SANITIZE STREQUAL thread))
     return()
   endif()
@@ -87,6 +88,25 @@ function(conclave_test name)
     endif()
   endif()
 
+  conclave_add_shards(${name} SHARDS ${ARG_SHARDS} LABELS ${ARG_LABELS} COST ${ARG_COST} COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
+  conclave_has_suite(Timing found ${ARG_SOURCES})
+  if(found)
+    conclave_add_shards(${name}_timing LABELS timing COMMAND ${name} --gtest_filter=*Timing.*)
+  endif()
+  conclave_has_suite(Full found ${ARG_SOURCES})
+  if(found)
+    set(labels full)
+    if(ARG_FULL_SHARDS)
+      list(APPEND labels slow)
+    endif()
+    conclave_add_shards(${name}_full SHARDS ${ARG_FULL_SHARDS} LABELS ${labels} COMMAND ${name} --gtest_filter=*Full.*)
+  endif()
+endfunction()
+
+# conclave_add_shards(<name> [SHARDS n] LABELS label ... [COST seconds] COMMAND program argument ...): a ctest entry for a GoogleTest
+# program, or the entries <name>_1 to <name>_n that share its tests.
+function(conclave_add_shards name)
+  cmake_parse_arguments(ARG "" "SHARDS;COST" "LABELS;COMMAND" ${ARGN})
   if(NOT ARG_SHARDS)
     set(ARG_SHARDS 1)
   endif()
@@ -98,14 +118,7 @@ function(conclave_test name)
     math(EXPR index "${shard} - 1")
     conclave_add_test(${entry} LABELS ${ARG_LABELS} COST ${ARG_COST}
       ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} GTEST_TOTAL_SHARDS=${ARG_SHARDS} GTEST_SHARD_INDEX=${index}
-      COMMAND ${name} --gtest_filter=-*Timing.*:*Full.*)
-  endforeach()
-  foreach(ending IN ITEMS Timing Full)
-    conclave_has_suite(${ending} found ${ARG_SOURCES})
-    if(found)
-      string(TOLOWER ${ending} label)
-      conclave_add_test(${name}_${label} LABELS ${label} ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} COMMAND ${name} --gtest_filter=*${ending}.*)
-    endif()
+      COMMAND ${ARG_COMMAND})
   endforeach()
 endfunction()
 
