@@ -70,9 +70,20 @@ void Nemesis::StartMembers(Duration spread, Duration late) {
                                 if (*alive && restarting_.contains(position)) Restart(position);
                               });
   }
+  SuperviseUntilBegin();
+}
+
+// A first start can fail too, and the run may need that member before the faults begin.
+void Nemesis::SuperviseUntilBegin() {
+  UndoAfter(Seconds(10), [this] {
+    if (begun_) return;
+    RestartAllThatAreDown();
+    SuperviseUntilBegin();
+  });
 }
 
 void Nemesis::Begin() {
+  begun_ = true;
   if (options_.partition && world_->size() > 1) {
     world_->SetIsolationObserver(std::bind_front(&Nemesis::Isolate, this));
   }
@@ -80,9 +91,7 @@ void Nemesis::Begin() {
 }
 
 void Nemesis::Next() {
-  for (size_t position = 0; position < world_->size(); ++position) {
-    if (!world_->member(position).running()) RestartLater(position);
-  }
+  RestartAllThatAreDown();
   const Named& fault = enabled_[random_.Below(enabled_.size())];
   (this->*fault.fault)();
   UndoAfter(Between(options_.between_min, options_.between_max), [this] { Next(); });
@@ -128,6 +137,12 @@ void Nemesis::Restart(size_t position) {
 void Nemesis::RestartLater(size_t position) {
   if (world_->member(position).gone() || !restarting_.insert(position).second) return;
   RestartAfter(position, random_.OneIn(3) ? Milliseconds(1) : Lasts());
+}
+
+void Nemesis::RestartAllThatAreDown() {
+  for (size_t position = 0; position < world_->size(); ++position) {
+    if (!world_->member(position).running()) RestartLater(position);
+  }
 }
 
 void Nemesis::RestartAfter(size_t position, Duration down) {

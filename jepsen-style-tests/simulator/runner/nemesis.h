@@ -48,6 +48,7 @@ class Nemesis {
     Fault fault;
   };
 
+  void SuperviseUntilBegin();
   void Next();
   void Kill();
   void Crash();
@@ -77,6 +78,7 @@ class Nemesis {
 
   void EndAndRestart(EndOfProcess how);
   void RestartLater(size_t position);
+  void RestartAllThatAreDown();
   void RestartAfter(size_t position, Duration down);
   void Restart(size_t position);
   void Resume(size_t position);
@@ -104,6 +106,7 @@ class Nemesis {
   Instant install_crash_until_;  // who installs a snapshot before that dies
   Instant isolated_until_;       // the end of the last offered isolation
   std::optional<size_t> kept_full_;
+  bool begun_ = false;
   uint64_t healed_ = 0;  // goes up with each healing: what waits to be undone is void then
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -129,6 +129,15 @@ TEST(NemesisTest, AMinorityMayStartLate) {
   EXPECT_LT(*running_soon.begin(), 5u);
 }
 
+TEST(NemesisTest, AFailedFirstStartIsRepeatedBeforeTheFaultsBegin) {
+  Disturbed disturbed(1, {.voters = 1}, {});
+  disturbed.world().member(0).disk().FailNextSync();
+  disturbed.nemesis().StartMembers(Seconds(1), Duration::zero());
+  disturbed.RunFor(Seconds(1));
+  ASSERT_THAT(disturbed.Running(), IsEmpty());
+  EXPECT_TRUE(disturbed.AwaitLeader(Seconds(60)));
+}
+
 TEST(NemesisTest, HealingTheCoreStartsThoseOfItThatAreLate) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     Disturbed disturbed(seed, {.voters = 5}, {});
