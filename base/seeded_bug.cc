@@ -399,6 +399,8 @@ constexpr Story kStories[] = {
      "unit test: jepsen-style-tests/simulator/forming/identity_test.cc"},
     {kRollbackForgotten, "a member that has detected a rolled-back disk votes after a restart",
      "unit test: jepsen-style-tests/simulator/forming/identity_test.cc"},
+    {kReplicaJoinsEmptyCluster, "a replica gives up its data for a cluster that was created empty",
+     "unit test: jepsen-style-tests/simulator/forming/identity_test.cc"},
     {kFailedMultiKept, "a failed multi keeps the changes of its first parts",
      "zookeeper: failed-write-applied"},
     {kExpiryForgetsParents, "the end of a session deletes its nodes like ordinary keys",

@@ -237,6 +237,7 @@
   BUG(kCopyActsAsMember, 216)           \
   BUG(kDiallingClusterJoined, 217)      \
   BUG(kRollbackForgotten, 218)          \
+  BUG(kReplicaJoinsEmptyCluster, 219)   \
   /* ZooKeeper clients. */              \
   BUG(kFailedMultiKept, 220)            \
   BUG(kExpiryForgetsParents, 221)       \

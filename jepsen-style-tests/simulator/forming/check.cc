@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "fmt/format.h"
 
@@ -70,8 +71,10 @@ std::string FindAbsorbedMachine(const History& history) {
   return "";
 }
 
-// Returns true if a spare was waiting when `machine` had been unreachable for --replace-after.
-bool WasReplaceable(const History& history, size_t machine, Instant by) {
+// Returns true if the disk's machine had been unreachable for --replace-after. For a voter, a spare
+// must have been waiting then.
+bool WasReplaceable(const History& history, const History::Disk& disk, Instant by) {
+  const size_t machine = disk.machine;
   Instant from;
   Instant to = Instant::min();
   for (const History::Period& outage : history.outages) {
@@ -82,7 +85,7 @@ bool WasReplaceable(const History& history, size_t machine, Instant by) {
     const auto overlaps = [&](const History::Period& wait) {
       return wait.machine != machine && wait.from <= to && wait.to >= due - kJoinRequestLifetime;
     };
-    if (due <= to && std::ranges::any_of(history.waits, overlaps)) return true;
+    if (due <= to && (disk.replica || std::ranges::any_of(history.waits, overlaps))) return true;
   }
   return false;
 }
@@ -92,7 +95,7 @@ bool MayBeRemoved(const History& history, uint64_t member, Instant at) {
   const auto start = std::ranges::find(history.starts, member, &History::Start::member);
   if (start == history.starts.end()) return false;
   const History::Disk& disk = history.disks[start->disk];
-  return disk.wiped <= at || WasReplaceable(history, disk.machine, at);
+  return disk.wiped <= at || WasReplaceable(history, disk, at);
 }
 
 std::string FindUnaskedRemoval(const History& history) {
@@ -104,6 +107,23 @@ std::string FindUnaskedRemoval(const History& history) {
                          voters.index);
     }
     before[voters.cluster] = voters.ids;
+  }
+  return "";
+}
+
+// This world has no restores, so every cluster was created empty.
+std::string FindDisplacedReplica(const History& history) {
+  std::map<size_t, History::Start> last_by_disk;
+  for (const History::Start& start : history.starts) {
+    const History::Start last = std::exchange(last_by_disk[start.disk], start);
+    const History::Disk& disk = history.disks[start.disk];
+    if (!disk.replica || last.cluster == start.cluster || !disk.clusters.contains(last.cluster) ||
+        history.removals_requested.contains(last.member) ||
+        WasReplaceable(history, disk, history.faults_ended)) {
+      continue;
+    }
+    return fmt::format("displaced replica: machine {} left cluster {:x} for {:x}", disk.machine,
+                       last.cluster, start.cluster);
   }
   return "";
 }
@@ -190,7 +210,7 @@ bool IsHealed(const History& history) {
 std::vector<std::string> Check(const History& history) {
   std::vector<std::string> anomalies;
   for (const auto find : {FindSecondCluster, FindLostWrite, FindReusedId, FindAbsorbedMachine,
-                          FindUnaskedRemoval, FindAnonymousWrite}) {
+                          FindDisplacedReplica, FindUnaskedRemoval, FindAnonymousWrite}) {
     if (std::string anomaly = find(history); !anomaly.empty()) anomalies.push_back(anomaly);
   }
   if (MustHeal(history) && !IsHealed(history)) {

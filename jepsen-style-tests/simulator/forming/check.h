@@ -5,6 +5,8 @@
 //   lost write          a linearizable read lacks a write that its cluster had acknowledged
 //   reused ID           two disks ran the same member
 //   absorbed            a machine that was set up for another cluster became a member
+//   displaced replica   a replica left its cluster for one that was created empty, although its own
+//                       cluster had no reason to remove it
 //   membership changed  a voter with an intact disk was removed, although the operator did not ask
 //                       for that and no spare was waiting after --replace-after
 //   unauthenticated     a cluster that enables authentication acknowledged an anonymous write

@@ -75,6 +75,21 @@ TEST_F(FormingCheckTest, AMemberRestartsOnlyOnItsOwnDisk) {
   EXPECT_EQ(Anomalies(), "reused ID:");
 }
 
+TEST_F(FormingCheckTest, AReplicaJoinsAnotherClusterOnlyIfItsOwnMayHaveRemovedIt) {
+  history_.disks.push_back({.machine = 3, .replica = true, .clusters = {kCluster}});
+  history_.starts.push_back({3, kCluster, 4});
+  history_.starts.push_back({3, kCluster, 5});
+  EXPECT_EQ(Anomalies(), "");
+  history_.starts.push_back({3, 0xd, 6});
+  history_.outages = {{3, AtSecond(20), AtSecond(25)}};
+  EXPECT_EQ(Anomalies(), "displaced replica:");
+  history_.outages = {{3, AtSecond(20), AtSecond(30)}};
+  EXPECT_EQ(Anomalies(), "");
+  history_.outages.clear();
+  history_.removals_requested = {5};
+  EXPECT_EQ(Anomalies(), "");
+}
+
 TEST_F(FormingCheckTest, AVoterIsRemovedAfterAWipeOrOnRequest) {
   RemoveThird();
   history_.disks[2].wiped = AtSecond(40);

@@ -143,6 +143,21 @@ TEST(IdentityTest, AMemberThatDetectedItsRollbackNeverVotesAgain) {
   ExpectMutantFound(SeededBug::kRollbackForgotten, {}, faults, "lost write");
 }
 
+// The replica is down meanwhile, because nodes create no cluster while it dials them.
+TEST(IdentityTest, AReplicaKeepsTheLastCopyWhenTheVotersStartAnEmptyCluster) {
+  const auto faults = [](FormingWorld& world) {
+    Form(world);
+    world.machine(3).Kill();
+    for (size_t i = 0; i < 3; ++i) world.machine(i).Wipe();
+    for (size_t i = 0; i < 3; ++i) world.machine(i).Start();
+    ASSERT_TRUE(world.RunUntil([&] { return world.machine(0).serving(); })) << world.LastLines();
+    world.machine(3).Start();
+    world.RunFor(Seconds(30));
+  };
+  ExpectMutantFound(SeededBug::kReplicaJoinsEmptyCluster, {.replicas = 1}, faults,
+                    "displaced replica");
+}
+
 // Each action starts from a healthy cluster. `voters` are the machines in use.
 void ActAtRandom(FormingWorld& world, Random& random, Machines& voters, Machines& unused) {
   size_t& voter = voters[random.Below(voters.size())];

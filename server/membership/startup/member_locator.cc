@@ -358,7 +358,8 @@ void MemberLocator::ConsiderOtherCluster() {
     return;
   }
   const int64_t revision = round_.other_cluster->revision();
-  const bool began_empty = revision != 0 && revision < kv::kRestoreRevisionStep;
+  const bool began_empty = revision != 0 && revision < kv::kRestoreRevisionStep &&
+                           !SEEDED_BUG(kReplicaJoinsEmptyCluster);
   // The --join of a running process keeps the addresses of machines that have been replaced.
   const bool all_responded = !round_.join_incomplete || !round_.voters_incomplete;
   if (!began_empty && all_responded) return events_.orphaned();
