@@ -32,6 +32,8 @@ void LogKeeper::OnApplied(raft::LogIndex index, size_t bytes) {
     SIM_REACHED("stages.log.applied_during_flush");
     return;
   }
+  // A flush would free no log now, and the snapshot's chunks would wait behind it.
+  if (held_ && *held_ <= durable_) return;
   const size_t logged = inherited_bytes_ + bytes_;
   if (logged < options_.bytes_max && index - flushed_ < options_.entries_max) return;
   StartFlush(index);

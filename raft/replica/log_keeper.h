@@ -39,7 +39,8 @@ class LogKeeper {
   // The state is another one, which is durable as of `index`.
   void OnInstalled(raft::LogIndex index);
 
-  // The log after `index` is kept until the next call; nothing lets it go again.
+  // The log after `index` is kept until the next call; nothing lets it go again. The limits start
+  // no flush while the state is durable up to `index`.
   void Hold(std::optional<raft::LogIndex> index);
 
   // True while a flush is under way on the background lane.

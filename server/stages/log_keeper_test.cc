@@ -54,6 +54,22 @@ TEST_F(LogKeeperTest, KeepsWhatIsHeldAndLetsItGoAfterwards) {
   EXPECT_EQ(compacted_.back(), LogIndex(21));
 }
 
+TEST_F(LogKeeperTest, PostponesAFlushThatWouldFreeNoLog) {
+  Apply(1);
+  keeper_.Hold(LogIndex(5));
+  Apply(11);
+  keeper_.OnApplied(LogIndex(100), 10'000);
+  EXPECT_FALSE(keeper_.flushing());
+  keeper_.Hold(LogIndex(12));
+  Apply(101);
+  EXPECT_EQ(compacted_.back(), LogIndex(12));
+  Apply(200);
+  keeper_.Hold(std::nullopt);
+  EXPECT_EQ(compacted_.back(), LogIndex(101));
+  Apply(201);
+  EXPECT_EQ(compacted_.back(), LogIndex(201));
+}
+
 TEST_F(LogKeeperTest, FlushesWhatWasRemoved) {
   keeper_.FlushSoon();
   lane_.RunPosted();
