@@ -32,6 +32,7 @@ from e2e.support.values import Values, store_files, total_bytes, value_files
 SHORT_LOGS = ("--snapshot-count=500", "--snapshot-catchup-entries=100")
 WRITES_BETWEEN = 1000
 SNAPSHOTS_INSTALLED = "conclave_snapshots_installed_total"
+SNAPSHOTS_SENDING = "conclave_snapshots_sending"
 UNKNOWN_FORMAT = "8+6"
 CLUSTER_KEYS = range(200)
 ALONE_KEYS = range(4000)
@@ -61,9 +62,10 @@ class MixedTest(CrashTest):
 
     def send_snapshot(self, leader: Member, member: Member) -> None:
         """Stops the member until the leader has truncated its log, and checks that it catches up by a snapshot."""
-        self.lead(leader)
-
         def installed() -> bool:
+            self.lead(leader)
+            # The session of an earlier snapshot would retain the log for the member.
+            wait_until(lambda: leader.metric(SNAPSHOTS_SENDING) == 0, HANG_LIMIT_S, f"{leader.name} to end its snapshot sessions")
             self.exchange(member, member.binary, 10 * WRITES_BETWEEN)
             return member.metric(SNAPSHOTS_INSTALLED) > 0 and self._cluster.leader() is leader
         wait_until(installed, HANG_LIMIT_S, f"{member.name} to install a snapshot from {leader.name}")
