@@ -24,4 +24,4 @@ conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
   --mutant replica-skips-read-index --mutant replica-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
-conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants)
+conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants --kills 1)
