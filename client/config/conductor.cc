@@ -75,11 +75,21 @@ class ClientHost final : public ControllerHost {
     co_return holding.status();
   }
   Co<absl::StatusOr<TxnResult>> CommitIfElected(Txn txn) override {
-    return holding_->Commit(std::move(txn), core::kRepeatedCall);
+    if (WasRestored()) co_return absl::PermissionDeniedError(kStoppedByRestore);
+    Co<absl::StatusOr<TxnResult>> commit = holding_->Commit(std::move(txn), core::kRepeatedCall);
+    absl::StatusOr<TxnResult> result = co_await commit;
+    co_return result;
   }
   Co<absl::Status> Announce(Announcement announcement) override {
     return holding_->SetValue(ToJson(announcement), core::kRepeatedCall);
   }
+
+  absl::Status Admit(const Reading& /*reading*/, const Stage& /*stage*/) override {
+    if (!restores_) restores_ = core_->restores().count();
+    return WasRestored() ? absl::PermissionDeniedError(kStoppedByRestore) : absl::OkStatus();
+  }
+  // Returns true if the cluster was restored after this controller first read the rollout.
+  bool WasRestored() const { return restores_ && *restores_ != core_->restores().count(); }
 
   bool IsTemporary(const absl::Status& status) const override { return core::IsTemporary(status); }
   Duration PauseAfter(const absl::Status& status) const override {
@@ -94,6 +104,7 @@ class ClientHost final : public ControllerHost {
   const std::string name_;
   CoreBackend backend_;
   std::shared_ptr<Holding> holding_;  // null while another controller is elected
+  std::optional<std::uint64_t> restores_;
 };
 
 // Returns the version whose rollout the options mean, and marks that rollout as forced if they say
@@ -135,6 +146,9 @@ Co<absl::StatusOr<std::string>> Conduct(Core& core, std::string name,
   ClientHost host(&core, name);
   Co<absl::StatusOr<std::string>> run = RunController(host, name, *version, std::move(options));
   absl::StatusOr<std::string> outcome = co_await run;
+  if (!outcome.ok() && host.WasRestored()) {
+    co_return absl::FailedPreconditionError(kStoppedByRestore);
+  }
   co_return outcome;
 }
 

@@ -25,6 +25,7 @@
 #include "client/documents/json_text.h"
 #include "client/documents/keys.h"
 #include "client/documents/records.h"
+#include "client/documents/store/controller.h"
 #include "client/proto/rollout.pb.h"
 
 namespace conclave::ctl {
@@ -198,7 +199,7 @@ class ConductAll : public Command {
  private:
   struct Running {
     std::mutex mutex;
-    std::set<std::pair<std::string, std::int64_t>> rollouts;  // names and versions
+    std::set<std::pair<std::string, std::int64_t>> rollouts;  // names and creation revisions
   };
 
   static void Log(bool as_json, const std::string& name, const std::string& text) {
@@ -211,7 +212,8 @@ class ConductAll : public Command {
     const std::string name = pair.key.substr(config::StageKey("").size());
     const absl::StatusOr<config::Stage> stage = config::ParseStage(pair.value);
     if (!stage.ok()) return Log(as_json, name, Tool::TextOf(stage.status()));
-    const std::pair rollout(name, stage->version.number);
+    if (stage->stopped == config::kStoppedByRestore) return;
+    const std::pair rollout(name, pair.create_revision);
     {
       const std::lock_guard lock(running_->mutex);
       if (!running_->rollouts.insert(rollout).second) return;
@@ -220,12 +222,14 @@ class ConductAll : public Command {
     const auto waiting = [as_json, name](const std::string& reason) {
       Log(as_json, name, reason.empty() ? "continuing" : "waiting: " + reason);
     };
-    store.RunRollout(name, {.version = rollout.second, .wait = std::nullopt, .waiting = waiting})
+    const std::int64_t version = stage->version.number;
+    store.RunRollout(name, {.version = version, .wait = std::nullopt, .waiting = waiting})
         .Then([running = running_, rollout, as_json](const absl::StatusOr<std::string>& outcome) {
           Log(as_json, rollout.first,
               !outcome.ok()      ? Tool::TextOf(outcome.status())
               : outcome->empty() ? "all instances take it now"
                                  : "given up: " + *outcome);
+          if (outcome.status().message() == config::kStoppedByRestore) return;  // never repeated
           const std::lock_guard lock(running->mutex);
           running->rollouts.erase(rollout);
         });

@@ -19,6 +19,11 @@
 
 namespace conclave::config {
 
+// Every controller stops for this reason, because the restore may be meant to undo this very
+// rollout, and the readers' reports are outdated.
+inline constexpr char kStoppedByRestore[] =
+    "the cluster was restored or recovered during the rollout";
+
 // What one controller needs of the process that it runs in.
 class ControllerHost {
  public:

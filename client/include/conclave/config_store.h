@@ -201,7 +201,8 @@ class ConfigStore {
   // in force, or else the reason why it was abandoned. If several processes call this for one name,
   // they elect one to act. A stage advances only after readers of each changed document and layer
   // have run the version for the bake time. FailedPrecondition: there is no rollout, or it has
-  // stopped for lack of that evidence, which the message names. Call again to resume the rollout.
+  // stopped for lack of that evidence or because the cluster was restored, which the message says.
+  // Call again to resume the rollout.
   Future<std::string> Conduct(std::string_view name, Progress progress = {}) const;
   // Works as Conduct does, with more options.
   Future<std::string> RunRollout(std::string_view name, ConfigRolloutOptions options) const;

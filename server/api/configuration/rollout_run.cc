@@ -201,9 +201,8 @@ Co<void> ClusterRollout::Control() {
 }
 
 Co<absl::StatusOr<std::string>> ClusterRollout::Attempt() {
-  // The restore may be meant to undo this very rollout, and the readers' reports are outdated.
   if (record_.cluster_id() != 0 && record_.cluster_id() != context_.node->options().cluster_id) {
-    co_return std::string("the cluster was restored or recovered during the rollout");
+    co_return std::string(config::kStoppedByRestore);
   }
   Co<absl::Status> grant = GrantLease();
   const absl::Status granted = co_await grant;

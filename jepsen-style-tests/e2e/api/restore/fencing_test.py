@@ -1,9 +1,10 @@
-"""Revisions, fencing tokens and ZooKeeper sessions after `backup restore`, --bootstrap-from and --recover.
+"""Revisions, fencing tokens, rollouts and ZooKeeper sessions after `backup restore`, --bootstrap-from and --recover.
 
     python3 -m e2e restore_fencing_full [unittest's arguments]
 """
 
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -88,6 +89,27 @@ class SnapshotTest(unittest.TestCase):
         self.assertNotEqual(leader.wait(HANG_LIMIT_S), 0)
         standby.expect("token")
         self.assertGreater(int(re.findall(r"token (\d+)", standby.output())[0]), lost_token)
+
+    def test_no_process_continues_a_rollout_until_it_is_resumed(self) -> None:
+        def start(*words: str) -> Started:
+            process = Started([CTL, "config", *words], self.nodes.ctl_environment())
+            self.addCleanup(process.close)
+            return process
+        call(self.node, "KV.Put", key=b"config/app", value=b"1")
+        call(self.node, "KV.Put", key=b"config.seen/app@silent/1", value=b'{"version": 1, "state": "applied", "layers": []}')
+        path = pathlib.Path(self.nodes.directory, "app.json")
+        path.write_text("2")
+        processes = start("conduct"), start("publish", str(path), "--stages=10", "--bake=0s", "--wait=1h")
+        for process in processes:
+            process.expect("waiting: no result")
+        self.save()
+        self.restore()
+        for process in processes:
+            process.expect("restored or recovered")
+        self.assertEqual(processes[1].wait(HANG_LIMIT_S), 1)
+        self.node.wait(lambda: "stopped: the cluster was restored" in self.nodes.ctl("config", "status", "app"), "the rollout to stop")
+        self.assertIn("all instances take it now", self.nodes.ctl("config", "resume", "app", "--force"))
+        self.assertEqual(processes[0].output().count("conducting"), 1)
 
     def test_the_services_issue_higher_tokens_after_each_restore(self) -> None:
         lease = self.grant()
