@@ -33,17 +33,18 @@ std::vector<Timeline> NamedTimelines(ObjectStore& store, const Invocation& invoc
 }
 
 // Returns why the newest revision cannot be restored, as far as a listing shows, or "".
-std::string ListedDamage(const Timeline& timeline) {
+std::string ListedDamage(ObjectStore& store, const Timeline& timeline) {
   if (!timeline.CanRestore(timeline.LastRevision())) {
     return fmt::format("no snapshot leads to the newest revision, {}", timeline.LastRevision());
   }
-  const std::optional<Name> truncated = timeline.FindTruncated(timeline.snapshots.back());
-  if (!truncated) return "";
-  return fmt::format("object {} is truncated, so restores that need it fail",
-                     timeline.KeyOf(*truncated));
+  const std::optional<Name> damaged = timeline.FindDamaged(timeline.snapshots.back());
+  if (!damaged) return "";
+  const absl::Status status = ReadObject(store, timeline.KeyOf(*damaged)).status();
+  if (status.ok()) return "";
+  return fmt::format("{}, so restores that need it fail", MessageOf(status));
 }
 
-nlohmann::ordered_json JsonOf(const Timeline& timeline) {
+nlohmann::ordered_json JsonOf(ObjectStore& store, const Timeline& timeline) {
   nlohmann::ordered_json ranges = nlohmann::ordered_json::array();
   for (const RevisionRange& range : timeline.Restorable()) {
     ranges.push_back({{"first", range.first}, {"last", range.last}});
@@ -59,14 +60,14 @@ nlohmann::ordered_json JsonOf(const Timeline& timeline) {
           {"last_revision", timeline.LastRevision()},
           {"last_time", timeline.LastTime() / 1000},
           {"verified_time", timeline.verified.empty() ? 0 : timeline.verified.back().to_ms / 1000},
-          {"restorable", ListedDamage(timeline).empty()},
+          {"restorable", ListedDamage(store, timeline).empty()},
           {"revisions", ranges},
           {"snapshots", snapshots},
           {"segments", timeline.segments.size()},
           {"bytes", timeline.bytes}};
 }
 
-void PrintTimeline(const Timeline& timeline) {
+void PrintTimeline(ObjectStore& store, const Timeline& timeline) {
   fmt::print("{} ({} segments, {})\n", timeline.name(), timeline.segments.size(),
              ctl::SizeText(timeline.bytes));
   fmt::print("  revisions  {}\n", RangesText(timeline.Restorable()));
@@ -78,7 +79,7 @@ void PrintTimeline(const Timeline& timeline) {
     fmt::print("  snapshot   {}, revision {}, {}\n", TimeText(snapshot.to_ms), snapshot.last,
                timeline.IsVerified(snapshot) ? "verified" : "not verified");
   }
-  const std::string damage = ListedDamage(timeline);
+  const std::string damage = ListedDamage(store, timeline);
   if (!damage.empty()) fmt::print("  warning    {}\n", damage);
 }
 
@@ -227,12 +228,12 @@ int ListArchive(const Invocation& invocation) {
   const std::vector<Timeline> timelines = NamedTimelines(*store, invocation);
   if (invocation.options.format == "json") {
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
-    for (const Timeline& timeline : timelines) list.push_back(JsonOf(timeline));
+    for (const Timeline& timeline : timelines) list.push_back(JsonOf(*store, timeline));
     fmt::print("{}\n", nlohmann::ordered_json{{"timelines", list}}.dump());
     return ctl::kDone;
   }
   if (timelines.empty()) fmt::print("The archive contains no backup\n");
-  std::ranges::for_each(timelines, PrintTimeline);
+  for (const Timeline& timeline : timelines) PrintTimeline(*store, timeline);
   return ctl::kDone;
 }
 
