@@ -26,20 +26,27 @@ void SetOutcome(Check& check, Check::Result result, const std::string& summary) 
 // A running agent also archives a cluster that has lost its data and formed again. Unlike a
 // restore, that lowers the revision. Returns true if it has added a finding.
 bool ReportLostData(const nlohmann::json& timelines, const nlohmann::json& newest, Check& check) {
-  const std::int64_t revision = newest.at("last_revision").get<std::int64_t>();
+  const nlohmann::json& ranges = newest.at("revisions");
+  const std::int64_t first =
+      (ranges.empty() ? newest.at("last_revision") : ranges.at(0).at("first")).get<std::int64_t>();
+  // Each restore raises the revision, so the highest one belongs to the latest data.
+  const nlohmann::json* lost = nullptr;
+  std::int64_t highest = first;
   for (const nlohmann::json& timeline : timelines) {
     if (&timeline == &newest) break;
-    const std::int64_t earlier = timeline.at("last_revision").get<std::int64_t>();
-    if (timeline.at("cluster_id") == newest.at("cluster_id") || earlier <= revision) continue;
-    AddFinding(check, health::kNotice, "",
-               fmt::format("This cluster may have lost its data: its backup ends at revision {}, "
-                           "but the earlier timeline {} reaches revision {}.",
-                           revision, timeline.at("name").get<std::string>(), earlier),
-               "If this cluster should have that data, check that its data volumes are mounted, or "
-               "restore that timeline. Otherwise move the timeline out of the archive.");
-    return true;
+    const std::int64_t last = timeline.at("last_revision").get<std::int64_t>();
+    if (timeline.at("cluster_id") == newest.at("cluster_id") || last <= highest) continue;
+    lost = &timeline;
+    highest = last;
   }
-  return false;
+  if (lost == nullptr) return false;
+  AddFinding(check, health::kNotice, "",
+             fmt::format("This cluster may have lost its data: its backup begins at revision {}, "
+                         "but the earlier timeline {} reaches revision {}.",
+                         first, lost->at("name").get<std::string>(), highest),
+             "If this cluster should have that data, check that its data volumes are mounted, or "
+             "restore that timeline. Otherwise move the timeline out of the archive.");
+  return true;
 }
 
 void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, std::int64_t now,
@@ -58,9 +65,15 @@ void CheckTimelines(const nlohmann::json& timelines, std::uint64_t cluster_id, s
         "If this cluster should have that data, check that its data volumes are mounted, or "
         "restore the backup. Otherwise start `conclavectl backup run --to URL`.");
   }
-  if (newest == nullptr || !newest->at("restorable").get<bool>()) {
+  if (newest == nullptr) {
+    return AddFinding(check, health::kNotice, "", "The archive has no backup of this cluster.",
+                      kRemedy);
+  }
+  if (!newest->at("restorable").get<bool>()) {
     return AddFinding(check, health::kNotice, "",
-                      "The archive has no backup of this cluster that can be restored.", kRemedy);
+                      "The newest revision in this cluster's backup cannot be restored. "
+                      "`conclavectl backup list URL` shows why.",
+                      kRemedy);
   }
   const std::int64_t ahead = newest->at("last_time").get<std::int64_t>() - now;
   if (ahead > kBackupClockSkewSecondsMax) {

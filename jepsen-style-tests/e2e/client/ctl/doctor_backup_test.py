@@ -22,12 +22,22 @@ class BackupTest(DoctorTest):
             agent.catch_up()
             agent.stop()
             os.truncate(sorted(glob.glob(f"{archive}/*/segments/*"))[-2], 0)
-            self.expect("warning", {"backup": "that can be restored"}, f"--backup={archive}")
+            self.expect("warning", {"backup": "cannot be restored"}, f"--backup={archive}")
             self.assertRegex(backup("verify", archive, status=1), "(?s)truncated.*its next snapshot")
             agent.start()
             agent.catch_up()
             self.expect("ok", {}, f"--backup={archive}")
         backup("restore", archive, f"--output={self.directory}/restored.db")
+
+    def test_a_snapshot_without_its_parts_is_reported(self) -> None:
+        archive = f"{self.directory}/archive"
+        with Agent(archive, self.cluster().endpoints) as agent:
+            agent.wait_above("verified_timestamp_seconds")
+            agent.stop()
+        (part,) = glob.glob(f"{archive}/*/parts/*")
+        os.remove(part)
+        self.expect("warning", {"backup": "cannot be restored"}, f"--backup={archive}")
+        self.assertIn(f"{os.path.basename(part)} is missing", backup("list", archive))
 
     def test_missing_current_and_old_backup(self) -> None:
         cluster = self.cluster()
@@ -50,10 +60,12 @@ class BackupTest(DoctorTest):
 
     def test_an_agent_that_archives_an_empty_cluster_does_not_hide_the_loss(self) -> None:
         archive = f"{self.directory}/archive"
-        for puts, result, findings in ((2, "ok", {}), (0, "warning", {"backup": "may have lost its data"}), (3, "ok", {})):
-            cluster = self.cluster(flags=[f"--initial-cluster-token=with-{puts}-puts"])
-            for _ in range(puts):
-                self.run_all("put k v")
+        # Each cluster makes some puts before the agent starts, and some after. Only the first ones stand for restored data.
+        for number, (before, after, lost) in enumerate(((2, 0, ""), (4, 0, ""), (0, 1, "timeline-2-"), (0, 6, "timeline-2-"), (9, 0, ""))):
+            cluster = self.cluster(flags=[f"--initial-cluster-token=cluster-{number}"])
+            self.run_all(*["put k v"] * before)
             with Agent(archive, cluster.endpoints) as agent:
+                agent.wait_above("verified_timestamp_seconds")
+                self.run_all(*["put k v"] * after)
                 agent.catch_up()
-                self.expect(result, findings, f"--backup={archive}")
+                self.expect("warning" if lost else "ok", {"backup": f"the earlier timeline {lost}"} if lost else {}, f"--backup={archive}")
