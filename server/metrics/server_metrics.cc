@@ -105,8 +105,8 @@ void ServerMetrics::AddRaftSeries() {
                "Diverged members that this member has detected as leader.", &R::divergences_found);
   AddGaugeOf("conclave_store_corruptions", "Corrupt values and tables that are not repaired yet.",
              &R::corruptions);
-  AddCounterOf("conclave_store_repairs_total",
-               "Corrupt values and table blocks that were repaired.", &R::corruptions_repaired);
+  AddCounterOf("conclave_store_repairs_total", "Corrupt values and files that were repaired.",
+               &R::corruptions_repaired);
   AddCounterOf("conclave_scrub_passes_total", "Completed checks of all files of the store.",
                &R::scrub_passes);
   AddCounterOf("conclave_disk_lookups_total",

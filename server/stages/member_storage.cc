@@ -20,6 +20,7 @@ absl::Status MemberStorage::OpenWal(const raft::WalOptions& options, FileSystem*
   if (!opened.ok()) return opened.status();
   wal = std::move(opened->wal);
   log = std::move(opened->contents);
+  wal_damage = log.damage;
   return absl::OkStatus();
 }
 

@@ -51,6 +51,7 @@ struct MemberStorage {
   // The node takes `recovered.core`, and clears `recovered.state_lost` when it installs a snapshot.
   Recovered recovered;
   std::string repair_note;  // describes the replacement of a corrupt engine, otherwise empty
+  std::string wal_damage;   // `log.damage`, which RecoverLog clears
 };
 
 }  // namespace conclave::server

@@ -100,7 +100,7 @@ class BitRotTest(ListenerTest):
             self.assertFalse(said(member, "fetching a snapshot"))
         self.assertIn("has repaired corrupt data", doctor(self.member))
 
-    def test_a_corrupt_wal_is_logged(self):
+    def test_a_corrupt_wal_is_reported(self):
         self.start(size=3)
         self.members = self.cluster.members
         for key, value in SMALL.items():
@@ -112,6 +112,7 @@ class BitRotTest(ListenerTest):
         self.cluster.start()
         self.assertTrue(said(self.member, "the WAL is corrupt, so check the disk"))
         self.assertEqual(pairs_of(self.member), SMALL)
+        self.assertIn(segment.name, doctor(self.member))
 
     def test_each_reader_gets_the_repaired_value(self):
         self.fill(3)
