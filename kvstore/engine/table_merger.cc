@@ -49,7 +49,7 @@ absl::StatusOr<std::vector<TableMerger::Slice>> TableMerger::SlicesOf(const Dead
 
 // In a small store one step may rewrite all tables. It then needs space for all live rows.
 uint64_t TableMerger::SpaceNeeded(uint64_t free) const {
-  constexpr uint64_t kEntryOverheadBytes = 12;
+  constexpr uint64_t kTableEntryOverheadBytes = 12;
   const uint64_t usual = SpaceForMerges(*database_.db);
   const uint64_t step = std::min(database_.env->SizeBytes(), kMergeStepBytes);
   if (free < usual || free >= step) return std::max(usual, step);
@@ -57,7 +57,7 @@ uint64_t TableMerger::SpaceNeeded(uint64_t free) const {
   const LevelDbView view({}, database_);
   const std::unique_ptr<Iterator> row = view.NewIterator();
   for (row->Seek(""); row->Valid() && live < step; row->Next()) {
-    live += row->key().size() + row->value().size() + kEntryOverheadBytes;
+    live += row->key().size() + row->value().size() + kTableEntryOverheadBytes;
   }
   return std::max(usual, live);
 }
