@@ -3,13 +3,14 @@
 stream  RangeStream over --mebibytes of data, by a client that reads at once, one that reads slowly, one that stops and
         one that leaves: the member's memory grows by less than 32 MiB, and all of it is given back.
 lists   --clients list --keys keys of 256 bytes for --seconds, all at once and over again: the member's memory stays
-        within --range-memory-bytes, and with --timing puts beside it keep half their rate.
+        within --range-memory-bytes, and with --timing puts beside it keep half their rate in the median round.
 
     python3 -m e2e ranges --mebibytes 1024 --keys 1000000
 """
 
 import argparse
 import json
+import statistics
 import subprocess
 import threading
 import time
@@ -23,6 +24,7 @@ from e2e.support.settings import BENCH, SERVER, TIMING
 
 STREAM_GROWTH_MAX = 32 * MIB
 ALLOCATOR_SLACK = 32 * MIB
+TIMED_ROUNDS = 7  # even without lists, the rate of puts differs by up to a factor of two between rounds
 FLAGS = ("--quota-backend-bytes=-1",)
 
 
@@ -147,33 +149,42 @@ def put_rate(options: argparse.Namespace, member: Member) -> float:
     return json.loads(report)["ops_per_s"]
 
 
+def share_of_puts_kept(options: argparse.Namespace, member: Member, budget: int) -> float:
+    """Measures puts without lists and then beside them, checks the member's memory, and returns the ratio of the rates."""
+    quiet = put_rate(options, member)
+    ended = threading.Event()
+    with PeakMemory(member) as memory:
+        listers = [Lister(member.client_address, ended) for _ in range(options.clients)]
+        try:
+            busy = put_rate(options, member)
+            wait_until(lambda: sum(lister.bytes for lister in listers) >= budget, HANG_LIMIT_S,
+                       "the lists have read as much as the budget")
+            refused = member.metric("conclave_ranges_refused_total")
+        finally:
+            ended.set()
+            for lister in listers:
+                lister.join()
+    wait_until(lambda: reserved(member) == 0, HANG_LIMIT_S, "the lists have given their memory back")
+    size = sum(lister.bytes for lister in listers)
+    print(f"{options.clients} clients list {options.keys} keys: {sum(each.lists for each in listers)} lists whole, "
+          f"{size / MIB:.0f} MiB, {refused} refused; puts {busy:.0f}/s beside it, {quiet:.0f}/s without; {memory}",
+          flush=True)
+    assert memory.growth < budget + ALLOCATOR_SLACK, f"lists: {memory}"
+    return busy / quiet
+
+
 def lists(options: argparse.Namespace) -> None:
     budget = options.range_memory_mebibytes * MIB
     flags = (*FLAGS, f"--range-memory-bytes={budget}")
-    with Cluster(Binary.of(SERVER), 1, options.keep, flags) as cluster:
-        member = cluster.members[0]
-        load(member, options.keys, 256)
-        restart(member)
-        quiet = put_rate(options, member)
-        ended = threading.Event()
-        with PeakMemory(member) as memory:
-            listers = [Lister(member.client_address, ended) for _ in range(options.clients)]
-            try:
-                busy = put_rate(options, member)
-                wait_until(lambda: sum(lister.bytes for lister in listers) >= budget, HANG_LIMIT_S,
-                           "the lists have read as much as the budget")
-                refused = member.metric("conclave_ranges_refused_total")
-            finally:
-                ended.set()
-                for lister in listers:
-                    lister.join()
-        wait_until(lambda: reserved(member) == 0, HANG_LIMIT_S, "the lists have given their memory back")
-        size = sum(lister.bytes for lister in listers)
-        print(f"{options.clients} clients list {options.keys} keys: {sum(each.lists for each in listers)} lists whole, "
-              f"{size / MIB:.0f} MiB, {refused} refused; puts {busy:.0f}/s beside it, {quiet:.0f}/s without; {memory}",
-              flush=True)
-        assert memory.growth < budget + ALLOCATOR_SLACK, f"lists: {memory}"
-        assert not TIMING or busy >= options.puts_kept * quiet, f"puts fell from {quiet:.0f}/s to {busy:.0f}/s"
+    shares = []
+    for _ in range(TIMED_ROUNDS if TIMING else 1):
+        with Cluster(Binary.of(SERVER), 1, options.keep, flags) as cluster:
+            member = cluster.members[0]
+            load(member, options.keys, 256)
+            restart(member)
+            shares.append(share_of_puts_kept(options, member, budget))
+    kept = statistics.median(shares)
+    assert not TIMING or kept >= options.puts_kept, f"puts fell to {kept:.2f} of their rate, in the median of {len(shares)} rounds"
 
 
 TOPICS = {"stream": stream, "lists": lists}
