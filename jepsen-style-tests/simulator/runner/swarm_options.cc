@@ -41,8 +41,13 @@ void DrawRaft(Random random, MemberOptions& member) {
 // Of a snapshot: it is made, and written, on lanes where each task takes as long as a flush.
 Duration TimeOfChunk(const MemberOptions& member) { return 2 * member.flush_time; }
 
+// The mean time that slow packets add to a round trip. A snapshot needs one for each chunk.
+Duration SlowPartOfRoundTrip(const NetworkOptions& network) {
+  return network.slow_max * static_cast<int64_t>(network.slow_permille) / 1000;
+}
+
 // Logs so short that whoever was away for a moment needs a snapshot, and all that bounds its way.
-void DrawSnapshots(Random random, MemberOptions& member) {
+void DrawSnapshots(Random random, const NetworkOptions& network, MemberOptions& member) {
   raft::CoreConfig& core = member.node.core;
   core.tail_entries_max = OneOf<uint64_t>(random, {0, 1, 5, 5, 20, 5000});
   core.tail_bytes_max = OneOf<size_t>(random, {200, 64 << 20, 64 << 20});
@@ -59,7 +64,10 @@ void DrawSnapshots(Random random, MemberOptions& member) {
   fetcher.source_lost_after = Seconds(OneOf<int64_t>(random, {1, 10}));
   fetcher.rest = Milliseconds(OneOf<int64_t>(random, {10, 1000}));
   fetcher.unwanted_after = Seconds(OneOf<int64_t>(random, {2, 60}));
-  if (TimeOfChunk(member) > Milliseconds(200)) source.chunk_bytes = 64 << 10;
+  // With small chunks that take long, every transfer would hold back too much log and be aborted.
+  if (TimeOfChunk(member) > Milliseconds(200) || SlowPartOfRoundTrip(network) > Milliseconds(50)) {
+    source.chunk_bytes = 64 << 10;
+  }
 }
 
 void DrawMembership(Random random, MemberOptions& member) {
@@ -276,7 +284,7 @@ SwarmOptions DrawSwarmOptions(Random random) {
   DrawRangeReplies(random.Stream("range replies"), world.member);
   DrawBackups(random.Stream("backups"), world.member);
   DrawLeases(random.Stream("leases"), world.member.node.leases);
-  DrawSnapshots(random.Stream("snapshots"), world.member);
+  DrawSnapshots(random.Stream("snapshots"), world.network, world.member);
   DrawQuota(random.Stream("quota"), world.member);
   DrawDisk(random.Stream("disk"), world.member.disk);
   DrawTrouble(random.Stream("trouble"), world.member);

@@ -153,6 +153,19 @@ TEST(SwarmOptionsTest, ASnapshotMayHoldBackEnoughOfTheLogToFinish) {
   }
 }
 
+// There a round trip takes 100 ms on average, so chunks of 4 KiB move only 40 KiB per second.
+TEST(SwarmOptionsTest, TheSlowestNetworkGetsLargeSnapshotChunks) {
+  const auto is_slowest = [](const SwarmOptions& options) {
+    const NetworkOptions& network = options.world.network;
+    return network.slow_permille >= 50 && network.slow_max >= Seconds(2);
+  };
+  EXPECT_THAT(Percent(is_slowest), Ge(5));
+  for (const SwarmOptions& options : Drawn()) {
+    if (!is_slowest(options)) continue;
+    ASSERT_GE(options.world.member.node.snapshot_source.chunk_bytes, 64u << 10);
+  }
+}
+
 TEST(SwarmOptionsTest, NetworksAndDisksHaveSaneRanges) {
   for (const SwarmOptions& options : Drawn()) {
     const NetworkOptions& network = options.world.network;
