@@ -126,6 +126,24 @@ void MarkStopped(const Client& client, const std::string& name, std::int64_t ver
   }
 }
 
+// Returns true if nobody has resumed the rollout since a restore or recovery. Returns false if the
+// server cannot tell, or if a signal arrives.
+bool PrecedesRestore(const Client& client, const std::string& name, const Signals& signals,
+                     std::optional<int>& signal) {
+  constexpr std::string_view kMethod = "/conclavepb.Rollouts/Status";
+  wire::ConfigurationRolloutStatusRequest request;
+  request.set_name(name);
+  request.set_key_prefix(NamespaceOf(client).prefix());
+  while (!signal) {
+    const auto response = Tool::Parse<wire::ConfigurationRolloutStatusResponse>(
+        kMethod, WaitOrSignal(client.Call(kMethod, request.SerializeAsString()), signals, signal));
+    if (response.ok()) return response->stopped() == config::kStoppedByRestore;
+    if (!core::IsTemporary(response.status())) break;
+    std::this_thread::sleep_for(core::PauseAfter(response.status()));
+  }
+  return false;
+}
+
 // Sets the callbacks that show the progress. With JSON output they only print warnings.
 void ShowRolloutProgress(bool wants_json, ConfigRolloutOptions& options) {
   // Only callbacks use these, and they run one at a time.
@@ -174,7 +192,6 @@ class ConductAll : public Command {
     const Signals signals;
     core::FollowCheckedMembers(tool.client());
     const ConnectionObserver outages = ReportOutages(tool.client(), key);
-    const ConfigStore store(tool.client());
     Watcher watcher = tool.client().Watch(Keys::Prefix(key));
     bool single = words.empty();
     bool prefix_checked = words.empty() || words[0].empty();
@@ -191,7 +208,12 @@ class ConductAll : public Command {
       // This comes after the first response, so that it does not wait for a server.
       if (!std::exchange(prefix_checked, true)) WarnOfUnusedPrefix(tool.client(), words[0]);
       for (const Event& event : changes->events) {
-        if (!event.deleted) Begin(store, event.pair, wants_json);
+        if (event.deleted) continue;
+        // Only a complete listing can have stages that were written before a restore.
+        const bool restored =
+            changes->reset && PrecedesRestore(tool.client(), NameOf(event.pair), signals, signal);
+        if (signal) return kDone;
+        Begin(tool.client(), event.pair, restored, wants_json);
       }
     }
   }
@@ -208,11 +230,20 @@ class ConductAll : public Command {
                   : fmt::format("{}: {}\n", Visible(name), Visible(text)));
   }
 
-  void Begin(const ConfigStore& store, const KeyValue& pair, bool as_json) {
-    const std::string name = pair.key.substr(config::StageKey("").size());
+  static std::string NameOf(const KeyValue& stage) {
+    return stage.key.substr(config::StageKey("").size());
+  }
+
+  void Begin(const Client& client, const KeyValue& pair, bool restored, bool as_json) {
+    const std::string name = NameOf(pair);
     const absl::StatusOr<config::Stage> stage = config::ParseStage(pair.value);
     if (!stage.ok()) return Log(as_json, name, Tool::TextOf(stage.status()));
     if (stage->stopped == config::kStoppedByRestore) return;
+    const std::int64_t version = stage->version.number;
+    if (restored) {
+      MarkStopped(client, name, version, config::kStoppedByRestore);
+      return Log(as_json, name, config::kStoppedByRestore);
+    }
     const std::pair rollout(name, pair.create_revision);
     {
       const std::lock_guard lock(running_->mutex);
@@ -222,7 +253,7 @@ class ConductAll : public Command {
     const auto waiting = [as_json, name](const std::string& reason) {
       Log(as_json, name, reason.empty() ? "continuing" : "waiting: " + reason);
     };
-    const std::int64_t version = stage->version.number;
+    const ConfigStore store(client);
     store.RunRollout(name, {.version = version, .wait = std::nullopt, .waiting = waiting})
         .Then([running = running_, rollout, as_json](const absl::StatusOr<std::string>& outcome) {
           Log(as_json, rollout.first,

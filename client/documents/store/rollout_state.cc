@@ -93,10 +93,15 @@ Co<absl::StatusOr<RolloutState>> ReadRolloutState(Backend& backend, std::string 
         }
         const absl::StatusOr<Stage> stage = ParseStage(pairs.front().value);
         if (!stage.ok()) return stage.status();
-        return StateOfRollout(*stage, found, now_ms);
+        RolloutState state = StateOfRollout(*stage, found, now_ms);
+        state.mod_revision = pairs.front().mod_revision;
+        for (const KeyValue& elected : std::get<Listing>(found.results.front()).pairs) {
+          state.mod_revision = std::max(state.mod_revision, elected.mod_revision);
+        }
+        return state;
       });
-  absl::StatusOr<RolloutState> state = co_await parse;
-  co_return state;
+  absl::StatusOr<RolloutState> parsed = co_await parse;
+  co_return parsed;
 }
 
 }  // namespace conclave::config

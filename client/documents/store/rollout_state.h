@@ -37,6 +37,8 @@ struct RolloutState {
   // Both are set while the stage is baking. The second includes the bake times of later stages.
   std::optional<std::int64_t> bake_seconds_left = {};
   std::optional<std::int64_t> seconds_left = {};
+  // The last change of the stage or of the elected controller's key. Only ReadRolloutState sets it.
+  std::int64_t mod_revision = 0;
 };
 
 // Returns the transaction that reads the election of the controllers of `name`.

@@ -11,6 +11,7 @@
 
 #include "client/documents/check/merged.h"
 #include "client/documents/store/background.h"
+#include "client/documents/store/controller.h"
 #include "client/documents/store/history.h"
 #include "client/documents/store/preview.h"
 #include "client/documents/store/publisher.h"
@@ -18,10 +19,12 @@
 #include "client/documents/store/rollout_state.h"
 #include "fmt/format.h"
 #include "kvstore/errors.h"
+#include "kvstore/restored_revision.h"
 #include "server/api/common/service.h"
 #include "server/api/configuration/configuration_backend.h"
 #include "server/api/configuration/configuration_masking.h"
 #include "server/api/configuration/configuration_messages.h"
+#include "server/api/configuration/rollout_backend.h"
 #include "server/api/configuration/rollout_handover.h"
 
 namespace conclavepb {
@@ -217,10 +220,16 @@ Co<absl::StatusOr<ConfigurationInstancesResponse>> Instances(
 }
 
 Co<absl::StatusOr<ConfigurationRolloutStatusResponse>> RolloutStatus(
-    Backend& backend, ConfigurationRolloutStatusRequest request) {
-  auto read = config::ReadRolloutState(backend, request.name());
-  const absl::StatusOr<config::RolloutState> state = co_await read;
+    CallerBackend& backend, ConfigurationRolloutStatusRequest request) {
+  if (absl::Status status = CheckNameSize(request.key_prefix()); !status.ok()) co_return status;
+  RolloutBackend in_namespace(backend.context(), backend.principal(), request.key_prefix());
+  Backend& reader = request.key_prefix().empty() ? static_cast<Backend&>(backend) : in_namespace;
+  auto read = config::ReadRolloutState(reader, request.name());
+  absl::StatusOr<config::RolloutState> state = co_await read;
   if (!state.ok()) co_return state.status();
+  if (kv::PrecedesRestore(backend.context().node->store(), state->mod_revision)) {
+    state = config::RolloutState{.stopped = config::kStoppedByRestore, .note = state->note};
+  }
   ConfigurationRolloutStatusResponse response;
   response.set_controller(state->controller);
   response.set_handed_over(state->handed_over);

@@ -3,6 +3,7 @@
     python3 -m e2e restore_fencing_full [unittest's arguments]
 """
 
+import json
 import os
 import pathlib
 import re
@@ -110,6 +111,30 @@ class SnapshotTest(unittest.TestCase):
         self.node.wait(lambda: "stopped: the cluster was restored" in self.nodes.ctl("config", "status", "app"), "the rollout to stop")
         self.assertIn("all instances take it now", self.nodes.ctl("config", "resume", "app", "--force"))
         self.assertEqual(processes[0].output().count("conducting"), 1)
+
+    def test_conduct_does_not_begin_a_rollout_from_before_the_restore(self) -> None:
+        def conduct(namespace: str) -> Started:
+            process = Started([CTL, f"--namespace={namespace}", "config", "conduct"], self.nodes.ctl_environment())
+            self.addCleanup(process.close)
+            return process
+        stages = {}
+        for namespace in ("", "team/"):
+            base = call(self.node, "KV.Put", key=f"{namespace}config/app".encode(), value=b"1").header.revision
+            # As the C++ client writes it, so the cluster does not advance it. A controller would complete it at once.
+            stage = {"version": 1, "base": base, "documents": {"app": "2"}, "percent": 50, "below": 5000, "steps": [50], "bake_s": 0,
+                     "fail_percent": 5, "only": {}, "force": True, "id": "1", "author": "", "reason": "", "time": "2026-12-24T17:00:00Z"}
+            stages[namespace] = f"{namespace}config.stage/app".encode()
+            call(self.node, "KV.Put", key=stages[namespace], value=json.dumps(stage).encode())
+        self.save()
+        for key in stages.values():
+            call(self.node, "KV.DeleteRange", key=key)
+        running = conduct("")
+        self.restore()
+        for namespace, process in (("", running), ("team/", conduct("team/"))):
+            process.expect("restored or recovered")
+            self.assertIn("stopped: the cluster was restored", self.nodes.ctl(f"--namespace={namespace}", "config", "status", "app"))
+            self.assertNotIn("conducting", process.output())
+            self.assertIn("all instances take it now", self.nodes.ctl(f"--namespace={namespace}", "config", "resume", "app"))
 
     def test_the_services_issue_higher_tokens_after_each_restore(self) -> None:
         lease = self.grant()
