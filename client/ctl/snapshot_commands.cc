@@ -88,7 +88,7 @@ class SnapshotRestore : public Command {
     std::string value = {};
     CLI::Option* option = nullptr;
   };
-  std::array<Setting, 6> settings_ = {{
+  std::array<Setting, 7> settings_ = {{
       {"--name", "name of the new member; default: default"},
       {"--data-dir", "data directory to create; default: <name>.etcd"},
       {"--wal-dir", "WAL directory, to keep the WAL on another disk"},
@@ -96,6 +96,8 @@ class SnapshotRestore : public Command {
       {"--initial-cluster-token", "distinguishes clusters that have the same URLs"},
       {"--initial-advertise-peer-urls",
        "this member's peer URLs, as in --initial-cluster; default: http://localhost:2380"},
+      {"--revision-from-time",
+       "keep fencing tokens rising: the output of `date +%s`, the same for all members"},
   }};
   CLI::Option* bump_ = nullptr;
   std::int64_t bump_revision_ = 0;

@@ -83,7 +83,9 @@ absl::StatusOr<kv::RestoredStore> RestoreMember(FileSystem& fs, const ServerConf
                                                           NearestDirectory(fs, config.data_dir));
   if (!image.ok()) return image.status();
   // Members that start from different states must not form a cluster.
-  const std::string origin = fmt::format("{}+{}", image->digest, request.bump_revision);
+  const std::string origin = request.now_ms
+                                 ? fmt::format("{}@{}", image->digest, *request.now_ms)
+                                 : fmt::format("{}+{}", image->digest, request.bump_revision);
   absl::StatusOr<std::unique_ptr<DataDir>> data_dir =
       request.identity ? DataDir::StartRestore(fs, config, *request.identity)
                        : DataDir::StartRestore(fs, config, origin);

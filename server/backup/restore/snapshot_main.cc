@@ -20,6 +20,7 @@
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
+#include <ctime>
 #include <filesystem>
 #include <limits>
 #include <map>
@@ -31,6 +32,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "base/net/descriptors.h"
 #include "base/posix_file_system.h"
 #include "base/text.h"
@@ -91,6 +93,21 @@ struct RestoreFlags {
   std::vector<std::string> of_server;
 };
 
+// Parses the value of --revision-from-time, and returns it in milliseconds. A time that is far from
+// the clock is a mistake, and would make the revisions of this or the next restore go down.
+absl::StatusOr<int64_t> ParseRestoreTime(std::string_view text) {
+  constexpr int64_t kDistanceSecondsMax = 24 * 3600;
+  const int64_t now = std::time(nullptr);
+  int64_t seconds = 0;
+  if (!absl::SimpleAtoi(std::string(text), &seconds) || seconds < now - kDistanceSecondsMax ||
+      seconds > now + kDistanceSecondsMax) {
+    return absl::InvalidArgumentError(
+        "--revision-from-time: expected the output of `date +%s`, within a day of this machine's "
+        "clock");
+  }
+  return (seconds + 1) * 1000;  // later than a `backup restore` in the same second
+}
+
 absl::Status TakeFlag(const std::string& argument, RestoreFlags& flags) {
   const size_t equals = argument.find('=');
   const std::string_view name = std::string_view(argument).substr(0, equals);
@@ -108,6 +125,10 @@ absl::Status TakeFlag(const std::string& argument, RestoreFlags& flags) {
       return absl::InvalidArgumentError(
           fmt::format("--bump-revision: expected a number from 0 to {}", kv::kRestoredRevisionMax));
     }
+  } else if (name == "--revision-from-time") {
+    const absl::StatusOr<int64_t> time_ms = ParseRestoreTime(value);
+    if (!time_ms.ok()) return time_ms.status();
+    flags.request.now_ms = *time_ms;
   } else {
     flags.of_server.push_back(argument);
   }
@@ -119,6 +140,11 @@ int Restore(const std::string& path, const std::vector<std::string>& arguments) 
   flags.request.snapshot = path;
   for (const std::string& argument : arguments) {
     if (absl::Status s = TakeFlag(argument, flags); !s.ok()) return Fail(s, kWrongArguments);
+  }
+  if (flags.request.now_ms && (flags.mark_compacted || flags.request.bump_revision > 0)) {
+    return Fail(absl::InvalidArgumentError(
+                    "--revision-from-time replaces --bump-revision and --mark-compacted"),
+                kWrongArguments);
   }
   if (flags.mark_compacted != (flags.request.bump_revision > 0)) {
     return Fail(absl::InvalidArgumentError(

@@ -262,12 +262,13 @@ def a_cluster_is_restored_and_rejects_an_old_member(_: Site, machines: list[Mach
     for machine in (first, second):
         machine.run(recovery("Restore from a backup"))
         machine.cluster_flags = []
-    first.run(recovery("Restore a static cluster"))
+    restore = recovery("Restore a static cluster").replace("UNIX_TIME", first.run("date +%s").strip())
+    first.run(restore)
     wait_until(lambda: "wrong cluster" in first.log(), HANG_LIMIT_S, "the restored and the old member to reject each other")
-    second.run(recovery("Restore a static cluster"))
+    second.run(restore)
     first.wait_ready()
     old.kill()
-    old.run(recovery("Restore from a backup") + recovery("Restore a static cluster"))
+    old.run(recovery("Restore from a backup") + restore)
     expect_cluster_of_three(machines)
     after = header(first)
     assert after["cluster_id"] != before["cluster_id"] and after["revision"] > before["revision"], (before, after)

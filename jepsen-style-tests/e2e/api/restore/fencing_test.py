@@ -9,6 +9,7 @@ import pathlib
 import re
 import shutil
 import signal
+import time
 import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +21,7 @@ from cluster import HANG_LIMIT_S, Binary, Cluster, Member
 from cluster.ports import reserve_ports
 from e2e.support import rpc
 from e2e.support.backup_agent import Agent, backup, timelines
-from e2e.support.ctl import LONG_TTL_S, Started, pause, restore_flags
+from e2e.support.ctl import LONG_TTL_S, Started, pause, restore_flags, run_ctl
 from e2e.support.joining import Nodes
 from e2e.support.settings import CTL, SERVER
 from e2e.support.zookeeper.wire import Mode, Op, Wire, create_body, four_letters
@@ -245,6 +246,18 @@ class SeparateMembersTest(unittest.TestCase):
         self.assertEqual(len({(each.header.cluster_id, each.header.revision, each.hash) for each in hashes}), 1)
         self.assertGreater(hashes[0].header.revision, self.revision)
         self.revision = call(self.cluster.members[0], "KV.Put", key=b"k").header.revision
+
+    def test_an_old_snapshot_starts_above_an_earlier_restore(self) -> None:
+        old, raised = f"{self.cluster.directory}/old.db", f"{self.cluster.directory}/raised.db"
+        run_ctl(f"--endpoints={self.cluster.members[0].client_url}", "snapshot", "save", old)
+        backup("restore", self.archive, "--output", raised)
+        now = int(time.time())
+        for attempt, path in enumerate((raised, old, old)):
+            for member in self.cluster.members:
+                member.kill()
+                shutil.rmtree(member.data_dir)
+                run_ctl("snapshot", "restore", path, *restore_flags(member), f"--revision-from-time={now + attempt}")
+            self.expect_equal_stores_at_a_higher_revision()
 
     def test_members_agree_and_each_restore_starts_above_the_last(self) -> None:
         members = self.cluster.members

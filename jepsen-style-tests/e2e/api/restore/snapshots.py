@@ -156,6 +156,9 @@ def refusals(snapshot: SnapshotFile, directory: str) -> None:
     expect_rejected(new, "No such file", os.path.join(directory, "nothing"))
     expect_rejected(new, "--initial-cluster", snapshot.path, "--name=m9", "--initial-cluster=m1=http://127.0.0.1:1")
     expect_rejected(new, "--mark-compacted", snapshot.path, "--bump-revision=5")
+    for seconds in ("UNIX_TIME", "1", str(int(time.time() * 1000))):
+        expect_rejected(new, "date +%s", snapshot.path, f"--revision-from-time={seconds}")
+    expect_rejected(new, "replaces --bump-revision", snapshot.path, f"--revision-from-time={int(time.time())}", "--bump-revision=5", "--mark-compacted")
     used = os.path.join(directory, "used")
     os.makedirs(os.path.join(used, "member"))
     with open(os.path.join(used, "member", "something"), "w", encoding="utf-8") as file:
