@@ -336,7 +336,7 @@ TEST_F(AgentTest, ANewSnapshotHealsATruncatedSegment) {
       const Timeline timeline = Timelines()[0];
       store_.objects[timeline.KeyOf(timeline.segments.at(2))].resize(size);
       ASSERT_FALSE(Restore({}).ok());
-      EXPECT_EQ(Timelines()[0].FindDamaged(timeline.snapshots[0]).has_value(), size == 0);
+      EXPECT_EQ(Timelines()[0].FindTruncated(timeline.snapshots[0]).has_value(), size == 0);
       if (restarts) Restart();
       Pass(restarts ? 10'000 : 11 * kMinuteMs);
       EXPECT_GT(status().verification_failures, 0U);
@@ -349,16 +349,18 @@ TEST_F(AgentTest, ANewSnapshotHealsATruncatedSegment) {
 TEST_F(AgentTest, ANewSnapshotHealsALostPart) {
   options_.snapshot_every_ms = 600 * kMinuteMs;
   options_.part_bytes = 1000;
-  for (const uint64_t lost : {0, 1}) {
+  for (const bool last : {false, true}) {
     store_.objects.clear();
     Restart();
     Pass(5'000);
     const Timeline timeline = Timelines()[0];
-    Name part = timeline.snapshots.at(0).As(Kind::kPart);
-    part.id += lost;
-    ASSERT_EQ(timeline.FindDamaged(timeline.snapshots[0]), std::nullopt);
-    ASSERT_EQ(store_.objects.erase(timeline.KeyOf(part)), 1U);
-    EXPECT_EQ(Timelines()[0].FindDamaged(timeline.snapshots[0]), part);
+    const Name snapshot = timeline.snapshots.at(0);
+    ASSERT_GT(timeline.others.size(), 1U);
+    const std::string part = timeline.KeyOf(last ? timeline.others.back() : timeline.others[0]);
+    ASSERT_EQ(CheckListedObjects(store_, timeline, snapshot), absl::OkStatus());
+    ASSERT_EQ(store_.objects.erase(part), 1U);
+    EXPECT_THAT(CheckListedObjects(store_, Timelines()[0], snapshot).ToString(),
+                testing::HasSubstr(part + " is missing"));
     Pass(11 * kMinuteMs);
     EXPECT_EQ(Timelines()[0].snapshots.size(), 2U);
     ExpectRestores(cluster_.revision(), cluster_.revision());

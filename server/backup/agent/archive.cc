@@ -132,6 +132,23 @@ absl::Status CheckPrevious(ObjectStore& store, const Timeline& timeline, const S
   return ReadObject(store, timeline.KeyOf(*previous)).status();
 }
 
+absl::Status CheckListedObjects(ObjectStore& store, const Timeline& timeline,
+                                const Name& snapshot) {
+  if (const std::optional<Name> truncated = timeline.FindTruncated(snapshot)) {
+    return ReadObject(store, timeline.KeyOf(*truncated)).status();
+  }
+  Manifest manifest;
+  if (absl::Status s = ReadMessage(store, timeline.KeyOf(snapshot), manifest); !s.ok()) return s;
+  for (const std::string& text : manifest.parts()) {
+    const std::optional<Name> part = Name::Parse(text);
+    if (!part) return CorruptObject(timeline.KeyOf(snapshot), "invalid name of a part");
+    if (std::ranges::binary_search(timeline.others, *part)) continue;
+    // A listing can miss an object that was written while it ran.
+    if (absl::Status s = ReadObject(store, timeline.KeyOf(*part)).status(); !s.ok()) return s;
+  }
+  return absl::OkStatus();
+}
+
 uint64_t ExtendDigest(uint64_t digest, const mvccpb::Event& event) {
   const mvccpb::KeyValue& record = event.kv();
   std::string numbers;

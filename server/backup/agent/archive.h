@@ -46,6 +46,10 @@ absl::Status ReadEvents(ObjectStore& store, const Timeline& timeline, const Segm
 // Fails as ReadObject if the segment that `segment` follows is missing, unless it was pruned.
 absl::Status CheckPrevious(ObjectStore& store, const Timeline& timeline, const Segment& segment);
 
+// Fails as ReadObject if restores from `snapshot` need an object that is too short to be valid, or
+// if the listing lacks one of its parts. Reads only the manifest and that object.
+absl::Status CheckListedObjects(ObjectStore& store, const Timeline& timeline, const Name& snapshot);
+
 // Returns the hash of a revision's events, given the hash of those before `event`, or 0.
 uint64_t ExtendDigest(uint64_t digest, const mvccpb::Event& event);
 

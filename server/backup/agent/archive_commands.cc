@@ -37,10 +37,8 @@ std::string ListedDamage(ObjectStore& store, const Timeline& timeline) {
   if (!timeline.CanRestore(timeline.LastRevision())) {
     return fmt::format("no snapshot leads to the newest revision, {}", timeline.LastRevision());
   }
-  const std::optional<Name> damaged = timeline.FindDamaged(timeline.snapshots.back());
-  if (!damaged) return "";
-  const absl::Status status = ReadObject(store, timeline.KeyOf(*damaged)).status();
-  if (status.ok()) return "";
+  const absl::Status status = CheckListedObjects(store, timeline, timeline.snapshots.back());
+  if (!absl::IsDataLoss(status)) return "";  // the user may be allowed only to list
   return fmt::format("{}, so restores that need it fail", MessageOf(status));
 }
 

@@ -142,23 +142,18 @@ bool Timeline::CanRestore(int64_t revision) const {
   });
 }
 
-std::optional<Name> Timeline::FindDamaged(const Name& snapshot) const {
+std::optional<Name> Timeline::FindTruncated(const Name& snapshot) const {
   constexpr uint32_t kHeadAndChecksumBytes = 48;
   if (snapshot.listed_bytes < kHeadAndChecksumBytes) return snapshot;
   for (const Name& name : segments) {
     if (name.listed_bytes < kHeadAndChecksumBytes && !name.Precedes(snapshot)) return name;
   }
-  // The IDs of the parts count up from the snapshot's. Only the manifest says which is the last.
-  Name next = snapshot.As(Kind::kPart);
   for (const Name& name : others) {
     const bool is_its_part = name.kind == Kind::kPart && !name.unfinished &&
-                             name.from_ms == snapshot.from_ms && name.to_ms == snapshot.to_ms &&
-                             name.id - snapshot.id <= UINT32_MAX;
-    if (!is_its_part) continue;
-    if (name != next || name.listed_bytes < kHeadAndChecksumBytes) return next;
-    ++next.id;
+                             name.from_ms == snapshot.from_ms && name.to_ms == snapshot.to_ms;
+    if (is_its_part && name.listed_bytes < kHeadAndChecksumBytes) return name;
   }
-  return next.id == snapshot.id ? std::optional(next) : std::nullopt;
+  return std::nullopt;
 }
 
 void CatalogBuilder::Add(std::string_view key, uint64_t bytes) {

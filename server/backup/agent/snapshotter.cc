@@ -132,8 +132,7 @@ absl::Status Snapshotter::DetectDamage(const Timeline& timeline, const Name& new
   const bool was_examined = timeline.IsVerified(newest) || failed_ == newest;
   if (!was_examined || unrestorable_ > 0) return absl::OkStatus();
   absl::Status status = ReadChangedSegments(timeline, newest);
-  const std::optional<Name> damaged = timeline.FindDamaged(newest);
-  if (status.ok() && damaged) status = ReadObject(store_, timeline.KeyOf(*damaged)).status();
+  if (status.ok()) status = CheckListedObjects(store_, timeline, newest);
   if (!absl::IsDataLoss(status)) return status;
   agent_.log(fmt::format("verification failed: {}; saving a new snapshot", MessageOf(status)));
   agent_.Update([](AgentStatus& s) { ++s.verification_failures; });
