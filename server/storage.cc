@@ -126,7 +126,10 @@ absl::StatusOr<bool> LeaveOthers(FileSystem& fs, Executor* lane, std::string_vie
   const Identity& identity = storage.data_dir->identity();
   absl::StatusOr<std::optional<raft::AppendTask>> task =
       TaskOfNewCluster(storage.member.recovered, *storage.member.store, identity.member_id);
-  if (!task.ok()) return task.status();
+  if (!task.ok()) {
+    return absl::Status(task.status().code(),
+                        fmt::format("{}: {}", flag, MessageOf(task.status())));
+  }
   if (!task->has_value()) return false;
   const raft::RecoveredState& log = storage.member.recovered.core;
   storage.notes.push_back(

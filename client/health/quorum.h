@@ -10,8 +10,8 @@
 namespace conclave::health {
 
 inline constexpr char kElectionRemedy[] =
-    "An election takes a few seconds. If this lasts, check that the members can reach each "
-    "other's peer URLs, and read their logs.";
+    "An election takes a few seconds. If this lasts, start any stopped members, check that the "
+    "members can reach each other's peer URLs, and read their logs.";
 
 struct Quorum {
   int64_t voters = 0;

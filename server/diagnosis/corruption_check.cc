@@ -38,7 +38,8 @@ health::Check CorruptionCheck(const ClusterFacts& facts) {
         check, health::kNotice, member.name,
         fmt::format("{} has repaired corrupt data {} since it started, last in {}.", member.name,
                     Counted(static_cast<int64_t>(files.repaired()), "time"), files.last_repair()),
-        "Check the machine's disk and memory. A restart of the member clears this warning.");
+        "Check the machine's disk and memory. A restart of the member clears this warning, unless "
+        "its log still uses a corrupt WAL segment.");
   }
   return health::NotCheckedOn(std::move(check), MembersWithoutVitals(facts));
 }

@@ -123,8 +123,11 @@ void RepairStage::AddTo(NodeStats& stats) const {
     ++stats.corruptions_repaired;  // the store was replaced at the start
     if (stats.last_repair.empty()) stats.last_repair = storage.repair_note;
   }
-  if (!storage.wal_damage.empty()) {
-    ++stats.corruptions_repaired;  // the store or the leader has the entries
+  if (parts_.core->Status().incomplete) {
+    stats.corruptions.emplace_back(
+        "its WAL has lost entries, which it must get from a leader that has them");
+  } else if (!storage.wal_damage.empty()) {
+    ++stats.corruptions_repaired;  // the store or the leader had the entries
     if (stats.last_repair.empty()) stats.last_repair = storage.wal_damage;
   }
   stats.scrub_passes = passes_ - std::min<uint64_t>(passes_, 1);

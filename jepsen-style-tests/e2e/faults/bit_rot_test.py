@@ -9,6 +9,7 @@ import shutil
 
 import grpc
 
+from cluster import HANG_LIMIT_S, wait_until
 from e2e.support import rpc
 from e2e.support.ctl import LONG_TTL_S, restore_snapshot, run_ctl
 from e2e.support.repair_log import said
@@ -43,8 +44,8 @@ def corrupt(member, value, garbage=b"rot"):
                 file.write(garbage)
 
 
-def doctor(member):
-    return " ".join(run_ctl(f"--endpoints={member.client_url}", "doctor", check=False).stdout.split())
+def doctor(member, *flags):
+    return " ".join(run_ctl(f"--endpoints={member.client_url}", "doctor", *flags, check=False).stdout.split())
 
 
 class BitRotTest(ListenerTest):
@@ -113,6 +114,28 @@ class BitRotTest(ListenerTest):
         self.assertTrue(said(self.member, "the WAL is corrupt, so check the disk"))
         self.assertEqual(pairs_of(self.member), SMALL)
         self.assertIn(segment.name, doctor(self.member))
+
+    def test_lost_wal_entries_are_not_called_repaired_until_a_leader_has_sent_them(self):
+        self.start(size=3)
+        self.members = self.cluster.members
+        self.stop_all()  # flushes the stores, so that the members will serve without a quorum
+        self.cluster.start()
+        _, behind, other = self.members
+        behind.kill()
+        for key, value in SMALL.items():
+            call(self.member, "KV.Put", key=key, value=value)
+        self.member.kill()
+        other.kill()
+        segment = min(pathlib.Path(self.member.data_dir).rglob("*.wal"))
+        segment.write_bytes(segment.read_bytes().replace(SMALL[b"small/100"], bytes(200)))
+        self.member.start()
+        behind.start()
+        short = "--command-timeout=2s"  # without a leader, doctor waits that long
+        wait_until(lambda: "its WAL has lost entries" in doctor(self.member, short), HANG_LIMIT_S, "doctor to report the loss")
+        self.assertNotIn("has repaired", doctor(self.member, short))
+        other.start()
+        wait_until(lambda: "has repaired" in doctor(self.member, short), HANG_LIMIT_S, "the repair")
+        self.assertEqual(pairs_of(self.member), SMALL)
 
     def test_each_reader_gets_the_repaired_value(self):
         self.fill(3)

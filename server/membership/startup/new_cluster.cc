@@ -101,8 +101,8 @@ absl::StatusOr<std::optional<raft::AppendTask>> TaskOfNewCluster(const Recovered
   const raft::LogIndex last = log.snapshot_index + log.entries.size();
   if (recovered.state_lost || log.lost_through > last) {
     return absl::FailedPreconditionError(
-        "--force-new-cluster: this member has lost data to corruption: expected an intact member; "
-        "use the data of another member, or restore a snapshot");
+        "this member has lost data to corruption: expected an intact member; use the data of "
+        "another member, or restore a backup or the file from `conclavectl snapshot salvage`");
   }
   absl::StatusOr<MembersToBe> members = MembersAtEnd(log, store, self);
   if (!members.ok()) return members.status();
