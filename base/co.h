@@ -52,7 +52,8 @@ struct Promise : PromiseBase {
   std::optional<T> value;
   Co<T> get_return_object();
   void return_value(T result) { value = std::move(result); }
-  T Take() { return *std::move(value); }
+  // If this is inlined, GCC 14 reports the value of a StatusOr as uninitialized even after ok().
+  [[gnu::noinline]] T Take() { return *std::move(value); }
 };
 
 template <>
