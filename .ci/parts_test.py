@@ -22,7 +22,7 @@ BUILDS = {
         "wal_test": "unit", "sim_fresh": "sim full", "sim_mutants": "sim full", "sim_forming_test_full_1": "full",
         "lifetime_1": "full", "lifetime_long": "full", "unforeseen": "full", "unlabelled": "",
     } | {test.name: test.labels for test in catalogue.TESTS.values() if test.tier},
-    "asan": {"wal_test": "unit", "client_stress": "ci"},
+    "asan": {"engine_test": "unit asan", "wal_test": "unit", "client_stress": "ci"},
     "tsan": {"wal_test": "unit", "client_stress": "ci"},
     "fuzz": {"fuzz_http2": "fuzz"},
 }
