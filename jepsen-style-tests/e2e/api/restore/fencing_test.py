@@ -130,6 +130,9 @@ class SnapshotTest(unittest.TestCase):
         for key in stages.values():
             call(self.node, "KV.DeleteRange", key=key)
         running = conduct("")
+        # Its complaint about this key shows that it has connected before the restore.
+        call(self.node, "KV.Put", key=b"config.stage/invalid", value=b"-")
+        running.expect("invalid: ")
         self.restore()
         for namespace, process in (("", running), ("team/", conduct("team/"))):
             process.expect("restored or recovered")
