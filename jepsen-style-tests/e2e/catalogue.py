@@ -233,9 +233,9 @@ add_variant("instructions", "e2e full load", "instructions_short", arguments="")
 add_variant("hostile_lanes", "e2e full", "hostile")
 add_variant("differential_lanes", "e2e full", "differential")
 add_variant("differential_random_fresh", "e2e full", "differential_random", arguments="--requests 4000")
-# Most of the time goes into the subprojects, which build the client without optimisation.
+# Most of the time goes into the subprojects, which build the client without optimisation. A build uses all cores, so these tests run alone.
 for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-config cpack dpkg"}.items():
-    add(f"packaging_{way}", "e2e slow full packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
+    add(f"packaging_{way}", "e2e slow full load packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
 add("packaging_tarball", "e2e slow full packaging", "e2e.compat.tarball.bare_debian", f"{CTL} conclave-snapshot conclave-backup",
     "cmake git patchelf mmdebstrap /usr/sbin/dnsmasq ip openssl")
 add("packaging_raft", "e2e full packaging", "packaging/run", tools="cmake ninja pkg-config", arguments="raft")
@@ -243,7 +243,7 @@ add_variant("raft_counter_long", "e2e full", "raft_counter", arguments="--rounds
 add_variant("packaging_abseil", "e2e full packaging", "packaging_parsers", arguments="abseil")
 add("packaging_conda", "e2e slow full load packaging", "packaging/dependencies", SERVER, "cmake ninja micromamba etcd openssl", arguments="conda", skips=True)
 for way in ("subproject", "installed"):
-    add(f"released_programs_{way}", "e2e slow full packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
+    add(f"released_programs_{way}", "e2e slow full load packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
 # The first run of these builds the server of an earlier release.
 OLD_SERVER = "git cmake ninja protoc"
 add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "conclave conclave-crash-load conclave-chaos-clients", OLD_SERVER)
