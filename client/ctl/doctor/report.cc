@@ -91,7 +91,8 @@ void CheckEndpoint(const Observations& seen, const MemberSample& sample,
   warn(fmt::format("{}{}.", names_it ? "" : sample.endpoint + ": ", sample.error),
        is_vague ? "Check that the member is running, and that this machine can reach it. If "
                   "authentication is enabled, pass --user, because a member without a quorum "
-                  "answers no other caller."
+                  "answers no other caller. Also read its log, because a member that waits for "
+                  "its peers at startup does not serve clients yet."
                 : sample.advice);
 }
 
