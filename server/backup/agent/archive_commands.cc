@@ -65,6 +65,13 @@ nlohmann::ordered_json JsonOf(ObjectStore& store, const Timeline& timeline) {
           {"bytes", timeline.bytes}};
 }
 
+// A snapshot keeps its marker of verification even if objects are lost later.
+std::string SnapshotState(ObjectStore& store, const Timeline& timeline, const Name& snapshot) {
+  const absl::Status status = CheckListedObjects(store, timeline, snapshot);
+  if (absl::IsDataLoss(status)) return fmt::format("damaged: {}", MessageOf(status));
+  return timeline.IsVerified(snapshot) ? "verified" : "not verified";
+}
+
 void PrintTimeline(ObjectStore& store, const Timeline& timeline) {
   fmt::print("{} ({} segments, {})\n", timeline.name(), timeline.segments.size(),
              ctl::SizeText(timeline.bytes));
@@ -75,7 +82,7 @@ void PrintTimeline(ObjectStore& store, const Timeline& timeline) {
   }
   for (const Name& snapshot : timeline.snapshots) {
     fmt::print("  snapshot   {}, revision {}, {}\n", TimeText(snapshot.to_ms), snapshot.last,
-               timeline.IsVerified(snapshot) ? "verified" : "not verified");
+               SnapshotState(store, timeline, snapshot));
   }
   const std::string damage = ListedDamage(store, timeline);
   if (!damage.empty()) fmt::print("  warning    {}\n", damage);
@@ -150,6 +157,12 @@ int64_t AutomaticRevision(ObjectStore& store, const std::vector<Timeline>& timel
   const kv::RaisedRevision raised =
       Require(ChooseRestoredRevision(store, timelines, subject, absl::ToUnixMillis(absl::Now())));
   if (!raised.warning.empty()) PrintLine("Warning: " + raised.warning);
+  if (!subject.member.empty()) {
+    PrintLine(
+        "Warning: with --data-dir, several members take their revision from the archive and not "
+        "from the clock, so fencing tokens can go down if you also restore or recover in another "
+        "way; to avoid that, use --output, and then `snapshot restore --revision-from-time`");
+  }
   return raised.revision;
 }
 

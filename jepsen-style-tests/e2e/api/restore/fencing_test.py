@@ -262,6 +262,12 @@ class SeparateMembersTest(unittest.TestCase):
                 run_ctl("snapshot", "restore", path, *restore_flags(member), f"--revision-from-time={now + attempt}")
             self.expect_equal_stores_at_a_higher_revision()
 
+    def test_only_a_restore_of_several_members_warns_about_fencing_tokens(self) -> None:
+        warning = "fencing tokens can go down"
+        self.assertIn(warning, self.restore(self.cluster.members[0]))
+        for flag in ("output", "data-dir"):
+            self.assertNotIn(warning, backup("restore", self.archive, f"--{flag}={self.cluster.directory}/{flag}"))
+
     def test_members_agree_and_each_restore_starts_above_the_last(self) -> None:
         members = self.cluster.members
         for at_once in (1, 3):

@@ -5,6 +5,7 @@
 
 import glob
 import os
+import re
 from unittest import mock
 
 from cluster.preload import Preload
@@ -31,13 +32,18 @@ class BackupTest(DoctorTest):
 
     def test_a_snapshot_without_its_parts_is_reported(self) -> None:
         archive = f"{self.directory}/archive"
-        with Agent(archive, self.cluster().endpoints) as agent:
+        endpoints = self.cluster().endpoints
+        with Agent(archive, endpoints) as agent:
             agent.wait_above("verified_timestamp_seconds")
             agent.stop()
         (part,) = glob.glob(f"{archive}/*/parts/*")
         os.remove(part)
         self.expect("warning", {"backup": "cannot be restored"}, f"--backup={archive}")
         self.assertIn(f"{os.path.basename(part)} is missing", backup("list", archive))
+        with Agent(archive, endpoints) as agent:
+            agent.catch_up()
+        states = re.findall(r"snapshot .*, revision \d+, ([a-z ]+)", backup("list", archive))
+        self.assertEqual(states, ["damaged", "not verified"])
 
     def test_missing_current_and_old_backup(self) -> None:
         cluster = self.cluster()
