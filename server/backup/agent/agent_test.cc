@@ -336,7 +336,8 @@ TEST_F(AgentTest, ANewSnapshotHealsATruncatedSegment) {
       const Timeline timeline = Timelines()[0];
       store_.objects[timeline.KeyOf(timeline.segments.at(2))].resize(size);
       ASSERT_FALSE(Restore({}).ok());
-      EXPECT_EQ(Timelines()[0].FindTruncated(timeline.snapshots[0]).has_value(), size == 0);
+      EXPECT_EQ(CheckListedObjects(store_, Timelines()[0], timeline.snapshots[0]).ok(), size != 0);
+      EXPECT_EQ(CheckListedParts(store_, Timelines()[0], timeline.snapshots[0]), absl::OkStatus());
       if (restarts) Restart();
       Pass(restarts ? 10'000 : 11 * kMinuteMs);
       EXPECT_GT(status().verification_failures, 0U);
@@ -358,6 +359,8 @@ TEST_F(AgentTest, ANewSnapshotHealsALostPart) {
     ASSERT_GT(timeline.others.size(), 1U);
     const std::string part = timeline.KeyOf(last ? timeline.others.back() : timeline.others[0]);
     ASSERT_EQ(CheckListedObjects(store_, timeline, snapshot), absl::OkStatus());
+    store_.objects.at(part).clear();
+    EXPECT_TRUE(absl::IsDataLoss(CheckListedParts(store_, Timelines()[0], snapshot)));
     ASSERT_EQ(store_.objects.erase(part), 1U);
     EXPECT_THAT(CheckListedObjects(store_, Timelines()[0], snapshot).ToString(),
                 testing::HasSubstr(part + " is missing"));

@@ -19,6 +19,7 @@ namespace {
 constexpr std::string_view kObjectMagic = "CONCLAVE";
 constexpr uint32_t kArchiveFormat = 1;
 constexpr size_t kObjectHeadBytes = kObjectMagic.size() + 8;
+constexpr size_t kObjectBytesMin = kObjectHeadBytes + server::Digest::kBytes;
 
 absl::StatusOr<std::string> DecodeObject(const std::string& key,
                                          const absl::StatusOr<std::string>& object) {
@@ -27,8 +28,7 @@ absl::StatusOr<std::string> DecodeObject(const std::string& key,
   }
   if (absl::IsDataLoss(object.status())) return CorruptObject(key, MessageOf(object.status()));
   if (!object.ok()) return object.status();
-  if (object->size() < kObjectHeadBytes + server::Digest::kBytes)
-    return CorruptObject(key, "truncated");
+  if (object->size() < kObjectBytesMin) return CorruptObject(key, "truncated");
   const std::string_view bytes(object->data(), object->size() - server::Digest::kBytes);
   if (!object->ends_with(server::Digest().Add(key).Add(bytes).Finish())) {
     return CorruptObject(key, "SHA-256 mismatch");
@@ -51,6 +51,8 @@ absl::StatusOr<std::string> DecodeObject(const std::string& key,
   }
   return content;
 }
+
+bool IsTooShort(const Name& listed) { return listed.listed_bytes < kObjectBytesMin; }
 
 }  // namespace
 
@@ -134,15 +136,21 @@ absl::Status CheckPrevious(ObjectStore& store, const Timeline& timeline, const S
 
 absl::Status CheckListedObjects(ObjectStore& store, const Timeline& timeline,
                                 const Name& snapshot) {
-  if (const std::optional<Name> truncated = timeline.FindTruncated(snapshot)) {
-    return ReadObject(store, timeline.KeyOf(*truncated)).status();
+  for (const Name& segment : timeline.segments) {
+    if (!IsTooShort(segment) || segment.Precedes(snapshot)) continue;
+    if (absl::Status s = ReadObject(store, timeline.KeyOf(segment)).status(); !s.ok()) return s;
   }
+  return CheckListedParts(store, timeline, snapshot);
+}
+
+absl::Status CheckListedParts(ObjectStore& store, const Timeline& timeline, const Name& snapshot) {
   Manifest manifest;
   if (absl::Status s = ReadMessage(store, timeline.KeyOf(snapshot), manifest); !s.ok()) return s;
   for (const std::string& text : manifest.parts()) {
     const std::optional<Name> part = Name::Parse(text);
     if (!part) return CorruptObject(timeline.KeyOf(snapshot), "invalid name of a part");
-    if (std::ranges::binary_search(timeline.others, *part)) continue;
+    const auto listed = std::ranges::lower_bound(timeline.others, *part);
+    if (listed != timeline.others.end() && *listed == *part && !IsTooShort(*listed)) continue;
     // A listing can miss an object that was written while it ran.
     if (absl::Status s = ReadObject(store, timeline.KeyOf(*part)).status(); !s.ok()) return s;
   }

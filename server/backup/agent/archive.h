@@ -50,6 +50,9 @@ absl::Status CheckPrevious(ObjectStore& store, const Timeline& timeline, const S
 // if the listing lacks one of its parts. Reads only the manifest and that object.
 absl::Status CheckListedObjects(ObjectStore& store, const Timeline& timeline, const Name& snapshot);
 
+// The same for the snapshot alone, without the segments that follow it.
+absl::Status CheckListedParts(ObjectStore& store, const Timeline& timeline, const Name& snapshot);
+
 // Returns the hash of a revision's events, given the hash of those before `event`, or 0.
 uint64_t ExtendDigest(uint64_t digest, const mvccpb::Event& event);
 

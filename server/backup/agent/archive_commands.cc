@@ -67,7 +67,7 @@ nlohmann::ordered_json JsonOf(ObjectStore& store, const Timeline& timeline) {
 
 // A snapshot keeps its marker of verification even if objects are lost later.
 std::string SnapshotState(ObjectStore& store, const Timeline& timeline, const Name& snapshot) {
-  const absl::Status status = CheckListedObjects(store, timeline, snapshot);
+  const absl::Status status = CheckListedParts(store, timeline, snapshot);
   if (absl::IsDataLoss(status)) return fmt::format("damaged: {}", MessageOf(status));
   return timeline.IsVerified(snapshot) ? "verified" : "not verified";
 }

@@ -142,20 +142,6 @@ bool Timeline::CanRestore(int64_t revision) const {
   });
 }
 
-std::optional<Name> Timeline::FindTruncated(const Name& snapshot) const {
-  constexpr uint32_t kHeadAndChecksumBytes = 48;
-  if (snapshot.listed_bytes < kHeadAndChecksumBytes) return snapshot;
-  for (const Name& name : segments) {
-    if (name.listed_bytes < kHeadAndChecksumBytes && !name.Precedes(snapshot)) return name;
-  }
-  for (const Name& name : others) {
-    const bool is_its_part = name.kind == Kind::kPart && !name.unfinished &&
-                             name.from_ms == snapshot.from_ms && name.to_ms == snapshot.to_ms;
-    if (is_its_part && name.listed_bytes < kHeadAndChecksumBytes) return name;
-  }
-  return std::nullopt;
-}
-
 void CatalogBuilder::Add(std::string_view key, uint64_t bytes) {
   const size_t slash = key.find('/');
   if (slash == std::string_view::npos) return;

@@ -91,8 +91,6 @@ struct Timeline {
   std::vector<RevisionRange> Restorable() const;
   // Returns true if Restorable contains `revision`.
   bool CanRestore(int64_t revision) const;
-  // Returns an object that restores from `snapshot` need, and that is too short to be valid.
-  std::optional<Name> FindTruncated(const Name& snapshot) const;
 };
 
 // Sorts the keys of a listing into timelines. It takes 56 bytes for each object.
