@@ -23,7 +23,7 @@ BUILDS = {
         "lifetime_1": "full", "lifetime_long": "full", "unforeseen": "full", "unlabelled": "",
     } | {test.name: test.labels for test in catalogue.TESTS.values() if test.tier},
     "asan": {"engine_test": "unit asan", "wal_test": "unit", "client_stress": "ci"},
-    "tsan": {"wal_test": "unit", "client_stress": "ci"},
+    "tsan": {"net_test": "unit threads", "wal_test": "unit", "client_stress": "ci"},
     "fuzz": {"fuzz_http2": "fuzz"},
 }
 STEPS = [".ci/tidy", ".ci/a_test.py", ".ci/lint", ".ci/alone", "scripts/test-on-debian-13",

@@ -7,14 +7,15 @@
 #   slow                   with `full`, its time limit is two hours instead of 20 minutes
 # .ci/parts divides the tests among the parts of tier 3.
 
-# Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, all other
-# tests, and those of them in tier 1.
+# Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, those that
+# only tier 3 runs under TSan, all other tests, and those of them in tier 1.
 if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(unit_tests)
   add_custom_target(asan_tests)
   add_custom_target(unsanitized_tests)
   add_dependencies(unit_tests asan_tests unsanitized_tests)
   add_custom_target(thread_tests)
+  add_custom_target(slow_thread_tests)
   add_custom_target(system_tests)
   add_custom_target(tier1_system_tests)
 endif()
@@ -82,7 +83,9 @@ function(conclave_test name)
     else()
       add_dependencies(unsanitized_tests ${name})
     endif()
-    if(NOT ARG_ONE_THREAD AND NOT ARG_SLOW_UNDER_TSAN)
+    if(ARG_SLOW_UNDER_TSAN)
+      add_dependencies(slow_thread_tests ${name})
+    elseif(NOT ARG_ONE_THREAD)
       add_dependencies(thread_tests ${name})
       list(APPEND ARG_LABELS threads)
     endif()
