@@ -41,6 +41,7 @@ add_subdirectory(backup)
 conclave_long_test(kvstore_million PROGRAM conclave_kvstore_test FILTER "*StoreModelTest.AnswersAsTheOracle*" SCALE 28)
 conclave_long_test(members_million PROGRAM conclave_kvstore_test FILTER "*MembersModelTest.*" SCALE 350)
 conclave_long_test(engine_million PROGRAM kv_engine_test FILTER "*BehavesAsAMapUnderRandomUse" SCALE 100)
+conclave_long_test(tables_million PROGRAM engine_model_test FILTER "LevelDbModelTest.*" SCALE 20)
 conclave_long_test(lease_million PROGRAM conclave_kv_lease_test FILTER "*NeverExpiresBeforeTheTtlAndAlwaysAfterIt" SCALE 20)
 conclave_long_test(mvcc_million PROGRAM conclave_kv_mvcc_test FILTER "*CountsAreRight*:*AgreesWithAMap" SCALE 35)
 conclave_long_test(watch_million PROGRAM conclave_kv_watch_test

@@ -6,8 +6,8 @@ conclave_library(conclave_kv_engine
     cached_only.cc corrupt_entry.cc leveldb_compaction.cc leveldb_engine.cc leveldb_home.cc leveldb_manifest.cc leveldb_reader.cc
     memory_engine.cc memory_home.cc merge_space.cc merged_iterator.cc persistent_map.cc read_ahead.cc separated_reader.cc separated_writer.cc snapshot.cc
     sorted_run.cc value_collector.cc value_file.cc value_files.cc value_pointer.cc write_batch.cc write_buffer.cc leveldb_env.cc
-    compaction_gate.cc dead_spans.cc span_search.cc sweeper.cc table_iterator.cc table_list.cc table_merger.cc
-  APART read_repair.cc scrubber.cc table_file.cc table_salvage.cc
+    compaction_gate.cc dead_spans.cc span_search.cc sweeper.cc table_iterator.cc table_list.cc table_merger.cc table_state.cc
+  APART manifest_tables.cc read_repair.cc scrubber.cc split_deletes.cc table_file.cc table_salvage.cc
   DEPS conclave_base absl::strings absl::time fmt::fmt leveldb::leveldb)
 conclave_test(kv_engine_test
   SOURCES
@@ -19,3 +19,4 @@ conclave_test(kv_engine_test
 # On a drained engine, whose threads take turns with the caller's.
 conclave_test(engine_crash_images_test SOURCES leveldb_crash_images_test.cc DEPS conclave_kv_engine ONE_THREAD)
 conclave_test(deleted_rows_test SOURCES dead_spans_test.cc sweeper_test.cc DEPS conclave_kvstore SLOW_UNDER_TSAN)
+conclave_test(engine_model_test SOURCES leveldb_defects_test.cc leveldb_model_test.cc DEPS conclave_kv_engine SLOW_UNDER_TSAN)

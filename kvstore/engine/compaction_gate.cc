@@ -33,7 +33,12 @@ void CompactionGate::CountLookup() {
 
 void CompactionGate::CompactRange(std::string_view first, std::string_view last) {
   const std::lock_guard lock(range_mutex_);
+  {
+    const std::lock_guard between_flushes(*writes_);
+    compacts_range_ = true;
+  }
   Force(first, last);
+  compacts_range_ = false;
 }
 
 // LevelDB writes the memtable before it looks at the range, and the empty key has nothing to merge.
@@ -54,22 +59,21 @@ void CompactionGate::Force(std::string_view first, std::string_view last) {
 
 bool CompactionGate::IsDue() {
   if (forced_ > 0 || lookups_repay_.exchange(false)) return true;
-  if (just_opened_ && CompactionPace(TablesOfLevel0()) > 0) return false;
+  if (just_opened_ && CompactionPace(TablesOfLevel0(*db_)) > 0) return false;
   std::string stats;
   CHECK(db_->GetProperty("leveldb.stats", &stats));
   return IsSizeCompactionDue(stats);
 }
 
-int64_t CompactionGate::TablesOfLevel0() const {
+int64_t TablesOfLevel0(leveldb::DB& db) {
   std::string tables;
   int64_t count = 0;
-  CHECK(db_->GetProperty("leveldb.num-files-at-level0", &tables) &&
-        absl::SimpleAtoi(tables, &count));
+  CHECK(db.GetProperty("leveldb.num-files-at-level0", &tables) && absl::SimpleAtoi(tables, &count));
   return count;
 }
 
 uint64_t CompactionGate::Pace() const {
-  return drained_ || awaited_ > 0 ? 0 : CompactionPace(TablesOfLevel0());
+  return drained_ || awaited_ > 0 ? 0 : CompactionPace(TablesOfLevel0(*db_));
 }
 
 }  // namespace conclave::kv

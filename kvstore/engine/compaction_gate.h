@@ -12,11 +12,14 @@
 
 namespace conclave::kv {
 
+// Returns the number of tables on level 0.
+int64_t TablesOfLevel0(leveldb::DB& db);
+
 class CompactionGate {
  public:
-  // `drained` as in LevelDbOptions. The gate must outlive the database.
-  CompactionGate(LevelDbEnv* env, bool drained)
-      : env_(env), drained_(drained), just_opened_(!drained) {}
+  // `drained` as in LevelDbOptions. Flushes hold `writes`. The gate must outlive the database.
+  CompactionGate(LevelDbEnv* env, std::mutex* writes, bool drained)
+      : env_(env), writes_(writes), drained_(drained), just_opened_(!drained) {}
 
   // Installs the rules, once the database is open.
   void Attach(leveldb::DB* db);
@@ -29,6 +32,8 @@ class CompactionGate {
 
   // Merges the tables that overlap [first, last] down to the deepest level that has one. Blocks.
   void CompactRange(std::string_view first, std::string_view last);
+  // Returns true if a CompactRange may run before the caller releases `writes`.
+  bool compacts_range() const { return compacts_range_; }
   // Writes the memtable to a table, and removes unused tables. Blocks, also for a running
   // compaction, which is no longer throttled.
   void WriteMemtable();
@@ -36,13 +41,14 @@ class CompactionGate {
  private:
   void Force(std::string_view first, std::string_view last);
   bool IsDue();
-  int64_t TablesOfLevel0() const;
   uint64_t Pace() const;
 
   LevelDbEnv* const env_;
+  std::mutex* const writes_;
   const bool drained_;
   leveldb::DB* db_ = nullptr;
   std::mutex range_mutex_;  // one CompactRange at a time
+  std::atomic<bool> compacts_range_ = false;
   std::atomic<int> forced_ = 0;
   std::atomic<int> awaited_ = 0;  // callers that wait for the running compaction
   std::atomic<bool> just_opened_;

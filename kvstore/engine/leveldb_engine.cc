@@ -21,6 +21,7 @@
 #include "kvstore/engine/separated_reader.h"
 #include "kvstore/engine/separated_writer.h"
 #include "kvstore/engine/span_search.h"
+#include "kvstore/engine/split_deletes.h"
 #include "kvstore/engine/sweeper.h"
 #include "kvstore/engine/table_iterator.h"
 #include "kvstore/engine/value_collector.h"
@@ -37,8 +38,6 @@ constexpr int kBloomBitsPerKey = 10;
 // The least that LevelDB takes. A memtable that has more is written out before the next write: one
 // table for each part of a flush, for a write is never parted.
 constexpr size_t kMemtableBytes = 64 << 10;
-// Larger than LevelDB's 2 MiB: fewer files, and fewer directory syncs per byte compacted.
-constexpr size_t kTableBytes = 8 << 20;
 
 // A value file gets about this many times the write buffer's size, because a large value counts
 // only with this share of its bytes. Fewer, larger flushes keep the merging of pointers cheap.
@@ -164,7 +163,8 @@ class LevelDbEngine : public Engine {
 
   mutable LevelDbEnv env_;
   const bool drained_;
-  mutable CompactionGate gate_{&env_, drained_};
+  std::mutex table_writes_;  // see TableMerger
+  mutable CompactionGate gate_{&env_, &table_writes_, drained_};
   const size_t buffer_bytes_max_;
   const std::string history_from_;
   const ValueLayout layout_;
@@ -178,7 +178,6 @@ class LevelDbEngine : public Engine {
   ValueFiles value_files_;
   std::unique_ptr<leveldb::DB> db_;  // after all it uses
   WriteBuffer buffer_;
-  std::mutex table_writes_;  // see TableMerger
 
   mutable std::mutex mutex_;
   std::condition_variable flushed_;
@@ -222,7 +221,7 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   opening.block_cache = cache_.get();
   opening.filter_policy = filter_.get();
   opening.max_open_files = options.open_files_max;
-  opening.max_file_size = kTableBytes;
+  opening.max_file_size = options.table_bytes;
   // Small values do not shrink much, and what is spent on them is spent again by every compaction
   // and read.
   opening.compression = leveldb::kNoCompression;
@@ -231,8 +230,11 @@ absl::Status LevelDbEngine::Open(const std::string& directory, const LevelDbOpti
   const leveldb::Status opened = leveldb::DB::Open(opening, directory, &db);
   if (!opened.ok()) return OpeningError(directory, opened);
   db_.reset(db);
+  const leveldb::Status repeated = RepeatSplitDeletes(env_.repair().fs(), directory, *db, env_);
+  if (!repeated.ok()) env_.RefuseTables();  // closing needs the gate, but must merge nothing
   gate_.Attach(db);
   env_.Drain();
+  if (!repeated.ok()) return OpeningError(directory, repeated);
   // The collector cannot do this while it waits for the lock of a flush that waits for space.
   env_.SetWhileFull([this] { value_files_.RemoveUnused(); });
   // Not while drained: the caller would wait with it.
@@ -297,7 +299,7 @@ std::optional<std::string> LevelDbEngine::GetStored(std::string_view key) const 
   if (found == WriteBuffer::Found::kValue) return value;
   if (found == WriteBuffer::Found::kDelete) return std::nullopt;
   gate_.CountLookup();
-  return GetFromTables(database(), nullptr, key);
+  return GetFromTables(database(), key);
 }
 
 void LevelDbEngine::Write(const WriteBatch& batch) {
@@ -432,6 +434,7 @@ void LevelDbEngine::FlushSealed() {
 
 bool LevelDbEngine::WriteTables(const SortedRun& sealed, bool urgent) {
   const std::lock_guard lock(table_writes_);
+  readers_.BeforeFlush();
   const bool history_first = !SEEDED_BUG(kHistoryFlushedLast);
   return WriteTable(sealed, history_first, urgent) && WriteTable(sealed, !history_first, urgent);
 }
@@ -516,6 +519,9 @@ bool LevelDbEngine::WriteTable(const SortedRun& sealed, bool history, bool urgen
     }
   }
   if (empty) return true;
+  // LevelDB could place this table between two inputs of a CompactRange, whose output would then
+  // overlap it. A table with the lowest key fits in no such gap, and neither does new history.
+  if (!history && gate_.compacts_range()) batch.Delete(ToSlice(kPaddingKey));
   // FinishTable has to wait for a running compaction if the table is small. An urgent flush avoids
   // that: a small history joins the other rows, and those are padded.
   const bool small = urgent && batch.ApproximateSize() <= 2 * kMemtableBytes;

@@ -33,6 +33,9 @@ struct LevelDbOptions {
   // Large values go to value files beside the tables (decision 0024). Requires history_from, and
   // reserves the keys that begin with a zero byte.
   ValueLayout values;
+  // Larger than LevelDB's 2 MiB: fewer files, and fewer directory syncs per byte compacted. LevelDB
+  // takes no less than 1 MiB.
+  size_t table_bytes = 8 << 20;
   size_t block_cache_bytes = 32 << 20;
   // Table files kept open, each with 12 KiB of index and filter for a MiB: enough for the latest
   // records of 40 million keys of 256 bytes, or a get has to read those first.

@@ -92,6 +92,10 @@ class RandomAccessDiskFile : public leveldb::RandomAccessFile {
                                             : reader_.Read(*file_, offset, size, scratch);
     if (cached_only != nullptr && absl::IsUnavailable(read.status())) cached_only->Miss();
     *result = leveldb::Slice(scratch, read.value_or(0));
+    // The footer has no checksum, and LevelDB allocates any size that it names.
+    if (read.ok() && IsFooter(offset, size) && !ParseFooter({scratch, *read}, file_bytes_)) {
+      return leveldb::Status::Corruption(path_, "has no valid footer");
+    }
     const bool corrupt =
         read.ok() ? !IsIntactBlock({scratch, *read}) : absl::IsDataLoss(read.status());
     if (!corrupt || IsFooter(offset, size)) return ToLevelDb(read.status());
@@ -150,9 +154,9 @@ class DiskFile : public leveldb::WritableFile {
 
  private:
   leveldb::Status WriteBuffer() {
-    if (buffer_.empty()) return leveldb::Status::OK();
-    leveldb::Status status = env_->WithSpace([this] { return file_->WriteAt(written_, buffer_); });
-    if (!status.ok()) return status;
+    if (buffer_.empty() || !status_.ok()) return status_;
+    status_ = env_->WithSpace([this] { return file_->WriteAt(written_, buffer_); });
+    if (!status_.ok()) return status_;
     written_ += buffer_.size();
     buffer_.clear();
     env_->Resize(path_, written_);
@@ -162,13 +166,15 @@ class DiskFile : public leveldb::WritableFile {
       written_back_ = written_;
       env_->KeepPace(new_bytes);
     }
-    return status;
+    return status_;
   }
 
   LevelDbEnv* const env_;
   const std::string path_;
   const std::unique_ptr<File> file_;
   std::string buffer_;
+  // An error is final. A compaction retries a failed flush, so the manifest would list both tables.
+  leveldb::Status status_;
   uint64_t written_ = 0;
   uint64_t written_back_ = 0;
   bool name_durable_ = false;

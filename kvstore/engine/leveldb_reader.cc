@@ -9,35 +9,27 @@
 #include "kvstore/engine/table_iterator.h"
 
 namespace conclave::kv {
-namespace {
 
-leveldb::ReadOptions Reading(const leveldb::Snapshot* snapshot) {
-  leveldb::ReadOptions options;
-  options.snapshot = snapshot;
-  return options;
+std::shared_ptr<TableState> TableReaders::Current(leveldb::DB* db) {
+  const std::lock_guard lock(mutex_);
+  std::shared_ptr<TableState> state = current_.lock();
+  if (state == nullptr) current_ = state = std::make_shared<TableState>(db);
+  return state;
 }
 
-}  // namespace
-
-uint64_t TableReaders::OpenView() {
-  const std::lock_guard lock(mutex_);
-  views_.insert(next_view_);
-  return next_view_++;
+void TableReaders::BeforeFlush() {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<TableState> state = std::exchange(current_, {}).lock();
+  if (state == nullptr) return;
+  std::erase_if(pinned_, [](const auto& pinned) { return pinned.expired(); });
+  pinned_.push_back(state);
+  lock.unlock();  // opening an iterator may read the disk
+  state->Pin();
 }
 
-void TableReaders::CloseView(uint64_t view) {
+TableReaders::States TableReaders::Pinned() const {
   const std::lock_guard lock(mutex_);
-  views_.erase(view);
-}
-
-uint64_t TableReaders::NextView() const {
-  const std::lock_guard lock(mutex_);
-  return next_view_;
-}
-
-bool TableReaders::HasViewBefore(uint64_t view) const {
-  const std::lock_guard lock(mutex_);
-  return !views_.empty() && *views_.begin() < view;
+  return pinned_;
 }
 
 void Database::OrDie(const leveldb::Status& status, std::string_view what) const {
@@ -58,10 +50,9 @@ void Database::OrDie(const absl::Status& status, std::string_view what) const {
   OrDie(ToLevelDb(status), what);
 }
 
-std::optional<std::string> GetFromTables(Database database, const leveldb::Snapshot* snapshot,
-                                         std::string_view key) {
+std::optional<std::string> GetFromTables(Database database, std::string_view key) {
   std::optional<std::string> value(std::in_place);
-  const leveldb::Status status = database.db->Get(Reading(snapshot), ToSlice(key), &*value);
+  const leveldb::Status status = database.db->Get({}, ToSlice(key), &*value);
   database.env->Drain();
   if (status.IsNotFound() || CachedOnly::HasMissed()) return std::nullopt;
   database.OrDie(status, "read");
@@ -69,22 +60,26 @@ std::optional<std::string> GetFromTables(Database database, const leveldb::Snaps
   return value;
 }
 
-std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Snapshot* snapshot) {
-  return NewTableIterator(database, snapshot, {});
-}
-
 std::optional<std::string> LevelDbView::Get(std::string_view key) const {
   std::string_view value;
   const WriteBuffer::Found found = FindIn(runs_, key, &value);
-  if (found == WriteBuffer::Found::kNothing) return GetFromTables(database_, snapshot_, key);
+  if (found == WriteBuffer::Found::kValue) return std::string(value);
   if (found == WriteBuffer::Found::kDelete) return std::nullopt;
-  return std::string(value);
+  if (!tables_->pinned()) {
+    std::optional<std::string> row = GetFromTables(database_, key);
+    if (!tables_->pinned()) return row;
+  }
+  const std::unique_ptr<Iterator> it = NewIterator();
+  it->SetBounds(key, std::string(key) + '\0');
+  it->Seek(key);
+  if (!it->Valid() || it->key() != key) return std::nullopt;
+  return std::string(it->value());
 }
 
 std::unique_ptr<Iterator> LevelDbView::NewIterator() const {
   WriteBuffer::Runs runs = runs_;
   if (runs.dead_spans) runs.known = runs.dead_spans->Known();
-  std::unique_ptr<Iterator> tables = NewTableIterator(database_, snapshot_, runs);
+  std::unique_ptr<Iterator> tables = NewTableIterator(database_, tables_.get(), runs);
   return MergeOver(std::move(runs), std::move(tables));
 }
 

@@ -8,35 +8,39 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "kvstore/engine/engine.h"
 #include "kvstore/engine/leveldb_env.h"
+#include "kvstore/engine/table_state.h"
 #include "kvstore/engine/write_buffer.h"
 #include "leveldb/db.h"
 
 namespace conclave::kv {
 
-// The state that all readers of one database share. Views are numbered in the order of opening.
+// The state that all readers of one database share.
 class TableReaders {
  public:
-  uint64_t OpenView();
-  void CloseView(uint64_t view);
-  // Returns the number that the next view will get.
-  uint64_t NextView() const;
-  // Returns true if a view with a lower number is open. LevelDB keeps all rows that it can see.
-  bool HasViewBefore(uint64_t view) const;
+  using States = std::vector<std::weak_ptr<TableState>>;
+
+  // Returns the state for a new view.
+  std::shared_ptr<TableState> Current(leveldb::DB* db);
+  // Pins the state of the open views. Must precede each flush. A view that is opened during the
+  // flush needs no pin yet, because it has the flushed rows in its runs.
+  void BeforeFlush();
+  // Returns the states that keep tables on the disk. Each expires with its last view.
+  States Pinned() const;
 
   std::atomic<uint64_t> seek_steps = 0;  // the last measured cost of a seek to a live row
 
  private:
   mutable std::mutex mutex_;
-  uint64_t next_view_ = 0;
-  std::set<uint64_t> views_;
+  std::weak_ptr<TableState> current_;
+  States pinned_;
 };
 
 // A database and the background work that reads of it may cause: LevelDB counts them, and compacts
@@ -52,10 +56,8 @@ struct Database {
   void OrDie(const absl::Status& status, std::string_view what) const;
 };
 
-// These read the newest state if `snapshot` is null.
-std::optional<std::string> GetFromTables(Database database, const leveldb::Snapshot* snapshot,
-                                         std::string_view key);
-std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Snapshot* snapshot);
+// Reads the newest state.
+std::optional<std::string> GetFromTables(Database database, std::string_view key);
 
 // The buffer is looked at before the database: what leaves it meanwhile is in the database by then.
 class LevelDbView : public EngineView {
@@ -63,14 +65,9 @@ class LevelDbView : public EngineView {
   LevelDbView(WriteBuffer::Runs runs, Database database)
       : runs_(std::move(runs)),
         database_(database),
-        number_(database.readers->OpenView()),
-        snapshot_(database.db->GetSnapshot()) {
+        tables_(database.readers->Current(database.db)) {
     if (runs_.dead_spans)
       runs_.dead_spans = std::make_shared<DeadSpans>(runs_.known, runs_.dead_spans);
-  }
-  ~LevelDbView() override {
-    database_.db->ReleaseSnapshot(snapshot_);
-    database_.readers->CloseView(number_);
   }
   LevelDbView(const LevelDbView&) = delete;
   LevelDbView& operator=(const LevelDbView&) = delete;
@@ -81,8 +78,7 @@ class LevelDbView : public EngineView {
  private:
   WriteBuffer::Runs runs_;
   const Database database_;
-  const uint64_t number_;
-  const leveldb::Snapshot* const snapshot_;
+  const std::shared_ptr<TableState> tables_;
 };
 
 }  // namespace conclave::kv

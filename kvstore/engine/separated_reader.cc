@@ -14,11 +14,6 @@
 
 namespace conclave::kv {
 
-absl::Status DanglingPointerError(ValueId id) {
-  return absl::DataLossError(
-      fmt::format("no value file has the value of revision {}.{}", id.main, id.sub));
-}
-
 struct SeparatedReader::Sources {
   WriteBuffer::Runs runs;
   std::shared_ptr<const ValueFileList> files;
@@ -55,7 +50,7 @@ class SeparatedReader::RestoringIterator : public Iterator {
   [[gnu::flatten]] std::string_view value() const override {
     const std::string_view stored = value_or_pointer();
     if (!reader_->IsPointer(key(), stored)) return stored;
-    if (!restored_) restored_ = reader_->Succeeded(reader_->Follow(sources_, key(), stored, row_));
+    if (!restored_) restored_ = reader_->FollowInView(sources_, key(), stored, row_);
     return restored_ ? row_ : stored;
   }
 
@@ -93,7 +88,7 @@ class SeparatedReader::View : public EngineView {
     std::optional<std::string> stored = GetValueOrPointer(key);
     if (!stored || !reader_->IsPointer(key, *stored)) return stored;
     std::string row;
-    if (!reader_->Succeeded(reader_->Follow(sources_, key, *stored, row))) return std::nullopt;
+    if (!reader_->FollowInView(sources_, key, *stored, row)) return std::nullopt;
     return row;
   }
   std::unique_ptr<Iterator> NewIterator() const override {
@@ -169,17 +164,32 @@ absl::Status SeparatedReader::Follow(const Sources& sources, std::string_view ke
   FindIn(sources.runs, layout_->owner_key(value->id), &owner);
   owner.remove_prefix(owner.size() - std::min<size_t>(owner.size(), parsed->size));
   if (owner.size() != parsed->size || Hash64(owner) != parsed->hash) {
-    return absl::NotFoundError(DanglingPointerError(value->id).message());
+    return absl::NotFoundError(fmt::format("no value file has the value of revision {}.{}",
+                                           value->id.main, value->id.sub));
   }
   SIM_REACHED("kv.values.read_from_buffer");
   std::copy(owner.begin(), owner.end(), out);
   return absl::OkStatus();
 }
 
+// A deleted row may have returned after its value was collected (decision 0039). A command that
+// reads it would end the process at every replay, before the scrubber can report the row.
+bool SeparatedReader::FollowInView(const Sources& sources, std::string_view key,
+                                   std::string_view pointer, std::string& row) const {
+  const absl::Status status = Follow(sources, key, pointer, row);
+  const std::optional<RowValue> value =
+      absl::IsNotFound(status) ? layout_->locate(key, row) : std::nullopt;
+  if (!value) return Succeeded(status);
+  std::fill(row.data() + value->offset, row.data() + row.size(), '\0');
+  const absl::Status lost = absl::DataLossError(status.message());
+  const bool tolerated = CorruptionGuard::AbsorbValue(lost) ||
+                         !View(this).GetValueOrPointer(layout_->owner_key(value->id));
+  return Succeeded(tolerated ? absl::OkStatus() : lost);
+}
+
 bool SeparatedReader::Succeeded(const absl::Status& status) const {
   if (CachedOnly::HasMissed()) return false;
-  database_.OrDie(absl::IsNotFound(status) ? absl::DataLossError(status.message()) : status,
-                  "read of a value");
+  database_.OrDie(status, "read of a value");
   return true;
 }
 

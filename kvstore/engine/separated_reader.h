@@ -21,9 +21,6 @@ inline constexpr std::string_view kFirstCallerKey = "\x01";
 // Precedes the stored format version once there are value files.
 inline constexpr std::string_view kValueFilesFormatPrefix = "8+";
 
-// Returns the DataLoss error for a pointer whose value is nowhere.
-absl::Status DanglingPointerError(ValueId id);
-
 // Any thread. A value that cannot be repaired ends the process, except under a CorruptionGuard.
 class SeparatedReader {
  public:
@@ -47,10 +44,13 @@ class SeparatedReader {
     return IsValuePointer(stored) && layout_->has_values(key);
   }
   std::string_view WithoutFormatPrefix(std::string_view key, std::string_view stored) const;
-  // Replaces `row` by the row that the pointer stands for. Returns NotFound with the text of
-  // DanglingPointerError if the value is in neither source.
+  // Replaces `row` by the row that the pointer stands for. Returns NotFound if the value is in
+  // neither source.
   absl::Status Follow(const Sources& sources, std::string_view key, std::string_view pointer,
                       std::string& row) const;
+  // Does the same with the sources of the row's own view, and returns Succeeded.
+  bool FollowInView(const Sources& sources, std::string_view key, std::string_view pointer,
+                    std::string& row) const;
   // Returns false after a CachedOnly miss, and ends the process on any other error.
   bool Succeeded(const absl::Status& status) const;
   // Calls `open` to freeze the tables, and returns the sources that match them.

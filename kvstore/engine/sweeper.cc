@@ -178,14 +178,11 @@ absl::Status Sweeper::Flush() {
 }
 
 absl::Status Sweeper::AwaitViews() {
-  const TableReaders& readers = *parts_.database.readers;
-  const uint64_t next = readers.NextView();
-  absl::Status status = Retry(absl::StatusCode::kAborted, kReadersTimeout, [&] {
-    return readers.HasViewBefore(next) ? ReaderError() : absl::OkStatus();
+  TableReaders::States pinned = parts_.database.readers->Pinned();
+  return Retry(absl::StatusCode::kAborted, kReadersTimeout, [&] {
+    std::erase_if(pinned, [](const auto& state) { return state.expired(); });
+    return pinned.empty() ? absl::OkStatus() : ReaderError();
   });
-  // Waits for the running compaction, which may still keep rows for those views.
-  if (status.ok()) parts_.gate->CompactRange("", "");
-  return status;
 }
 
 absl::Status Sweeper::MergeTables(const DeadSpan& range, uint64_t spare_bytes) {

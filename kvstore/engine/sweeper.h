@@ -66,7 +66,7 @@ class Sweeper {
   absl::Status PurgeValueFiles();
   // Flushes the engine. Fails if the flush ended early, for lack of space or after Stop.
   absl::Status Flush();
-  // Waits until the views that are open now no longer make LevelDB keep deleted rows.
+  // Waits for the views that pin tables now. Merging those tables would only take more space.
   absl::Status AwaitViews();
   // Merges the range, as long as `spare_bytes` of the disk remain free.
   absl::Status MergeTables(const DeadSpan& range, uint64_t spare_bytes);

@@ -105,6 +105,14 @@ absl::Status ReadBlock(File& file, const std::string& path, uint64_t offset,
   return absl::DataLossError(path + " is truncated");
 }
 
+std::optional<TableBlock> ParseFooter(std::string_view footer, uint64_t file_bytes) {
+  if (footer.size() != kTableFooterBytes) return std::nullopt;
+  if (LoadFixed64(footer.data() + footer.size() - 8) != kTableMagic) return std::nullopt;
+  ByteReader in(footer);
+  const std::optional<TableBlock> filter_index = ReadHandle(in, file_bytes);
+  return filter_index ? ReadHandle(in, file_bytes) : std::nullopt;
+}
+
 absl::StatusOr<std::vector<TableBlock>> ReadTableIndex(File& file, const std::string& path,
                                                        BlockReader read) {
   const absl::Status malformed = absl::DataLossError(path + " has no valid footer or index");
@@ -114,10 +122,8 @@ absl::StatusOr<std::vector<TableBlock>> ReadTableIndex(File& file, const std::st
   std::string footer(kTableFooterBytes, '\0');
   absl::Status status = ReadBlock(file, path, *size - footer.size(), footer);
   if (!status.ok()) return status;
-  ByteReader in(footer);
-  ReadHandle(in, *size);  // of the filter's index
-  const std::optional<TableBlock> handle = ReadHandle(in, *size);
-  if (!handle || LoadFixed64(footer.data() + footer.size() - 8) != kTableMagic) return malformed;
+  const std::optional<TableBlock> handle = ParseFooter(footer, *size);
+  if (!handle) return malformed;
   std::string index(handle->size, '\0');
   status = read(handle->offset, index);
   if (!status.ok()) return status;

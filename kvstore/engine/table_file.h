@@ -49,6 +49,9 @@ struct TableBlock {
   std::string limit;  // at least its last key, and at most the next block's first
 };
 
+// Returns the index block, or nothing if the footer is malformed or points outside the file.
+std::optional<TableBlock> ParseFooter(std::string_view footer, uint64_t file_bytes);
+
 // Reads and verifies a block.
 using BlockReader = absl::FunctionRef<absl::Status(uint64_t offset, std::span<char> block)>;
 

@@ -61,20 +61,11 @@ class CountingCache : public leveldb::Cache {
   const std::unique_ptr<leveldb::Cache> cache_;
 };
 
-// Views read much and once, so their blocks would only evict those that others read repeatedly.
-leveldb::ReadOptions Scanning(const leveldb::Snapshot* snapshot) {
-  leveldb::ReadOptions options;
-  options.snapshot = snapshot;
-  options.fill_cache = snapshot == nullptr;
-  return options;
-}
-
 class TableIterator : public Iterator {
  public:
-  TableIterator(Database database, const leveldb::Snapshot* snapshot,
-                const WriteBuffer::Runs& above)
+  TableIterator(Database database, TableState* state, const WriteBuffer::Runs& above)
       : database_(database),
-        it_(database.db->NewIterator(Scanning(snapshot))),
+        it_(state != nullptr ? state->NewIterator().release() : database.db->NewIterator({})),
         dead_spans_(above.dead_spans),
         flushes_(above.known ? above.known->flushes : 0),
         spans_(above.known ? above.known->tables : std::make_shared<const SpanList>()) {}
@@ -265,9 +256,9 @@ std::unique_ptr<leveldb::Cache> NewCountingCache(size_t bytes) {
   return std::make_unique<CountingCache>(bytes);
 }
 
-std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Snapshot* snapshot,
+std::unique_ptr<Iterator> NewTableIterator(Database database, TableState* state,
                                            const WriteBuffer::Runs& above) {
-  return std::make_unique<TableIterator>(database, snapshot, above);
+  return std::make_unique<TableIterator>(database, state, above);
 }
 
 }  // namespace conclave::kv

@@ -19,9 +19,9 @@ std::unique_ptr<const leveldb::Comparator> NewCountingComparator();
 // Returns an LRU cache of blocks, with each lookup counted in engine_steps.
 std::unique_ptr<leveldb::Cache> NewCountingCache(size_t bytes);
 
-// Returns an iterator over the tables, of the newest state if `snapshot` is null. It may omit rows
-// that `above` hides. `above` must have been taken before the snapshot.
-std::unique_ptr<Iterator> NewTableIterator(Database database, const leveldb::Snapshot* snapshot,
+// Returns an iterator over the tables, of the newest state if `state` is null. It may omit rows
+// that `above` hides. `above` must have been taken before the state.
+std::unique_ptr<Iterator> NewTableIterator(Database database, TableState* state,
                                            const WriteBuffer::Runs& above);
 
 }  // namespace conclave::kv

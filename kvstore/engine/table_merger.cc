@@ -69,7 +69,7 @@ absl::Status TableMerger::Merge(const Slice& slice) {
   if (!after.ok()) return after.status();
   const ListedTable* previous = nullptr;
   for (const ListedTable& table : *after) {
-    // The versions of a row can straddle two tables.
+    // An earlier release may have left the versions of a row in two tables.
     const bool straddles =
         previous != nullptr && previous->level == table.level && previous->last == table.first;
     previous = &table;

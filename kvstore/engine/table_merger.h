@@ -1,6 +1,6 @@
-// Removes all tombstones and hidden rows of a key range from LevelDB's tables, except those that an
-// open view needs. LevelDB's CompactRange alone does not: it leaves the deepest tables alone unless
-// a higher one overlaps them. All calls block. One thread at a time.
+// Removes all tombstones and hidden rows of a key range from LevelDB's tables. LevelDB's
+// CompactRange alone does not: it leaves the deepest tables alone unless a higher one overlaps
+// them. All calls block. One thread at a time.
 #pragma once
 
 #include <cstdint>

@@ -11,7 +11,7 @@
 #include "base/coding.h"
 #include "base/hash64.h"
 #include "base/text.h"
-#include "kvstore/engine/leveldb_manifest.h"
+#include "kvstore/engine/manifest_tables.h"
 #include "kvstore/engine/table_file.h"
 #include "kvstore/engine/value_file.h"
 
@@ -21,58 +21,16 @@ namespace {
 // A scratch row begins with its sequence number (8), its table's age (8) and 1 for a delete (1).
 constexpr size_t kScratchHeadBytes = 17;
 
-// The range and age of each table, by path.
-using Tables = std::map<std::string, LostRows>;
-
-// Applies one of LevelDB's VersionEdit records. Returns false if it is malformed.
-bool ApplyEdit(std::string_view edit, const std::string& directory, Tables& tables) {
-  enum Tag : uint8_t { kComparator = 1, kCompactPointer = 5, kRemoved = 6, kAdded = 7 };
-  ByteReader in(edit);
-  const auto read_key = [&in] {
-    const std::string_view key = in.Take(in.Varint());
-    return std::string(key.substr(0, key.size() - 8));
-  };
-  while (in.ok() && !in.finished()) {
-    const uint64_t tag = in.Varint();
-    const uint64_t number = in.Varint();  // the level, for the last three tags
-    if (tag == kComparator) in.Take(number);
-    if (tag == kCompactPointer) read_key();
-    if (tag == kRemoved) tables.erase(TablePath(directory, in.Varint()));
-    if (tag != kAdded) continue;
-    const uint64_t file = in.Varint();
-    LostRows& table = tables[TablePath(directory, file)];
-    in.Varint();  // its size
-    table.first = read_key();
-    table.last = read_key();
+// Returns the range and age of each table, by path.
+std::map<std::string, LostRows> RowsOf(const ManifestTables& tables, const std::string& directory) {
+  std::map<std::string, LostRows> rows;
+  for (const auto& [file, table] : tables) {
     // A higher level is older. Only tables of level 0 overlap, and a higher number is younger.
     constexpr uint64_t kLevelsFrom = uint64_t{1} << 62;
-    table.age = number == 0 ? kLevelsFrom - file : kLevelsFrom + number;
+    const uint64_t age = table.level == 0 ? kLevelsFrom - file : kLevelsFrom + table.level;
+    rows[TablePath(directory, file)] = {table.first, table.last, age, ""};
   }
-  return in.ok();
-}
-
-// Returns nothing if the manifest is missing or corrupt. LevelDB's doc/log_format.md describes it.
-std::optional<Tables> ReadManifest(FileSystem& fs, const std::string& directory) {
-  constexpr size_t kLogBlockBytes = 32768;
-  constexpr size_t kLogHeaderBytes = 7;
-  const std::string current = ReadFile(fs, directory + "/CURRENT").value_or("");
-  const auto log = ReadFile(fs, directory + "/" + current.substr(0, current.find('\n')));
-  // An incomplete last record may have added a table whose entries the WAL no longer has.
-  if (!log.ok() || log->empty() || EndOfManifest(*log) != log->size()) return std::nullopt;
-  Tables tables;
-  std::string edit;
-  for (ByteReader in(*log); !in.finished();) {
-    const size_t left = kLogBlockBytes - in.offset() % kLogBlockBytes;
-    if (left < kLogHeaderBytes) in.Take(left);
-    const uint32_t crc = in.Fixed32();
-    const size_t low = in.Byte();
-    const std::string_view piece = in.Take(1 + low + size_t{256} * in.Byte());
-    if (!in.ok() || MaskedCrc(piece) != crc) return std::nullopt;
-    edit.append(piece.substr(1));
-    const bool ends_record = piece.front() == 1 || piece.front() == 4;
-    if (ends_record && !ApplyEdit(std::exchange(edit, {}), directory, tables)) return std::nullopt;
-  }
-  return tables;
+  return rows;
 }
 
 // The scratch rows that locate a value begin with this. No row of a store does.
@@ -83,9 +41,9 @@ std::string PlaceKey(ValueId id) { return fmt::format("\x01{:016x}{:08x}", id.ma
 absl::Status TableSalvage::Load() {
   const absl::StatusOr<std::vector<std::string>> names = fs_->List(directory_);
   if (!names.ok()) return names.status();
-  const std::optional<Tables> listed = ReadManifest(*fs_, directory_);
+  const std::optional<ManifestTables> listed = ReadManifest(*fs_, directory_);
   has_manifest_ = listed.has_value();
-  Tables tables = listed.value_or(Tables());
+  std::map<std::string, LostRows> tables = RowsOf(listed.value_or(ManifestTables()), directory_);
   absl::Status status;
   for (const std::string& name : *names) {
     const std::string path = directory_ + "/" + name;

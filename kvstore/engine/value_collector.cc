@@ -7,7 +7,6 @@
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
-#include "kvstore/engine/separated_reader.h"
 
 namespace conclave::kv {
 namespace {
@@ -238,7 +237,7 @@ absl::Status ValueCollector::CopyLiveValues(const ValueFileList& old,
     value.resize(pointer->size);
     absl::Status status = repair.ReadValue(*parts_.files, old, *id, *pointer, value.data());
     if (absl::IsDataLoss(status)) return postpone();
-    if (absl::IsNotFound(status)) return DanglingPointerError(*id);
+    if (absl::IsNotFound(status)) continue;  // a deleted row has returned (decision 0039)
     if (status.ok()) status = writer.Add(*id, value);
     if (!status.ok()) return status;
   }
