@@ -454,6 +454,7 @@ constexpr Story kStories[] = {
      "check: failed"},
     {kIndexServesLaterReads, "a read index also serves reads that arrived after it was requested",
      "linearizability"},
+    {kReturnedKeyIgnored, "the scrubber ignores a deleted key that has returned", "scrub"},
 };
 
 #define CONCLAVE_NAME(name, number) std::string_view(#name),

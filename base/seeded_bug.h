@@ -272,7 +272,9 @@
   /* The only key of a lease. */        \
   BUG(kLargeDeleteKeepsLeaseKey, 245)   \
   /* Late read indexes. */              \
-  BUG(kIndexServesLaterReads, 246)
+  BUG(kIndexServesLaterReads, 246)      \
+  /* Deleted keys that return. */       \
+  BUG(kReturnedKeyIgnored, 247)
 
 namespace conclave {
 

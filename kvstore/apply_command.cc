@@ -305,10 +305,13 @@ absl::Status MvccStore::RevokeLease(int64_t id) {
   }
   const bool may_defer = !may_wait_ && !is_session;
   const size_t limit = may_defer ? options_.large_delete_keys : SIZE_MAX;
+  const bool stored = !known;
   const std::vector<std::string> keys = known ? *std::move(known) : lessor_.Keys(id, {}, limit);
   if (may_defer && DeferDelete(DeletesMany(keys, limit), id)) return absl::OkStatus();
   for (const std::string& key : keys) {
-    if (!tree_.enabled() || !tree::OverlapsTree(KeySpan::Of(key, ""))) write.DeleteKey(key);
+    if (tree_.enabled() && tree::OverlapsTree(KeySpan::Of(key, ""))) continue;
+    const bool existed = write.DeleteKey(key);
+    CHECK(existed || stored);  // a deleted attachment may have returned (decision 0039)
   }
   write.Finish();
   lessor_.Revoke(id, keys, keys_->drain.batch());

@@ -135,6 +135,7 @@ ServerReading Telemetry::Read() const {
   reading.corruptions = stats.corruptions.size();
   reading.corruptions_repaired = stats.corruptions_repaired;
   reading.scrub_passes = stats.scrub_passes;
+  reading.key_scrub_passes = stats.key_scrub_passes;
   reading.disk_lookups = stats.disk_lookups;
   reading.heartbeats_late = stats.late_heartbeats;
   reading.applies_slow = stats.slow_applies;

@@ -176,8 +176,9 @@ Check CheckAlarms(const Cluster& cluster) {
     } else {
       AddFinding(check, kOutage, name,
                  "The alarm CORRUPT is raised, so the cluster rejects writes.",
-                 "Compare the members with `conclavectl endpoint hashkv --cluster`, replace a "
-                 "corrupt one, and run `conclavectl alarm disarm`.");
+                 "If a member has corrupt data, follow the remedy for that. Otherwise compare the "
+                 "members with `conclavectl endpoint hashkv --cluster`, replace a corrupt one, and "
+                 "run `conclavectl alarm disarm`.");
     }
   }
   return check;

@@ -213,6 +213,7 @@ for seed in range(1, 7):
     add_scenario(f"lifetime_{seed}", "full slow", f"lifetime --seed {seed}{upgrade}", LIFETIME, "cc git cmake ninja")
 add_scenario("lifetime_long", "full slow", "lifetime --seed 7 --time 40m", LIFETIME, "cc")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
+add("returned_keys", "e2e ci", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
 add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)

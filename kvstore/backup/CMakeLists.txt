@@ -18,4 +18,4 @@ conclave_test(conclave_kv_restore_test
   ONE_THREAD)
 
 conclave_library(conclave_kv_salvage SOURCES salvage_store.cc DEPS conclave_kv_restore OWN absl::strings)
-conclave_test(kv_corruption_test SOURCES corruption_test.cc DEPS conclave_kv_backup conclave_kv_salvage ONE_THREAD)
+conclave_test(kv_corruption_test SOURCES corruption_test.cc returned_rows_test.cc DEPS conclave_kv_backup conclave_kv_salvage ONE_THREAD)

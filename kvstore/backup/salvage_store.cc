@@ -132,17 +132,34 @@ class StoreSalvage {
     });
   }
 
+  // Returns true if the history proves that a key's latest record was deleted (decision 0039). The
+  // delete has a pointer until the compaction that also removes the record's event.
+  bool HasReturned(std::string_view key, Revision mod) const {
+    if (!remains_.has_manifest()) return false;
+    const SalvagedRow event = remains_.Get(HistoryKey(mod));
+    bool deleted = event.certain && !event.stored;
+    std::string prefix;
+    SetPointerPrefix(key, prefix);
+    remains_.Scan(prefix, [&](std::string_view pointer, std::string_view) {
+      deleted |= pointer > PointerKey(key, mod);
+    });
+    return deleted;
+  }
+
   void ChooseRows() {
     const bool lacks_records = MayLack("p");
     const bool lacks_history = MayLack("r");
     RowWriter out(sorter_);
     remains_.Scan("p", [&](std::string_view latest_key, std::string_view row) {
       const std::string_view key = latest_key.substr(1);
-      const std::string revision = HistoryKey(ReadRecord(row, key).mod);
+      const Revision mod = ReadRecord(row, key).mod;
+      const std::string revision = HistoryKey(mod);
       if (lacks_records && !remains_.Get(latest_key).certain) {
         // A complete history has an event for each live key.
         if (!lacks_history) return;
         if (sorter_.Get(std::string(kLastEventOfKey).append(key)) >= revision) return;
+      } else if (HasReturned(key, mod)) {
+        return report_(fmt::format("key {}, which had returned after its delete", QuotedKey(key)));
       }
       out.Put(revision, latest_key);
     });

@@ -18,8 +18,6 @@ namespace {
 // it has none, or kExpired); an attachment is `a` id key -> nothing. Numbers are big-endian, ids
 // with the sign bit flipped, so that the engine's order is theirs.
 constexpr int64_t kExpired = -1;
-constexpr char kLeasePrefix = 'l';
-constexpr char kAttachmentPrefix = 'a';
 constexpr size_t kNumberBytes = 8;
 constexpr uint64_t kSignBit = uint64_t{1} << 63;
 

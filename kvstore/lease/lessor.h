@@ -28,6 +28,10 @@
 
 namespace conclave::kv {
 
+// In the engine, each is followed by 8 bytes for the lease. An attachment ends with its key.
+inline constexpr char kLeasePrefix = 'l';
+inline constexpr char kAttachmentPrefix = 'a';
+
 // The smallest TTL in seconds: one and a half election timeouts, rounded up (2 for 1000 ms).
 // Integer steps as etcd's: (3 x election ticks) / 2 heartbeats, in seconds, rounded up.
 int64_t MinLeaseTtlSeconds(Duration election_timeout, Duration heartbeat_interval);

@@ -1,5 +1,6 @@
 #include "kvstore/mvcc/compaction.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -144,7 +145,8 @@ bool CompactStep(KeySpace* keys, size_t events_max) {
   }
   if (more) SIM_REACHED("kv.compaction.sliced");
   PutProgress(progress, removal.batch);
-  CHECK(removal.bytes <= keys->kept_bytes);
+  // A write to a key that has returned (decision 0039) names an event that was already removed.
+  removal.bytes = std::min(removal.bytes, keys->kept_bytes);
   keys->kept_bytes -= SEEDED_BUG(kKeptBytesOnlyGrow) ? 0 : removal.bytes;
   PutKeptBytes(keys->kept_bytes, removal.batch);
   keys->engine->Write(removal.batch);

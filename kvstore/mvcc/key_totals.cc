@@ -37,6 +37,15 @@ void PutTotals(WriteBatch& batch, std::string_view start, const Totals& totals) 
 
 }  // namespace
 
+std::optional<Totals> ParseTotals(std::string_view row) {
+  ByteReader in(row);
+  Totals totals;
+  totals.keys = static_cast<int64_t>(in.Varint());
+  totals.bytes = static_cast<int64_t>(in.Varint());
+  if (!in.finished() || totals.keys < 0 || totals.bytes < 0) return std::nullopt;
+  return totals;
+}
+
 template <typename Map>
 auto KeyTotals::Find(Map& buckets, std::string_view key) {
   return std::prev(buckets.upper_bound(key));
@@ -49,17 +58,13 @@ absl::Status KeyTotals::Load(const Engine& engine) {
   const std::string_view prefix(&kCountPrefix, 1);
   const std::unique_ptr<Iterator> it = engine.NewIterator();
   for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
-    ByteReader in(it->value());
-    Totals totals;
-    totals.keys = static_cast<int64_t>(in.Varint());
-    totals.bytes = static_cast<int64_t>(in.Varint());
-    const bool too_large = totals.keys > kSumMax - sum.keys || totals.bytes > kSumMax - sum.bytes;
-    if (!in.finished() || totals.keys < 0 || totals.bytes < 0 || too_large) {
+    const std::optional<Totals> totals = ParseTotals(it->value());
+    if (!totals || totals->keys > kSumMax - sum.keys || totals->bytes > kSumMax - sum.bytes) {
       return CorruptEntry("totals of the keys from", it->key().substr(1),
                           "a number of keys and their bytes");
     }
-    buckets_[std::string(it->key().substr(1))].totals = totals;
-    sum += totals;
+    buckets_[std::string(it->key().substr(1))].totals = *totals;
+    sum += *totals;
   }
   keys_ += sum.keys;
   return absl::OkStatus();
@@ -67,9 +72,12 @@ absl::Status KeyTotals::Load(const Engine& engine) {
 
 void KeyTotals::Change(std::string_view key, const Totals& by) {
   const auto bucket = Find(buckets_, key);
-  bucket->second.totals += by;
-  keys_ += by.keys;
-  CHECK(bucket->second.totals.keys >= 0 && bucket->second.totals.bytes >= 0);
+  Totals& totals = bucket->second.totals;
+  // Only a key that was never counted makes them negative. They then stay wrong, for KeyCheck.
+  const bool negative = totals.keys + by.keys < 0 || totals.bytes + by.bytes < 0;
+  const Totals change = negative ? Totals{.keys = 1} : by;
+  totals += change;
+  keys_ += change.keys;
   if (!bucket->second.changed) changed_.push_back(bucket);
   bucket->second.changed = true;
 }
@@ -177,7 +185,7 @@ void KeyTotals::Split(Buckets::iterator bucket, VisitKeys keys, WriteBatch& batc
   });
   Totals seen;
   for (const auto& [start, totals] : parts) seen += totals;
-  CHECK_MSG(seen == bucket->second.totals, "the totals of keys are not what the keys are");
+  if (seen != bucket->second.totals) return;  // new totals would hide the corruption from KeyCheck
   for (auto& [start, totals] : parts) {
     PutTotals(batch, start, totals);
     buckets_[std::move(start)].totals = totals;

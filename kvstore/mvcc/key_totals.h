@@ -31,6 +31,9 @@ struct Totals {
   friend bool operator==(const Totals&, const Totals&) = default;
 };
 
+// Returns the totals in the row of a bucket, or nothing if it is malformed.
+std::optional<Totals> ParseTotals(std::string_view row);
+
 class KeyTotals {
  public:
   // Above the first a bucket is split into halves of the second; below the third it joins a

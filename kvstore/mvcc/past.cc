@@ -10,8 +10,10 @@
 #include "base/coding.h"
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "base/text.h"
 #include "kvstore/engine/cached_only.h"
 #include "kvstore/engine/corrupt_entry.h"
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/mvcc/event_cursor.h"
 #include "kvstore/mvcc/pointed_keys.h"
 #include "kvstore/mvcc/span_rows.h"
@@ -96,16 +98,16 @@ class PastScan {
     return pointer->before;
   }
 
-  // Sets put_. Returns false after a cache miss (cached_only.h).
+  // Sets put_. Returns false after a cache miss (cached_only.h) or under a CorruptionGuard.
   bool ReadPut(std::string_view key, Revision change, Values values, size_t hop = 0) {
     const auto row = cursors_[hop % cursors_.size()].Read(*engine_, change, values);
     if (CachedOnly::HasMissed()) return false;
     put_ = row ? ReadEvent(*row, change) : EventView();
-    if (put_.key != key || put_.is_delete) {
-      EndForCorruptEntry("history of key", key,
-                         fmt::format("a put at revision {}.{}", change.main, change.sub));
-    }
-    return true;
+    if (put_.key == key && !put_.is_delete) return true;
+    const absl::Status corrupt = CorruptEntry(
+        "history of key", key, fmt::format("a put at revision {}.{}", change.main, change.sub));
+    if (!CorruptionGuard::AbsorbTable(corrupt)) Fatal(MessageOf(corrupt));
+    return false;
   }
 
   // Follows the key's history back from one of its changes to its state at the revision.

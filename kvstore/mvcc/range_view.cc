@@ -89,7 +89,7 @@ std::optional<RangeTotal> RangeView::Total() const {
 }
 
 // Of the first keys, fewer than there are.
-RangeTotal RangeView::TotalToLimit(int64_t count) const {
+std::optional<RangeTotal> RangeView::TotalToLimit(int64_t count) const {
   const int64_t limit = request_.limit();
   RangeTotal total{.listed = {}, .count = count};
   const auto add_until_limit = [&](const KeySpan& span) {
@@ -108,7 +108,7 @@ RangeTotal RangeView::TotalToLimit(int64_t count) const {
                                          [&](const KeyTotals::Cut::Bucket& bucket) {
                                            return total.listed.keys + bucket.before.keys <= limit;
                                          });
-  CHECK(last != cut_->buckets.rend());
+  if (last == cut_->buckets.rend()) return std::nullopt;  // the totals are corrupt
   total.listed += last->before;
   add_until_limit(KeySpan::From(last->start));
   return total;

@@ -46,7 +46,7 @@ class RangeView {
  private:
   void Scan(const KeySpan& span, Values values, VisitRecord visit) const;
   int64_t Count() const;
-  RangeTotal TotalToLimit(int64_t count) const;
+  std::optional<RangeTotal> TotalToLimit(int64_t count) const;
 
   const etcdserverpb::RangeRequest request_;  // its revision is the pinned one
   const int64_t current_;                     // the newest revision in the view

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/check.h"
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "kvstore/errors.h"
@@ -107,13 +106,14 @@ void WriteTxn::DeleteRange(const DeleteRangeRequest& request, ReadAllowance& all
   }
 }
 
-void WriteTxn::DeleteKey(std::string_view key) {
+bool WriteTxn::DeleteKey(std::string_view key) {
   ++keys_->counts.deletes;
   const std::optional<std::string_view> stored = keys_->latest.Get(key, Values::kMayOmit);
-  CHECK(stored.has_value());
+  if (!stored) return false;
   const RecordView record = ReadRecord(*stored, key);
   AddReplaced(record);
   Delete({std::string(key), {key, record}});
+  return true;
 }
 
 void WriteTxn::Delete(const Doomed& doomed) {

@@ -38,8 +38,8 @@ class WriteTxn {
   // The pairs that were there before are put into the response as far as the allowance goes.
   void DeleteRange(const etcdserverpb::DeleteRangeRequest& request, ReadAllowance& allowance,
                    etcdserverpb::DeleteRangeResponse* response);
-  // A key that exists.
-  void DeleteKey(std::string_view key);
+  // Returns false if the key does not exist.
+  bool DeleteKey(std::string_view key);
 
   // Makes the changes the newest revision, if there are any. Call once, at the end.
   void Finish();

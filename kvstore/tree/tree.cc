@@ -142,7 +142,10 @@ void Tree::Write(KeyChange change, WriteTxn& write) {
   if (const auto child = change.kind != kReplace ? ParseChildKey(change.key) : std::nullopt) {
     change.kind == kAdd ? children_.OnCreated(*child) : children_.OnDeleted(*child);
   }
-  if (change.kind == kDelete) return write.DeleteKey(change.key);
+  if (change.kind == kDelete) {
+    write.DeleteKey(change.key);
+    return;
+  }
   put_.mutable_key()->swap(change.key);
   put_.mutable_value()->swap(change.value);
   put_.set_lease(change.lease);

@@ -103,12 +103,15 @@ void ServerMetrics::AddRaftSeries() {
              &R::fenced);
   AddCounterOf("conclave_divergences_found_total",
                "Diverged members that this member has detected as leader.", &R::divergences_found);
-  AddGaugeOf("conclave_store_corruptions", "Corrupt values and tables that are not repaired yet.",
-             &R::corruptions);
+  AddGaugeOf("conclave_store_corruptions",
+             "Corrupt values, tables and keys that are not repaired yet.", &R::corruptions);
   AddCounterOf("conclave_store_repairs_total", "Corrupt values and files that were repaired.",
                &R::corruptions_repaired);
   AddCounterOf("conclave_scrub_passes_total", "Completed checks of all files of the store.",
                &R::scrub_passes);
+  AddCounterOf("conclave_key_scrub_passes_total",
+               "Completed checks in which the stored keys agreed with their totals and history.",
+               &R::key_scrub_passes);
   AddCounterOf("conclave_disk_lookups_total",
                "Key lookups that missed the cache and read from disk.", &R::disk_lookups);
 

@@ -51,6 +51,7 @@ struct ServerReading {
   uint64_t corruptions = 0;
   uint64_t corruptions_repaired = 0;
   uint64_t scrub_passes = 0;
+  uint64_t key_scrub_passes = 0;
   uint64_t disk_lookups = 0;
   // What was late.
   uint64_t heartbeats_late = 0;

@@ -41,6 +41,7 @@ void IntegrityStage::OnInstalled() {
   chains_.Reset(Newest());
   told_.reset();
   Change(/*diverged=*/false, store_->IsDivergenceAlarmOn(options_.member.value()));
+  if (std::exchange(inconsistent_, false)) observer_.changed();
 }
 
 void IntegrityStage::Change(bool diverged, bool alarmed) {
@@ -65,6 +66,7 @@ void IntegrityStage::Learn(const ChainAt& right) {
 }
 
 void IntegrityStage::Answer(std::string_view request, PeerCalls::Answer answer) {
+  if (inconsistent_) return answer(absl::UnavailableError("this member is quarantined"));
   const absl::StatusOr<ChainQuestion> question = DecodeChainQuestion(request);
   if (!question.ok()) return answer(question.status());
   answer(EncodeChainAnswer({.newest = chains_.newest(), .there = chains_.At(question->index)}));
@@ -94,7 +96,7 @@ void IntegrityStage::ArmTimer() {
 }
 
 void IntegrityStage::Tick() {
-  if (SEEDED_BUG(kChainsNotCompared)) return;
+  if (inconsistent_ || SEEDED_BUG(kChainsNotCompared)) return;
   if (fenced()) HandOver();
   if (round_ && !RoundIsOver()) return AskAll();
   if (round_) EndRound();

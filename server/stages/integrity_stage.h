@@ -73,7 +73,14 @@ class IntegrityStage {
   void Answer(std::string_view request, PeerCalls::Answer answer);
 
   // Nothing may be served from the state.
-  bool fenced() const { return diverged_ || alarmed_ || replacing_; }
+  bool fenced() const { return diverged_ || alarmed_ || replacing_ || inconsistent_; }
+  // Quarantines the member until a snapshot replaces its store, whose rows contradict each other.
+  // Its hash counts in no comparison, or two such members could outvote a healthy one.
+  void SetInconsistent() {
+    inconsistent_ = true;
+    observer_.changed();
+  }
+  bool inconsistent() const { return inconsistent_; }
   // Quarantines the member while its corrupt store is replaced. Does not notify the observer.
   void SetReplacing(bool replacing) { replacing_ = replacing; }
   // The state was seen to be wrong, and is still there: it must be replaced.
@@ -113,6 +120,7 @@ class IntegrityStage {
   bool diverged_ = false;
   bool alarmed_ = false;
   bool replacing_ = false;
+  bool inconsistent_ = false;
   std::optional<ChainAt> told_;  // right at an entry that is not applied here yet
 
   // While leading.

@@ -32,6 +32,7 @@ struct NodeStats {
   uint64_t corruptions_repaired = 0;
   std::string last_repair = {};  // describes the latest of those
   uint64_t scrub_passes = 0;
+  uint64_t key_scrub_passes = 0;
 };
 
 }  // namespace conclave::server

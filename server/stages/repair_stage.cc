@@ -1,5 +1,7 @@
 #include "server/stages/repair_stage.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -12,14 +14,6 @@
 
 namespace conclave::server {
 namespace {
-
-// A pass reads 4 MiB/s. After a start, the first pass and 64 MiB of the second read 64 MiB/s.
-constexpr uint64_t kScrubStepBytes = 256 << 10;
-constexpr Duration kScrubStepPause = Milliseconds(62);
-constexpr Duration kFastStepPause = Milliseconds(4);
-constexpr uint64_t kFastSteps = 256;
-// The pause after a pass is at least so many times as long as the pass.
-constexpr int kPausePerPass = 20;
 
 constexpr Duration kRepairInterval = Seconds(1);
 constexpr int kFailedRepairsMax = 3;
@@ -72,8 +66,10 @@ void RepairStage::AttachEngine() {
   if (scrubber == nullptr) return;
   UpdateCluster();
   scrubber->SetSource(values_);
+  key_scrubber_.emplace(parts_.executors, parts_.storage, parts_.scrub_pause,
+                        std::bind_front(&RepairStage::OnKeysChecked, this));
   if (std::exchange(started_, true)) return;
-  ScheduleStep(kFastStepPause);
+  ScheduleStep(ScrubPace::kFastPause);
   tick_timer_ = main_->RunAt(main_->Now() + kRepairInterval, [this] { Tick(); });
 }
 
@@ -83,6 +79,10 @@ void RepairStage::OnInstalled(kv::Engine& old) {
     earlier_.repaired += report.repaired + report.unrepaired.size();
     if (report.repaired > 0) earlier_.last_repair = report.last_repair;
     if (!report.unrepaired.empty()) earlier_.last_repair = report.unrepaired.begin()->second.text;
+  }
+  if (!contradiction_.empty()) {
+    ++earlier_.repaired;
+    earlier_.last_repair = std::exchange(contradiction_, {});
   }
   replacing_ = false;
   failed_repairs_ = 0;
@@ -113,6 +113,7 @@ void RepairStage::AddTo(NodeStats& stats) const {
   if (storage.recovered.state_lost && !storage.repair_note.empty()) {
     stats.corruptions.push_back(storage.repair_note);
   }
+  if (!contradiction_.empty()) stats.corruptions.push_back(contradiction_);
   for (const auto& [part, corruption] : report.unrepaired) {
     if (std::ranges::count(stats.corruptions, corruption.text) > 0) continue;
     stats.corruptions.push_back(corruption.text);
@@ -130,6 +131,7 @@ void RepairStage::AddTo(NodeStats& stats) const {
     ++stats.corruptions_repaired;  // the store or the leader had the entries
     if (stats.last_repair.empty()) stats.last_repair = storage.wal_damage;
   }
+  stats.key_scrub_passes = key_passes_;
   stats.scrub_passes = passes_ - std::min<uint64_t>(passes_, 1);
 }
 
@@ -138,7 +140,7 @@ void RepairStage::AddTo(NodeStats& stats) const {
 StoreCondition RepairStage::OwnCondition() const {
   const kv::RepairReport report = Report();
   const auto is_readable = [](const auto& entry) { return entry.second.readable; };
-  return {.corrupt = !report.unrepaired.empty(),
+  return {.corrupt = !report.unrepaired.empty() || !contradiction_.empty(),
           .can_send_snapshot =
               !parts_.quarantined() && std::ranges::all_of(report.unrepaired, is_readable)};
 }
@@ -176,24 +178,36 @@ void RepairStage::Step() {
   step_timer_ = 0;
   const auto ended = std::make_shared<bool>();
   kv::Scrubber* const scrubber = parts_.storage->engine->scrubber();
-  background_.Run([scrubber, ended] { *ended = scrubber->Step(kScrubStepBytes); },
+  background_.Run([scrubber, ended] { *ended = scrubber->Step(ScrubPace::kStepBytes); },
                   [this, ended] { OnStep(*ended); });
 }
 
 void RepairStage::OnStep(bool pass_ended) {
-  if (pass_ended && ++passes_ > 1) {
-    fast_steps_ = kFastSteps;
-    const Duration took = std::exchange(pass_time_, {});
-    return ScheduleStep(std::max<Duration>(parts_.scrub_pause, kPausePerPass * took));
-  }
+  if (pass_ended && ++passes_ > 1) return ScheduleStep(pace_.AfterPass(parts_.scrub_pause));
   // The scrubber makes no progress while its list is full.
   if (Report().unrepaired.size() == kv::RepairReport::kListedMax) {
     return ScheduleStep(kRepairInterval);
   }
-  const bool fast = passes_ == 0 || ++fast_steps_ < kFastSteps;
-  const Duration pause = fast ? kFastStepPause : kScrubStepPause;
-  pass_time_ += pause;
-  ScheduleStep(pause);
+  // The first pass only opens each file.
+  ScheduleStep(passes_ == 0 ? ScrubPace::kFastPause : pace_.AfterStep());
+}
+
+void RepairStage::OnKeysChecked(const kv::KeyCheck::Result& result) {
+  if (!result.compacted.empty()) {
+    earlier_.repaired += result.compacted.count();
+    earlier_.last_repair =
+        fmt::format("{}a compacted event had returned", kv::kKeysCorruptionPrefix);
+    parts_.log("repaired corrupt data: " + earlier_.last_repair);
+  }
+  if (result.pass_complete) ++key_passes_;
+  if (result.contradiction.empty()) return;
+  contradiction_ = fmt::format("{}{}", kv::kKeysCorruptionPrefix, result.contradiction);
+  parts_.log(fmt::format(
+      "found corrupt data: {}; this member is quarantined until it gets the store of a healthy "
+      "voter; if there is none, stop it and run conclavectl snapshot salvage",
+      contradiction_));
+  parts_.set_inconsistent();
+  AskForReplacement();
 }
 
 // ---- Corruption that remains. ----
@@ -219,6 +233,7 @@ void RepairStage::AskForReplacement() {
   raft::NodeId peer = parts_.role->leader;
   if (peer == parts_.member) {
     const std::vector<raft::NodeId> voters = OtherVoters();
+    if (voters.empty() && !contradiction_.empty()) RaiseAlarm();
     peer = voters.empty() ? raft::kNoNode : voters[next_voter_++ % voters.size()];
   }
   if (peer == raft::kNoNode) return;
@@ -229,10 +244,23 @@ void RepairStage::AskForReplacement() {
                          });
 }
 
+// The alarm also rejects writes after a restart, before the scrubber has found the keys again.
+void RepairStage::RaiseAlarm() {
+  if (parts_.storage->store->IsAlarmOn(etcdserverpb::CORRUPT)) return;
+  etcdserverpb::AlarmRequest request;
+  request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
+  request.set_memberid(parts_.member.value());
+  request.set_alarm(etcdserverpb::CORRUPT);
+  parts_.proposer->Propose(kv::CommandKind::kAlarm, request.SerializeAsString(),
+                           [](const kv::ApplyResult&) {});
+}
+
 void RepairStage::OnCondition(raft::NodeId peer, const StoreCondition& condition) {
   const StoreCondition own = OwnCondition();
   if (!own.corrupt || !condition.can_send_snapshot) return SetReplacing(false);
-  if (++failed_repairs_ < kFailedRepairsMax) return;
+  // A quarantined leader holds up the whole cluster.
+  const bool urgent = !contradiction_.empty() && parts_.role->leader == parts_.member;
+  if (++failed_repairs_ < kFailedRepairsMax && !urgent) return;
   if (peer == parts_.role->leader) return SetReplacing(true);
   const bool is_better = !condition.corrupt || !own.can_send_snapshot;
   if (parts_.role->leader == parts_.member && is_better) parts_.transfer_leadership(peer);

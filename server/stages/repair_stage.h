@@ -1,6 +1,6 @@
-// Keeps the files of a member's store free of corruption (docs/internals/integrity.md). It paces
-// the scrubber, sends peers the values that they have lost, and has the store replaced if it cannot
-// be repaired and the leader's is readable. Owned by Node, on the main event loop.
+// Keeps a member's store free of corruption (docs/internals/integrity.md). It runs the scrubbers,
+// sends peers the values that they have lost, and has the store replaced if it cannot be repaired
+// and the leader's is intact. Owned by Node, on the main event loop.
 #pragma once
 
 #include <cstddef>
@@ -8,17 +8,21 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "kvstore/engine/read_repair.h"
 #include "raft/core/core.h"
 #include "raft/transport/peer_calls.h"
+#include "server/stages/command_proposer.h"
 #include "server/stages/executors.h"
+#include "server/stages/key_scrubber.h"
 #include "server/stages/member_storage.h"
 #include "server/stages/node_stats.h"
 #include "server/stages/peer_values.h"
 #include "server/stages/read_lanes.h"
+#include "server/stages/scrub_pace.h"
 
 namespace conclave::server {
 
@@ -33,7 +37,9 @@ class RepairStage {
     PeerCalls* peers;
     const raft::Core* core;
     const raft::RoleChange* role;
+    CommandProposer* proposer;
     std::function<bool()> quarantined;
+    std::function<void()> set_inconsistent;   // see IntegrityStage::SetInconsistent
     std::function<void(bool)> set_replacing;  // see Node::SetReplacing
     std::function<void(raft::NodeId)> transfer_leadership;
     std::function<void(std::string_view line)> log;
@@ -62,10 +68,12 @@ class RepairStage {
   void ScheduleStep(Duration pause);
   void Step();
   void OnStep(bool pass_ended);
+  void OnKeysChecked(const kv::KeyCheck::Result& result);
 
   // Runs once a second.
   void Tick();
   void AskForReplacement();
+  void RaiseAlarm();
   void OnCondition(raft::NodeId peer, const StoreCondition& condition);
   void SetReplacing(bool replacing);
   void RemoveDamagedStore();
@@ -79,8 +87,11 @@ class RepairStage {
 
   TimerId step_timer_ = 0;
   uint64_t passes_ = 0;
-  uint64_t fast_steps_ = 0;  // after the first pass
-  Duration pass_time_{};     // the sum of the pauses in this pass
+  ScrubPace pace_;
+
+  std::optional<KeyScrubber> key_scrubber_;
+  uint64_t key_passes_ = 0;
+  std::string contradiction_;  // among the stored keys; only a new store ends it
 
   TimerId tick_timer_ = 0;
   bool corrupt_ = false;
@@ -88,7 +99,7 @@ class RepairStage {
   size_t next_voter_ = 0;   // that a leader asks
   int failed_repairs_ = 0;  // in a row, although a healthy peer responded
   bool replacing_ = false;
-  kv::RepairReport earlier_;  // the repairs of replaced engines
+  kv::RepairReport earlier_;  // the repairs that the engine's report lacks
   // A store that was found corrupt at startup is kept until this entry is applied.
   std::optional<raft::LogIndex> rebuilt_at_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

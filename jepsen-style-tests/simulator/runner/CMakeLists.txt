@@ -20,7 +20,7 @@ conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seed
 conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --seeds 200 --kills 1
   --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
   --mutant event-lost-on-sync --mutant compares-answered-locally --mutant repair-not-verified --mutant scrub-skips-values
-  --mutant large-delete-keeps-cache
+  --mutant large-delete-keeps-cache --mutant returned-key-ignored
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
   --mutant replica-skips-read-index --mutant replica-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)

@@ -3,9 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "kvstore/mvcc/keys.h"
 #include "kvstore/mvcc/value_layout.h"
 
 namespace conclave::sim {
@@ -81,6 +84,41 @@ Co<void> RotIndex(World& world, Session& session, const RottenValue& rotten) {
   }
 }
 
+// Deletes the key, and brings its record back on some voters, perhaps a majority.
+Co<void> ReturnKey(World& world, Session& session, std::vector<RottenValue> all, Random random) {
+  const std::string key = all.front().key;
+  const std::string row = kv::LatestKey(key);
+  if (!all.front().member->running()) co_return;
+  const std::optional<std::string> record =
+      all.front().member->node().engine().GetValueOrPointer(row);
+  const auto deleted = co_await session.Delete(key);
+  if (!record || !deleted.ok()) co_return;
+  const auto is_correct = [&](const RottenValue& voter) {
+    return voter.member->running() && !voter.member->node().fenced() &&
+           !voter.member->node().engine().GetValueOrPointer(row);
+  };
+  while (!std::ranges::all_of(all, is_correct)) co_await session.Sleep(kRotPause);
+  std::swap(all.back(), all[random.Below(all.size())]);
+  all.resize(random.Between(1, all.size() - 1));
+  kv::WriteBatch batch;
+  batch.Put(row, *record);
+  for (RottenValue& voter : all) {
+    world.Note("a deleted key returns on {}", voter.member->name());
+    voter.member->node().engine().Write(batch);
+    voter.passes = voter.member->node().stats().key_scrub_passes;
+  }
+  while (!std::ranges::all_of(all, is_correct)) {
+    co_await session.Sleep(kRotPause);
+    for (RottenValue& voter : all) {
+      if (!voter.member->running()) continue;
+      const uint64_t passes = voter.member->node().stats().key_scrub_passes;
+      if (is_correct(voter)) voter.passes = passes;
+      if (passes < voter.passes + 2) continue;
+      world.Report(fmt::format("scrub: not repaired: {} has a deleted key", voter.member->name()));
+    }
+  }
+}
+
 }  // namespace
 
 Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random random) {
@@ -116,6 +154,7 @@ Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random r
   co_await AwaitRepairs(world, session, all);
   if (may_quarantine) co_await RotIndex(world, session, all[random.Below(all.size())]);
   for (const RottenValue& rotten : all) co_await ReadRotten(world, session, rotten);
+  if (may_quarantine) co_await ReturnKey(world, session, all, random.Stream("returned"));
 }
 
 }  // namespace conclave::sim

@@ -14,7 +14,7 @@ namespace conclave::sim {
 inline constexpr Duration kTwoPassesWithin = Seconds(600);
 
 // Ends when all values are repaired. With `may_quarantine` it then corrupts the index of a value
-// file, which only a new store repairs. Requires at least three voters.
+// file and undoes a delete, which only a new store repairs. Requires at least three voters.
 Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random random);
 
 }  // namespace conclave::sim

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "kvstore/errors.h"
 #include "kvstore/kv_encoding.h"
 #include "server/api/common/paced_range.h"
 
@@ -235,6 +236,10 @@ class UnaryRange : public PacedRange {
   }
 
   void SendCollected() {
+    // The size of the message came from the stored totals, which corrupt keys contradict.
+    const kv::Totals read = {progress_.met, static_cast<int64_t>(bytes_)};
+    const bool corrupt = all_read_ ? read != promised_ : read.bytes > promised_.bytes;
+    if (corrupt && call().open()) return call().Finish(kv::ErrCorrupt());
     for (; !collected_.empty(); collected_.pop_front()) {
       if (!call().open() || !HasRoom()) return;
       collected_bytes_ -= collected_.front().size();
@@ -244,8 +249,6 @@ class UnaryRange : public PacedRange {
   }
 
   void End() {
-    const kv::Totals sent = {progress_.met, static_cast<int64_t>(bytes_)};
-    CHECK_MSG(sent == promised_, "the totals of keys are not what the keys are");
     Send(std::move(end_));
     call().Finish(absl::OkStatus());
   }

@@ -1,0 +1,39 @@
+// Runs kv::KeyCheck on one store in the background, until it finds a contradiction. Owned by
+// RepairStage, on the main event loop.
+#pragma once
+
+#include <functional>
+
+#include "kvstore/mvcc/key_check.h"
+#include "server/stages/executors.h"
+#include "server/stages/member_storage.h"
+#include "server/stages/read_lanes.h"
+#include "server/stages/scrub_pace.h"
+
+namespace conclave::server {
+
+class KeyScrubber {
+ public:
+  using OnStep = std::function<void(const kv::KeyCheck::Result&)>;
+
+  // `storage` must outlive this. `pause` is the least time between two passes.
+  KeyScrubber(const Executors& executors, MemberStorage* storage, Duration pause, OnStep on_step);
+  ~KeyScrubber();
+  KeyScrubber(const KeyScrubber&) = delete;
+  KeyScrubber& operator=(const KeyScrubber&) = delete;
+
+ private:
+  void Schedule(Duration pause);
+  void Step();
+
+  Executor* const main_;
+  MemberStorage* const storage_;
+  const Duration pause_;
+  const OnStep on_step_;
+  ReadLanes background_;
+  kv::KeyCheck check_;
+  ScrubPace pace_;
+  TimerId timer_ = 0;
+};
+
+}  // namespace conclave::server
