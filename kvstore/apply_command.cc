@@ -310,8 +310,8 @@ absl::Status MvccStore::RevokeLease(int64_t id) {
   if (may_defer && DeferDelete(DeletesMany(keys, limit), id)) return absl::OkStatus();
   for (const std::string& key : keys) {
     if (tree_.enabled() && tree::OverlapsTree(KeySpan::Of(key, ""))) continue;
-    const bool existed = write.DeleteKey(key);
-    CHECK(existed || stored);  // a deleted attachment may have returned (decision 0039)
+    const bool attached = write.DeleteKey(key, id);
+    CHECK(attached || stored);  // a deleted attachment may have returned (decision 0039)
   }
   write.Finish();
   lessor_.Revoke(id, keys, keys_->drain.batch());

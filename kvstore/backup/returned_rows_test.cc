@@ -126,6 +126,10 @@ TEST_F(ReturnedRowsTest, AnAttachmentIsFoundAndItsLeaseCanBeRevoked) {
   EXPECT_TRUE(store_.Revoke(1).ok());
   BringBack(kAttachmentPrefix);
   EXPECT_EQ(Check(), "");
+  ASSERT_TRUE(store_.Grant(1).ok() && store_.Put("key", "without a lease").ok());
+  store_.Restart();
+  EXPECT_TRUE(store_.Revoke(1).ok());
+  EXPECT_EQ(store_.Read("key"), "key=without a lease");
 }
 
 TEST_F(ReturnedRowsTest, CompactedEventsAreDeletedAgain) {

@@ -129,6 +129,7 @@ KeyCheck::Result KeyCheck::Step(const StoreView& view, uint64_t bytes) {
   if (!guard.status().ok() || SEEDED_BUG(kReturnedKeyIgnored)) result = {};
   if (!result.contradiction.empty()) return result;
   next_ = next.value_or("");
+  result.totals_checked = !next && kPhases[phase_] == kCountPrefix;
   if (next || (++phase_ < kPhases.size() && !skipped_)) return result;
   result.pass_ended = true;
   result.pass_complete = !skipped_;

@@ -18,8 +18,9 @@ inline constexpr std::string_view kKeysCorruptionPrefix = "the stored keys: ";
 class KeyCheck {
  public:
   struct Result {
-    std::string contradiction;  // if not empty, the store returns wrong results
-    WriteBatch compacted;       // deletes the events that have returned after their compaction
+    std::string contradiction;    // if not empty, the store returns wrong results
+    WriteBatch compacted;         // deletes the events that have returned after their compaction
+    bool totals_checked = false;  // this step has finished the comparison with the totals
     bool pass_ended = false;
     bool pass_complete = false;  // and all of its rows were readable
   };

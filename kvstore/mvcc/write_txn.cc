@@ -106,11 +106,12 @@ void WriteTxn::DeleteRange(const DeleteRangeRequest& request, ReadAllowance& all
   }
 }
 
-bool WriteTxn::DeleteKey(std::string_view key) {
+bool WriteTxn::DeleteKey(std::string_view key, std::optional<int64_t> lease) {
   ++keys_->counts.deletes;
   const std::optional<std::string_view> stored = keys_->latest.Get(key, Values::kMayOmit);
   if (!stored) return false;
   const RecordView record = ReadRecord(*stored, key);
+  if (lease && record.lease != *lease) return false;
   AddReplaced(record);
   Delete({std::string(key), {key, record}});
   return true;

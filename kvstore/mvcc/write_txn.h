@@ -38,8 +38,8 @@ class WriteTxn {
   // The pairs that were there before are put into the response as far as the allowance goes.
   void DeleteRange(const etcdserverpb::DeleteRangeRequest& request, ReadAllowance& allowance,
                    etcdserverpb::DeleteRangeResponse* response);
-  // Returns false if the key does not exist.
-  bool DeleteKey(std::string_view key);
+  // Returns false if the key does not exist, or has another lease than a given one.
+  bool DeleteKey(std::string_view key, std::optional<int64_t> lease = std::nullopt);
 
   // Makes the changes the newest revision, if there are any. Call once, at the end.
   void Finish();

@@ -188,7 +188,9 @@ bool Tree::EndSession(int64_t lease, WriteTxn& write) {
       session->next_to_delete = key;
       break;
     }
-    if (const std::string path = child->Path(); draft.Find(path) != nullptr) draft.Delete(path);
+    const std::string path = child->Path();
+    const NodeRecord* const node = draft.Find(path);
+    if (node != nullptr && node->owner == lease) draft.Delete(path);
     deleted += 1 + key.size() / kKeyBytesPerNode;
   }
   deleted_nodes_ += deleted;

@@ -28,11 +28,12 @@ health::Check CorruptionCheck(const ClusterFacts& facts) {
         "write it, and the ZooKeeper tree is inconsistent without it.";
   }
   const std::string keys_remedy =
-      has_source ? "The member is quarantined until it has the store of a healthy leader. If this "
-                   "repeats, the leader has the same fault: run `conclavectl move-leader`."
-                 : "The member is quarantined, and no healthy voter is reachable. Start any member "
-                   "that is down. Otherwise stop this member, run `conclavectl snapshot salvage "
-                   "DATA_DIR --output FILE`, and restore that file.";
+      has_source
+          ? "The member is quarantined until it has the store of a healthy leader. If this "
+            "repeats, the leader has the same fault: upgrade it, or run `conclavectl move-leader`."
+          : "The member is quarantined, and no healthy voter is reachable. Start any member "
+            "that is down. Otherwise stop this member, run `conclavectl snapshot salvage "
+            "DATA_DIR --output FILE`, and restore that file.";
   for (const MemberFacts& member : facts.members) {
     if (!member.vitals) continue;
     const conclavepb::MemberVitals::Files& files = member.vitals->files();
@@ -50,8 +51,7 @@ health::Check CorruptionCheck(const ClusterFacts& facts) {
             ? "Release 0.4.0 and earlier could undo a delete. Take a new backup. A restart of the "
               "member clears this warning."
             : "Check the machine's disk and memory. A restart of the member clears this warning, "
-              "unless "
-              "its log still uses a corrupt WAL segment.");
+              "unless its log still uses a corrupt WAL segment.");
   }
   return health::NotCheckedOn(std::move(check), MembersWithoutVitals(facts));
 }

@@ -16,7 +16,7 @@ conclave_test(conclave_stages_test
     apply_stage_test.cc backlog_test.cc burst_test.cc catch_up_test.cc chain_ring_test.cc chain_round_test.cc chain_wire_test.cc
     disk_reads_test.cc integrity_test.cc log_watchdog_test.cc lost_state_test.cc node_test.cc
     read_lanes_test.cc recovery_test.cc snapshot_cluster_test.cc unapplied_members_test.cc
-    payload_check_test.cc
+    abstention_test.cc payload_check_test.cc
   APART auto_compactor_test.cc
   APART lease_stage_test.cc
   APART proposer_test.cc

@@ -40,6 +40,7 @@ void IntegrityStage::OnApplied() {
 void IntegrityStage::OnInstalled() {
   chains_.Reset(Newest());
   told_.reset();
+  unchecked_ = false;
   Change(/*diverged=*/false, store_->IsDivergenceAlarmOn(options_.member.value()));
   if (std::exchange(inconsistent_, false)) observer_.changed();
 }
@@ -66,10 +67,10 @@ void IntegrityStage::Learn(const ChainAt& right) {
 }
 
 void IntegrityStage::Answer(std::string_view request, PeerCalls::Answer answer) {
-  if (inconsistent_) return answer(absl::UnavailableError("this member is quarantined"));
   const absl::StatusOr<ChainQuestion> question = DecodeChainQuestion(request);
   if (!question.ok()) return answer(question.status());
-  answer(EncodeChainAnswer({.newest = chains_.newest(), .there = chains_.At(question->index)}));
+  const std::optional<uint64_t> there = Abstains() ? std::nullopt : chains_.At(question->index);
+  answer(EncodeChainAnswer({.newest = chains_.newest(), .there = there}));
   if (question->right.index > raft::LogIndex(0)) Learn(question->right);
 }
 
@@ -96,7 +97,7 @@ void IntegrityStage::ArmTimer() {
 }
 
 void IntegrityStage::Tick() {
-  if (inconsistent_ || SEEDED_BUG(kChainsNotCompared)) return;
+  if (Abstains() || SEEDED_BUG(kChainsNotCompared)) return;
   if (fenced()) HandOver();
   if (round_ && !RoundIsOver()) return AskAll();
   if (round_) EndRound();

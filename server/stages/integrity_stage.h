@@ -75,11 +75,12 @@ class IntegrityStage {
   // Nothing may be served from the state.
   bool fenced() const { return diverged_ || alarmed_ || replacing_ || inconsistent_; }
   // Quarantines the member until a snapshot replaces its store, whose rows contradict each other.
-  // Its hash counts in no comparison, or two such members could outvote a healthy one.
   void SetInconsistent() {
     inconsistent_ = true;
     observer_.changed();
   }
+  // Notes whether the store that the member started with may still turn out to be inconsistent.
+  void SetUnchecked(bool unchecked) { unchecked_ = unchecked; }
   bool inconsistent() const { return inconsistent_; }
   // Quarantines the member while its corrupt store is replaced. Does not notify the observer.
   void SetReplacing(bool replacing) { replacing_ = replacing; }
@@ -88,6 +89,9 @@ class IntegrityStage {
 
  private:
   ChainAt Newest() const { return {raft::LogIndex(store_->applied_index()), store_->chain()}; }
+  // Two members with the same returned key must not outvote a healthy one. A quarantined member
+  // needs the comparison to get its alarm cleared.
+  bool Abstains() const { return inconsistent_ || (unchecked_ && !fenced()); }
   void ArmTimer();
   void Tick();
   bool RoundIsOver() const;
@@ -121,6 +125,7 @@ class IntegrityStage {
   bool alarmed_ = false;
   bool replacing_ = false;
   bool inconsistent_ = false;
+  bool unchecked_ = false;
   std::optional<ChainAt> told_;  // right at an entry that is not applied here yet
 
   // While leading.

@@ -38,6 +38,9 @@ void KeyScrubber::Step() {
     check_ = *check;
     on_step_(*result);
     if (!result->contradiction.empty()) return;
+    // Until then the member may serve a deleted key, and its state hash does not count.
+    totals_checked_ |= result->totals_checked;
+    if (!totals_checked_) return Schedule(ScrubPace::kFastPause);
     Schedule(result->pass_ended ? pace_.AfterPass(pause_) : pace_.AfterStep());
   });
 }

@@ -33,6 +33,7 @@ class KeyScrubber {
   ReadLanes background_;
   kv::KeyCheck check_;
   ScrubPace pace_;
+  bool totals_checked_ = false;
   TimerId timer_ = 0;
 };
 

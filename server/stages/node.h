@@ -94,6 +94,8 @@ class Node : private ReplicaOwner {
   void ReadForRenewal(int64_t lease, ReadGate::Done done);
   // This member's state is known to be wrong (integrity.md): nothing may be served from it.
   bool fenced() const { return integrity_.fenced(); }
+  // Returns true if the cause is that its stored keys contradict each other.
+  bool inconsistent() const { return integrity_.inconsistent(); }
   // Clients may be served: it has caught up with what was committed when it started, or what it
   // lacks is judged otherwise (catch_up.h).
   bool may_serve() const { return catch_up_.is_over(); }

@@ -51,6 +51,7 @@ RepairStage::RepairStage(Parts parts)
   }
   parts_.peers->SetHandler(PeerMethod::kValues, std::bind_front(&RepairStage::Answer, this));
   AttachEngine();
+  parts_.integrity->SetUnchecked(key_scrubber_.has_value());
 }
 
 RepairStage::~RepairStage() {
@@ -84,6 +85,7 @@ void RepairStage::OnInstalled(kv::Engine& old) {
     ++earlier_.repaired;
     earlier_.last_repair = std::exchange(contradiction_, {});
   }
+  key_passes_ = 0;
   replacing_ = false;
   failed_repairs_ = 0;
   AttachEngine();
@@ -142,7 +144,7 @@ StoreCondition RepairStage::OwnCondition() const {
   const auto is_readable = [](const auto& entry) { return entry.second.readable; };
   return {.corrupt = !report.unrepaired.empty() || !contradiction_.empty(),
           .can_send_snapshot =
-              !parts_.quarantined() && std::ranges::all_of(report.unrepaired, is_readable)};
+              !parts_.integrity->fenced() && std::ranges::all_of(report.unrepaired, is_readable)};
 }
 
 // A quarantined member responds too, because the caller verifies each copy.
@@ -199,14 +201,17 @@ void RepairStage::OnKeysChecked(const kv::KeyCheck::Result& result) {
         fmt::format("{}a compacted event had returned", kv::kKeysCorruptionPrefix);
     parts_.log("repaired corrupt data: " + earlier_.last_repair);
   }
+  if (result.totals_checked) parts_.integrity->SetUnchecked(false);
   if (result.pass_complete) ++key_passes_;
   if (result.contradiction.empty()) return;
   contradiction_ = fmt::format("{}{}", kv::kKeysCorruptionPrefix, result.contradiction);
   parts_.log(fmt::format(
       "found corrupt data: {}; this member is quarantined until it gets the store of a healthy "
-      "voter; if there is none, stop it and run conclavectl snapshot salvage",
+      "voter; if this repeats, upgrade the leader; if no voter is healthy, run conclavectl "
+      "snapshot salvage",
       contradiction_));
-  parts_.set_inconsistent();
+  key_passes_ = 0;
+  parts_.integrity->SetInconsistent();
   AskForReplacement();
 }
 

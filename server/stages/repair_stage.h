@@ -17,6 +17,7 @@
 #include "raft/transport/peer_calls.h"
 #include "server/stages/command_proposer.h"
 #include "server/stages/executors.h"
+#include "server/stages/integrity_stage.h"
 #include "server/stages/key_scrubber.h"
 #include "server/stages/member_storage.h"
 #include "server/stages/node_stats.h"
@@ -38,8 +39,7 @@ class RepairStage {
     const raft::Core* core;
     const raft::RoleChange* role;
     CommandProposer* proposer;
-    std::function<bool()> quarantined;
-    std::function<void()> set_inconsistent;   // see IntegrityStage::SetInconsistent
+    IntegrityStage* integrity;
     std::function<void(bool)> set_replacing;  // see Node::SetReplacing
     std::function<void(raft::NodeId)> transfer_leadership;
     std::function<void(std::string_view line)> log;
@@ -90,7 +90,7 @@ class RepairStage {
   ScrubPace pace_;
 
   std::optional<KeyScrubber> key_scrubber_;
-  uint64_t key_passes_ = 0;
+  uint64_t key_passes_ = 0;    // over the present store
   std::string contradiction_;  // among the stored keys; only a new store ends it
 
   TimerId tick_timer_ = 0;

@@ -11,22 +11,17 @@ import grpc
 
 from cluster import HANG_LIMIT_S, wait_until
 from e2e.support import rpc
-from e2e.support.ctl import LONG_TTL_S, restore_snapshot, run_ctl
+from e2e.support.corruption import SHORT_LOG, call, doctor
+from e2e.support.ctl import LONG_TTL_S, restore_snapshot
 from e2e.support.repair_log import said
 from e2e.support.values import store_files
 from e2e.support.zookeeper.fixture import ListenerTest
 from e2e.support.zookeeper.wire import Op, create_body, read_body
 
-SHORT_LOG = ("--snapshot-count=20", "--snapshot-catchup-entries=10")
 LARGE = {b"large/%03d" % i: random.Random(i).randbytes(4096) for i in range(40)}
 SMALL = {b"small/%03d" % i: random.Random(1000 + i).randbytes(200) for i in range(300)}
 NODE_DATA = random.Random(-1000).randbytes(8000)[4000:]
 ALL = {"key": b"large/", "range_end": b"small0"}
-
-
-def call(member, method, **fields):
-    with rpc.Connection(member.client_address) as connection:
-        return connection.call_until_served(method, **fields)
 
 
 def pairs_of(member, **span):
@@ -42,10 +37,6 @@ def corrupt(member, value, garbage=b"rot"):
             with open(path, "r+b") as file:
                 file.seek(at)
                 file.write(garbage)
-
-
-def doctor(member, *flags):
-    return " ".join(run_ctl(f"--endpoints={member.client_url}", "doctor", *flags, check=False).stdout.split())
 
 
 class BitRotTest(ListenerTest):

@@ -10,16 +10,19 @@ import os
 import grpc
 
 from cluster import HANG_LIMIT_S, wait_until
-from e2e.faults.bit_rot_test import SHORT_LOG, call, doctor, pairs_of
 from e2e.support import rpc
+from e2e.support.corruption import SHORT_LOG, call, doctor
 from e2e.support.ctl import restore_snapshot
 from e2e.support.values import store_files
 from e2e.support.zookeeper.fixture import ListenerTest
 
 KEPT = {b"jobs/%03d" % i: b"kept" for i in range(100)}
 DELETED = b"jobs/deleted"
-JOBS = {"key": b"jobs/", "range_end": b"jobs0"}
 SHORT = "--command-timeout=1s"  # doctor retries each call that a quarantined member rejects for that long
+
+
+def jobs_of(member):
+    return {pair.key: pair.value for pair in call(member, "KV.Range", key=b"jobs/", range_end=b"jobs0").kvs}
 
 
 def put_row(member, key, row):
@@ -43,7 +46,7 @@ def put_row(member, key, row):
 
 
 class ReturnedKeysTest(ListenerTest):
-    def return_key(self, size, affected):
+    def return_key(self, size, affected, *commands):
         """Leaves a stopped cluster whose first members have the record of a deleted key."""
         self.start(*SHORT_LOG, size=size)
         revision = call(self.member, "KV.Put", key=DELETED, value=b"old").header.revision
@@ -51,7 +54,9 @@ class ReturnedKeysTest(ListenerTest):
         for key, value in KEPT.items():
             call(self.member, "KV.Put", key=key, value=value)
         for member in self.cluster.members:
-            self.assertEqual(pairs_of(member, **JOBS), KEPT)
+            self.assertEqual(jobs_of(member), KEPT)
+        for command in commands:
+            self.ctl(*command.split())
         for member in self.cluster.members:
             self.assertEqual(member.terminate(), 0)
         for member in self.cluster.members[:affected]:
@@ -78,8 +83,14 @@ class ReturnedKeysTest(ListenerTest):
             self.eventually(lambda member=member: member.metric("conclave_key_scrub_passes_total"), "a clean pass")
             member.wait_healthy()
             self.assertEqual(call(member, "KV.Range", key=DELETED).kvs[0].version, 1)
-            self.assertEqual(pairs_of(member, **JOBS), KEPT | {DELETED: b"new"})
+            self.assertEqual(jobs_of(member), KEPT | {DELETED: b"new"})
         self.assertIn("has repaired corrupt data", doctor(healthy))
+
+    def test_a_password_is_enough_for_the_diagnosis(self):
+        self.return_key(1, 1, "user add root:secret", "user grant-role root root", "auth enable")
+        self.member.start()
+        self.eventually(lambda: "snapshot salvage" in doctor(self.member, SHORT, "--user=root:secret"), "the remedy")
+        self.assertNotIn("snapshot salvage", doctor(self.member, SHORT, "--user=root:wrong"))
 
     def test_a_single_member_raises_the_alarm_and_is_salvaged(self):
         self.return_key(size=1, affected=1)
@@ -93,5 +104,5 @@ class ReturnedKeysTest(ListenerTest):
         self.assertIn('"jobs/deleted", which had returned', self.ctl("snapshot", "salvage", self.member.data_dir, "--output", output))
         restore_snapshot(self.member, output)
         self.eventually(lambda: self.member.metric("conclave_key_scrub_passes_total"), "a clean pass")
-        self.assertEqual(pairs_of(self.member, **JOBS), KEPT)
+        self.assertEqual(jobs_of(self.member), KEPT)
         call(self.member, "KV.Put", key=DELETED, value=b"new")

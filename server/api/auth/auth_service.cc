@@ -288,7 +288,13 @@ void SignInIfLeaderless(const ApiContext& context, const std::weak_ptr<PendingLo
 
 void Authenticate(const ApiContext& context, const CallRef& call, AuthenticateRequest& request,
                   std::string_view) {
+  // Inconsistent keys can quarantine all members for good, and `doctor` must then still work.
+  const bool local = context.node->inconsistent() && call->Metadata("hasleader") != "true";
+  if (!local && !CheckNotFenced(context, call)) return;
   if (!context.authentication->HasRoomFor(*call)) return call->Finish(kv::ErrTooManyRequests());
+  if (local) {
+    return SignIn(context, call, request.name(), request.password(), TokenReach::kThisMember);
+  }
   const auto login = std::make_shared<PendingLogin>(PendingLogin{call, std::move(request)});
   // The user may have been added a moment ago, by way of another member.
   context.node->Read([context, login](const absl::Status& status) {

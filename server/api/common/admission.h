@@ -118,7 +118,7 @@ inline Policy PolicyOf(const conclavepb::CallerRequest&) {
   return {.access = Access::kAnybodyKnown, .learner = true};
 }
 inline Policy PolicyOf(const etcdserverpb::AuthenticateRequest&) {
-  return {.access = Access::kAnybody};
+  return {.access = Access::kAnybody, .fenced = true};
 }
 inline Policy PolicyOf(const etcdserverpb::AuthUserGetRequest&) {
   return {.access = Access::kUser};
