@@ -2,7 +2,7 @@
 add_executable(packaging_example EXCLUDE_FROM_ALL example/leader.cc)
 target_link_libraries(packaging_example PRIVATE conclave::client)
 
-# Programs that were written against released interfaces. From 437198c on, they link the libraries that are installed, so a
+# Programs that were written against released interfaces. From 437198c on, they link the client libraries that are installed, so a
 # function that libconclave.so no longer exports fails here too.
 if(NOT CONCLAVE_SANITIZE)
   set(released "${PROJECT_SOURCE_DIR}/jepsen-style-tests/e2e/compat/released")
@@ -11,7 +11,11 @@ if(NOT CONCLAVE_SANITIZE)
   add_executable(released-437198c
     "${released}/437198c/config.cc" "${released}/437198c/keys.cc" "${released}/437198c/program.cc" "${released}/437198c/recipes.cc")
   add_executable(released-0a9ce963 "${released}/0a9ce963/program.cc")
-  set(programs released-52b0e14)
+  add_executable(released-49524694 "${released}/49524694/program.cc")
+  target_link_libraries(released-49524694 PRIVATE conclave_client_headers conclave_shared)
+  add_executable(released-49524694-raft "${released}/49524694/raft_program.cc")
+  target_link_libraries(released-49524694-raft PRIVATE conclave::raft)
+  set(programs released-52b0e14 released-49524694 released-49524694-raft)
   foreach(release IN ITEMS 437198c 0a9ce963)
     target_link_libraries(released-${release} PRIVATE conclave_client_headers conclave_shared)
     add_executable(released-${release}-kit "${released}/${release}/kit_program.cc")

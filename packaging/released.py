@@ -1,22 +1,27 @@
 """Checks that programs written against each released interface still build and run.
 
-    python3 -m e2e released_programs released_programs_subproject released_programs_installed
+    python3 -m e2e released_programs released_programs_subproject released_programs_installed released_bindings released_bindings_old
 
 The programs are in jepsen-style-tests/e2e/compat/released/COMMIT. Ways:
-  in-tree     runs them as our own build made them, and configures their projects without building them
-  subproject  builds them with add_subdirectory
-  installed   builds them with find_package and with pkg-config
+  in-tree       runs them as our own build made them, and configures their projects without building them
+  subproject    builds them with add_subdirectory
+  installed     builds them with find_package and with pkg-config
+  bindings      runs the C and Python programs with the current header and package
+  old-bindings  runs them with their release's header and package, because users upgrade conclavectl separately
 """
 
 import argparse
 import glob
 import os
+import pathlib
 import shutil
+import sys
 import tempfile
 from collections.abc import Callable
 
-from e2e.support import releases
-from e2e.support.settings import BUILD
+from cluster.ports import reserve_ports
+from e2e.support import released_servers, releases
+from e2e.support.settings import BUILD, CTL
 from run import RUN_MAX_S, SOURCE, Installation, cluster_of, configure_and_build, run
 
 RELEASED = os.path.join(SOURCE, "jepsen-style-tests/e2e/compat/released")
@@ -25,15 +30,26 @@ LIBRARIES = {
     "52b0e14": ("libconclave_client.a", "libconclave_client_protos.a"),
     "437198c": ("libconclave_client_core.a", "libconclave_protos.a"),
     "0a9ce963": ("libconclave_client_core.a", "libconclave_protos.a"),
+    "49524694": ("libconclave_client_core.a", "libconclave_protos.a"),
 }
 INSTALLED_RELEASES = list(LIBRARIES)[1:]  # the first release installed nothing
+KIT_RELEASES = ("437198c", "0a9ce963")  # these have kit_program.cc
+BINDING_RELEASES = ("49524694",)  # these have lead.c and lead.py
 FORMS = ("shared", "static")
 
 
 def must_run(build: str, program: str, library_path: str = "") -> None:
     """Runs a program against a new server."""
     with cluster_of(build) as cluster:
-        run(program, cluster.endpoints[0], timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": library_path})
+        environment = {"LD_LIBRARY_PATH": library_path, "ETCDCTL_ENDPOINTS": cluster.endpoints[0], "CONCLAVECTL": CTL}
+        run(program, cluster.endpoints[0], timeout_s=RUN_MAX_S, environment=environment)
+
+
+def must_open_raft_data(release: str, program: str) -> None:
+    """Runs a release's raft_program on a copy of its data."""
+    with tempfile.TemporaryDirectory(prefix="conclave-released-raft-") as data:
+        releases.unpack(release, releases.RAFT, data)
+        run(program, *(f"127.0.0.1:{port.number}" for port in reserve_ports(4)), cwd=data, timeout_s=RUN_MAX_S)
 
 
 def copy_checks(folder: str) -> str:
@@ -58,7 +74,9 @@ def install_library(build: str, folder: str) -> Installation:
 
 def way_in_tree(build: str, folder: str) -> None:
     """Runs the programs of our build, and checks what each project would compile as a parent of the source."""
-    for release in INSTALLED_RELEASES:
+    for release in releases.having(releases.RAFT):
+        must_open_raft_data(release, os.path.join(build, "bin", f"released-{release}-raft"))
+    for release in KIT_RELEASES:
         run(os.path.join(build, "bin", f"released-{release}-kit"), timeout_s=RUN_MAX_S)
     for release, (needed, unneeded) in LIBRARIES.items():
         must_run(build, os.path.join(build, "bin", f"released-{release}"))
@@ -74,6 +92,8 @@ def way_subproject(build: str, folder: str) -> None:
     settings = subproject_settings(folder)
     for release in LIBRARIES:
         must_run(build, configure_and_build(f"{RELEASED}/{release}", f"{folder}/{release}", *settings, target="program"))
+    for release in releases.having(releases.RAFT):
+        must_open_raft_data(release, configure_and_build(f"{RELEASED}/{release}", f"{folder}/{release}", *settings, target="raft_program"))
 
 
 def way_installed(build: str, folder: str) -> None:
@@ -81,22 +101,45 @@ def way_installed(build: str, folder: str) -> None:
     installed = install_library(build, folder)
     checks = copy_checks(folder)
     settings = (f"-DCMAKE_PREFIX_PATH={installed.prefix}", f"-DEXPECT_ROOT={checks}")
-    programs = []
-    for release in INSTALLED_RELEASES:
+
+    def builds_of(release: str, target: str, package: str) -> list[str]:
         project = f"{RELEASED}/{release}"
-        for form in FORMS:
-            programs.append([configure_and_build(project, f"{folder}/{release}-{form}", f"-DFORM={form}", *settings, target=target)
-                             for target in ("program", "kit_program")])
-        kit_source = f"{project}/kit_program.cc"
-        sources = sorted(set(glob.glob(f"{project}/*.cc")) - {kit_source})
-        programs.append([installed.build_with_pkg_config(f"{folder}/{release}-pkg-config", package, f"-I{checks}", *inputs)
-                         for package, inputs in (("conclave", sources), ("conclave-testing", [kit_source]))])
-    for program, kit_program in programs:
-        must_run(build, program, installed.libraries)
-        run(kit_program, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": installed.libraries})
+        sources = [f"{project}/{target}.cc"]
+        if target == "program":
+            sources = sorted(path for path in glob.glob(f"{project}/*.cc") if not path.endswith("_program.cc"))
+        programs = [configure_and_build(project, f"{folder}/{release}-{form}", f"-DFORM={form}", *settings, target=target) for form in FORMS]
+        return [*programs, installed.build_with_pkg_config(f"{folder}/{release}-pkg-config", package, f"-I{checks}", *sources)]
+
+    for release in INSTALLED_RELEASES:
+        for program in builds_of(release, "program", "conclave"):
+            must_run(build, program, installed.libraries)
+    for release in KIT_RELEASES:
+        for program in builds_of(release, "kit_program", "conclave-testing"):
+            run(program, timeout_s=RUN_MAX_S, environment={"LD_LIBRARY_PATH": installed.libraries})
+    for release in releases.having(releases.RAFT):
+        for program in builds_of(release, "raft_program", "conclave-raft"):
+            must_open_raft_data(release, program)
 
 
-WAYS: dict[str, Callable[[str, str], None]] = {"in-tree": way_in_tree, "subproject": way_subproject, "installed": way_installed}
+def way_bindings(build: str, folder: str, old: bool = False) -> None:
+    """Runs the C and Python programs on the current conclavectl. With `old`, the header and the package come from the git history."""
+    for release in BINDING_RELEASES:
+        source = f"{folder}/{release}" if old else SOURCE
+        if old:
+            released_servers.export(release, pathlib.Path(source), "client/c", "client/python")
+        run("cc", "-std=c99", "-pedantic-errors", "-pthread", f"-I{source}/client/c", f"{RELEASED}/{release}/lead.c", "-o", f"{folder}/lead")
+        with cluster_of(build) as cluster:
+            for command in ([f"{folder}/lead"], [sys.executable, "-B", f"{RELEASED}/{release}/lead.py"]):
+                run(*command, cluster.endpoints[0], CTL, timeout_s=RUN_MAX_S, environment={"PYTHONPATH": f"{source}/client/python"})
+
+
+WAYS: dict[str, Callable[[str, str], None]] = {
+    "in-tree": way_in_tree,
+    "subproject": way_subproject,
+    "installed": way_installed,
+    "bindings": way_bindings,
+    "old-bindings": lambda build, folder: way_bindings(build, folder, old=True),
+}
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

@@ -195,7 +195,9 @@ add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", 
 add("packaging_parsers", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
 add("released_managed", "e2e ci", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
 add("released_programs", "e2e ci packaging", "packaging/released",
-    "conclave released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit", "cmake ninja", arguments="in-tree")
+    f"{CTL} released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit released-49524694 released-49524694-raft",
+    "cmake ninja", arguments="in-tree")
+add("released_bindings", "e2e ci", "packaging/released", CTL, "cc", arguments="bindings")
 
 # ---- tier 3 ----
 
@@ -244,11 +246,13 @@ add_variant("raft_counter_long", "e2e full", "raft_counter", arguments="--rounds
 add_variant("packaging_abseil", "e2e full packaging", "packaging_parsers", arguments="abseil")
 add("packaging_conda", "e2e slow full load packaging", "packaging/dependencies", SERVER, "cmake ninja micromamba etcd openssl", arguments="conda", skips=True)
 for way in ("subproject", "installed"):
-    add(f"released_programs_{way}", "e2e slow full load packaging", "packaging/released", SERVER, "cmake ninja pkg-config", arguments=way)
+    add(f"released_programs_{way}", "e2e slow full load packaging", "packaging/released", CTL, "cmake ninja pkg-config", arguments=way)
+add_variant("released_bindings_old", "e2e full", "released_bindings", tools="cc git", arguments="old-bindings")
 # The first run of these builds the server of an earlier release.
 OLD_SERVER = "git cmake ninja protoc"
 add("released_mixed", "e2e slow full load", "e2e.compat.released.mixed", "conclave conclave-crash-load conclave-chaos-clients", OLD_SERVER)
-add_variant("released_mixed_437198c", "e2e slow full load", "released_mixed", arguments="--previous 437198c")
+for release in ("437198c", "0a9ce963"):
+    add_variant(f"released_mixed_{release}", "e2e slow full load", "released_mixed", arguments=f"--previous {release}")
 add("rollout_upgrade", "e2e slow full load", "e2e.compat.released.rollout_upgrade", CTL, OLD_SERVER)
 add("response_memory", "e2e full load", "e2e.api.response_memory_test", SERVER, "protoc")
 add("zookeeper_upgrade", "e2e slow full load", "e2e.compat.released.zookeeper_upgrade", SERVER, OLD_SERVER)
@@ -314,7 +318,7 @@ WITH_IO_THREADS = """
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
     ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources
 
-    lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full
+    lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
 
     hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider

@@ -21,7 +21,8 @@ ADDING_DATA = """\
 To add this release to the compatibility tests:
   1. Copy {folder} into jepsen-style-tests/e2e/compat/released.
   2. Add "{commit}": (DATA, MANAGED) to ARCHIVES in jepsen-style-tests/e2e/support/releases.py.
-  3. Add programs for its interfaces, as "Earlier releases" in docs/internals/end-to-end-tests.md describes."""
+  3. Add programs for its interfaces, and data for any new format of conclave::raft,
+     as "Earlier releases" in docs/internals/end-to-end-tests.md describes."""
 
 
 def parse_options() -> argparse.Namespace:

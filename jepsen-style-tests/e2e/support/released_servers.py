@@ -14,11 +14,11 @@ CACHE = REPOSITORY / "build/released"
 TOOLS = ("conclavectl", "conclave-backup", "conclave-snapshot")
 
 
-def export(release: str, source: pathlib.Path) -> None:
-    """Writes the files of the commit. They get the commit's date, so that an interrupted build resumes."""
-    archive = subprocess.run(["git", "-C", REPOSITORY, "archive", release], capture_output=True, check=False)
+def export(release: str, source: pathlib.Path, *paths: str) -> None:
+    """Writes the files of the commit, or only `paths`. They get the commit's date, so that an interrupted build resumes."""
+    archive = subprocess.run(["git", "-C", REPOSITORY, "archive", release, *paths], capture_output=True, check=False)
     if archive.returncode != 0:
-        sys.exit(f"cannot build the server of {release}: {archive.stderr.decode().strip()}; in a shallow clone, run `git fetch --unshallow`")
+        sys.exit(f"cannot read the source of {release}: {archive.stderr.decode().strip()}; in a shallow clone, run `git fetch --unshallow`")
     source.mkdir(exist_ok=True)
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
 

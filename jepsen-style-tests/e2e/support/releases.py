@@ -9,8 +9,9 @@ from e2e import REPOSITORY
 FOLDER = REPOSITORY / "jepsen-style-tests/e2e/compat/released"
 DATA = "data.tar.xz"  # see data.py there
 MANAGED = "managed.tar.xz"  # see managed.py
+RAFT = "raft.tar.xz"  # see raft_program.cc of the release
 # By commit, the oldest first.
-ARCHIVES = {"52b0e14": (DATA,), "437198c": (DATA,), "0a9ce963": (DATA, MANAGED)}
+ARCHIVES = {"52b0e14": (DATA,), "437198c": (DATA,), "0a9ce963": (DATA, MANAGED), "49524694": (DATA, MANAGED, RAFT)}
 LATEST = list(ARCHIVES)[-1]
 
 
