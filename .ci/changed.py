@@ -1,9 +1,11 @@
 """Lists the C++ files that are new or changed since the last landed commit.
 
-No ref of CI's clone names that commit, so .ci/base-commit does. The first commit of new work advances it. A stale value only selects
-more files. A value that was advanced after the last C++ change would select none, so the file's previous value applies instead.
+That commit is the merge base with the main branch. A clone whose main branch already contains the work has no such base, so
+.ci/base-commit names one. A stale value only selects more files. A value that was advanced after the last C++ change would select none,
+so the file's previous value applies instead.
 """
 
+import os
 import pathlib
 import re
 import subprocess
@@ -36,7 +38,17 @@ def differing_cpp(commit: str) -> set[str]:
     return diff(commit, "--", *CPP) | set(untracked) - {""}
 
 
-def find_base() -> str | None:
+def merge_base() -> str | None:
+    """Returns the commit where the work left the main branch or the commit in LINT_BASE, or None if the clone does not show it."""
+    for ref in filter(None, (os.environ.get("LINT_BASE"), "upstream/main", "origin/main", "main")):
+        base = subprocess.run(["git", "merge-base", "HEAD", ref], capture_output=True, text=True, check=False).stdout.strip()
+        # The current branch does not show which of its commits have landed. Nor does a ref that contains all the work.
+        if base and ref != git("branch", "--show-current").strip() and (diff(base) or differing_cpp(base)):
+            return base
+    return None
+
+
+def recorded_base() -> str | None:
     """Returns the newest value of the record that a C++ change follows, or None if there is no such commit in this clone."""
     if not RECORD.exists():
         return None
@@ -61,7 +73,7 @@ def among(paths: list[str]) -> list[str]:
 
     Leaves out files that only moved or changed include paths. Returns all paths if there is no base, as in a shallow clone.
     """
-    base = find_base()
+    base = merge_base() or recorded_base()
     if base is None:
         print(f"{RECORD} names no usable commit of this clone, so every file counts as changed", flush=True)
         return paths

@@ -3,11 +3,13 @@
 
 import contextlib
 import io
+import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 sys.dont_write_bytecode = True
 import changed  # noqa: E402
@@ -18,7 +20,7 @@ SOURCE = '#include "one/x.h"\n#include "two/y.h"\n\nint a;\n'
 
 def commit():
     git = ["git", "-c", "user.name=a", "-c", "user.email=a"]
-    for command in (["init", "-q"], ["add", "."], ["commit", "-q", "-m", "a"]):
+    for command in (["-c", "init.defaultBranch=main", "init", "-q"], ["add", "."], ["commit", "-q", "-m", "a"]):
         subprocess.run([*git, *command], check=True)
 
 
@@ -36,6 +38,7 @@ class ChangedTest(unittest.TestCase):
     def setUp(self):
         self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        self.enterContext(mock.patch.dict(os.environ, LINT_BASE=""))
         for path in (*FILES, changed.CHECKS):
             write(path, path)
         write(changed.OLD_FILES, "old.cc\n")
@@ -63,6 +66,25 @@ class ChangedTest(unittest.TestCase):
         changed.git("clone", "-q", ".", "clone")
         with contextlib.chdir("clone"):
             self.assertEqual(["b.cc"], changed.among([*FILES, "work.h"]))
+
+    def test_the_merge_base_overrides_the_record(self):
+        changed.git("clone", "-q", ".", ".git/clone")
+        changed.git("switch", "-q", "-c", "topic")
+        for checkout in (".", ".git/clone"):
+            with contextlib.chdir(checkout):
+                write("a.cc", "changed")
+                self.assertEqual(["a.cc"], changed.among([*FILES, "work.h"]))
+                commit()
+                advance()
+                write("b.cc", "changed")
+                commit()
+                self.assertEqual(["a.cc", "b.cc"], changed.among([*FILES, "work.h"]))
+
+    def test_a_push_is_compared_with_the_previous_head(self):
+        os.environ["LINT_BASE"] = changed.git("rev-parse", "HEAD").strip()
+        write("a.cc", "changed")
+        commit()
+        self.assertEqual(["a.cc"], changed.among([*FILES, "work.h"]))
 
     def test_a_shallow_clone_checks_all_files(self) -> None:
         changed.git("clone", "-q", "--depth=1", pathlib.Path.cwd().as_uri(), "clone")

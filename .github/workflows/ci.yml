@@ -29,6 +29,7 @@ jobs:
     env:
       LANG: C.UTF-8
       CCACHE_MAXSIZE: 2G
+      LINT_BASE: ${{ github.event_name == 'push' && github.event.before || '' }}
     steps:
       # Without git, the checkout is an archive with no history. The workspace belongs to the runner's user, and the steps run as root.
       - name: Install git
@@ -39,7 +40,7 @@ jobs:
 
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the history must contain the commit in .ci/base-commit, and the releases
+          fetch-depth: 0 # the history must contain the merge base, and the releases
           persist-credentials: false
 
       - name: Restore the caches of ccache and clang-tidy
