@@ -30,8 +30,9 @@ add_subdirectory(backup/restore)
 add_subdirectory(backup/agent)
 
 conclave_program(conclave
-  SOURCES allocator.cc main.cc main_signals.cc security.cc server_options.cc telemetry.cc root_reset.cc
+  SOURCES allocator.cc main.cc main_crash.cc main_signals.cc security.cc server_options.cc telemetry.cc root_reset.cc
   APART server.cc tls_vitals.cc
   DEPS
     conclave_api conclave_audit conclave_auth conclave_bootstrap conclave_config conclave_console conclave_forming conclave_gateway conclave_http2 conclave_join conclave_kvstore conclave_lanes conclave_limits conclave_logging conclave_metrics conclave_net
-    conclave_ofrep conclave_peer conclave_raft_core conclave_raft_transport conclave_raft_wal conclave_stages conclave_storage conclave_tls conclave_zookeeper_port)
+    conclave_ofrep conclave_peer conclave_raft_core conclave_raft_transport conclave_raft_wal conclave_stages conclave_storage conclave_tls conclave_zookeeper_port
+    absl::failure_signal_handler absl::stacktrace absl::symbolize)

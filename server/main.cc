@@ -35,6 +35,7 @@
 #include "server/logging/log_output.h"
 #include "server/logging/log_rotation.h"
 #include "server/logging/log_session.h"
+#include "server/main_crash.h"
 #include "server/main_signals.h"
 #include "server/membership/startup/data_marks.h"
 #include "server/membership/startup/join.h"
@@ -398,5 +399,6 @@ int Main(const std::vector<std::string>& arguments) {
 }  // namespace conclave::server
 
 int main(int argc, char** argv) {
+  conclave::server::ReportCrashes(argv[0]);
   return conclave::server::Main(std::vector<std::string>(argv + 1, argv + argc));
 }

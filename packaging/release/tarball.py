@@ -55,7 +55,7 @@ def build_tarball(build: pathlib.Path, checkout: Checkout, output: pathlib.Path)
     tarball = output / f"{name}.tar.gz"
     with tempfile.TemporaryDirectory(prefix="conclave-tarball-") as staging:
         for component in COMPONENTS:
-            run("cmake", "--install", build, "--prefix", PREFIX, "--component", component, "--strip", DESTDIR=staging)
+            run("cmake", "--install", build, "--prefix", PREFIX, "--component", component, DESTDIR=staging)
         root = pathlib.Path(staging + PREFIX).rename(f"{staging}/{name}")
         write_notices(root / NOTICES, bundle_libraries(root))
         readme = string.Template(README.read_text(encoding="utf-8")).substitute(

@@ -94,14 +94,14 @@ class RecordSink : public spdlog::sinks::sink {
   std::condition_variable answer_;
 };
 
+}  // namespace
+
 void LogCrash(std::string_view what) {
   LogSession* session = current_session.load();
   if (session == nullptr) return;
   Log(LogLevel::kFatal, what);
   session->Flush(kLastFlushLimit);
 }
-
-}  // namespace
 
 std::optional<LogLevel> ParseLogLevel(std::string_view name) {
   for (size_t i = 0; i < kLevelNames.size(); ++i) {

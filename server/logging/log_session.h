@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -60,6 +61,10 @@ class LogSession {
   const LogLevel level_;
   std::unique_ptr<Backend> backend_;
 };
+
+// Logs the cause of a crash, and waits up to two seconds until it is written. Does nothing without
+// a session.
+void LogCrash(std::string_view what);
 
 // LogSession::dropped_total of the process's log; 0 without one. Any thread, while the session is
 // there.
