@@ -75,7 +75,6 @@ class MemoryFileSystem : public FileSystem {
   bool ReleaseSync();        // false if none waits
   bool ReleaseBackground();  // likewise
   size_t held_syncs() const { return held_syncs_.size(); }
-  size_t held_background() const { return held_background_.size(); }
   uint64_t syncs() const { return syncs_; }  // File syncs done, of both kinds
 
   // The ends of a process. Open files, locks and held calls are gone; what a dead handle is asked

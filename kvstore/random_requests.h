@@ -49,7 +49,9 @@ class RandomRequests {
     if (random_.OneIn(8)) {
       put.set_ignore_value(true);
     } else {
-      put.set_value(std::string(random_.Below(40), static_cast<char>('a' + random_.Below(26))));
+      // In two statements, because compilers evaluate arguments in different orders.
+      const auto letter = static_cast<char>('a' + random_.Below(26));
+      put.set_value(std::string(random_.Below(40), letter));
     }
     if (random_.OneIn(8)) {
       put.set_ignore_lease(true);

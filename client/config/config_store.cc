@@ -107,7 +107,7 @@ Future<std::map<std::string, std::int64_t>> ConfigStore::Publish(
   for (const auto& [name, text] : texts) {
     if (text.has_value() || name.find('@') != std::string::npos) continue;
     return StartWithBackend<std::map<std::string, std::int64_t>>(
-        client_, [name = name](Backend&) { return NoDocument(name); });
+        client_, [missing = name](Backend&) { return NoDocument(missing); });
   }
   return StartWithBackend<std::map<std::string, std::int64_t>>(
       client_, PublishCall({.texts = std::move(texts), .change = std::move(change)}),

@@ -421,7 +421,7 @@ Co<absl::StatusOr<std::shared_ptr<Reader>>> Reader::Open(Core& core,
   if (reader->value() == nullptr) {
     Co<absl::Status> use = core::Aside<absl::Status>(
         core, state->run_aside, [state] { return state->Step(&State::UseFallback); });
-    co_await use;
+    static_cast<void>(co_await use);
   }
   state->new_value.Set();
   state->run_aside = core::AsideAsCallback(core);
@@ -473,7 +473,7 @@ Co<absl::Status> Reader::State::Leave(std::shared_ptr<State> state, core::RunAsi
 Co<void> Reader::State::LeaveSoon(std::shared_ptr<State> state) {
   Core& core = state->core;
   Co<absl::Status> leave = Leave(state, core::AsideAsCallback(core), core::kFarewell);
-  co_await leave;
+  static_cast<void>(co_await leave);
   state->reporter.reset();
   // What is left of it is the user's: values and functions.
   core.environment().RunCallback([state = std::move(state)] {});

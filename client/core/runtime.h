@@ -78,7 +78,9 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 // The coroutine's frame holds a lambda, which GCC takes for a mistake where sources are compiled
 // some at a time.
 #pragma GCC diagnostic push
+#ifndef __clang__
 #pragma GCC diagnostic ignored "-Wsubobject-linkage"
+#endif
 template <typename T, typename Work, typename Handle>
 Co<void> Runtime::Operate(Core& core, uint64_t id, std::weak_ptr<Runtime> runtime,
                           std::shared_ptr<internal::Pending<T>> pending, Work work, Handle handle) {

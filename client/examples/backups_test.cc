@@ -56,8 +56,8 @@ TEST(BackupsTest, AnotherHostTakesOver) {
                                                            {"b", fake.Connect()}};
   std::map<std::string, std::jthread> hosts;
   for (const auto& [host, client] : clients) {
-    hosts[host] = std::jthread([&client = client, &host = host](std::stop_token stop) {
-      EXPECT_TRUE(Backups(client, host).Run(std::move(stop)).ok());
+    hosts[host] = std::jthread([&own = client, &name = host](std::stop_token stop) {
+      EXPECT_TRUE(Backups(own, name).Run(std::move(stop)).ok());
     });
   }
   conclave::Watcher watcher = fake.Connect().Watch("backups/host");

@@ -62,7 +62,7 @@ Co<absl::Status> Place::Remove(Where where, int64_t token, Duration longest) {
 
 Co<void> Place::Withdraw(Where where, int64_t token) {
   Co<absl::Status> remove = Remove(where, token, Duration::max());
-  co_await remove;
+  static_cast<void>(co_await remove);
   where.Vacate();
 }
 

@@ -27,7 +27,7 @@ class Semaphore {
   Semaphore(Client client, std::string name, int places, HoldOptions options);
   Client client_;
   std::string name_;
-  int places_;
+  [[maybe_unused]] int places_;
   HoldOptions options_;
 };
 Semaphore::Semaphore(Client client, std::string name, int places, HoldOptions options)

@@ -160,7 +160,7 @@ TEST_F(TlsTest, AcceptsAWildcardAboveOneLabel) {
 }
 
 TEST_F(TlsTest, NamesFilesThatDoNotFit) {
-  const auto why = [this](const TlsOptions& tls) {
+  const auto why = [](const TlsOptions& tls) {
     TransportForTest client({.tls = tls});
     const absl::Status status = client.ConnectAndWait("https://127.0.0.1:1").status;
     EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);

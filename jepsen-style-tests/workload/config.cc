@@ -240,7 +240,7 @@ Co<void> ConfigWorkload::Change(Session& session, conclave::Client client) {
   // It has stopped for lack of evidence, and would block all later changes.
   Future<std::string> force = store.RunRollout(name_, Forced());
   const Later give_up_force(site(), kConductMax, [&force] { force.Cancel(); });
-  co_await force;
+  static_cast<void>(co_await force);
 }
 
 Co<void> ConfigWorkload::Operator(Session& session) {

@@ -138,7 +138,7 @@ Co<void> Lock::Live(Session& session, LibraryProcess& process) {
     co_await use;
     if (session.random().OneIn(2)) {
       Future<void> release = hold->Release();
-      co_await release;
+      static_cast<void>(co_await release);
     }
   }
 }
@@ -171,7 +171,7 @@ Co<void> Lock::Use(Session& session, LibraryProcess& process, Hold& hold, std::s
   }
   if (election_ && hold.Holds()) {
     Future<void> proclaim = hold.SetValue(session.UniqueValue());
-    co_await proclaim;
+    static_cast<void>(co_await proclaim);
   }
 }
 

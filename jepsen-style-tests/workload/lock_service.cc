@@ -234,7 +234,7 @@ Co<void> LockService::Neighbour(Session& session) {
                                              .returned_ns = world().NowNs()});
       co_await session.SleepUpTo(kHoldMax);
       Future<void> release = hold->Release();
-      co_await release;
+      static_cast<void>(co_await release);
     }
     co_await Think(session);
   }

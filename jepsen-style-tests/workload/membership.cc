@@ -388,8 +388,8 @@ void Membership::CheckAnswers(checker::ReportDraft& draft) const {
                        [id](const Member& member) { return member.id() == id; });
   };
   for (const auto& [url, asked] : additions_) {
-    const auto holds = [&url = url](const Member& member) {
-      return std::find(member.peerurls().begin(), member.peerurls().end(), url) !=
+    const auto holds = [&wanted = url](const Member& member) {
+      return std::find(member.peerurls().begin(), member.peerurls().end(), wanted) !=
              member.peerurls().end();
     };
     const bool there = std::any_of(members_.begin(), members_.end(), holds);

@@ -11,14 +11,12 @@
 #include "fmt/format.h"
 #include "raft/core/core.h"
 #include "raft/core/disk.h"
+#include "raft/core/small_logs.h"
 
 namespace conclave::raft {
 namespace {
 
 constexpr NodeId k1{1}, k2{2}, k3{3};
-
-// A log as the terms of its entries; entry i + 1 is at place i.
-using Terms = std::vector<uint64_t>;
 
 class Model {
  public:

@@ -29,10 +29,6 @@ void Problems::AddAlike(const std::string& origin, const absl::Status& status,
   }
 }
 
-void Problems::AddLine(const absl::Status& status) {
-  if (!status.ok()) problems_.push_back({{}, std::string(MessageOf(status)), ""});
-}
-
 absl::Status Problems::ToStatus() const {
   if (problems_.empty()) return absl::OkStatus();
   std::vector<std::string> lines;

@@ -17,8 +17,6 @@ class Problems {
   void Add(const std::string& origin, const absl::Status& status);
   // The same, where several settings with this problem share `of_all`: "--a, --b and --c: of_all".
   void AddAlike(const std::string& origin, const absl::Status& status, const std::string& of_all);
-  // A whole line of its own.
-  void AddLine(const absl::Status& status);
 
   // InvalidArgument with one line that names every setting; OK if there was no problem.
   absl::Status ToStatus() const;

@@ -177,8 +177,6 @@ void TestClient::Ping() {
   Flush();
 }
 
-void TestClient::WriteRaw(std::string_view bytes) { connection_->Write(bytes); }
-
 size_t TestClient::closed_count() const {
   return static_cast<size_t>(std::count_if(calls_.begin(), calls_.end(),
                                            [](const auto& entry) { return entry.second.closed; }));

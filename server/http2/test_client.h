@@ -62,8 +62,6 @@ class TestClient : public ConnectionHandler {
   // Grants more response bytes, for the call and for the connection.
   void Grant(int32_t id, size_t bytes);
   void Ping();
-  // Bytes past nghttp2, straight into the connection.
-  void WriteRaw(std::string_view bytes);
   void Disconnect() { connection_.reset(); }
 
   const ClientCall& call(int32_t id) { return calls_[id]; }

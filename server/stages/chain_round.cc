@@ -18,10 +18,10 @@ void ChainRound::Add(raft::NodeId member, uint64_t chain) {
 std::optional<uint64_t> ChainRound::Right() const {
   if (configuration_.voters.empty()) return std::nullopt;
   for (const auto& [candidate, chain] : chains_) {
-    const auto has_it = [this, chain = chain](raft::NodeId voter) -> std::optional<bool> {
+    const auto has_it = [this, wanted = chain](raft::NodeId voter) -> std::optional<bool> {
       const auto found = chains_.find(voter);
       if (found == chains_.end()) return std::nullopt;
-      return found->second == chain;
+      return found->second == wanted;
     };
     if (raft::TallyVotes(configuration_, has_it) == raft::VoteResult::kWon) return chain;
   }

@@ -6,12 +6,6 @@
 
 namespace conclave::server {
 
-BioPtr BioOf(std::string_view bytes) {
-  BioPtr bio(BIO_new_mem_buf(bytes.data(), static_cast<int>(bytes.size())));
-  CHECK(bio != nullptr);
-  return bio;
-}
-
 std::string ContentOf(BIO* memory) {
   char* data = nullptr;
   const long size = BIO_get_mem_data(memory, &data);

@@ -28,8 +28,6 @@ using CrlPtr = std::unique_ptr<X509_CRL, OpensslFree<X509_CRL_free>>;
 using SslContextPtr = std::unique_ptr<SSL_CTX, OpensslFree<SSL_CTX_free>>;
 using SslPtr = std::unique_ptr<SSL, OpensslFree<SSL_free>>;
 
-// Reads from `bytes`, which must outlive it.
-BioPtr BioOf(std::string_view bytes);
 // What was written to one in memory.
 std::string ContentOf(BIO* memory);
 

@@ -191,13 +191,13 @@ TEST(PrinterTest, Members) {
   EXPECT_EQ(Printed("simple", say),
             "bac7efc361f1457e, started, default, http://127.0.0.1:23792, http://127.0.0.1:23791, "
             "false\n");
-  EXPECT_EQ(Printed("table", say), R"(
+  EXPECT_EQ(Printed("table", say), &R"(
 ┌──────────────────┬─────────┬─────────┬────────────────────────┬────────────────────────┬────────────┐
 │        ID        │ STATUS  │  NAME   │       PEER ADDRS       │      CLIENT ADDRS      │ IS LEARNER │
 ├──────────────────┼─────────┼─────────┼────────────────────────┼────────────────────────┼────────────┤
 │ bac7efc361f1457e │ started │ default │ http://127.0.0.1:23792 │ http://127.0.0.1:23791 │      false │
 └──────────────────┴─────────┴─────────┴────────────────────────┴────────────────────────┴────────────┘
-)" + 1);
+)"[1]);
   EXPECT_EQ(Printed(PrinterOptions{.format = "json", .hex = true}, say),
             R"({"header":{"cluster_id":"6c438ba6ce8a0f60","member_id":"bac7efc361f1457e",)"
             R"("raft_term":2},"members":[{"ID":"bac7efc361f1457e","name":"default",)"

@@ -9,7 +9,7 @@
 namespace conclave::ctl {
 
 std::optional<MemberCounts> ParseMetrics(std::string_view page) {
-  static const std::map<std::string_view, double MemberCounts::*> kSeries{
+  static const std::map<std::string_view, double MemberCounts::*> kCountOfSeries{
       {"conclave_server_is_replica", &MemberCounts::is_replica},
       {"etcd_mvcc_range_total", &MemberCounts::reads},
       {"etcd_mvcc_put_total", &MemberCounts::writes},
@@ -32,8 +32,8 @@ std::optional<MemberCounts> ParseMetrics(std::string_view page) {
       const std::string_view rest = line.substr(start.size());
       counts.*label = rest.substr(0, rest.find('"'));
     }
-    const auto series = kSeries.find(line.substr(0, line.find(' ')));
-    if (series == kSeries.end()) continue;
+    const auto series = kCountOfSeries.find(line.substr(0, line.find(' ')));
+    if (series == kCountOfSeries.end()) continue;
     double value = 0;
     const char* const begin = line.data() + line.find(' ') + 1;
     if (std::from_chars(begin, line.data() + line.size(), value).ec != std::errc()) continue;

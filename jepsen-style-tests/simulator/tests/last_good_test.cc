@@ -248,7 +248,7 @@ TEST_F(LastGoodTest, ADocumentThatKillsItsReaderIsLeftAfterTwoDeaths) {
   ASSERT_TRUE(Start().ok());
   Run(Seconds(11));
   // It comes while the process runs, and kills it in `parse`.
-  const Options deadly{.parse = [this](const json& value) -> absl::StatusOr<json> {
+  const Options deadly{.parse = [](const json& value) -> absl::StatusOr<json> {
     if (value["n"] == 2) throw ProcessEnded{.what = "killed by its configuration"};
     return value;
   }};
