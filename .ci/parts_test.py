@@ -22,11 +22,11 @@ BUILDS = {
         "wal_test": "unit", "sim_fresh": "sim full", "sim_mutants": "sim full", "sim_forming_test_full_1": "full",
         "lifetime_1": "full", "lifetime_long": "full", "unforeseen": "full", "unlabelled": "",
     } | {test.name: test.labels for test in catalogue.TESTS.values() if test.tier},
-    "asan": {"engine_test": "unit asan", "wal_test": "unit", "client_stress": "ci"},
-    "tsan": {"net_test": "unit threads", "wal_test": "unit", "client_stress": "ci"},
+    "asan": {"engine_test": "unit asan", "wal_test": "unit", "client_stress": "e2e", "sanitized_server": "full"},
+    "tsan": {"net_test": "unit threads", "wal_test": "unit", "client_stress": "e2e", "sanitized_server": "full"},
     "fuzz": {"fuzz_http2": "fuzz"},
 }
-STEPS = [".ci/tidy", ".ci/a_test.py", ".ci/lint", ".ci/alone", "scripts/test-on-debian-13",
+STEPS = [".ci/tidy", ".ci/a_test.py", ".ci/lint", ".ci/alone", "scripts/test-on-debian-13", "scripts/test-on-conda",
          "build/asan/bin/conclave-sim", "build/release/bin/conclave-sim"]
 EVERYTHING = collections.Counter([*STEPS, *(f"{build}:{test}" for build, tests in BUILDS.items() for test in tests)])
 
@@ -41,7 +41,7 @@ class PartsTest(unittest.TestCase):
             self.write(path, f"#!/bin/sh\nexec {record} {path}\n")
         for path in ("scripts/install-deps", "stubs/cmake", "stubs/git"):
             self.write(path, "#!/bin/sh\n")
-        for path in ("scripts/test", ".ci/parts", ".ci/summary", "CMakePresets.json"):
+        for path in ("scripts/test", "scripts/use-conda", ".ci/parts", ".ci/summary", "CMakePresets.json"):
             shutil.copy(ROOT / path, self.root / path)
         for build, tests in BUILDS.items():
             self.declare(build, tests)
@@ -97,7 +97,7 @@ class PartsTest(unittest.TestCase):
 
     def test_a_label_after_full_is_no_part(self):
         status, _, ran = self.run_script("--full", "--label", "sim")
-        self.assertEqual((0, {".ci/tidy", "release:sim_fresh", "release:sim_mutants"}), (status, set(ran)))
+        self.assertEqual((0, {"release:sim_fresh", "release:sim_mutants"}), (status, set(ran)))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 # What a user of the library includes: <conclave/client.h> and its neighbours.
 add_library(conclave_client_headers INTERFACE)
 target_include_directories(conclave_client_headers INTERFACE "${CMAKE_CURRENT_SOURCE_DIR}/include")

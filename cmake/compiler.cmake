@@ -5,7 +5,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 set(CONCLAVE_SANITIZE "" CACHE STRING "Sanitizers to build with, as in -fsanitize= (empty: none)")
 
-option(CONCLAVE_OPTIMISE_TOOLS "Optimise the client, the tools and the test drivers too, not only the server and the simulator" ON)
+option(CONCLAVE_OPTIMISE_TOOLS "Optimise all programs, not only the server's request path (cmake/optimisation.cmake)" ON)
 option(CONCLAVE_MOLD "Link with mold where it is installed" OFF)
 
 set(CMAKE_CXX_STANDARD 20)
@@ -37,6 +37,12 @@ endif()
 # GCC compiles faster if it collects no garbage below 1 GiB. The generated code is the same.
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   add_compile_options(--param=ggc-min-heapsize=1048576)
+elseif(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
+  # Clang would give some templates other symbols than they have in libraries that GCC has compiled, such as Abseil. And it reports
+  # the deprecated function that std::stable_sort of libstdc++ 12 calls.
+  add_compile_options(-fclang-abi-compat=17 -Wno-deprecated-declarations)
+  # An upgrade of a package changes the dates of its headers, which must not invalidate a precompiled header.
+  add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
 endif()
 # Ninja would start two more compilers than there are cores, however little memory there is.
 cmake_host_system_information(RESULT machine QUERY NUMBER_OF_LOGICAL_CORES TOTAL_PHYSICAL_MEMORY)

@@ -26,4 +26,7 @@ install(DIRECTORY "${modules}/chaos" "${modules}/cluster" DESTINATION lib/concla
   PATTERN "clients" EXCLUDE)  # the sources of conclave-chaos-clients
 install(TARGETS conclave-chaos-clients conclave-gallery conclave-links RUNTIME DESTINATION lib/conclave COMPONENT testing)
 install(TARGETS conclave_faults LIBRARY DESTINATION lib/conclave COMPONENT testing)
-add_dependencies(installable conclave-chaos-clients conclave-gallery conclave-links conclave_faults)
+# Builds all that the two launchers start.
+add_custom_target(conclave-chaos)
+add_dependencies(conclave-chaos conclave conclavectl conclave-chaos-clients conclave-gallery conclave-links conclave_faults)
+add_dependencies(installable conclave-chaos)

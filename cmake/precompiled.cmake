@@ -36,10 +36,13 @@ function(conclave_precompiled_header_for target variable)
   set(name conclave_precompiled_${kind})
   set(headers
     <algorithm> <array> <atomic> <charconv> <chrono> <cstddef> <cstdint> <deque> <functional> <limits> <map> <memory>
-    <optional> <set> <string> <string_view> <utility> <variant> <vector>
-    <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/status.h> <absl/status/statusor.h>
-    <fmt/format.h> <nlohmann/json.hpp>)
+    <mutex> <optional> <set> <string> <string_view> <thread> <utility> <variant> <vector>
+    <absl/container/btree_set.h> <absl/container/flat_hash_map.h> <absl/container/flat_hash_set.h> <absl/functional/any_invocable.h>
+    <absl/status/status.h> <absl/status/statusor.h> <fmt/format.h> <nlohmann/json.hpp>)
   set(deps absl::any_invocable absl::flat_hash_map absl::statusor fmt::fmt nlohmann_json::nlohmann_json)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+    list(APPEND headers "${PROJECT_SOURCE_DIR}/cmake/common_templates.h")
+  endif()
   if(kind STREQUAL test)
     list(APPEND headers <gmock/gmock.h> <gtest/gtest.h>)
     list(APPEND deps GTest::gmock)
@@ -55,6 +58,10 @@ function(conclave_precompiled_header_for target variable)
     string(APPEND name _with_client_protos)
     list(APPEND headers <client/proto/rpc.pb.h>)
     list(APPEND deps conclave_client_protos)
+    if(kind STREQUAL library)  # conclavectl and the other tools
+      list(APPEND headers <CLI/CLI.hpp>)
+      list(APPEND deps CLI11::CLI11)
+    endif()
   endif()
 
   set(options "")

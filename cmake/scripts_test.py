@@ -1,4 +1,4 @@
-"""Tests the scripts that the build runs: the compiler launcher, and the one that records the commit."""
+"""Tests the scripts that the build runs: the compiler launcher, the check of the sources' marks, and the record of the commit."""
 
 import os
 import pathlib
@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 import unittest
 
 CMAKE = pathlib.Path(__file__).resolve().parent
@@ -45,6 +46,33 @@ class CompileTest(InFolder):
             done = self.compile("void F() { G(); }", *options)
             self.assertEqual(done.returncode, 1)
             self.assertIn("not declared", done.stderr)
+
+    def test_clang_shares_an_object_between_builds_until_a_precompiled_header_changes(self):
+        (self.folder / "CMakeLists.txt").write_text(
+            "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_executable(a a.cc)\ntarget_precompile_headers(a PRIVATE a.h)\n")
+        (self.folder / "a.cc").write_text("int main() { return kStatus; }")
+        for build, status in (("one", 3), ("two", 3), ("three", 4)):
+            (self.folder / "a.h").write_text(f"constexpr int kStatus = {status};")
+            self.execute("cmake", "-G", "Ninja", "-B", build, "-DCMAKE_CXX_COMPILER=clang++-19",
+                         f"-DCMAKE_CXX_COMPILER_LAUNCHER={CMAKE}/compile;{self.folder};ccache")
+            self.execute("ninja", "-C", build, "CMakeFiles/a.dir/cmake_pch.hxx.pch")
+            time.sleep(1.1)  # ccache stores nothing that depends on a file of the current second
+            self.execute("ninja", "-C", build)
+            self.assertEqual(self.execute(f"{build}/a", check=False).returncode, status)
+        self.assertIn("direct_cache_hit\t1", self.execute("ccache", "--print-stats").stdout.splitlines())
+
+
+class SourceMarksTest(InFolder):
+    def test_only_a_new_or_lost_mark_reruns_cmake(self):
+        (self.folder / "CMakeLists.txt").write_text(
+            f'cmake_minimum_required(VERSION 3.25)\nproject(p NONE)\ninclude("{CMAKE}/source_marks.cmake")\n'
+            "conclave_watch_source_marks(src)\nadd_custom_target(other)\n")
+        (self.folder / "src").mkdir()
+        self.execute("cmake", "-G", "Ninja", "-B", "build")
+        for text, reruns in (("int a;", False), ('#include "base/probe.h"', True), ('int b;\n#include "base/probe.h"', False),
+                             ("TEST(A, B)", True), ("TEST_F(ATiming, B)", True), ("TEST_F(ATiming, C)", False)):
+            (self.folder / "src/a.cc").write_text(text)
+            self.assertEqual("Configuring done" in self.execute("ninja", "-C", "build", "other").stdout, reruns, text)
 
 
 class VersionTest(InFolder):

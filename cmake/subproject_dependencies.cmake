@@ -8,17 +8,8 @@ foreach(wanted IN ITEMS Protobuf:protobuf::libprotobuf OpenSSL:OpenSSL::Crypto)
   endif()
 endforeach()
 
-# A release build of a current Abseil lacks Mutex::Dtor, which gRPC's headers call unless NDEBUG is defined.
-set(CONCLAVE_GRPC_DEFINITIONS "")
-get_target_property(abseil_is_installed absl::status IMPORTED)
-if(abseil_is_installed AND TARGET absl::synchronization AND NOT absl_VERSION MATCHES "^202[0-3]")
-  include(CheckCXXSourceCompiles)
-  set(CMAKE_REQUIRED_LIBRARIES absl::synchronization)
-  check_cxx_source_compiles("#include <absl/synchronization/mutex.h>\nint main() { absl::Mutex mutex; }" CONCLAVE_ABSEIL_HAS_DEBUG_CODE)
-  if(NOT CONCLAVE_ABSEIL_HAS_DEBUG_CODE)
-    set(CONCLAVE_GRPC_DEFINITIONS NDEBUG)
-  endif()
-endif()
+include(library_checks)
+conclave_check_abseil(CONCLAVE_GRPC_DEFINITIONS)
 
 # conclave_find_files(<target> HEADER file [LIBRARY name]): defines the target of a library that has no CMake package on some systems,
 # if its files are found. The search includes the folders that the parent gives to the compiler and the linker.

@@ -1,4 +1,5 @@
 include(joined_sources)
+include(source_marks)
 
 # conclave_library(<name> SOURCES a.cc ... DEPS lib ... [OWN lib ...]): a static library whose includes start at the repository root.
 # SOURCES may contain APART (cmake/joined_sources.cmake).
@@ -48,25 +49,15 @@ function(conclave_split_sources two_forms one_form)
   set(two "")
   set(one "")
   foreach(source IN LISTS ARGN)
-    file(STRINGS "${source}" marks REGEX "base/(seeded_bug|probe)\\.h|CONCLAVE_SIMULATION" LIMIT_COUNT 1)
+    file(STRINGS "${source}" marks REGEX "${CONCLAVE_SIMULATION_MARK}" LIMIT_COUNT 1)
     if(marks AND NOT CONCLAVE_ONE_FORM)
       list(APPEND two ${source})
     else()
       list(APPEND one ${source})
     endif()
   endforeach()
-  # A mark that comes or goes moves its source.
-  list(TRANSFORM ARGN PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE paths)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${paths})
   set(${two_forms} ${two} PARENT_SCOPE)
   set(${one_form} ${one} PARENT_SCOPE)
-endfunction()
-
-# conclave_tools_folder(): marks the current folder and its subfolders as code that the dev preset does not optimise.
-function(conclave_tools_folder)
-  if(PROJECT_IS_TOP_LEVEL AND NOT CONCLAVE_OPTIMISE_TOOLS)
-    add_compile_options(${CONCLAVE_UNOPTIMISED_OPTIONS})
-  endif()
 endfunction()
 
 # conclave_executable(<name> a.cc ...): an executable whose sources are joined.

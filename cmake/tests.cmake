@@ -1,6 +1,6 @@
 # Declares tests. A test's labels say what it is and in which tier of scripts/test it runs (docs/internals/testing.md):
 #   unit, sim, e2e, fuzz   its kind
-#   ci                     tiers 2 and 3 only
+#   main                   tier 1 too; a test without main, full or timing runs in tiers 2 and 3
 #   full                   tier 3 only
 #   timing                 tier 3 only: it checks real latency, and runs alone
 #   load                   it keeps the machine busy, and runs alone
@@ -8,7 +8,7 @@
 # .ci/parts divides the tests among the parts of tier 3.
 
 # Targets that build what the tests need: the unit tests, those of them that CI runs under ASan, without it and under TSan, those that
-# only tier 3 runs under TSan, all other tests, and those of them in tier 1.
+# only tier 3 runs under TSan, all other tests, and the tests of tier 1.
 if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(unit_tests)
   add_custom_target(asan_tests)
@@ -17,7 +17,7 @@ if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(thread_tests)
   add_custom_target(slow_thread_tests)
   add_custom_target(system_tests)
-  add_custom_target(tier1_system_tests)
+  add_custom_target(main_tests)
 endif()
 
 # The thread sanitizer keeps a list of the addresses that it has reported, suppressed ones too, and reads it through each time:
@@ -31,11 +31,11 @@ set(CONCLAVE_SANITIZER_ENVIRONMENT
 function(conclave_add_test name)
   cmake_parse_arguments(ARG "" "COST" "LABELS;ENVIRONMENT;NEEDS;COMMAND" ${ARGN})
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
-  if(NOT ";${ARG_LABELS};" MATCHES ";(unit|ci|full|timing);")
+  if("main" IN_LIST ARG_LABELS)
     list(GET ARG_COMMAND 0 program)
     foreach(needed IN LISTS program ARG_NEEDS)
       if(TARGET ${needed})
-        add_dependencies(tier1_system_tests ${needed})
+        add_dependencies(main_tests ${needed})
       endif()
     endforeach()
   endif()
@@ -130,9 +130,7 @@ function(conclave_has_suite ending variable)
   set(${variable} FALSE PARENT_SCOPE)
   list(REMOVE_ITEM ARGN APART)
   foreach(source IN LISTS ARGN)
-    file(REAL_PATH "${source}" source)
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${source}")
-    file(STRINGS "${source}" tests REGEX "^[A-Z_]*TEST[A-Z_]*\\([A-Za-z0-9]*${ending}," LIMIT_COUNT 1)
+    file(STRINGS "${source}" tests REGEX "${CONCLAVE_SUITE_MARK}${ending}," LIMIT_COUNT 1)
     if(tests)
       set(${variable} TRUE PARENT_SCOPE)
     endif()

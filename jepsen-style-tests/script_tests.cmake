@@ -1,7 +1,7 @@
 # Gives CTest the tests that are written in Python. e2e/catalogue.py declares them, and cmake/tests.cmake explains their labels.
 
-# The interpreter whose Debian packages `scripts/install-deps --tests` installs. A machine that only builds and runs Conclave needs none.
-find_program(CONCLAVE_PYTHON NAMES python3 PATHS /usr/bin NO_DEFAULT_PATH)
+# The interpreter whose packages scripts/install-deps installs: that of CMAKE_PREFIX_PATH or the system, before any other on PATH.
+find_program(CONCLAVE_PYTHON NAMES python3 HINTS /usr/bin)
 if(NOT CONCLAVE_PYTHON)
   return()
 endif()
@@ -21,4 +21,10 @@ block()
       conclave_add_test(${name} ${declaration} COMMAND ${CONCLAVE_PYTHON} "${e2e}" --bin "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}" ${name})
     endif()
   endforeach()
+  if(CONCLAVE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+    # The runtime must precede the preloaded fault library. And as a shared library beside ASan, UBSan ignores the option log_path.
+    target_link_options(conclave PRIVATE -static-libasan -static-libubsan -static-libtsan)
+    conclave_add_test(sanitized_server LABELS e2e full load ENVIRONMENT ${CONCLAVE_SANITIZER_ENVIRONMENT} PYTHONDONTWRITEBYTECODE=1
+      COMMAND ${CONCLAVE_PYTHON} "${e2e}" --bin "${PROJECT_SOURCE_DIR}/build/release/bin" --server $<TARGET_FILE:conclave> sanitized_server)
+  endif()
 endblock()

@@ -29,7 +29,7 @@ void ExecuteSibling(const char* program, const std::vector<std::string>& argumen
   fmt::print(
       stderr,
       "Error: cannot start {0}: {1}; it must be installed in the same directory as conclavectl\n"
-      "In a checkout, build it with: cmake --build --preset release --target {0}\n",
+      "In a checkout, build it with: scripts/build {0}\n",
       program, std::strerror(errno));
   std::fflush(stderr);
   _exit(kError);

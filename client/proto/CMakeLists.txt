@@ -6,17 +6,17 @@
 # the namespace conclave::wire.
 function(conclave_client_proto_library library)
   set(generated "${PROJECT_BINARY_DIR}/generated")
+  set(script "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/rename.sed")
+  file(MAKE_DIRECTORY "${generated}/client/proto")
   set(outputs "")
   set(inputs "")
   foreach(name IN LISTS ARGN)
     set(original "${PROJECT_SOURCE_DIR}/kvstore/proto/${name}.proto")
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${original}")
-    file(READ "${original}" text)
-    string(REGEX REPLACE "package [a-z]+;" "package conclave.wire;\n\noption optimize_for = LITE_RUNTIME;" text "${text}")
-    string(REGEX REPLACE "(mvccpb|authpb)\\." "" text "${text}")
-    string(REGEX REPLACE "etcdserverpb\\.([A-Za-z]+ [a-z_]+ =)" "\\1" text "${text}")
-    string(REPLACE "kvstore/proto/" "client/proto/" text "${text}")
-    file(CONFIGURE OUTPUT "${generated}/client/proto/${name}.proto" CONTENT "${text}" @ONLY)
+    add_custom_command(
+      OUTPUT "${generated}/client/proto/${name}.proto"
+      COMMAND sed -E -f "${script}" "${original}" > "${generated}/client/proto/${name}.proto"
+      DEPENDS "${script}" "${original}"
+      VERBATIM)
     list(APPEND inputs "${generated}/client/proto/${name}.proto")
     list(APPEND outputs "${generated}/client/proto/${name}.pb.cc" "${generated}/client/proto/${name}.pb.h")
   endforeach()
@@ -29,10 +29,12 @@ function(conclave_client_proto_library library)
   add_custom_target(${library}_headers DEPENDS ${outputs})
   add_dependencies(conclave_generated_headers ${library}_headers)
   add_library(${library} STATIC ${outputs})
+  add_dependencies(${library} ${library}_headers)
   target_include_directories(${library} SYSTEM PUBLIC "${generated}")
   target_link_libraries(${library} PUBLIC protobuf::libprotobuf)
   if(NOT library STREQUAL "conclave_client_protos")
     target_link_libraries(${library} PUBLIC conclave_client_protos)
+    add_dependencies(${library}_headers conclave_client_protos_headers)  # for the files that it imports
   endif()
   conclave_generated_code(${library})
 endfunction()

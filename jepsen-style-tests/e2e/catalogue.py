@@ -33,7 +33,7 @@ class Test:
     def tier(self) -> int:
         """Returns the first tier of scripts/test that runs the test, or 0 if none does."""
         labels = set(self.labels.split())
-        return 3 if labels & {"full", "timing"} else 2 if "ci" in labels else 1 if labels else 0
+        return 3 if labels & {"full", "timing"} else 1 if "main" in labels else 2 if labels else 0
 
 
 TESTS: dict[str, Test] = {}
@@ -62,7 +62,14 @@ NGINX = "/usr/sbin/nginx"
 LIFETIME = "conclavectl conclave-backup conclave-snapshot conclave-candidate"
 CHROMIUM = "chromium|google-chrome"
 
-# ---- tier 1: unit tests ----
+# ---- tier 1: one test of each main use. These need no Python package but PyYAML ----
+
+add("tutorial", "e2e main", "e2e.client.tutorial_test", CTL)
+add("lead_python", "e2e main", "e2e.client.lead.python_test", CTL)
+add("config_guides", "e2e main", "e2e.client.config.guides_test", CTL)
+add("chaos_lost_lease", "e2e main", "e2e.tools.chaos.service_test", CHAOS, arguments="-k ignores_its_lost_lease -k its_corrected_twin")
+
+# ---- tier 2: unit tests ----
 
 add("cluster_test", "unit", "cluster.cluster_test")
 add("preload_test", "unit", "e2e.tools.cluster.preload_test", "libconclave_faults.so")
@@ -79,9 +86,9 @@ for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "r
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
 add("e2e_runner_test", "unit", "e2e.runner_test")
-add("build_scripts_test", "unit", "cmake/scripts_test", tools="cmake ccache git")
+add("build_scripts_test", "unit", "cmake/scripts_test", tools="cmake ccache clang++-19 git ninja")
 
-# ---- tier 1: real processes ----
+# ---- tier 2: real processes ----
 
 add("differential", "e2e", "e2e.compat.differential.comparison", SERVER, f"{ETCD} openssl", cost=60)
 add("released", "e2e", "e2e.compat.released.old_data", SERVER, "etcdctl protoc")
@@ -93,12 +100,11 @@ add("dynamic_config", "e2e", "e2e.client.config.readers",
     f"{CTL} conclave-config-readers examples/limits examples/snippets examples/config_snippets examples/flag_snippets", cost=30)
 add("config_commands", "e2e", "e2e.client.config.commands_test", CTL, "etcd git")
 add("config_mistakes", "e2e", "e2e.client.config.mistakes_test", CTL)
-add("config_guides", "e2e", "e2e.client.config.guides_test", CTL)
 add("config_schemas", "e2e", "e2e.client.config.schemas_test", CTL, "git")
 add("config_secrets", "e2e", "e2e.client.config.secrets_test", CTL)
 add("config_rollouts", "e2e", "e2e.client.config.rollouts_test", CTL)
-add("config_cluster_rollouts", "e2e ci", "e2e.client.config.cluster_rollouts_test", CTL, "etcd")
-add("config_rate_limits", "e2e ci", "e2e.client.config.rate_limits_test", CTL, arguments="-k quick")
+add("config_cluster_rollouts", "e2e", "e2e.client.config.cluster_rollouts_test", CTL, "etcd")
+add("config_rate_limits", "e2e", "e2e.client.config.rate_limits_test", CTL, arguments="-k quick")
 add("config_render", "e2e", "e2e.client.config.render_test", f"{CTL} conclave-snapshot", f"{NGINX} curl")
 add("config_render_sources", "e2e", "e2e.client.config.render_sources_test", CTL, f"{NGINX} curl")
 add("feature_flags", "e2e", "e2e.client.config.flags_test", CTL, "curl")
@@ -107,97 +113,93 @@ add("config_http", "e2e", "e2e.client.config.http_test", CTL, "curl openssl")
 ZOOKEEPER = "e2e.compat.zookeeper"
 add("zookeeper_protocol", "e2e", f"{ZOOKEEPER}.protocol", SERVER, cost=12)
 add_scenario("crash", "", "crash --exchange {bin}/conclave --retry-within 60", "conclave-crash-load")
-
-# ---- tier 2 ----
-
-add("instructions_short", "e2e ci load", "benchmarks.instructions", BENCH, "valgrind", arguments="--short")
-add("ctl_guard", "e2e ci", "e2e.client.ctl.guard_test", "conclave-guard-player")
+add("instructions_short", "e2e load", "benchmarks.instructions", BENCH, "valgrind", arguments="--short")
+add("ctl_guard", "e2e", "e2e.client.ctl.guard_test", "conclave-guard-player")
 for topic, tools in {"run": "", "wait": "", "token": "", "terminal": "etcd protoc zsh fish", "mirror": "protoc", "usability": "etcd"}.items():
-    add(f"ctl_{topic}", "e2e ci", f"e2e.client.ctl.{topic}_test", CTL, tools)
-add("ctl_doctor", "e2e ci", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
-add("ctl_failover", "e2e ci", "e2e.client.ctl.failover_test", CTL, "flock")
-add("ctl_namespace", "e2e ci", "e2e.client.ctl.namespace_test", f"{CTL} conclave-backup")
-add("ctl_reconnect", "e2e ci", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
-add("ctl_undelete", "e2e ci", "e2e.client.ctl.undelete_test", CTL, "protoc")
-add("ctl_usage", "e2e ci", "e2e.client.ctl.usage_test", CTL)
-add("ctl_doctor_backup", "e2e ci", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
-add("flags_production", "e2e ci", "e2e.client.config.flags_production_test", CTL, "curl")
-add("certs_dir", "e2e ci", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
-add("reset_root", "e2e ci", "e2e.api.auth.reset_root_test", CTL)
-add("tls", "e2e ci load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
-add("restore", "e2e ci", "e2e.api.restore.snapshots", CTL, ETCD)
-add("tls_ports", "e2e ci", "e2e.api.tls.ports_test", CTL, "protoc openssl", arguments="-k optional -k covers")
+    add(f"ctl_{topic}", "e2e", f"e2e.client.ctl.{topic}_test", CTL, tools)
+add("ctl_doctor", "e2e", "e2e.client.ctl.doctor_test", f"{CTL} conclave-links libconclave_faults.so", "etcd openssl")
+add("ctl_failover", "e2e", "e2e.client.ctl.failover_test", CTL, "flock")
+add("ctl_namespace", "e2e", "e2e.client.ctl.namespace_test", f"{CTL} conclave-backup")
+add("ctl_reconnect", "e2e", "e2e.client.ctl.reconnect_test", f"{CTL} conclave-backup conclave-bench")
+add("ctl_undelete", "e2e", "e2e.client.ctl.undelete_test", CTL, "protoc")
+add("ctl_usage", "e2e", "e2e.client.ctl.usage_test", CTL)
+add("ctl_doctor_backup", "e2e", "e2e.client.ctl.doctor_backup_test", f"{CTL} conclave-backup libconclave_faults.so")
+add("flags_production", "e2e", "e2e.client.config.flags_production_test", CTL, "curl")
+add("certs_dir", "e2e", "e2e.api.tls.certs_dir_test", f"{CTL} libconclave_faults.so", "openssl")
+add("reset_root", "e2e", "e2e.api.auth.reset_root_test", CTL)
+add("tls", "e2e load", "e2e.api.tls.connections", f"{CTL} conclave-bench", "etcdctl protoc curl openssl")
+add("restore", "e2e", "e2e.api.restore.snapshots", CTL, ETCD)
+add("tls_ports", "e2e", "e2e.api.tls.ports_test", CTL, "protoc openssl", arguments="-k optional -k covers")
 add_variant("config_layers_full", "e2e full", "config_layers", arguments="--seeds 500")
 add_variant("tls_ports_full", "e2e full", "tls_ports", arguments="")
-add("restore_fencing", "e2e ci", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
+add("restore_fencing", "e2e", "e2e.api.restore.fencing_test", f"{CTL} conclave-backup", "protoc", arguments="-k Recover")
 add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
-add("forming_load", "e2e ci load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
+add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
 for topic in ("first_start", "resize"):
-    add(f"forming_{topic}", "e2e ci", f"e2e.forming.{topic}_test", CTL)
-add("tutorial", "e2e ci", "e2e.client.tutorial_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so")
-add("election_guide", "e2e ci", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
-add("lead_python", "e2e ci", "e2e.client.lead.python_test", CTL)
+    add(f"forming_{topic}", "e2e", f"e2e.forming.{topic}_test", CTL)
+add("election_guide", "e2e", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
-    add(f"lead_{topic}", "e2e ci", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")
+    add(f"lead_{topic}", "e2e", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")
 add_variant("lead_protocol_full", "e2e full load", "lead_protocol", arguments="")
 add_variant("lead_bindings_full", "e2e full load", "lead_bindings", tools="gcc g++ openssl", arguments="")
 add_variant("lead_guide_full", "e2e full", "lead_guide", tools="gcc g++ clang-16 git go javac", arguments="", skips=True)
-add("backup_files", "e2e ci", "e2e.api.backup.files", CTL, "protoc")
-add("backup_continuous", "e2e ci", "e2e.api.backup.continuous_test", f"{CTL} conclave-backup conclave-snapshot", ETCD)
-add("backup_revisions", "e2e ci", "e2e.api.backup.random_revisions", f"{CTL} conclave-backup", "protoc")
+add("backup_files", "e2e", "e2e.api.backup.files", CTL, "protoc")
+add("backup_continuous", "e2e", "e2e.api.backup.continuous_test", f"{CTL} conclave-backup conclave-snapshot", ETCD)
+add("backup_revisions", "e2e", "e2e.api.backup.random_revisions", f"{CTL} conclave-backup", "protoc")
 add_variant("backup_revisions_100", "e2e full", "backup_revisions", arguments="--restores 100")
-add("backup_s3_errors", "e2e ci", "e2e.api.backup.s3_mock_test", f"{CTL} conclave-backup", "protoc openssl")
+add("backup_s3_errors", "e2e", "e2e.api.backup.s3_mock_test", f"{CTL} conclave-backup", "protoc openssl")
 add("backup_s3", "e2e full", "e2e.api.backup.s3_server", f"{CTL} conclave-backup", "protoc curl", skips=True)
 add("backup_volume", "e2e full", "e2e.api.backup.volume", f"{CTL} conclave-backup", "protoc unshare mount", skips=True)
-add("auth", "e2e ci load", "e2e.api.auth.permissions", "conclave conclave-client-driver conclave-wal", "protoc curl openssl")
-add("metrics", "e2e ci", "e2e.api.metrics", SERVER, "protoc")
-add("gateway", "e2e ci", "e2e.api.gateway", SERVER)
-add("starting", "e2e ci", "e2e.api.starting", SERVER, "protoc")
-add("serving", "e2e ci load", "e2e.api.serving", SERVER, "etcdctl protoc")
-add("hostile", "e2e ci load", "e2e.api.hostile.survival", SERVER, "protoc curl")
-add("backup_save", "e2e ci load", "e2e.api.backup.save", SERVER, ETCD)
-add("ranges", "e2e ci load", "e2e.api.ranges", BENCH, "protoc", arguments="--seconds 1")
-add("differential_random", "e2e ci", "e2e.compat.differential.random_run", SERVER, "etcd protoc", arguments="--seed 1 --requests 5000")
-add("differential_random_users", "e2e ci", "e2e.compat.differential.random_users", SERVER, "etcd protoc",
+add("auth", "e2e load", "e2e.api.auth.permissions", "conclave conclave-client-driver conclave-wal", "protoc curl openssl")
+add("metrics", "e2e", "e2e.api.metrics", SERVER, "protoc")
+add("gateway", "e2e", "e2e.api.gateway", SERVER)
+add("crash_report", "e2e", "e2e.faults.crash_report_test", SERVER, io_threads=True)
+add("starting", "e2e", "e2e.api.starting", SERVER, "protoc")
+add("serving", "e2e load", "e2e.api.serving", SERVER, "etcdctl protoc")
+add("hostile", "e2e load", "e2e.api.hostile.survival", SERVER, "protoc curl")
+add("backup_save", "e2e load", "e2e.api.backup.save", SERVER, ETCD)
+add("ranges", "e2e load", "e2e.api.ranges", BENCH, "protoc", arguments="--seconds 1")
+add("differential_random", "e2e", "e2e.compat.differential.random_run", SERVER, "etcd protoc", arguments="--seed 1 --requests 5000")
+add("differential_random_users", "e2e", "e2e.compat.differential.random_users", SERVER, "etcd protoc",
     arguments="--seed 1 --requests 2500")
-add("zookeeper_listener", "e2e ci", f"{ZOOKEEPER}.listener_test", SERVER)
-add("zookeeper_copies", "e2e ci", f"{ZOOKEEPER}.copies_test", f"{CTL} conclave-backup conclave-snapshot", "protoc")
-add("zookeeper_moving", "e2e ci", f"{ZOOKEEPER}.moving_test", f"{CTL} conclave-backup conclave-snapshot")
-add("zookeeper_access", "e2e ci", f"{ZOOKEEPER}.access_test", CTL, "openssl")
-add("zookeeper_store", "e2e ci", f"{ZOOKEEPER}.store_test", CTL, "protoc", arguments="-k SharingTest")
-add("zookeeper_tools", "e2e ci", f"{ZOOKEEPER}.tools_test", CTL)
-add("zookeeper_faults", "e2e ci", f"{ZOOKEEPER}.faults_test", "conclave conclave-links libconclave_faults.so",
+add("zookeeper_listener", "e2e", f"{ZOOKEEPER}.listener_test", SERVER)
+add("zookeeper_copies", "e2e", f"{ZOOKEEPER}.copies_test", f"{CTL} conclave-backup conclave-snapshot", "protoc")
+add("zookeeper_moving", "e2e", f"{ZOOKEEPER}.moving_test", f"{CTL} conclave-backup conclave-snapshot")
+add("zookeeper_access", "e2e", f"{ZOOKEEPER}.access_test", CTL, "openssl")
+add("zookeeper_store", "e2e", f"{ZOOKEEPER}.store_test", CTL, "protoc", arguments="-k SharingTest")
+add("zookeeper_tools", "e2e", f"{ZOOKEEPER}.tools_test", CTL)
+add("zookeeper_faults", "e2e", f"{ZOOKEEPER}.faults_test", "conclave conclave-links libconclave_faults.so",
     arguments="-k isolated_follower")
-add("zookeeper_leader_kills", "e2e ci load", f"{ZOOKEEPER}.leader_kills", SERVER, arguments="--kills 2")
-add("cluster_faults", "e2e ci", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
-add("cluster_production", "e2e ci", "e2e.tools.cluster.production_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so",
+add("zookeeper_leader_kills", "e2e load", f"{ZOOKEEPER}.leader_kills", SERVER, arguments="--kills 2")
+add("cluster_faults", "e2e", "e2e.tools.cluster.faults_test", "conclave conclave-cluster conclave-links libconclave_faults.so")
+add("cluster_production", "e2e", "e2e.tools.cluster.production_test", f"{CTL} conclave-cluster conclave-links libconclave_faults.so",
     "etcd etcdctl curl")
-add("chaos_link_faults", "e2e ci", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
-add("chaos_security", "e2e ci load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
-add("replicas", "e2e ci load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
-add("bench_smoke", "e2e ci load", "benchmarks.smoke", BENCH, old_kernel=True)
-add("chaos", "e2e ci load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
-add("chaos_service", "e2e ci", "e2e.tools.chaos.service_test", CHAOS)
-add("chaos_server_flags", "e2e ci", "e2e.tools.chaos.server_flags_test", CHAOS)
-add("chaos_power_loss", "e2e ci load", "e2e.tools.chaos.power_loss_test", CHAOS, "etcd")
-add("chaos_saved_run", "e2e ci", "e2e.tools.chaos.saved_run_test", f"{CHAOS} conclavectl")
-add("chaos_clients", "e2e ci load", "e2e.tools.chaos.clients_test", "conclave conclave-chaos-clients", "protoc")
-add("chaos_verdicts", "e2e ci load", "e2e.tools.chaos.verdicts_test", "conclave conclave-chaos-clients", "protoc")
-add("chaos_zookeeper", "e2e ci load", "e2e.tools.chaos.zookeeper_test", CHAOS)
-add("crash_read_back", "e2e ci", "e2e.faults.crash.read_back_test", "conclave conclave-crash-load conclave-chaos-clients", "protoc")
-add_scenario("damage", "ci", "damage --alone", "conclave-crash-load")
-add_scenario("crash_compaction", "ci", "compaction --kills 15", "conclave-crash-load conclave-wal")
-add_scenario("membership", "ci slow", "membership --no-timing", "", "etcdctl")
-add_scenario("catchup", "ci", "catchup --no-timing", "conclave-crash-load conclave-bench")
-add_scenario("lifetime_short", "ci", "lifetime --seed 1 --steps replace,rotate,restore", LIFETIME, "cc")
-add("raft_counter", "e2e ci", "e2e.faults.raft_counter", "examples/counter")
-add("packaging_service", "e2e ci", "packaging/run", tools="deb-systemd-helper", arguments="service")
-add("packaging_parsers", "e2e ci packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
-add("released_managed", "e2e ci", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
-add("released_programs", "e2e ci packaging", "packaging/released",
+add("chaos_link_faults", "e2e", "e2e.tools.chaos.link_faults_test", "conclave conclave-links", "protoc openssl")
+add("chaos_security", "e2e load", "e2e.tools.chaos.security_test", f"{CHAOS} conclavectl", "openssl")
+add("replicas", "e2e load", "e2e.faults.replicas", f"{CTL} conclave-links libconclave_faults.so", "protoc", cost=30)
+add("bench_smoke", "e2e load", "benchmarks.smoke", BENCH, old_kernel=True)
+add("chaos", "e2e load", "e2e.tools.chaos.whole_test", f"{CHAOS} examples/worker")
+add("chaos_service", "e2e", "e2e.tools.chaos.service_test", CHAOS)
+add("chaos_server_flags", "e2e", "e2e.tools.chaos.server_flags_test", CHAOS)
+add("chaos_power_loss", "e2e load", "e2e.tools.chaos.power_loss_test", CHAOS, "etcd")
+add("chaos_saved_run", "e2e", "e2e.tools.chaos.saved_run_test", f"{CHAOS} conclavectl")
+add("chaos_clients", "e2e load", "e2e.tools.chaos.clients_test", "conclave conclave-chaos-clients", "protoc")
+add("chaos_verdicts", "e2e load", "e2e.tools.chaos.verdicts_test", "conclave conclave-chaos-clients", "protoc")
+add("chaos_zookeeper", "e2e load", "e2e.tools.chaos.zookeeper_test", CHAOS)
+add("crash_read_back", "e2e", "e2e.faults.crash.read_back_test", "conclave conclave-crash-load conclave-chaos-clients", "protoc")
+add_scenario("damage", "", "damage --alone", "conclave-crash-load")
+add_scenario("crash_compaction", "", "compaction --kills 15", "conclave-crash-load conclave-wal")
+add_scenario("membership", "slow", "membership --no-timing", "", "etcdctl")
+add_scenario("catchup", "", "catchup --no-timing", "conclave-crash-load conclave-bench")
+add_scenario("lifetime_short", "", "lifetime --seed 1 --steps replace,rotate,restore", LIFETIME, "cc")
+add("raft_counter", "e2e", "e2e.faults.raft_counter", "examples/counter")
+add("packaging_service", "e2e", "packaging/run", tools="deb-systemd-helper", arguments="service")
+add("packaging_parsers", "e2e packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
+add("released_managed", "e2e", "e2e.compat.released.managed", f"{CTL} conclave-backup conclave-snapshot")
+add("released_programs", "e2e packaging", "packaging/released",
     f"{CTL} released-52b0e14 released-437198c released-437198c-kit released-0a9ce963 released-0a9ce963-kit released-49524694 released-49524694-raft",
     "cmake ninja", arguments="in-tree")
-add("released_bindings", "e2e ci", "packaging/released", CTL, "cc", arguments="bindings")
+add("released_bindings", "e2e", "packaging/released", CTL, "cc", arguments="bindings")
 
 # ---- tier 3 ----
 
@@ -215,7 +217,7 @@ for seed in range(1, 7):
     add_scenario(f"lifetime_{seed}", "full slow", f"lifetime --seed {seed}{upgrade}", LIFETIME, "cc git cmake ninja")
 add_scenario("lifetime_long", "full slow", "lifetime --seed 7 --time 40m", LIFETIME, "cc")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
-add("returned_keys", "e2e ci", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
+add("returned_keys", "e2e", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
 add("reset_root_users", "e2e full", "e2e.api.auth.reset_root_users", CTL)
 add("console", "e2e full load", "e2e.api.console.in_browser", f"{CTL} conclave-snapshot examples/limits", "node npm", skips=True)
@@ -302,6 +304,7 @@ add_scenario("catchup_timing", "timing", "catchup", "conclave-crash-load conclav
 
 # ---- by name only: these need files that the repository does not have, or write to it ----
 
+add("sanitized_server", "", "e2e.faults.lifetime.sanitized", f"{CHAOS} {LIFETIME}", "protoc cc")  # script_tests.cmake adds it to two builds
 add("released_record", "", "e2e.compat.released.record", SERVER, "protoc")
 add("schema_corpus", "", "e2e.client.schema.corpus", "conclave-schema-judge")
 
@@ -313,7 +316,7 @@ WITH_IO_THREADS = """
     services services_following config_formats config_layers dynamic_config config_rollouts config_render console_server config_http crash
 
     ctl_run ctl_wait ctl_token ctl_mirror ctl_usability ctl_usage ctl_doctor ctl_doctor_backup certs_dir reset_root tls tls_ports restore
-    forming_load forming_first_start forming_resize tutorial election_guide backup_files backup_continuous backup_save auth metrics
+    forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
     ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources

@@ -38,7 +38,7 @@ class RunnerTest(unittest.TestCase):
             self.expect(1, f"tls: conclave is not in {empty}", "--bin", empty, "tls")
 
     def test_a_missing_tool_fails_or_skips(self):
-        self.expect(1, "protoc is not installed; run scripts/install-deps --tests", "duplicate_keys_test", PATH="/nonexistent")
+        self.expect(1, "protoc is not installed; run scripts/install-deps --ci", "duplicate_keys_test", PATH="/nonexistent")
         self.expect(SKIPPED, "SKIPPED: chaos_report_browser: chromium or", "chaos_report_browser", PATH="/nonexistent")
 
     def test_the_worst_result_is_the_exit_status(self):

@@ -1,6 +1,3 @@
-# The target of Debian's LevelDB asks for Snappy's development files, which only a static LevelDB would need.
-set_target_properties(leveldb::leveldb PROPERTIES INTERFACE_LINK_LIBRARIES Threads::Threads)
-
 conclave_library(conclave_kv_engine
   SOURCES
     cached_only.cc corrupt_entry.cc leveldb_compaction.cc leveldb_engine.cc leveldb_home.cc leveldb_manifest.cc leveldb_reader.cc

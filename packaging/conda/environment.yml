@@ -1,8 +1,14 @@
-# The compiler and the libraries of the test packaging_conda. Raise the versions when conda-forge has newer ones.
+# The tools and libraries for a machine without Debian's packages (scripts/install-deps --conda), and for the test packaging_conda.
+# Raise the versions when conda-forge has newer ones.
 channels:
   - conda-forge
 dependencies:
   - gxx=16.2
+  - ccache
+  - cmake
+  - mold
+  - ninja
+  - pkg-config
   # for conclave::core
   - libgrpc=1.83
   - libprotobuf=7.35
@@ -16,6 +22,20 @@ dependencies:
   - tomlplusplus
   - yaml
   - yaml-cpp
+  # for the server and the tools
+  - cli11
+  - jemalloc
+  - krb5
+  - leveldb
+  - libcurl
+  - libnghttp2
+  - libxcrypt
+  - pugixml
+  - snappy
+  - spdlog>=1.15
+  - xxhash
   # for the tests
   - gmock
   - gtest
+  - python
+  - pyyaml

@@ -29,8 +29,8 @@ conclave_test(raft_core_test
     thesis_4_membership_test.cc thesis_5_compaction_test.cc thesis_6_clients_test.cc thesis_9_10_test.cc votes_property_test.cc
   APART strange_messages_property_test.cc
   DEPS conclave_raft_core_testing
-  ONE_THREAD)
-conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD)
+  ONE_THREAD LABELS unit main)
+conclave_test(raft_core_random_test SOURCES core_random_test.cc DEPS conclave_raft_core_testing ONE_THREAD LABELS unit main)
 conclave_test(raft_core_storm_bugs_test SOURCES storm_bugs_test.cc DEPS conclave_raft_core_testing_sim LABELS sim)
 conclave_test(raft_core_golden_test SOURCES golden_trace_test.cc DEPS conclave_raft_core_testing ONE_THREAD)
 if(TARGET raft_core_golden_test)

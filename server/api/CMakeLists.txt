@@ -1,23 +1,28 @@
+# The services for keys, watches and leases, and the code that all services share. Every build optimises it.
+conclave_library(conclave_api_requests
+  SOURCES
+    common/admission.cc common/audited_call.cc common/authentication.cc common/inner_call.cc common/leader_guard.cc common/paced_answer.cc
+    common/paced_range.cc common/range_reply.cc common/reply_admission.cc common/service.cc kv/kv_service.cc kv/txn_reply.cc
+    kv/watch_service.cc leases/lease_keeper.cc leases/lease_service.cc
+  DEPS conclave_audit conclave_auth conclave_limits conclave_peer_protos conclave_reply_budget conclave_rpc conclave_stages)
+
 conclave_library(conclave_api
   SOURCES
-    common/audited_call.cc auth/auth_service.cc common/authentication.cc configuration/configuration_messages.cc maintenance/downgrade.cc
-    locks/election_service.cc maintenance/features_service.cc maintenance/health_service.cc maintenance/http_query.cc
-    maintenance/http_routes.cc common/inner_call.cc locks/key_changes.cc common/leader_guard.cc leases/lease_keeper.cc
-    leases/lease_service.cc locks/lock_service.cc member.cc maintenance/member_statuses.cc maintenance/probes.cc locks/queues.cc
-    common/reply_admission.cc maintenance/snapshot_stream.cc maintenance/diagnosis_service.cc configuration/configuration_backend.cc
+    auth/auth_service.cc configuration/configuration_messages.cc maintenance/downgrade.cc locks/election_service.cc
+    maintenance/features_service.cc maintenance/health_service.cc maintenance/http_query.cc maintenance/http_routes.cc
+    locks/key_changes.cc locks/lock_service.cc member.cc maintenance/member_statuses.cc maintenance/probes.cc locks/queues.cc
+    maintenance/snapshot_stream.cc maintenance/diagnosis_service.cc configuration/configuration_backend.cc
     configuration/flag_cache.cc configuration/flag_service.cc configuration/stale_read.cc maintenance/roster_service.cc
     maintenance/backup_service.cc
   APART
-    common/admission.cc kv/kv_service.cc common/paced_answer.cc common/paced_range.cc locks/place_in_queue.cc common/range_reply.cc
-    common/service.cc maintenance/snapshot_service.cc kv/txn_reply.cc kv/watch_service.cc maintenance/cluster_service.cc
-    maintenance/maintenance_service.cc locks/observation.cc kv/usage_service.cc configuration/configuration_masking.cc kv/znode_service.cc
+    locks/place_in_queue.cc maintenance/snapshot_service.cc maintenance/cluster_service.cc maintenance/maintenance_service.cc
+    locks/observation.cc kv/usage_service.cc configuration/configuration_masking.cc kv/znode_service.cc
   APART  # these use the client's Txn, which other sources have as a function
     configuration/configuration_service.cc configuration/rollout_backend.cc configuration/rollout_handover.cc configuration/rollout_run.cc
     configuration/rollout_supervisor.cc configuration/rollout_watch.cc configuration/staged_rollouts.cc
   DEPS
-    conclave_audit conclave_auth conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes
-    conclave_diagnosis conclave_kv_backup conclave_limits conclave_membership conclave_peer_protos conclave_stages conclave_rpc
-    conclave_zookeeper nlohmann_json::nlohmann_json
+    conclave_api_requests conclave_bootstrap conclave_config_check conclave_config_store conclave_config_txn_bytes
+    conclave_diagnosis conclave_kv_backup conclave_membership conclave_zookeeper nlohmann_json::nlohmann_json
   OWN OpenSSL::Crypto absl::time)
 
 conclave_library(conclave_api_testing SIMULATION

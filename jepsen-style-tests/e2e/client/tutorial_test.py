@@ -8,12 +8,14 @@ import tempfile
 import urllib.parse
 
 from cluster import HANG_LIMIT_S, wait_until
+from cluster.ports import reserve_ports
 from e2e import REPOSITORY
 from e2e.support.ctl import tool_environment
+from e2e.support.settings import BIN
 from e2e.support.shell import Shell, code_blocks
 
 PAGE = REPOSITORY / "docs/guides/tutorial.md"
-FIRST_STEP = "## Start a cluster"  # the commands before it build the programs
+PORTS = ("2379", "22379", "32379", "2380", "22380", "32380")  # of scripts/quickstart
 # Queries that are repeated until they show the result, because a member or a background job may be late.
 REPEATED = ("conclavectl status", "conclavectl get --prefix scheduler/ --keys-only")
 OMITTED = "..."
@@ -30,10 +32,10 @@ VARYING = re.compile("|".join([
 ]))
 
 
-def steps():
+def steps(page):
     """Returns each block of commands with the output that the page shows for it."""
     found = []
-    for language, content in code_blocks(PAGE.read_text().split(FIRST_STEP)[1]):
+    for language, content in code_blocks(page):
         if language == "sh":
             found.append([content, ""])
         else:
@@ -70,14 +72,26 @@ def assert_serves_console(url):
     connection.close()
 
 
+def make_checkout(folder, quickstart):
+    """Writes a checkout whose programs are already built."""
+    (folder / "scripts").mkdir(parents=True)
+    for name, text in (("quickstart", quickstart), ("build", "#!/bin/sh\n")):
+        (folder / "scripts" / name).write_text(text)
+        (folder / "scripts" / name).chmod(0o755)
+    (folder / "build/release").mkdir(parents=True)
+    (folder / "build/release/bin").symlink_to(BIN)
+
+
 def main():
+    free = dict(zip(PORTS, reserve_ports(len(PORTS)), strict=True))
+    page, quickstart = (re.sub(rf"\b({'|'.join(PORTS)})\b", lambda port: str(free[port[0]].number), path.read_text())
+                        for path in (PAGE, REPOSITORY / "scripts/quickstart"))
     with tempfile.TemporaryDirectory() as folder:
-        # Until the page has started its own cluster, conclave-cluster must not find another one on this machine.
-        with Shell(pathlib.Path(folder), tool_environment() | {"CONCLAVE_CLUSTER": f"{folder}/none"}) as shell:
-            shell.run("""trap '[ -z "$CONCLAVE_CLUSTER" ] || conclave-cluster stop' EXIT""")
-            for commands, shown in steps():
+        checkout = pathlib.Path(folder, "a checkout")
+        make_checkout(checkout, quickstart)
+        with Shell(checkout, tool_environment() | {"XDG_STATE_HOME": folder}) as shell:
+            shell.run("trap 'scripts/quickstart --stop' EXIT")
+            for commands, shown in steps(page):
                 run_step(shell, commands, shown)
-                if "conclave-cluster start" in commands:
-                    cluster = pathlib.Path(shell.run('echo "$CONCLAVE_CLUSTER"').strip())
-                    assert cluster.is_dir(), cluster
-            assert not cluster.exists() and not any(pathlib.Path(folder).iterdir()), "the tutorial does not clean up"
+            assert "no members are running" in shell.run("scripts/quickstart --stop")
+            assert {path.name for path in checkout.iterdir()} == {"build", "scripts"}, "the tutorial does not clean up"

@@ -1,5 +1,5 @@
 // Runs each way of forming and replacing once to count its steps and disk operations, and then once
-// for every fault at every one of them. Tier 1 runs a sample of these cases, and tier 3 runs all.
+// for every fault at every one of them. Tier 2 runs a sample of these cases, and tier 3 runs all.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -12,12 +12,12 @@ conclave_program(conclave-sim
 
 # The simulator as a test, on two processes.
 set(simulate conclave-sim --jobs 2)
-conclave_add_test(sim_fixed LABELS sim load COMMAND ${simulate} --seeds 100)
+conclave_add_test(sim_fixed LABELS sim main load COMMAND ${simulate} --seeds 100)
 conclave_add_test(sim_regressions LABELS sim load COMMAND ${simulate} --seed-file "${CMAKE_CURRENT_SOURCE_DIR}/regression_seeds.txt")
 conclave_add_test(sim_same_trace LABELS sim load full COMMAND ${simulate} --seeds 50 --twice)
 # A simulator that finds nothing would pass all the others. These bugs are of the log, of value files, of the core, of reads and of
 # watches; the last five need what few runs have: a conflict under a snapshot, damage, two changes of membership at once, replicas.
-conclave_add_test(sim_canary LABELS sim load ci COMMAND ${simulate} --mutants --seeds 200 --kills 1
+conclave_add_test(sim_canary LABELS sim load COMMAND ${simulate} --mutants --seeds 200 --kills 1
   --mutant log-released-before-flush --mutant value-file-removed-early --mutant vote-cleared-on-step-down --mutant read-before-applied
   --mutant event-lost-on-sync --mutant compares-answered-locally --mutant repair-not-verified --mutant scrub-skips-values
   --mutant large-delete-keeps-cache --mutant returned-key-ignored

@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 add_subdirectory(load)
 
 conclave_library(conclave_bench

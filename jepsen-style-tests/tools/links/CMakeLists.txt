@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 conclave_library(conclave_links
   SOURCES commands.cc flow.cc handshake.cc link.cc passage.cc relay.cc socket_owner.cc
   DEPS conclave_net absl::any_invocable absl::statusor absl::strings fmt::fmt

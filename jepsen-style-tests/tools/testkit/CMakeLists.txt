@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 # The test kit for C++ (client/include/conclave/testing): a store within a test, and clusters of real processes.
 conclave_library(conclave_testing_kit
   SOURCES cluster.cc cluster_process.cc fake.cc fake_environment.cc fake_store.cc jumping_lane.cc local_call.cc local_network.cc lone_member.cc

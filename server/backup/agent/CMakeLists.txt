@@ -1,5 +1,4 @@
 # conclave-backup is a client that also links the store's code (docs/decisions/0030-continuous-backup.md).
-conclave_tools_folder()
 conclave_protos(conclave_archive_protos FILES server/backup/agent/archive.proto DEPS conclave_protos)
 
 conclave_library(conclave_backup_archive

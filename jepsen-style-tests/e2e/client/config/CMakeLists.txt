@@ -1,3 +1,1 @@
-conclave_tools_folder()
-
 conclave_program(conclave-config-readers SOURCES readers_main.cc DEPS conclave_client_library)

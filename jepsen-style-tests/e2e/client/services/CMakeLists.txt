@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 conclave_program(conclave-client-driver SOURCES driver_main.cc DEPS conclave_client_library)
 
 # A benchmark that is built only on request. It uses the system's allocator, as most programs of users do.

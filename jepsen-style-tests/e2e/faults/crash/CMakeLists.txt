@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 conclave_library(conclave_crash_load SOURCES journal.cc write_check.cc DEPS conclave_load fmt::fmt)
 conclave_program(conclave-crash-load
   SOURCES crash_load_main.cc

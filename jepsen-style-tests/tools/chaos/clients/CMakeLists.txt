@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 # The workloads of the simulator on real servers, and their judges.
 conclave_library(conclave_chaos_clients
   SOURCES

@@ -1,5 +1,3 @@
-conclave_tools_folder()
-
 # The C++ services of the gallery, as one program. Its sources are installed, so their includes must work outside this tree.
 add_executable(conclave-gallery gallery_main.cc no_transaction.cc read_modify_write.cc registers_once.cc unfenced_write.cc)
 target_include_directories(conclave-gallery PRIVATE .)

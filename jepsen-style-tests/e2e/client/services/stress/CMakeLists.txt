@@ -18,4 +18,4 @@ string(REPLACE "${common}" "${CMAKE_CURRENT_BINARY_DIR}/tsan.supp" environment "
 if(NOT CONCLAVE_SANITIZE)
   set(environment "CONCLAVE_CLUSTER_PROGRAM=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/conclave-cluster")
 endif()
-conclave_add_test(client_stress LABELS e2e ci load ENVIRONMENT ${environment} COMMAND conclave-client-stress)
+conclave_add_test(client_stress LABELS e2e load ENVIRONMENT ${environment} COMMAND conclave-client-stress)

@@ -1,0 +1,58 @@
+# Runs tier 3 of the tests every week, with one job for each part. docs/internals/testing.md describes the parts.
+name: Tier 3
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  parts:
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: scripts/test --parts | cut -d ' ' -f 1 | jq -Rrn '"names=" + ([inputs] | tojson)' >>"$GITHUB_OUTPUT"
+
+  test:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: debian:12
+      # Some parts mount file systems and create network namespaces. ci.yml explains the other options.
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0 --shm-size 2g
+    env:
+      LANG: C.UTF-8
+    steps:
+      - name: Install git
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends ca-certificates git
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the history must contain the releases
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: scripts/test --full ${{ matrix.part }}
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v6
+        with:
+          name: test-reports-${{ matrix.part }}-${{ github.run_attempt }}
+          path: build/test-reports
+          retention-days: 14
