@@ -1,27 +1,36 @@
 #include "server/main_crash.h"
 
+#include <dlfcn.h>
 #include <execinfo.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <csignal>
+#include <cstdlib>
 #include <string_view>
 
 #include "absl/debugging/failure_signal_handler.h"
 #include "absl/debugging/stacktrace.h"
 #include "absl/debugging/symbolize.h"
+#include "fmt/format.h"
 #include "server/logging/log_session.h"
 
 namespace conclave::server {
 namespace {
 
+// Lets addr2line decode a trace without names, as after the program's file was replaced.
+const void* load_address = nullptr;
+
 // Abseil's own unwinder needs frame pointers, which libc and LevelDB do not have.
-int Unwind(void** frames, int* sizes, int depth_max, int skip, const void* /*context*/,
-           int* dropped) {
+int Unwind(void** frames, int* sizes, int depth_max, int skip, const void* context, int* dropped) {
   std::array<void*, 64> all{};
   const int first = skip + 1;  // also skips this function
   const int depth = std::clamp(backtrace(all.data(), all.size()) - first, 0, depth_max);
-  if (depth > 0) std::copy_n(&all[first], depth, frames);
+  // After a call through an invalid pointer, backtrace finds only the signal handler.
+  if (depth < 4)
+    return absl::DefaultStackUnwinder(frames, sizes, depth_max, first, context, dropped);
+  std::copy_n(&all[first], depth, frames);
   if (sizes != nullptr) std::fill_n(sizes, depth, 0);
   if (dropped != nullptr) *dropped = 0;
   return depth;
@@ -33,14 +42,26 @@ int Unwind(void** frames, int* sizes, int depth_max, int skip, const void* /*con
 void LogReport(const char* line) {
   static std::array<char, 16384> report;
   static size_t size = 0;
-  if (line == nullptr) return LogCrash({report.data(), size});
-  size += std::string_view(line).copy(report.data() + size, report.size() - size);
+  if (line != nullptr) {
+    size += std::string_view(line).copy(report.data() + size, report.size() - size);
+    return;
+  }
+  const auto written = fmt::format_to_n(report.data() + size, report.size() - size,
+                                        "program loaded at {}", load_address);
+  LogCrash(std::string_view(report.data(), written.out));
+  // The kernel discards the signal that Abseil raises next, if this is the first process of a
+  // container. The delay lets a real fault repeat, which still gives a core dump.
+  if (getpid() == 1) {
+    std::signal(SIGALRM, [](int) { std::_Exit(128 + SIGABRT); });
+    ualarm(10'000, 0);
+  }
 }
 
 }  // namespace
 
 void ReportCrashes(const char* program) {
   absl::InitializeSymbolizer(program);
+  if (Dl_info info; dladdr(&load_address, &info) != 0) load_address = info.dli_fbase;
   void* frame = nullptr;
   backtrace(&frame, 1);  // the first call loads a library, which is not safe in a signal handler
   absl::SetStackUnwinder(Unwind);
