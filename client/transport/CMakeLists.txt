@@ -22,6 +22,10 @@ conclave_library(conclave_client_transport
     grpc_transport.cc resolver.cc ${tool_sources}
   DEPS conclave_base conclave_client_headers conclave_client_options conclave_client_tls_files absl::statusor fmt::fmt gRPC::grpc++
   OWN OpenSSL::Crypto)
+if(PROJECT_IS_TOP_LEVEL AND gRPC_VERSION VERSION_GREATER_EQUAL 1.65)
+  target_compile_definitions(conclave_client_transport_same PRIVATE CONCLAVE_GRPC_LOGS_WITH_ABSEIL)
+  target_link_libraries(conclave_client_transport PRIVATE absl::log_globals absl::log_initialize absl::log_sink_registry)
+endif()
 conclave_test(client_options_test SOURCES options_test.cc DEPS conclave_client_options ONE_THREAD)
 conclave_test(client_transport_test
   SOURCES

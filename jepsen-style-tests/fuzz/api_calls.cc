@@ -144,7 +144,9 @@ void CheckStates(server::TestApi& api) {
 }
 
 void Run(std::string_view input) {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   const google::protobuf::LogSilencer quiet;  // Protobuf logs each string that is not UTF-8
+#endif
   server::TestApi api(TakeByte(&input) % 4 == 3 ? 3 : 1);
   Clients clients(&api);
   for (int calls = 0; calls < kCallsMax && !input.empty(); ++calls) clients.TakeCall(&input);

@@ -80,7 +80,9 @@ void Apply(kv::Store& store, const Bytes& command, bool want_response) {
 
 // One member answers the client. The other does not, and restarts after every command.
 void Run(std::string_view input) {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   const google::protobuf::LogSilencer quiet;  // Protobuf logs each string that is not UTF-8
+#endif
   kv::MemoryEngine engine, other_engine;
   const std::unique_ptr<kv::Store> store = Open(engine);
   for (int count = 0; count < kCommandsMax && !input.empty(); ++count) {

@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "fmt/format.h"
 #include "google/protobuf/io/coded_stream.h"
-#include "google/protobuf/stubs/logging.h"
+#include "google/protobuf/stubs/common.h"
 #include "google/protobuf/wire_format_lite.h"
 #include "server/gateway/json_messages.h"
 
@@ -26,7 +26,9 @@ constexpr size_t kPieceBytes = 64 << 10;
 }  // namespace
 
 absl::StatusOr<std::string> ResponseToJson(const std::string& type, std::string_view message) {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   const google::protobuf::LogSilencer quiet;  // Protobuf warns on stderr when it stops
+#endif
   if (absl::StatusOr<std::string> whole = MessageToJson(type, message); whole.ok()) return whole;
   // Small steps, because each nested message moves the bytes that are held behind it.
   constexpr size_t kStepBytes = 4 << 10;
@@ -108,7 +110,7 @@ absl::Status JsonPieces::WriteFields() {
   Message& message = open_.back();
   const auto to_json = opens_all_ ? MessageToJson : ResponseToJson;
   const absl::StatusOr<std::string> json =
-      to_json(message.type->full_name(), std::string_view(held_).substr(0, whole_));
+      to_json(std::string(message.type->full_name()), std::string_view(held_).substr(0, whole_));
   message.bytes_left -= whole_;
   held_.erase(0, std::exchange(whole_, 0));
   if (!json.ok() || *json == "{}") return json.status();

@@ -60,8 +60,8 @@ TEST(JsonPiecesTest, DeeplyNestedTransactionsAreWritten) {
     const std::string expected = before + R"({"responses":[{"response_range":{"kvs":[{"value":")" +
                                  std::string(value_bytes / 3 * 4, 'A') + R"("}]}}]})" + after;
     const std::string message = response.SerializeAsString();
-    EXPECT_EQ(ResponseToJson(response.GetTypeName(), message).value(), expected);
-    JsonPieces pieces(response.GetTypeName());
+    EXPECT_EQ(ResponseToJson(std::string(response.GetTypeName()), message).value(), expected);
+    JsonPieces pieces{std::string(response.GetTypeName())};
     const std::string first = pieces.Add(message).value();
     EXPECT_EQ(first + pieces.End().value(), expected);
   }

@@ -62,9 +62,9 @@ std::vector<KnownMethod> KnownMethods() {
     for (int i = 0; i < file->service_count(); ++i) {
       const google::protobuf::ServiceDescriptor& service = *file->service(i);
       for (int j = 0; j < service.method_count(); ++j) {
-        const std::string& name = service.method(j)->name();
-        methods.push_back({.package = file->package(),
-                           .service = service.name(),
+        const std::string name(service.method(j)->name());
+        methods.push_back({.package = std::string(file->package()),
+                           .service = std::string(service.name()),
                            .name = name,
                            .why_never = WhyNever(service.name(), name)});
       }

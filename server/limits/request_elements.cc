@@ -41,7 +41,7 @@ std::optional<std::string_view> TakeFieldValue(CodedInputStream& in, uint32_t ta
       // A truncated value counts too, because the parser reads it up to the end.
       const std::string_view value =
           message.substr(static_cast<size_t>(in.CurrentPosition()), size);
-      in.Skip(static_cast<int>(value.size()));
+      if (!in.Skip(static_cast<int>(value.size()))) return std::nullopt;
       return value;
     }
     default:

@@ -337,7 +337,8 @@ TEST_F(AdmissionTest, EveryMethodOfTheProtosHasAPolicy) {
     for (int i = 0; i < protos->service_count(); ++i) {
       const auto* const service = protos->service(i);
       for (int j = 0; j < service->method_count(); ++j) {
-        const std::string path = "/" + service->full_name() + "/" + service->method(j)->name();
+        const std::string path =
+            "/" + std::string(service->full_name()) + "/" + std::string(service->method(j)->name());
         const Method* method = table.Find(path);
         ASSERT_NE(method, nullptr) << path;
         EXPECT_TRUE(method->has_policy) << path;

@@ -129,7 +129,7 @@ T Decode(const Json& json) {
     value = BytesOfText(json.get<std::string>());
   } else if constexpr (std::derived_from<T, Message>) {
     if (!google::protobuf::TextFormat::ParseFromString(json.get<std::string>(), &value)) {
-      throw std::runtime_error("invalid " + value.GetTypeName());
+      throw std::runtime_error("invalid " + std::string(value.GetTypeName()));
     }
   } else if constexpr (IsOptional<T>) {
     if (!json.is_null()) value = Decode<typename T::value_type>(json);
