@@ -41,7 +41,7 @@ elseif(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
   # Clang would give some templates other symbols than they have in libraries that GCC has compiled, such as Abseil. And it reports
   # the deprecated function that std::stable_sort of libstdc++ 12 calls.
   add_compile_options(-fclang-abi-compat=17 -Wno-deprecated-declarations)
-  # An upgrade of a package changes the dates of its headers, which must not invalidate a precompiled header.
+  # ccache needs this option for precompiled headers.
   add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
 endif()
 # Ninja would start two more compilers than there are cores, however little memory there is.

@@ -53,13 +53,23 @@ class CompileTest(InFolder):
         (self.folder / "a.cc").write_text("int main() { return kStatus; }")
         for build, status in (("one", 3), ("two", 3), ("three", 4)):
             (self.folder / "a.h").write_text(f"constexpr int kStatus = {status};")
-            self.execute("cmake", "-G", "Ninja", "-B", build, "-DCMAKE_CXX_COMPILER=clang++-19",
+            self.execute("cmake", "-G", "Ninja", "-B", build, "-DCMAKE_CXX_COMPILER=clang++-19", "-DCMAKE_CXX_FLAGS=-Xclang -fno-pch-timestamp",
                          f"-DCMAKE_CXX_COMPILER_LAUNCHER={CMAKE}/compile;{self.folder};ccache")
             self.execute("ninja", "-C", build, "CMakeFiles/a.dir/cmake_pch.hxx.pch")
             time.sleep(1.1)  # ccache stores nothing that depends on a file of the current second
             self.execute("ninja", "-C", build)
             self.assertEqual(self.execute(f"{build}/a", check=False).returncode, status)
         self.assertIn("direct_cache_hit\t1", self.execute("ccache", "--print-stats").stdout.splitlines())
+
+        # An upgrade gives the header an old date. An object of the stale precompiled header must not outlive a clean.
+        (self.folder / "a.h").write_text("constexpr int kStatus = 5;")
+        os.utime(self.folder / "a.h", (1, 1))
+        (self.folder / "a.cc").touch()
+        time.sleep(1.1)
+        for target in ("all", "clean", "all"):
+            self.execute("ninja", "-C", "three", target)
+        self.assertEqual(self.execute("three/a", check=False).returncode, 5)
+        self.assertIn("/var/lib/dpkg/status", self.execute("ninja", "-C", "three", "-t", "deps").stdout)
 
 
 class SourceMarksTest(InFolder):
