@@ -43,7 +43,7 @@ def merge_base() -> str | None:
     for ref in filter(None, (os.environ.get("LINT_BASE"), "upstream/main", "origin/main", "main")):
         base = subprocess.run(["git", "merge-base", "HEAD", ref], capture_output=True, text=True, check=False).stdout.strip()
         # The current branch does not show which of its commits have landed. Nor does a ref that contains all the work.
-        if base and ref != git("branch", "--show-current").strip() and (diff(base) or differing_cpp(base)):
+        if base and ref != git("branch", "--show-current").strip() and (diff(base, "HEAD") or differing_cpp(base)):
             return base
     return None
 

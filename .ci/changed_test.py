@@ -65,6 +65,7 @@ class ChangedTest(unittest.TestCase):
         commit()
         changed.git("clone", "-q", ".", "clone")
         with contextlib.chdir("clone"):
+            write(changed.OLD_FILES, "old.cc\nother.cc\n")  # a modified file must not hide the work
             self.assertEqual(["b.cc"], changed.among([*FILES, "work.h"]))
 
     def test_the_merge_base_overrides_the_record(self):

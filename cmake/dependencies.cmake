@@ -24,6 +24,9 @@ foreach(module IN ITEMS libnghttp2 jemalloc libxcrypt libxxhash libpcre2-8 yaml-
     list(APPEND missing ${module})
   endif()
 endforeach()
+if(gRPC_FOUND AND NOT TARGET re2::re2)  # the package of gRPC looks for it
+  list(APPEND missing re2)
+endif()
 if(missing)
   list(JOIN missing ", " missing)
   message(FATAL_ERROR "cannot find these libraries: ${missing}. Install their development packages, or run scripts/install-deps --conda")

@@ -5,7 +5,7 @@ if(CONCLAVE_OPTIMISE_TOOLS)
 endif()
 
 install(CODE [[message(WARNING "these programs are only partly optimised; for production, run `cmake --preset release` and build again")]]
-  COMPONENT server)
+  ALL_COMPONENTS)
 
 # conclave_link_first(<program> <library>...): links these optimised libraries before all other code, because the linker keeps the
 # first copy of each inline function and template.

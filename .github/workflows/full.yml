@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - id: list
         shell: bash
-        run: scripts/test --parts | cut -d ' ' -f 1 | jq -Rrn '"names=" + ([inputs] | tojson)' >>"$GITHUB_OUTPUT"
+        run: bash scripts/test --parts | cut -d ' ' -f 1 | jq -Rrn '"names=" + ([inputs] | tojson)' >>"$GITHUB_OUTPUT"
 
   test:
     needs: parts

@@ -5,20 +5,24 @@
 The scenario restarts a member that exits, so its verdict alone would not show a report.
 """
 
+import argparse
 import os
 import pathlib
 import subprocess
 import tempfile
 
-from e2e.catalogue import TESTS
 from e2e.support.settings import CHAOS, SERVER
 
 
-def main() -> None:
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--steps", default="replace,rotate,restore", help="the steps of the scenario (default: %(default)s)")
+
+
+def main(options: argparse.Namespace) -> None:
     with tempfile.TemporaryDirectory(prefix="conclave-sanitizer-") as folder:
         environment = os.environ | {name: f"{os.environ.get(name, '')}:log_path={folder}/report"
                                     for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")}
-        command = [CHAOS, "run", "--server", SERVER, *TESTS["lifetime_short"].arguments.split()]
+        command = [CHAOS, "run", "--server", SERVER, "--scenario", "lifetime", "--seed", "1", "--steps", options.steps]
         status = subprocess.run(command, env=environment, check=False).returncode
         reports = [path.read_text(errors="replace") for path in sorted(pathlib.Path(folder).iterdir())]
     print(*reports, sep="\n")
