@@ -59,7 +59,11 @@ set(CMAKE_JOB_POOL_COMPILE compilers)
 
 find_program(MOLD_PROGRAM mold)
 if(CONCLAVE_MOLD AND MOLD_PROGRAM)
-  add_link_options(-fuse-ld=mold)
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold CONCLAVE_MOLD_WORKS)  # some versions cannot read the linker scripts of GCC 16
+  if(CONCLAVE_MOLD_WORKS)
+    add_link_options(-fuse-ld=mold)
+  endif()
 endif()
 
 # Joined sources are included by their full paths. In __FILE__ those would make every checkout compile them again.

@@ -6,7 +6,6 @@ dependencies:
   - gxx=16.2
   - ccache
   - cmake
-  - mold
   - ninja
   - pkg-config
   # for conclave::core
