@@ -8,6 +8,7 @@ It waits for the end of its standard input, which only the test holds open.
 
 import contextlib
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -16,6 +17,8 @@ import time
 
 VARIABLE = "CONCLAVE_CLUSTER_OF"
 GONE_WITHIN_S = 120.0
+# One scan of /proc can miss a process that forks or calls exec meanwhile.
+EMPTY_SCANS = 3
 
 
 class Guard:
@@ -45,13 +48,27 @@ def _unmount_below(directory: str) -> None:
             subprocess.run(["umount", "--lazy", path], stderr=subprocess.DEVNULL, check=False)
 
 
-def _kill_programs_of(directory: str) -> None:
+def _is_in_exec(process: pathlib.Path) -> bool:
+    """Returns true while the process has its new memory, but no code and no environment yet."""
+    fields = (process / "stat").read_bytes().rpartition(b")")[2].split()
+    memory_bytes, code_address = int(fields[20]), int(fields[23])
+    return memory_bytes > 0 and code_address == 0
+
+
+def _kill_programs_of(directory: str) -> bool:
+    """Returns true if it found a program, or a process whose environment cannot be read yet."""
     variable = os.fsencode(f"{VARIABLE}={directory}")
+    found = False
     for name in filter(str.isdigit, os.listdir("/proc")):
+        process = pathlib.Path("/proc", name)
         with contextlib.suppress(OSError):
-            with open(f"/proc/{name}/environ", "rb") as environment:
-                if variable in environment.read().split(b"\0"):
-                    os.kill(int(name), signal.SIGKILL)
+            environment = (process / "environ").read_bytes()
+            if variable in environment.split(b"\0"):
+                os.kill(int(name), signal.SIGKILL)
+                found = True
+            elif not environment and _is_in_exec(process):
+                found = True
+    return found
 
 
 def main(directory: str) -> None:
@@ -59,10 +76,13 @@ def main(directory: str) -> None:
     if os.fork() != 0:
         os._exit(0)
     sys.stdin.read()
+    if not os.path.exists(directory):
+        return
     deadline = time.monotonic() + GONE_WITHIN_S
+    empty_scans = 0
     # Its members end at the same time, and write until then.
-    while os.path.exists(directory) and time.monotonic() < deadline:
-        _kill_programs_of(directory)
+    while (os.path.exists(directory) or empty_scans < EMPTY_SCANS) and time.monotonic() < deadline:
+        empty_scans = 0 if _kill_programs_of(directory) else empty_scans + 1
         _unmount_below(directory)
         shutil.rmtree(directory, ignore_errors=True)
         time.sleep(0.01)
