@@ -22,9 +22,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #ifndef F_DUPFD_CLOEXEC
@@ -79,10 +79,11 @@ typedef struct cvl_buffer {
 
 // The state of one child process.
 typedef struct cvl_term {
-  pid_t child;
+  pid_t pid;
   int socket;
-  bool ready, stopping, ended, exited, watchdog_due;
-  int64_t token, stop_at, deadline, watchdog_ms;
+  void* record;  // this mapping shows other processes that the work may still run
+  bool finishing, stopping, ended, exited, watchdog_due;
+  int64_t version, token, stop_at, deadline, watchdog_ms;
   char *fence, *answer;  // the answer is the line for the running request
   cvl_buffer in, out;
   char error[400];
@@ -91,7 +92,7 @@ typedef struct cvl_term {
 typedef struct conclave_lead {
   pid_t owner;
   int64_t ttl_ms;
-  char *arguments[16], **environment;
+  char *argv[16], **env;
   int wake;       // an eventfd that interrupts the thread's poll
   int cancelled;  // atomic
   bool running;   // the thread has not been joined
@@ -140,9 +141,12 @@ static inline bool cvl_cancelled(conclave_lead* lead) {
   return __atomic_load_n(&lead->cancelled, __ATOMIC_SEQ_CST) != 0;
 }
 
+static inline bool cvl_expiring(const cvl_term* t) {
+  return t->stopping || t->ended || t->exited || (t->token != 0 && cvl_now() >= t->stop_at);
+}
+
 static inline bool cvl_stopping(conclave_lead* lead) {
-  if (lead->term.token != 0 && cvl_now() >= lead->term.stop_at) return true;
-  return lead->term.stopping || lead->term.ended || lead->term.exited || cvl_cancelled(lead);
+  return cvl_expiring(&lead->term) || lead->term.finishing || cvl_cancelled(lead);
 }
 
 static inline bool cvl_holds(const cvl_term* t) { return !t->ended && cvl_now() < t->deadline; }
@@ -196,36 +200,38 @@ static inline char* cvl_text(char** rest) { return cvl_field(rest, CVL_NULL); }
 static inline int64_t cvl_number(char** rest) { return strtoll(cvl_text(rest), CVL_NULL, 10); }
 
 // Queues a line for the thread to send.
-static inline void cvl_send(conclave_lead* lead, const char* line, size_t size) {
-  if (!cvl_append(&lead->term.out, line, size)) cvl_abort(&lead->term, "out of memory");
+static inline void cvl_send(conclave_lead* lead, const char* line) {
+  if (!cvl_append(&lead->term.out, line, strlen(line))) cvl_abort(&lead->term, "out of memory");
   eventfd_write(lead->wake, 1);
 }
 
 static inline void cvl_handle(conclave_lead* lead, char* line) {
   cvl_term* term = &lead->term;
-  if (!term->answer && (strncmp(line, "ok ", 3) == 0 || strncmp(line, "failed ", 7) == 0)) {
-    term->answer = strdup(line);
-    if (!term->answer) cvl_abort(term, "out of memory");
-  }
+  const bool answers = strncmp(line, "ok ", 3) == 0 || strncmp(line, "failed ", 7) == 0;
+  if (answers && !term->answer && !(term->answer = strdup(line))) cvl_abort(term, "out of memory");
   const bool is_list = strncmp(line, "members ", 8) == 0 && strlen(line) <= 8190;
   if (is_list) snprintf(lead->members, sizeof lead->members, "%.8190s\n", line);
   const char* kind = cvl_text(&line);
   if (strcmp(kind, "error") == 0) {
     cvl_abort(term, *line ? cvl_text(&line) : "conclavectl failed");
-  } else if (!term->ready) {
-    term->ready = strcmp(kind, "ready") == 0 && cvl_number(&line) == 1;
-    if (!term->ready) cvl_abort(term, "conclavectl does not speak protocol version 1");
-  } else if (strcmp(kind, "ping") == 0 && !cvl_stopping(lead)) {
-    cvl_send(lead, "pong\n", 5);
-  } else if (strcmp(kind, "leading") == 0 && !cvl_stopping(lead)) {
+  } else if (!term->version) {
+    term->version = strcmp(kind, "ready") == 0 ? cvl_number(&line) : -1;
+    if (term->version < 1 || term->version > 2) cvl_abort(term, "expected protocol version 1 or 2");
+  } else if (strcmp(kind, "record") == 0) {
+    const int file = open(cvl_text(&line), O_RDWR | O_CLOEXEC);
+    term->record = mmap(CVL_NULL, 1, PROT_NONE, MAP_SHARED, file, 0);
+    if (file >= 0 && close(file) == 0 && term->record != MAP_FAILED) cvl_send(lead, "mapped\n");
+  } else if (strcmp(kind, "ping") == 0 && !cvl_expiring(term)) {
+    cvl_send(lead, cvl_cancelled(lead) && term->version == 2 ? "finishing\n" : "pong\n");
+  } else if (strcmp(kind, "leading") == 0 && !cvl_expiring(term)) {
     const int64_t token = cvl_number(&line);
     term->stop_at = cvl_number(&line);
     term->deadline = cvl_number(&line);
     if (term->fence) return;  // other threads read the token and the fence without the mutex
     term->token = token;
-    term->fence = strdup(cvl_text(&line));
-    if (!term->fence) cvl_abort(term, "out of memory");
+    if (!(term->fence = strdup(cvl_text(&line)))) cvl_abort(term, "out of memory");
   }
+  if (strcmp(kind, "finish") == 0) term->finishing = true;
   if (strcmp(kind, "stop") == 0) term->stopping = true;
   if (strcmp(kind, "ended") == 0) term->ended = true;
 }
@@ -242,7 +248,7 @@ static inline bool cvl_exchange(conclave_lead* lead) {
   }
   if (term->watchdog_due && term->out.size == 0 && !term->ended) {
     snprintf(data, sizeof data, "watchdog %" PRId64 "\n", term->watchdog_ms);
-    cvl_send(lead, data, strlen(data));
+    cvl_send(lead, data);
     term->watchdog_due = false;
   }
   const ssize_t size = recv(term->socket, data, sizeof data, MSG_DONTWAIT);
@@ -272,10 +278,10 @@ static inline void* cvl_serve(void* argument) {
   }
   pthread_mutex_unlock(&lead->mutex);
   int status = 0;
-  waitpid(term->child, &status, 0);
+  waitpid(term->pid, &status, 0);
   pthread_mutex_lock(&lead->mutex);
   const bool killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
-  if (!term->ready && !killed) cvl_abort(term, "conclavectl failed to start; see standard error");
+  if (!term->version && !killed) cvl_abort(term, "conclavectl failed to start; see standard error");
   term->exited = true;
   cvl_notify_and_unlock(lead);
   return CVL_NULL;
@@ -287,18 +293,6 @@ static inline int cvl_above_standard_streams(int descriptor) {
   const int moved = fcntl(descriptor, F_DUPFD_CLOEXEC, 3);
   close(descriptor);
   return moved;
-}
-
-// Starts the child with `end` as its input and output. Returns 0 or an errno value.
-static inline int cvl_spawn(pid_t* child, char** arguments, char** environment, int end) {
-  posix_spawn_file_actions_t fds;
-  if (posix_spawn_file_actions_init(&fds) != 0) return ENOMEM;
-  int error = 0;
-  if (fcntl(2, F_GETFD)) error = posix_spawn_file_actions_addopen(&fds, 2, "/dev/null", O_RDWR, 0);
-  for (int i = 0; i < 2 && !error; ++i) error = posix_spawn_file_actions_adddup2(&fds, end, i);
-  if (!error) error = posix_spawnp(child, arguments[0], &fds, CVL_NULL, arguments, environment);
-  posix_spawn_file_actions_destroy(&fds);
-  return error;
 }
 
 static inline void cvl_clear(cvl_term* term) {
@@ -313,20 +307,25 @@ static inline void cvl_clear(cvl_term* term) {
 static inline int cvl_start(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   cvl_clear(term);
-  cvl_send(lead, lead->members, strlen(lead->members));
+  cvl_send(lead, lead->members);
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return errno;
   term->socket = cvl_above_standard_streams(ends[0]);
   const int theirs = cvl_above_standard_streams(ends[1]);
-  int error = term->socket < 0 || theirs < 0 ? EMFILE : 0;
-  if (!error) error = cvl_spawn(&term->child, lead->arguments, lead->environment, theirs);
+  posix_spawn_file_actions_t fds;
+  int error = posix_spawn_file_actions_init(&fds);  // allocates nothing on Linux
+  if (fcntl(2, F_GETFD)) error = posix_spawn_file_actions_addopen(&fds, 2, "/dev/null", O_RDWR, 0);
+  if (term->socket < 0 || theirs < 0) error = EMFILE;
+  for (int i = 0; i < 2 && !error; ++i) error = posix_spawn_file_actions_adddup2(&fds, theirs, i);
+  if (!error) error = posix_spawnp(&term->pid, *lead->argv, &fds, CVL_NULL, lead->argv, lead->env);
+  posix_spawn_file_actions_destroy(&fds);
   if (theirs >= 0) close(theirs);
   if (!error) {
     sigset_t all, before;  // the thread must not receive the service's signals
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     error = pthread_create(&lead->thread, CVL_NULL, cvl_serve, lead);
-    if (error && kill(term->child, SIGKILL) == 0) waitpid(term->child, CVL_NULL, 0);
+    if (error && kill(term->pid, SIGKILL) == 0) waitpid(term->pid, CVL_NULL, 0);
     pthread_sigmask(SIG_SETMASK, &before, CVL_NULL);
   }
   if (error && term->socket >= 0) close(term->socket);
@@ -339,14 +338,15 @@ static inline void cvl_finish(conclave_lead* lead) {
   cvl_term* term = &lead->term;
   if (!lead->running) return;
   term->ended = true;
-  cvl_send(lead, "resign\n", 7);
+  cvl_send(lead, "resign\n");
   const int64_t limit = cvl_after(lead->ttl_ms > 5000 ? lead->ttl_ms / 5 : 1000);
   while (!term->exited && cvl_sleep(lead, limit)) continue;
-  if (!term->exited) kill(term->child, SIGKILL);
+  if (!term->exited) kill(term->pid, SIGKILL);
   shutdown(term->socket, SHUT_RDWR);
   while (!term->exited || lead->requesting) cvl_sleep(lead, CONCLAVE_FOREVER);
   pthread_join(lead->thread, CVL_NULL);
   close(term->socket);
+  if (term->record && term->record != MAP_FAILED) munmap(term->record, 1);
   lead->running = false;
 }
 
@@ -367,7 +367,7 @@ static inline bool cvl_configure(conclave_lead* lead, const char* name,
   snprintf(ttl, sizeof ttl, "%" PRId64 "ms", lead->ttl_ms);
   snprintf(delay, sizeof delay, "%" PRId64 "ms", options->failover_delay_ms);
   snprintf(pid, sizeof pid, "%d", lead->owner);
-  char** list = lead->arguments;
+  char** list = lead->argv;
   bool ok = cvl_add(list, "", program && *program ? program : "conclavectl");
   ok = ok && cvl_add(list, "", "candidate") && cvl_add(list, "--ttl=", ttl);
   ok = ok && cvl_add(list, "--value=", options->value);
@@ -381,8 +381,9 @@ static inline bool cvl_configure(conclave_lead* lead, const char* name,
   size_t given = 0, inherited = 0;
   while (options->env && options->env[given]) ++given;
   while (environ && environ[inherited]) ++inherited;
-  list = lead->environment = CVL_CAST(char**, calloc(given + inherited + 4, sizeof(char*)));
+  list = lead->env = CVL_CAST(char**, calloc(given + inherited + 5, sizeof(char*)));
   ok = ok && list && cvl_add(list, "ETCDCTL_USER=", options->user);
+  ok = ok && cvl_add(list, "CONCLAVE_ELECTION_PROTOCOL=", "2");
   ok = ok && cvl_add(list, "ETCDCTL_PASSWORD=", options->password);
   ok = ok && cvl_add(list, "ETCDCTL_AUTH_JWT_TOKEN=", options->user ? "" : CVL_NULL);
   for (size_t i = 0; ok && i < given + inherited; ++i) {
@@ -426,8 +427,9 @@ static inline conclave_status cvl_request(conclave_lead* lead, const char* start
   if (term->token != token || term->exited || !cvl_holds(term)) {
     status = CVL_FAIL(CONCLAVE_LOST, "%s", term->error[0] ? term->error : "the leadership ended");
   } else if (cvl_append(&line, start, strlen(start)) && cvl_encode(&line, key, strlen(key)) &&
-             (!value || cvl_encode(&line, value, size)) && cvl_append(&line, "\n", 1)) {
-    cvl_send(lead, line.data, line.size);
+             (!value || cvl_encode(&line, value, size)) &&
+             cvl_append(&term->out, line.data, line.size)) {
+    cvl_send(lead, "\n");
     while (!term->answer && !term->exited && cvl_holds(term)) cvl_sleep(lead, term->deadline);
     status = cvl_result(term, found);
   } else {
@@ -458,9 +460,9 @@ static inline void conclave_lead_free(conclave_lead* lead) {
   if (!lead || lead->owner != getpid()) return;  // fork may have copied a half-changed state
   conclave_lead_resign(lead);
   cvl_clear(&lead->term);
-  for (char** each = lead->arguments; *each; ++each) free(*each);
-  for (char** each = lead->environment; each && *each; ++each) free(*each);
-  free(lead->environment);
+  for (char** each = lead->argv; *each; ++each) free(*each);
+  for (char** each = lead->env; each && *each; ++each) free(*each);
+  free(lead->env);
   if (lead->wake >= 0) close(lead->wake);
   pthread_cond_destroy(&lead->changed);
   pthread_mutex_destroy(&lead->mutex);
@@ -502,7 +504,7 @@ static inline conclave_status conclave_lead_campaign(conclave_lead* lead, int64_
     while (!error && !term->token && !cvl_stopping(lead) && cvl_sleep(lead, limit)) continue;
     if (error && error != EAGAIN && error != ENOMEM && error != EMFILE && error != ENFILE) {
       status = CVL_FAIL(CONCLAVE_ERROR, "cannot run %.300s: %s; check PATH or set CONCLAVECTL",
-                        lead->arguments[0], strerror(error));
+                        lead->argv[0], strerror(error));
     } else if (term->token && !cvl_stopping(lead)) {
       status = CONCLAVE_OK;
     } else if (term->error[0] && !cvl_cancelled(lead)) {
@@ -538,10 +540,8 @@ static inline bool conclave_lead_wait(conclave_lead* lead, int64_t timeout_ms) {
   return stop;
 }
 
-// Returns true once you must finish your work and resign. The deadline is then no longer extended.
-static inline bool conclave_lead_should_stop(conclave_lead* lead) {
-  return conclave_lead_wait(lead, 0);
-}
+// Returns true once you must finish your work and resign. After cancel, renewals continue for 30 s.
+static inline bool conclave_lead_should_stop(conclave_lead* l) { return conclave_lead_wait(l, 0); }
 
 // Sets should_stop and lets the lease expire unless it is called again in time. 0 turns that off.
 static inline void conclave_lead_reset_watchdog(conclave_lead* lead, int64_t timeout_ms) {
@@ -567,15 +567,13 @@ static inline int64_t conclave_lead_time_left_ms(conclave_lead* lead) {
 }
 
 // Returns true until the lease may have expired.
-static inline bool conclave_lead_holds(conclave_lead* lead) {
-  return conclave_lead_deadline_ms(lead) != 0;
-}
+static inline bool conclave_lead_holds(conclave_lead* l) { return conclave_lead_deadline_ms(l); }
 
 // These return the fencing token, the leader's key and token as C++'s Fence::Parse reads them, and
 // the process ID of conclavectl. Use them between a successful campaign and the next campaign.
 static inline int64_t conclave_lead_token(conclave_lead* lead) { return lead->term.token; }
 static inline const char* conclave_lead_fence(conclave_lead* lead) { return lead->term.fence; }
-static inline pid_t conclave_lead_child_pid(conclave_lead* lead) { return lead->term.child; }
+static inline pid_t conclave_lead_child_pid(conclave_lead* lead) { return lead->term.pid; }
 
 // Writes the key only if this process leads. Returns OK, LOST, REJECTED or UNKNOWN by the deadline.
 static inline conclave_status conclave_lead_put(conclave_lead* lead, const char* key,

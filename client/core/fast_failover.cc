@@ -111,13 +111,19 @@ void KeepReady(const Client& client) {
   });
 }
 
-FastFailover::FastFailover(const ClientOptions& options) : settings_(SettingsOf(options)) {}
+FastFailover::FastFailover(const ClientOptions& options)
+    : settings_(SettingsOf(options)), record_prefix_(RecordPrefixOf(options.endpoints)) {}
+
+FastFailover::~FastFailover() {
+  if (!slot_of_.empty() || getpid() != owner_) return;
+  for (const LeaseRecord& record : records_) unlink(record.path.c_str());
+}
 
 FastFailover* FastFailover::Of(const Client& client) {
   return static_cast<FastFailover*>(client.runtime()->core()->sessions());
 }
 
-absl::Status FastFailover::Start(const FailoverOptions& options) {
+absl::Status FastFailover::Start(const FailoverOptions& options, const std::string& record) {
   const std::lock_guard starting(starting_);
   if (socket_.valid()) return absl::AlreadyExistsError("this client already has fast failover");
   const absl::StatusOr<ScopedFd> process = OpenProcess(getpid());
@@ -133,7 +139,8 @@ absl::Status FastFailover::Start(const FailoverOptions& options) {
       SpawnWatcher(program, {ScopedFd(ends[1]).get(), process->get(), file.get()});
   if (!launcher.ok()) return launcher.status();
   const std::string settings =
-      settings_ + SettingOf("delay_ms", std::to_string(Bounded(options.delay).count()));
+      settings_ + SettingOf("record", record) +
+      SettingOf("delay_ms", std::to_string(Bounded(options.delay).count()));
   if (send(socket.get(), settings.data(), settings.size(), MSG_NOSIGNAL) < 0) {
     shutdown(socket.get(), SHUT_RDWR);
   }
@@ -146,6 +153,12 @@ absl::Status FastFailover::Start(const FailoverOptions& options) {
   file_ = std::move(file);
   for (size_t index = 0; index < slots_.size(); ++index) SetSlot(index, slots_[index]);
   return absl::OkStatus();
+}
+
+void FastFailover::Attach(LeaseRecord record) {
+  const std::lock_guard lock(mutex_);
+  records_.push_back(std::move(record));
+  for (size_t index = 0; index < slots_.size(); ++index) SetSlot(index, slots_[index]);
 }
 
 void FastFailover::Add(int64_t lease, int64_t ttl_s) {
@@ -169,10 +182,10 @@ void FastFailover::Remove(int64_t lease) {
 
 void FastFailover::SetSlot(size_t index, watcher_link::Slot slot) {
   slots_[index] = slot;
-  if (!file_.valid()) return;
-  // The file is in memory. If the write fails, the lease expires after its TTL.
-  TEMP_FAILURE_RETRY(
-      pwrite(file_.get(), &slot, sizeof slot, static_cast<off_t>(index * sizeof slot)));
+  // If a write fails, the lease expires after its TTL.
+  const std::string_view bytes(reinterpret_cast<const char*>(&slot), sizeof slot);
+  if (file_.valid()) file_.WriteAt(index * sizeof slot, bytes);
+  for (const LeaseRecord& record : records_) record.file.WriteAt(index * sizeof slot, bytes);
 }
 
 }  // namespace conclave::core
@@ -185,7 +198,13 @@ absl::Status Client::EnableFastFailover(const FailoverOptions& options) const {
   }
   core::FastFailover* const failover = core::FastFailover::Of(*this);
   if (failover == nullptr) return absl::OkStatus();  // the test kit's store ends with the process
-  if (absl::Status started = failover->Start(options); !started.ok()) return started;
+  auto record = core::CreateLeaseRecord(failover->record_prefix(), core::Bounded(options.delay));
+  if (!record.ok() && !core::ConfiguredRecordFolder().empty()) {
+    return absl::FailedPreconditionError(record.status().message());
+  }
+  absl::Status started = failover->Start(options, record.ok() ? record->path : "");
+  if (!started.ok()) return started;
+  if (record.ok()) failover->Attach(*std::move(record));
   core::KeepReady(*this);
   return absl::OkStatus();
 }

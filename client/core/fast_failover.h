@@ -3,6 +3,7 @@
 #pragma once
 
 #include <sys/types.h>
+#include <unistd.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "base/posix_scoped_fd.h"
+#include "client/core/lease_record.h"
 #include "client/core/session_registry.h"
 #include "client/core/watcher_link.h"
 #include "conclave/client.h"
@@ -23,14 +25,22 @@ namespace conclave::core {
 class FastFailover final : public SessionRegistry {
  public:
   explicit FastFailover(const ClientOptions& options);
+  // Removes the records, unless a lease is left for another process to revoke.
+  ~FastFailover() override;
 
   // Returns the client's instance, or null for a simulated or fake client.
   static FastFailover* Of(const Client& client);
 
   // Starts the watcher and blocks until it runs. Fails as Client::EnableFastFailover does.
-  absl::Status Start(const FailoverOptions& options);
+  // The watcher becomes a writer of the lease record at `record`, unless that is empty.
+  absl::Status Start(const FailoverOptions& options, const std::string& record);
   // Returns the socket to the watcher. Call it only after Start has succeeded.
   int socket() const { return socket_.get(); }
+
+  // Returns the prefix for this client's lease records.
+  const std::string& record_prefix() const { return record_prefix_; }
+  // Keeps the client's leases in the record from now on.
+  void Attach(LeaseRecord record);
 
   void Add(int64_t lease, int64_t ttl_s) override;
   void Remove(int64_t lease) override;
@@ -39,11 +49,14 @@ class FastFailover final : public SessionRegistry {
   void SetSlot(size_t index, watcher_link::Slot slot);
 
   const std::string settings_;
+  const std::string record_prefix_;
+  const pid_t owner_ = getpid();
   std::mutex starting_;  // guards socket_; the lane never takes it
   ScopedFd socket_;
 
   std::mutex mutex_;
-  ScopedFd file_;  // a copy of slots_, once the watcher runs
+  ScopedFd file_;                     // a copy of slots_, once the watcher runs
+  std::vector<LeaseRecord> records_;  // further copies
   std::vector<watcher_link::Slot> slots_;
   std::vector<size_t> free_slots_;
   std::map<int64_t, size_t> slot_of_;

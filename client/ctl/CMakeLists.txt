@@ -14,7 +14,7 @@ conclave_library(conclave_ctl_common
   SOURCES
     choose_command.cc context_file.cc direct_socket.cc go_text.cc key_requests.cc options.cc snapshot_file.cc terminal_text.cc
     typed_lines.cc use_context.cc errors/error_text.cc errors/server_probe.cc help/typos.cc print/fields_printer.cc print/json_printer.cc
-    print/other_printers.cc print/printer.cc print/simple_printer.cc namespace_scope.cc
+    print/other_printers.cc print/printer.cc print/simple_printer.cc namespace_scope.cc standard_error.cc
   DEPS conclave_base conclave_client_headers conclave_client_protos conclave_client_tls_context CLI11::CLI11 absl::status absl::strings fmt::fmt
   OWN conclave_config_text nlohmann_json::nlohmann_json yaml-cpp OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 
@@ -47,6 +47,7 @@ conclave_library(conclave_ctl
   APART
     hold_commands.cc elect/candidate.cc elect/fenced_requests.cc elect/group_command.cc elect/health_check.cc elect/lease_flags.cc elect/line_channel.cc
     elect/member_memory.cc elect/operator_commands.cc elect/run_commands.cc elect/watcher.cc elect/while_held.cc await_tls_files.cc
+    elect/record_sweeper.cc
   DEPS conclave_client_library conclave_credentials conclave_ctl_common conclave_ctl_guard conclave_ctl_protos conclave_health nlohmann_json::nlohmann_json
   OWN conclave_version absl::flat_hash_set OpenSSL::SSL OpenSSL::Crypto PkgConfig::xcrypt)
 conclave_program(conclavectl SOURCES ctl_main.cc DEPS conclave_ctl)

@@ -17,7 +17,7 @@ namespace {
 bool TakesNext(const std::string& flag, CLI::App& globals) {
   if (flag.find('=') != std::string::npos) return false;
   // `lock run --try NAME` must keep its name.
-  if (flag == "--try" || flag == "--fast-failover") return false;
+  if (flag == "--try" || flag == "--fast-failover" || flag == "--signal-main-only") return false;
   if (flag[1] != '-' && flag.size() > 2) return false;  // -wjson
   const CLI::Option* const option = globals.get_option_no_throw(flag);
   return option == nullptr || option->get_expected_max() != 0;

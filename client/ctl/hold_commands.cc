@@ -50,11 +50,16 @@ class Elect : public Command {
   void AddFlags(Flags& flags) override {
     flags.Switch("-l,--listen", listen_, "print the leader without campaigning");
     flags.Switch("--status", status_, "print the leader and the waiting candidates");
+    flags.Switch("--sidecar", sidecar_, "revoke the leases of dead containers on this machine");
     flags.Switch("--step-down", step_down_, "ask the leader to stop, and wait until it has");
   }
 
   int Run(Tool& tool, const Words& all) override {
     const std::vector<std::string> words = all.All();
+    if (sidecar_) {
+      if (words.empty() && !status_ && !step_down_ && !listen_) return RunSidecar(tool);
+      throw Failure(kBadArguments, "--sidecar takes no election name and no other action");
+    }
     if (status_ || step_down_) {
       if (words.size() != 1 || words[0].empty() || listen_ || (status_ && step_down_)) {
         throw Failure(kBadArguments,
@@ -107,6 +112,7 @@ class Elect : public Command {
 
   bool listen_ = false;
   bool status_ = false;
+  bool sidecar_ = false;
   bool step_down_ = false;
 };
 

@@ -21,6 +21,7 @@
 #include "client/ctl/namespace_scope.h"
 #include "client/ctl/roster/roster_commands.h"
 #include "client/ctl/sibling_program.h"
+#include "client/ctl/standard_error.h"
 #include "client/ctl/terminal_text.h"
 #include "client/ctl/use_context.h"
 
@@ -111,6 +112,9 @@ int RunCommandLine(const std::vector<std::string>& arguments) {
   std::string help_for;
   const Chosen chosen = ChooseOrExplain(commands, arguments, help_for);
   if (chosen.command == nullptr) return RunWithoutCommand(commands, help_for, arguments);
+  for (const std::string_view supervisor : {"elect", "lock", "candidate"}) {
+    if (GroupOf(chosen.command->name) == supervisor) TolerateStalledLog();
+  }
   const std::unique_ptr<Command> command = chosen.command->make();
   CLI::App app(std::string(chosen.command->summary),
                "conclavectl " + std::string(chosen.command->name));
@@ -169,7 +173,7 @@ int RunTool(const std::vector<std::string>& arguments) {
   } catch (const Failure& failure) {
     std::fflush(stdout);
     if (HasColour(STDERR_FILENO)) {
-      std::fputs(Coloured(STDERR_FILENO, Colour::kRed, "Error:").c_str(), stderr);
+      WriteStandardError(Coloured(STDERR_FILENO, Colour::kRed, "Error:"));
       PrintError(" {}\n", failure.what());
     } else {
       PrintError("Error: {}\n", failure.what());

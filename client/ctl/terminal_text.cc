@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "client/ctl/go_text.h"
+#include "client/ctl/standard_error.h"
 
 namespace conclave::ctl {
 namespace {
@@ -110,8 +111,7 @@ std::string PrintableName(std::string_view name) {
 }
 
 void WriteError(std::string_view text) {
-  const std::string shown = isatty(STDERR_FILENO) == 1 ? VisibleLines(text) : std::string(text);
-  std::fwrite(shown.data(), 1, shown.size(), stderr);
+  WriteStandardError(isatty(STDERR_FILENO) == 1 ? VisibleLines(text) : std::string(text));
 }
 
 std::size_t WidthOf(std::string_view text) {

@@ -8,11 +8,12 @@
 #include "client/core/rate_limit_wait.h"
 #include "client/core/runtime.h"
 #include "client/ctl/errors/error_text.h"
+#include "client/ctl/standard_error.h"
 #include "client/ctl/terminal_text.h"
 
 namespace conclave::ctl {
 
-void PrintNotice(std::string_view text) { std::fputs((Visible(text) + "\n").c_str(), stderr); }
+void PrintNotice(std::string_view text) { WriteStandardError(Visible(text) + "\n"); }
 
 const core::KeyNamespace& NamespaceOf(const Client& client) {
   return client.runtime()->core()->key_namespace();

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/core/feed.h"
+#include "client/core/patience.h"
 #include "client/core/runtime.h"
 #include "client/recipes/make_hold.h"
 #include "client/recipes/observer.h"
@@ -42,8 +43,8 @@ void RequestStop(core::Environment& environment, const std::shared_ptr<Term>& te
 }
 
 // Calls `lead` for one term. Returns true if it was asked to stop.
-bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead,
-          const std::stop_token& stop) {
+bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead, const std::stop_token& stop,
+          Duration grace) {
   const auto term = std::make_shared<Term>();
   // The operation owns `ends`, so the stop is requested however it ends, also by Client::Close.
   std::shared_ptr<void> ends(term.get(), [term, environment = &runtime.environment()](void*) {
@@ -51,7 +52,10 @@ bool Lead(core::Runtime& runtime, Hold& hold, const LeadFunction& lead,
   });
   const Future<void> ending = runtime.Run<void>(
       [holding = hold.shared(), ends = std::move(ends)](Core&) { return holding->NearsItsEnd(); });
-  const std::stop_callback forward(stop, [&term] { term->stop.request_stop(); });
+  const std::stop_callback forward(stop, [&term, grace, holding = std::weak_ptr(hold.shared())] {
+    if (const auto held = holding.lock()) held->StopAfter(grace);
+    term->stop.request_stop();
+  });
   lead(hold, term->stop.get_token());
   term->over = true;
   return term->stop.stop_requested();
@@ -64,6 +68,11 @@ Future<Hold> Election::Campaign() const {
 }
 
 absl::Status Election::Run(const LeadFunction& lead, std::stop_token stop) const {
+  return RunWithGrace(lead, std::move(stop), kDefaultGrace);
+}
+
+absl::Status Election::RunWithGrace(const LeadFunction& lead, std::stop_token stop,
+                                    std::chrono::milliseconds grace) const {
   while (!stop.stop_requested()) {
     Future<Hold> campaign = Campaign();
     std::optional<std::stop_callback<std::function<void()>>> cancel;
@@ -73,7 +82,7 @@ absl::Status Election::Run(const LeadFunction& lead, std::stop_token stop) const
     if (stop.stop_requested()) break;
     if (!elected.ok()) return elected.status();
 
-    const bool unasked = !Lead(*client_.runtime(), *elected, lead, stop);
+    const bool unasked = !Lead(*client_.runtime(), *elected, lead, stop, core::Bounded(grace));
     // After an error the lease ends by itself; a new campaign has a new one.
     (void)elected->Release().Wait();
     if (!unasked) continue;

@@ -104,6 +104,8 @@ class Holding {
   // These work as Hold's functions do. Duration::max() turns the watchdog off.
   void RequestStop() const;
   void ResetWatchdog(Duration timeout) const;
+  // Requests a stop after `grace`, whatever the watchdog does.
+  void StopAfter(Duration grace) const;
   // Returns true once a stop request has taken effect.
   bool stopping() const { return state_->stopping(); }
   // Lets the lease be renewed only within `window` from now, until the next call.
@@ -160,6 +162,7 @@ class Holding {
   // In stop_request.cc.
   static void BeginStop(const std::shared_ptr<State>& state);
   static Co<void> EndAtDeadline(std::shared_ptr<State> state);
+  static Co<void> StopAt(std::shared_ptr<State> state, Instant time);
   static Co<void> Watchdog(std::shared_ptr<State> state);
 
   static Co<absl::Status> WaitUntil(std::shared_ptr<State> state, bool near_its_end);

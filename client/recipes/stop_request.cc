@@ -22,6 +22,12 @@ void Holding::ResetWatchdog(Duration timeout) const {
   });
 }
 
+void Holding::StopAfter(Duration grace) const {
+  state_->core->Post([state = state_, time = After(state_->core->clock().Now(), grace)] {
+    if (!state->core->closing()) state->core->Start(StopAt(state, time));
+  });
+}
+
 void Holding::RenewFor(Duration window) const {
   state_->core->Post([state = state_, last = state_->core->clock().Now() + window] {
     if (!state->stopping()) state->lease->RenewUntil(last);
@@ -47,6 +53,15 @@ Co<void> Holding::EndAtDeadline(std::shared_ptr<State> state) {
   if (state->ended) co_return;
   state->Lose();
   state->place->Leave();
+}
+
+Co<void> Holding::StopAt(std::shared_ptr<State> state, Instant time) {
+  Signal changed(&state->core->lane());
+  const Waiting waiting(state.get(), &changed);
+  while (!state->ended && state->core->clock().Now() < time) {
+    co_await changed.Wait(time - state->core->clock().Now());
+  }
+  BeginStop(state);
 }
 
 Co<void> Holding::Watchdog(std::shared_ptr<State> state) {

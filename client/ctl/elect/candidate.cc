@@ -7,6 +7,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,6 +22,7 @@
 #include "client/ctl/elect/lease_flags.h"
 #include "client/ctl/elect/line_channel.h"
 #include "client/ctl/elect/member_memory.h"
+#include "client/ctl/elect/record_sweeper.h"
 #include "client/ctl/elect/while_held.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/guard/link.h"
@@ -46,11 +48,18 @@ pollfd EventOf(const std::optional<Pollable<T>>& operation) {
   return {operation ? operation->fd() : -1, POLLIN, 0};
 }
 
+// The settings that a service passes in variables, because earlier releases reject unknown flags.
+struct ServiceSettings {
+  int protocol = 1;
+  milliseconds grace = Election::kDefaultGrace;
+};
+
 class ServiceTerm {
  public:
   // `service` is a pidfd, or -1 without fast failover.
   ServiceTerm(Tool& tool, const Signals& signals, LineChannel& channel, const std::string& name,
-              const std::string& value, const LeaseFlags& lease, int service)
+              const std::string& value, const LeaseFlags& lease, int service,
+              const ServiceSettings& settings)
       : tool_(tool),
         signals_(signals),
         channel_(channel),
@@ -60,7 +69,11 @@ class ServiceTerm {
         requests_(channel),
         ttl_(lease.ttl()),
         delay_(lease.delay()),
-        service_(service) {}
+        service_(service),
+        settings_(settings) {
+    if (service >= 0 && settings.protocol >= 2) record_ = lease.CreateRecord(tool.client());
+    if (record_) channel_.Send({"record", record_->path});
+  }
 
   // Blocks until the term is over, and returns the exit status. Throws Failure if the campaign
   // fails.
@@ -72,11 +85,15 @@ class ServiceTerm {
       if (hold_) ReportDeadline();
       requests_.Advance(granted() ? &*hold_ : nullptr);
       HandleEvents();
-      if (channel_.closed()) Stop();
+      if (channel_.closed()) Stop("the connection to the service was closed");
+      if (finishing_since_ && BootMs() - *finishing_since_ >= settings_.grace) {
+        Stop("the grace period ended");
+      }
       over_ = over_ || (granted() && !hold_->Holds());
     }
     // After a restore, a hold is lost while its key still keeps other candidates waiting.
     const bool may_revoke = service_stopped_ || BootMs() >= deadline_;
+    if (may_revoke) RecordEndOfWork(tool_.client());
     if (hold_ && may_revoke) static_cast<void>(hold_->Release().Wait());  // or else it expires
     requests_.CancelAll();
     if (status_ == kDone) channel_.Send({"ended"});
@@ -121,7 +138,7 @@ class ServiceTerm {
       if (left <= ttl_ / 2 || RenewalWindow().count() <= 0) return;
       stop_request_.emplace(hold_->StopRequested());
       hold_->shared()->RenewFor(RenewalWindow());
-      hold_->ResetWatchdog(watchdog_);
+      ResetWatchdog();
       look_.reset();
     }
     deadline_ = now + left;
@@ -141,7 +158,8 @@ class ServiceTerm {
       for (const std::string& line : channel_.Receive()) HandleLine(line);
     }
     if ((death.revents & POLLIN) != 0) return HandleDeath();
-    if (stop.revents != 0 || (signal.revents != 0 && signals_.Take())) Stop();
+    if (stop.revents != 0) Stop(CauseOfStopRequest());
+    if (signal.revents != 0 && signals_.Take()) HandleSignal();
     if (response.revents != 0) requests_.Finish();
     if (elected.revents != 0) {
       absl::StatusOr<Hold> hold = campaign_->Take();
@@ -149,11 +167,27 @@ class ServiceTerm {
       if (!hold.ok()) tool_.Fail(hold.status());
       hold_ = *std::move(hold);
     } else if (looked.revents != 0) {
-      // A full pipe must not block this loop while the client keeps the campaign alive.
-      pollfd errors{STDERR_FILENO, POLLOUT, 0};
-      if (poll(&errors, 1, 0) > 0) waiter_.Report(look_->Take());
+      waiter_.Report(look_->Take());
       look_.reset();
     }
+  }
+
+  void ResetWatchdog() {
+    last_progress_ = BootMs();
+    hold_->ResetWatchdog(watchdog_);
+  }
+
+  const char* CauseOfStopRequest() const {
+    if (!hold_->shared()->stopping()) return "the lease was not renewed in time";
+    const bool expired = watchdog_.count() > 0 && BootMs() - last_progress_ >= watchdog_;
+    return expired ? "the watchdog expired" : "a step-down was requested";
+  }
+
+  // A service manager sends SIGTERM to this process too when it shuts the service down.
+  void HandleSignal() {
+    if (!granted() || settings_.protocol < 2) return Stop("conclavectl received a signal");
+    if (!finishing_since_) finishing_since_ = BootMs();
+    channel_.Send({"finish"});
   }
 
   void HandleDeath() {
@@ -168,17 +202,20 @@ class ServiceTerm {
     if (line.size() > LineChannel::kLineMax) return Reject("a line is longer than 8 MiB");
     const std::optional<std::vector<std::string>> fields = DecodeLine(line);
     std::int64_t number = 0;
-    if (line == "pong") {
+    if (line == "pong" || line == "finishing") {
+      if (line == "finishing" && !finishing_since_) finishing_since_ = BootMs();
       pinged_ = false;
       last_pong_ = BootMs();
       next_ping_ = last_pong_ + ttl_ / 10;
       if (granted()) hold_->shared()->RenewFor(RenewalWindow());
+    } else if (line == "mapped" && record_) {
+      core::FastFailover::Of(tool_.client())->Attach(*std::exchange(record_, std::nullopt));
     } else if (line == "resign") {
       over_ = service_stopped_ = true;
     } else if (fields && fields->size() == 2 && fields->at(0) == "watchdog" &&
                absl::SimpleAtoi(fields->at(1), &number) && number >= 0) {
       watchdog_ = milliseconds(number);
-      if (granted()) hold_->ResetWatchdog(watchdog_);
+      if (granted()) ResetWatchdog();
     } else if (status_ == kDone &&
                !(fields && (members_.Restore(*fields) || requests_.Add(*fields)))) {
       Reject("malformed line " + Quoted(line.substr(0, 80)));
@@ -187,16 +224,18 @@ class ServiceTerm {
 
   void Reject(const std::string& cause) {
     if (std::exchange(status_, kInvalidInput) == kDone) channel_.Send({"error", cause});
-    Stop();
+    Stop(cause);
   }
 
   // Ends a campaign at once. A leadership ends when the service resigns, or at its deadline.
-  void Stop() {
+  void Stop(const std::string& cause) {
     if (!granted()) over_ = true;
     if (over_ || std::exchange(stopping_, true)) return;
     stop_request_.reset();
     hold_->RequestStop();
-    if (status_ == kDone && hold_->Holds()) channel_.Send({"stop"});
+    if (status_ != kDone || !hold_->Holds()) return;
+    if (settings_.protocol < 2) return channel_.Send({"stop"});
+    channel_.Send({"stop", cause});
   }
 
   Tool& tool_;
@@ -209,7 +248,9 @@ class ServiceTerm {
   const milliseconds ttl_;
   const milliseconds delay_;
   const int service_;
+  const ServiceSettings settings_;
 
+  std::optional<core::LeaseRecord> record_;  // until the service has mapped it
   std::optional<Pollable<Hold>> campaign_;
   std::optional<Pollable<Listing>> look_;
   std::optional<Hold> hold_;
@@ -219,6 +260,8 @@ class ServiceTerm {
   milliseconds next_look_ = BootMs() + kFirstNoticeAfter;
   milliseconds deadline_{0};  // the last one that was sent
   milliseconds watchdog_{0};
+  milliseconds last_progress_{0};
+  std::optional<milliseconds> finishing_since_;
   bool pinged_ = false;
   bool stopping_ = false;
   bool service_stopped_ = false;  // it has resigned or died
@@ -242,13 +285,21 @@ class CandidateCommand : public Command {
     std::signal(SIGPIPE, SIG_IGN);
     const Signals signals;
     LineChannel channel;
-    channel.Send({"ready", "1"});
+    ServiceSettings settings;
+    if (const char* const highest = std::getenv("CONCLAVE_ELECTION_PROTOCOL")) {
+      settings.protocol = std::clamp(std::atoi(highest), 1, 2);
+    }
+    channel.Send({"ready", std::to_string(settings.protocol)});
     try {
+      ReadGrace(settings.grace);
+      WarnOfOwnWrapper(words.All()[0]);
       lease_.Validate();
       RequirePassword(tool.options());
       const ScopedFd service = lease_.fast_failover() ? OpenService() : ScopedFd();
       core::KeepReady(tool.client());
-      return ServiceTerm(tool, signals, channel, words.All()[0], value_, lease_, service.get())
+      const std::jthread sweeper = SweepRecords(tool.client(), Sweep::kPredecessors);
+      return ServiceTerm(tool, signals, channel, words.All()[0], value_, lease_, service.get(),
+                         settings)
           .Run();
     } catch (const Failure& failure) {
       channel.Send({"error", failure.what()});
@@ -258,6 +309,24 @@ class CandidateCommand : public Command {
   }
 
  private:
+  static void ReadGrace(milliseconds& grace) {
+    const char* const text = std::getenv("CONCLAVE_GRACE_MS");
+    if (text == nullptr || *text == '\0') return;
+    std::int64_t number = 0;
+    if (!absl::SimpleAtoi(text, &number) || number < 0) {
+      throw Failure(kBadArguments,
+                    "CONCLAVE_GRACE_MS must be a number of milliseconds, not " + Quoted(text));
+    }
+    grace = milliseconds(number);
+  }
+
+  static void WarnOfOwnWrapper(const std::string& name) {
+    const char* const fence = std::getenv("CONCLAVE_FENCE");
+    if (fence == nullptr || !std::string_view(fence).starts_with(name + "/")) return;
+    Warn("this service waits behind the conclavectl that runs it, which holds " + Quoted(name) +
+         "; start it without `elect run`");
+  }
+
   // A prompt would read the protocol's lines as the password.
   static void RequirePassword(const GlobalOptions& options) {
     if (!options.user.empty() && options.user.find(':') == std::string::npos &&

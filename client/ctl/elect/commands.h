@@ -19,5 +19,7 @@ std::unique_ptr<Command> MakeGroupJoin();
 // Run `elect --status` and `elect --step-down`, and return the exit status. They throw Failure.
 int PrintElection(Tool& tool, const std::string& name);
 int AskToStepDown(Tool& tool, const std::string& name);
+// Runs `elect --sidecar` until a signal arrives. Throws Failure if the folder is unusable.
+int RunSidecar(Tool& tool);
 
 }  // namespace conclave::ctl

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <utility>
@@ -38,6 +39,9 @@ void HealthFlags::Validate() const {
   }
   if (commands.empty() && *this != HealthFlags()) {
     throw Failure(kBadArguments, "the other --health flags need --health-check");
+  }
+  if (!commands.empty() && access("/bin/sh", X_OK) != 0) {
+    throw Failure(kBadArguments, "--health-check needs /bin/sh, which is missing");
   }
   if (interval->count() <= 0 || retries <= 0) {
     throw Failure(kBadArguments, "--health-interval and --health-retries must be above 0");
@@ -84,12 +88,12 @@ void HealthCheck::Collect() {
     return CountFailure(
         fmt::format("{} {}", end.si_code == CLD_EXITED ? "exit status" : "signal", end.si_status));
   }
-  passed_once_ = true;
+  ++passes_;
   failures_ = 0;
 }
 
 void HealthCheck::CountFailure(const std::string& cause) {
-  if (!passed_once_ && last_start_ - begun_ < *flags_.start_period) return;
+  if (passes_ == 0 && last_start_ - begun_ < *flags_.start_period) return;
   Warn(fmt::format("health check failed ({} of {}): {}", ++failures_, flags_.retries, cause));
 }
 

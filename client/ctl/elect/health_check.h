@@ -43,6 +43,8 @@ class HealthCheck {
   void Poll(pid_t guardian);
   // Returns true once the check has failed too often in a row. No further check runs then.
   bool failed() const { return failures_ >= flags_.retries; }
+  // Returns how many checks have passed.
+  std::int64_t passes() const { return passes_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -56,7 +58,7 @@ class HealthCheck {
   const Clock::time_point begun_ = Clock::now();
   Clock::time_point last_start_ = begun_;
   pid_t running_ = -1;  // also its process group
-  bool passed_once_ = false;
+  std::int64_t passes_ = 0;
   std::int64_t failures_ = 0;
 };
 

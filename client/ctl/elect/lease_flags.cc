@@ -4,7 +4,9 @@
 #include <unistd.h>
 
 #include <array>
+#include <utility>
 
+#include "client/core/fast_failover.h"
 #include "client/ctl/go_text.h"
 #include "client/ctl/tool.h"
 
@@ -28,6 +30,19 @@ void LeaseFlags::Validate() {
         kBadArguments,
         "--failover-delay must be at most half of --ttl, or the lease could expire first");
   }
+  if (!fast_failover_) return;
+  if (const absl::Status watched = core::OpenProcess(getpid()).status(); !watched.ok()) {
+    Warn(std::string(watched.message()) + "; the TTL applies after a crash");
+    fast_failover_ = false;
+  }
+}
+
+std::optional<core::LeaseRecord> LeaseFlags::CreateRecord(const Client& client) const {
+  auto record = core::CreateLeaseRecord(core::FastFailover::Of(client)->record_prefix(), delay());
+  if (record.ok()) return *std::move(record);
+  Warn(std::string(record.status().message()) +
+       "; the TTL applies if the container dies, so set CONCLAVE_FAILOVER_DIR to a local volume");
+  return std::nullopt;
 }
 
 std::chrono::milliseconds TtlOf(std::int64_t seconds) {

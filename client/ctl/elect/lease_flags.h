@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "client/core/lease_record.h"
 #include "client/ctl/options.h"
 #include "conclave/hold.h"
 
@@ -17,7 +18,8 @@ class LeaseFlags {
  public:
   // Adds --ttl, --fast-failover and --failover-delay.
   void AddTo(Flags& flags);
-  // Checks the flags, and rounds the TTL up. Call it before the functions below.
+  // Checks the flags, and rounds the TTL up. Turns fast failover off, with a warning, if the kernel
+  // cannot support it. Call it before the functions below.
   void Validate();
 
   std::chrono::milliseconds ttl() const {
@@ -27,6 +29,8 @@ class LeaseFlags {
   std::chrono::milliseconds delay() const {
     return std::chrono::ceil<std::chrono::milliseconds>(delay_.value_or(std::chrono::seconds(0)));
   }
+  // Returns a new lease record for fast failover. Warns and returns nullopt if that fails.
+  std::optional<core::LeaseRecord> CreateRecord(const Client& client) const;
 
  private:
   std::optional<std::chrono::nanoseconds> ttl_ = HoldOptions::kDefaultTtl;

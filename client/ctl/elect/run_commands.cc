@@ -5,12 +5,16 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
+#include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "client/core/fast_failover.h"
 #include "client/core/follow_members.h"
 #include "client/ctl/await_tls_files.h"
 #include "client/ctl/elect/commands.h"
 #include "client/ctl/elect/lease_flags.h"
+#include "client/ctl/elect/record_sweeper.h"
 #include "client/ctl/elect/while_held.h"
 #include "client/ctl/reservation.h"
 #include "client/ctl/wait_for_hold.h"
@@ -31,11 +35,24 @@ void ReserveStandardDescriptors() {
 }
 
 // Starts the watcher of this process, and returns the socket to it.
-int StartWatcher(Tool& tool, std::chrono::milliseconds delay) {
-  const absl::Status started =
-      tool.client().EnableFastFailover({.delay = delay, .program = "/proc/self/exe"});
+int StartWatcher(Tool& tool, const LeaseFlags& lease) {
+  core::FastFailover& failover = *core::FastFailover::Of(tool.client());
+  std::optional<core::LeaseRecord> record;
+  // Descendants can close the record. Only the death of PID 1 makes the kernel kill them all.
+  if (getpid() == 1) {
+    record = lease.CreateRecord(tool.client());
+  } else if (!core::ConfiguredRecordFolder().empty()) {
+    Warn("the TTL applies if the container dies, because conclavectl is not its first process");
+  }
+  // The guardian and the command inherit this copy, so the proof also waits for their exit.
+  constexpr int kAboveShellDescriptors = 100;
+  if (record && fcntl(record->file.get(), F_DUPFD, kAboveShellDescriptors) < 0) record.reset();
+  const absl::Status started = failover.Start({.delay = lease.delay(), .program = "/proc/self/exe"},
+                                              record ? record->path : "");
   if (!started.ok()) throw Failure(kError, std::string(started.message()));
-  return core::FastFailover::Of(tool.client())->socket();
+  core::KeepReady(tool.client());
+  if (record) failover.Attach(*std::move(record));
+  return failover.socket();
 }
 
 // A transparent wrapper, which prints nothing unless something is wrong.
@@ -56,6 +73,7 @@ class RunCommand : public Command {
     health_.Validate();
     const std::chrono::milliseconds ttl = lease_.ttl();
     CheckNotNegative("--wait", wait_);
+    CheckNotNegative("--grace", grace_);
     if (conflict_status_ < 0 || conflict_status_ > 255) {
       throw Failure(kBadArguments, "--conflict-exit-code must be between 0 and 255");
     }
@@ -64,9 +82,12 @@ class RunCommand : public Command {
     const Signals signals(Signals::Set::kForwarded);
     // This may prompt for a password, which does not count as waiting.
     core::FollowCheckedMembers(tool.client());
-    CommandToGuard command{.arguments = words.after, .environment = {}};
-    if (lease_.fast_failover()) command.watcher = StartWatcher(tool, lease_.delay());
+    CommandToGuard command{.arguments = words.after, .environment = {}, .rules = process_rules_};
+    if (lease_.fast_failover()) command.watcher = StartWatcher(tool, lease_);
+    const std::jthread sweeper = SweepRecords(tool.client(), Sweep::kPredecessors);
     HoldWaiter waiter(tool, signals, words.before[0], wait_);
+    // Only ExitWithoutRelease leaves this function while the command may still run.
+    const absl::Cleanup record_end = [&tool] { RecordEndOfWork(tool.client()); };
     const std::optional<Hold> hold = Acquire(tool, signals, waiter, ttl, command.environment);
     // With a third of the TTL or less, the guardian would terminate the command at once.
     const bool starts = hold && waiter.WaitForTime(*hold, ttl / 2);
@@ -76,8 +97,9 @@ class RunCommand : public Command {
     if (!starts) {
       throw Failure(kInterrupted, "lost " + hold->fence().key + " before the command started");
     }
-    return RunWhileHeld(tool, signals, *hold,
-                        {.ttl = ttl, .crash_delay = lease_.delay(), .health = health_}, command);
+    return RunWhileHeld(
+        tool, signals, *hold,
+        {.ttl = ttl, .crash_delay = lease_.delay(), .health = health_, .grace = grace_}, command);
   }
 
  protected:
@@ -89,6 +111,8 @@ class RunCommand : public Command {
 
   std::optional<std::chrono::nanoseconds> wait_;
   HealthFlags health_;
+  ProcessRules process_rules_;
+  std::optional<std::chrono::nanoseconds> grace_;
 
  private:
   LeaseFlags lease_;
@@ -138,10 +162,7 @@ class LockRun : public RunCommand {
 
   void CancelReservation(Tool& tool) override {
     if (reservation_lease_ == 0) return;
-    wire::LeaseRevokeRequest revoke;
-    revoke.set_id(reservation_lease_);
-    static_cast<void>(
-        Tool::CallOn<wire::LeaseRevokeResponse>(tool.client(), "Lease/LeaseRevoke", revoke));
+    static_cast<void>(RevokeLease(tool.client(), reservation_lease_).Wait());
   }
 
  private:
@@ -168,9 +189,17 @@ class LockRun : public RunCommand {
 
 class ElectRun : public RunCommand {
  public:
+  ElectRun() {
+    process_rules_.is_service = true;
+    grace_ = Election::kDefaultGrace;
+  }
+
   void AddFlags(Flags& flags) override {
     RunCommand::AddFlags(flags);
     flags.Text("--value", value_, "the value that observers of the election see");
+    flags.Switch("--signal-main-only", process_rules_.signal_main_only,
+                 "forward signals to the command's first process, and not to its workers");
+    flags.Seconds("--grace", grace_, "keep renewing the lease for this time after SIGTERM");
     health_.AddTo(flags);
   }
 

@@ -1,5 +1,6 @@
 #include "client/ctl/elect/watcher.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -23,8 +24,8 @@
 #include "client/core/outcome.h"
 #include "client/core/patience.h"
 #include "client/core/watcher_link.h"
+#include "client/ctl/elect/record_sweeper.h"
 #include "client/ctl/failure.h"
-#include "client/proto/rpc.pb.h"
 #include "conclave/client.h"
 
 namespace conclave::ctl {
@@ -40,6 +41,7 @@ constexpr std::int64_t kLongestWaitS = 60;
 struct WatcherSettings {
   ClientOptions client;
   std::chrono::milliseconds delay{0};
+  std::string record;
 };
 
 std::optional<WatcherSettings> ReceiveSettings() {
@@ -61,20 +63,13 @@ std::optional<WatcherSettings> ReceiveSettings() {
     if (name == "password") client.password = value;
     if (name == "token") client.token = value;
     if (name == "proxy") client.proxy = value;
+    if (name == "record") settings.record = value;
     if (name == "delay_ms") settings.delay = std::chrono::milliseconds(std::atoll(value.c_str()));
   }
   return settings;
 }
 
-std::vector<Slot> ReadLeases() {
-  std::vector<Slot> leases;
-  Slot slot;
-  for (off_t at = 0; pread(watcher_link::kLeases, &slot, sizeof slot, at) == sizeof slot;
-       at += sizeof slot) {
-    if (slot.lease != 0) leases.push_back(slot);
-  }
-  return leases;
-}
+std::vector<Slot> ReadLeases() { return core::ReadSlots(watcher_link::kLeases); }
 
 // Returns how long a revocation stays useful.
 std::chrono::milliseconds LifetimeOf(const std::vector<Slot>& leases) {
@@ -110,11 +105,8 @@ bool AwaitProofOfDeath() {
 // Revokes the leases concurrently, and returns those that are worth another attempt.
 std::vector<Slot> RevokeOnce(const Client& client, const std::vector<Slot>& leases) {
   std::vector<Future<std::string>> calls;
-  for (const Slot& slot : leases) {
-    wire::LeaseRevokeRequest request;
-    request.set_id(slot.lease);
-    calls.push_back(client.Call("/etcdserverpb.Lease/LeaseRevoke", request.SerializeAsString()));
-  }
+  calls.reserve(leases.size());
+  for (const Slot& slot : leases) calls.push_back(RevokeLease(client, slot.lease));
   std::vector<Slot> left;
   for (std::size_t i = 0; i < leases.size(); ++i) {
     if (core::IsTemporary(calls[i].Wait().status())) left.push_back(leases[i]);
@@ -137,11 +129,17 @@ int RunWatcher() {
   // A service that waits for all its children must not wait for this process.
   if (fork() != 0) _exit(kDone);
 
+  // The record is for the death of both processes. Until then, this one decides.
+  const ScopedFd record(open(settings->record.c_str(), O_RDWR | O_CLOEXEC));
   const Client client(settings->client);
+  const std::jthread sweeper = SweepRecords(client, Sweep::kPredecessors);
   core::FollowCheckedMembers(client);
   core::KeepReady(client);
   send(kSocket, &watcher_link::kReady, 1, MSG_NOSIGNAL);
-  if (!AwaitProofOfDeath()) return kDone;
+  if (!AwaitProofOfDeath()) {
+    unlink(settings->record.c_str());
+    return kDone;
+  }
   std::vector<Slot> leases = ReadLeases();
   std::erase_if(leases, [&](const Slot& slot) {
     return std::chrono::seconds(slot.ttl_s) <= settings->delay;
@@ -152,6 +150,7 @@ int RunWatcher() {
   core::Backoff pause;
   while (true) {
     leases = RevokeOnce(client, leases);
+    if (leases.empty()) unlink(settings->record.c_str());
     if (leases.empty() || std::chrono::steady_clock::now() >= end) return kDone;
     std::this_thread::sleep_for(pause.Next());
   }

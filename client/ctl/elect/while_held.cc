@@ -2,15 +2,70 @@
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdio>
 #include <thread>
 
 #include "client/core/outcome.h"
+#include "client/ctl/guard/link.h"
 #include "client/recipes/place.h"
 
 namespace conclave::ctl {
+namespace {
+
+// Decides for how long the lease of a running command is renewed.
+class Renewals {
+ public:
+  Renewals(const Hold& hold, const HoldRules& rules, const Signals& signals)
+      : hold_(hold), rules_(rules), health_(rules.health, signals) {}
+
+  // Starts the grace period on SIGTERM. A service that shuts down may fail its health checks, so
+  // they pause. They resume because a command may survive the signal, as a JVM does with SIGQUIT.
+  void HandleSignal(int signal) {
+    if (!rules_.grace || !AsksToExit(signal)) return;
+    if (signal == SIGTERM && !terminated_at_) terminated_at_ = BootTime();
+    // Repeated signals must not keep the checks paused.
+    if (!paused_at_ || (!InGrace(paused_at_) && health_.passes() > passes_at_pause_)) {
+      paused_at_ = BootTime();
+      passes_at_pause_ = health_.passes();
+    }
+  }
+
+  // Permits renewals for a short time. Returns true once the command must stop.
+  bool Poll(pid_t guardian) {
+    hold_.shared()->RenewFor(rules_.ttl / 5);
+    // A stopped guardian would not report the command's exit.
+    siginfo_t stopped{};
+    waitid(P_PID, guardian, &stopped, WSTOPPED | WNOHANG);
+    if (stopped.si_pid != 0) kill(guardian, SIGCONT);
+    if (!terminated_at_ && !InGrace(paused_at_)) health_.Poll(guardian);
+    if (health_.failed() || (terminated_at_ && !InGrace(terminated_at_))) {
+      stop_cause_ = health_.failed() ? "the health check failed" : "--grace ended after SIGTERM";
+      hold_.RequestStop();
+    }
+    return hold_.shared()->stopping();
+  }
+
+  const char* stop_cause() const { return stop_cause_; }
+
+ private:
+  using Time = std::optional<std::chrono::nanoseconds>;
+
+  bool InGrace(Time since) const { return since && BootTime() - *since < rules_.grace; }
+
+  const Hold& hold_;
+  const HoldRules& rules_;
+  HealthCheck health_;
+  Time terminated_at_;
+  Time paused_at_;
+  std::int64_t passes_at_pause_ = 0;
+  const char* stop_cause_ = "a step-down was requested";
+};
+
+}  // namespace
 
 void ExitWithoutRelease(int status) {
   std::fflush(nullptr);
@@ -19,12 +74,9 @@ void ExitWithoutRelease(int status) {
 
 int RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold, const HoldRules& rules,
                  CommandToGuard command) {
-  HealthCheck health(rules.health, signals);
-  command.should_stop = [&](pid_t guardian, bool interrupted) {
-    if (!interrupted) health.Poll(guardian);  // a service that shuts down may fail its checks
-    if (health.failed()) hold.RequestStop();
-    return hold.shared()->stopping();
-  };
+  Renewals renewals(hold, rules, signals);
+  command.should_stop = [&renewals](pid_t guardian) { return renewals.Poll(guardian); };
+  command.on_signal = [&renewals](int signal) { renewals.HandleSignal(signal); };
   const auto end = RunGuarded(command, signals, rules.ttl, [&hold] { return hold.TimeLeft(); });
   if (!end.ok()) tool.Fail(end.status());
   const bool asked = hold.shared()->stopping();
@@ -35,7 +87,8 @@ int RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold, const Hol
     ExitWithoutRelease(end->lost ? kInterrupted : end->status);
   }
   if (end->cut_short) {
-    Warn("terminated processes that were still running after the command had exited");
+    Warn(std::string("terminated processes that were still running after the command had exited") +
+         (command.rules.is_service ? "; the command must stay in the foreground" : ""));
   }
   if (end->status != 0) std::this_thread::sleep_for(rules.crash_delay);
   const std::string& key = hold.fence().key;
@@ -51,8 +104,7 @@ int RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold, const Hol
   if (!end->lost) return end->status;
   throw Failure(
       kInterrupted,
-      fmt::format("terminated the command and gave up {}, because {}", key,
-                  health.failed() ? "the health check failed" : "a step-down was requested"),
+      fmt::format("terminated the command and gave up {}, because {}", key, renewals.stop_cause()),
       "Run the command again to rejoin the queue.");
 }
 

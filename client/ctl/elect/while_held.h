@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,6 +24,8 @@ struct HoldRules {
   std::chrono::milliseconds ttl;
   std::chrono::milliseconds crash_delay{0};  // between a failed command and the release
   HealthFlags health = {};
+  // How long the lease is renewed after SIGTERM, or nullopt for no limit.
+  std::optional<std::chrono::nanoseconds> grace = {};
 };
 
 // Runs the command while the hold lasts, gives the hold up, and returns the command's exit status.

@@ -61,7 +61,9 @@ class Supervisor {
     unrelated_ = Descendants([](const Process&) { return false; });
     Send(GuardianSetup{.signals = signals_.inherited(),
                        .linger_ns = nanoseconds(command.linger).count(),
-                       .watcher = command.watcher});
+                       .watcher = command.watcher,
+                       .manager = getppid(),
+                       .rules = command.rules});
     if (command.watcher >= 0 &&
         send(command.watcher, &watcher_link::kWorkStarted, 1, MSG_NOSIGNAL) != 1 &&
         errno != EPIPE && errno != ECONNRESET) {  // a dead watcher revokes nothing
@@ -77,19 +79,18 @@ class Supervisor {
   }
 
   CommandEnd Wait(const CommandToGuard& command) {
-    bool interrupted = false;
     bool stop_sent = false;
     while (true) {
       pollfd events[] = {{link_.get(), POLLIN, 0}, {signals_.fd(), POLLIN, 0}};
       poll(events, std::size(events), static_cast<int>(kLookEvery.count()));
       LookAtHold();
-      if (!stop_sent && command.should_stop(guardian_, interrupted)) {
+      if (!stop_sent && command.should_stop(guardian_)) {
         Send(ToGuardian{.kind = ToGuardian::kStop});
         stop_sent = true;
       }
       while (const std::optional<int> signal = signals_.Take()) {
         Send(ToGuardian{.kind = ToGuardian::kSignal, .signal = *signal});
-        interrupted = interrupted || AsksToExit(*signal);
+        command.on_signal(*signal);
       }
       FromGuardian message;
       const ssize_t size = recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);

@@ -13,6 +13,13 @@
 
 namespace conclave::ctl {
 
+// How the guardian treats the command's processes.
+struct ProcessRules {
+  // Daemons end with the command, and a signal from a service manager is not repeated.
+  bool is_service = false;
+  bool signal_main_only = false;
+};
+
 struct CommandToGuard {
   std::vector<std::string> arguments;                            // the program first
   std::vector<std::pair<std::string, std::string>> environment;  // beside the tool's own
@@ -22,10 +29,10 @@ struct CommandToGuard {
   // The socket to the watcher of fast failover (client/core/watcher_link.h), or -1.
   int watcher = -1;
   // Called often. Once it returns true, the command is terminated as at the end of the hold.
-  // `interrupted` is true once SIGINT, SIGTERM or SIGQUIT has been forwarded to the command.
-  std::function<bool(pid_t guardian, bool interrupted)> should_stop = [](pid_t, bool) {
-    return false;
-  };
+  std::function<bool(pid_t guardian)> should_stop = [](pid_t) { return false; };
+  // Called for each signal that is forwarded to the command.
+  std::function<void(int signal)> on_signal = [](int) {};
+  ProcessRules rules = {};
 };
 
 struct CommandEnd {

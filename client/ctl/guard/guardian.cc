@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +33,8 @@ using std::chrono::nanoseconds;
 constexpr nanoseconds kLeftoversEndWithin = std::chrono::seconds(5);
 // A leftover process that becomes a daemon causes no event, so leftovers are polled.
 constexpr int kPollLeftoversMs = 50;
+// A service manager that signals every process reaches the tool and this process within this time.
+constexpr nanoseconds kSameSignalWithin = std::chrono::milliseconds(100);
 
 constexpr int kCannotRun = 126;  // as shells have it
 constexpr int kNotFound = 127;
@@ -59,6 +62,13 @@ bool HasLiveChild() {
   return reaped == 0;
 }
 
+// Skips the message if the log is full, because the lease is renewed meanwhile.
+void ReportStartFailure(const char* verb, const char* object, int error) {
+  pollfd log{STDERR_FILENO, POLLOUT, 0};
+  if (poll(&log, 1, 0) <= 0) return;
+  std::fprintf(stderr, "Error: cannot %s %s: %s\n", verb, object, std::strerror(error));
+}
+
 class Guardian {
  public:
   Guardian(int link, char* const* command) : link_(link), command_(command) {}
@@ -67,7 +77,7 @@ class Guardian {
   int Run() {
     sigset_t taken;
     sigemptyset(&taken);
-    for (const int signal : {SIGCHLD, SIGINT, SIGQUIT, SIGHUP}) sigaddset(&taken, signal);
+    for (const int signal : {SIGCHLD, SIGINT, SIGQUIT, SIGHUP, SIGTERM}) sigaddset(&taken, signal);
     const int signals = signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC);
     const int timer = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
     // Orphans become children of this process, so every process of the command stays a descendant.
@@ -87,9 +97,11 @@ class Guardian {
       timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, nullptr);
       pollfd events[] = {
           {timer, POLLIN, 0}, {signals, POLLIN, 0}, {tool_gone_ ? -1 : link_, POLLIN, 0}};
-      poll(events, std::size(events), command_status_ ? kPollLeftoversMs : -1);
+      poll(events, std::size(events),
+           command_status_ || !held_back_.empty() ? kPollLeftoversMs : -1);
       if (events[2].revents != 0) Receive();
-      TakeSignal(signals);
+      TakeSignals(signals);
+      ForwardHeldBack();
       Reap();
       if (command_status_ && Remaining().empty()) break;
       AskToEndIfDue();
@@ -108,7 +120,9 @@ class Guardian {
   nanoseconds KillAt() const { return std::min(until_ - MarginsOf(ttl_).kill, end_by_); }
   bool HoldIsEnding() const { return tool_gone_ || lost_ || stop_ || BootTime() >= AskAt(); }
 
-  bool SparesDaemons() const { return exited_ && !interrupted_ && !end_.lost && !HoldIsEnding(); }
+  bool SparesDaemons() const {
+    return !setup_.rules.is_service && exited_ && !interrupted_ && !end_.lost && !HoldIsEnding();
+  }
   // Selects the daemons of a command that has exited by itself, such as a service that it started.
   Spared Daemons() const {
     const bool spare = SparesDaemons();
@@ -139,8 +153,11 @@ class Guardian {
         stop_ = !command_status_;
         break;
       case ToGuardian::kSignal:
-        if (IsForGroup(message.signal)) kill(0, message.signal);
-        Deliver(message.signal, /*group_has_it=*/IsForGroup(message.signal));
+        if (setup_.rules.is_service && (AsksToExit(message.signal) || message.signal == SIGHUP)) {
+          held_back_.emplace(message.signal, BootTime());
+        } else {
+          Forward(message.signal);
+        }
         break;
       case ToGuardian::kContinue:
         if (terminal_.InForeground(tool_group_)) terminal_.PutInForeground(own_group_);
@@ -149,19 +166,46 @@ class Guardian {
     }
   }
 
+  void Forward(int signal) {
+    const bool to_group = IsForGroup(signal) && !setup_.rules.signal_main_only;
+    if (to_group) kill(0, signal);
+    Deliver(signal, /*group_has_it=*/to_group);
+    terminated_ = terminated_ || signal == SIGTERM;
+  }
+
+  // Forwards the signals that only the tool has received.
+  void ForwardHeldBack() {
+    std::erase_if(held_back_, [this](const auto& held) {
+      const auto [signal, time] = held;
+      if (sent_to_all_[signal] > time - kSameSignalWithin) {
+        interrupted_ = interrupted_ || AsksToExit(signal);
+        return true;
+      }
+      if (BootTime() < time + kSameSignalWithin) return false;
+      Forward(signal);
+      return true;
+    });
+  }
+
   // Sends the signal to the command, unless it has received it as a member of this group.
   void Deliver(int signal, bool group_has_it) {
     if (AsksToExit(signal)) interrupted_ = true;
-    if (signal == SIGTERM) setup_.linger_ns = 0;  // log filters have received it too
-    if (command_status_) return;                  // its pid may have been reused
+    if (signal == SIGTERM && group_has_it)
+      setup_.linger_ns = 0;       // log filters have received it too
+    if (command_status_) return;  // its pid may have been reused
     if (!group_has_it || getpgid(pid_) != own_group_) kill(pid_, signal);
   }
 
   // Passes the terminal's signals on to a command that has left the group, as `timeout` does.
-  void TakeSignal(int signals) {
-    signalfd_siginfo info{};
-    if (read(signals, &info, sizeof info) == sizeof info && info.ssi_code == SI_KERNEL) {
-      Deliver(static_cast<int>(info.ssi_signo), /*group_has_it=*/true);
+  void TakeSignals(int signals) {
+    for (signalfd_siginfo info{}; read(signals, &info, sizeof info) == sizeof info;) {
+      const auto signal = static_cast<int>(info.ssi_signo);
+      if (info.ssi_code == SI_KERNEL) {
+        Deliver(signal, /*group_has_it=*/true);
+      } else if (setup_.rules.signal_main_only ||
+                 static_cast<pid_t>(info.ssi_pid) == setup_.manager) {
+        sent_to_all_[signal] = BootTime();
+      }
     }
   }
 
@@ -186,7 +230,7 @@ class Guardian {
     }
     const pid_t guardian = getpid();
     pid_ = fork();
-    if (pid_ < 0) std::fprintf(stderr, "Error: cannot start a process: %s\n", std::strerror(errno));
+    if (pid_ < 0) ReportStartFailure("start", "a process", errno);
     if (pid_ != 0) return pid_ > 0;
     // Should even this process be killed, the command must not run on unguarded.
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -194,7 +238,7 @@ class Guardian {
     Inherit();
     execvp(command_[0], command_);
     const int why = errno;
-    std::fprintf(stderr, "Error: cannot run %s: %s\n", command_[0], std::strerror(why));
+    ReportStartFailure("run", command_[0], why);
     _exit(why == ENOENT ? kNotFound : kCannotRun);
   }
 
@@ -217,6 +261,7 @@ class Guardian {
           setup_.linger_ns = 0;
         }
         linger_until_ = BootTime() + nanoseconds(setup_.linger_ns);
+        if (asked_main_only_) asked_to_end_ = false;  // now it is the turn of the others
         if (asked_to_end_) end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
       }
     }
@@ -238,10 +283,17 @@ class Guardian {
     if (asked_to_end_ || (!HoldIsEnding() && BootTime() < linger_until_)) return;
     asked_to_end_ = true;
     if (command_status_) {
-      end_.cut_short = !interrupted_;
+      end_.cut_short = !interrupted_ && !asked_main_only_;
       end_by_ = std::min(end_by_, BootTime() + kLeftoversEndWithin);
     } else {
       end_.lost = true;
+    }
+    // The lease still lasts, so the command may stop its workers in its own way.
+    asked_main_only_ = setup_.rules.signal_main_only && !command_status_ && !lost_;
+    if (asked_main_only_) {
+      if (!terminated_) kill(pid_, SIGTERM);
+      kill(pid_, SIGCONT);
+      return;
     }
     const std::vector<Process> remaining = Remaining();
     for (const int signal : {SIGTERM, SIGCONT}) {  // a stopped process could not handle SIGTERM
@@ -294,8 +346,12 @@ class Guardian {
   bool lost_ = false;
   bool stop_ = false;
   bool asked_to_end_ = false;
-  bool exited_ = false;       // the command was not terminated by a signal
-  bool interrupted_ = false;  // the user has asked the command to exit
+  bool asked_main_only_ = false;
+  bool terminated_ = false;                 // SIGTERM was forwarded
+  std::map<int, nanoseconds> held_back_;    // when the tool reported each signal
+  std::map<int, nanoseconds> sent_to_all_;  // when this process last received it directly
+  bool exited_ = false;                     // the command was not terminated by a signal
+  bool interrupted_ = false;                // the user has asked the command to exit
   CommandEnd end_;
 };
 

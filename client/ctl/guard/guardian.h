@@ -8,7 +8,8 @@
 //   half a second left                            SIGKILL (link.h has the margins of short TTLs)
 //
 // After the command has exited, the remaining processes get some time to finish before they are
-// terminated. Daemons (processes in another session) keep running if the command exited by itself.
+// terminated. Daemons (processes in another session) keep running if the command exited by itself,
+// unless it is a service (ProcessRules).
 #pragma once
 
 namespace conclave::ctl {

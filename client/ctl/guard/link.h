@@ -17,6 +17,8 @@ struct GuardianSetup {
   InheritedSignals signals;
   std::int64_t linger_ns = 0;  // see CommandToGuard::linger
   std::int32_t watcher = -1;   // see CommandToGuard::watcher
+  pid_t manager = 0;           // the tool's parent
+  ProcessRules rules = {};
 };
 
 struct ToGuardian {

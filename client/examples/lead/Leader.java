@@ -1,12 +1,17 @@
 // Leads the election "scheduler" through docs/reference/api.md: java Leader.java
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.nio.file.StandardOpenOption.READ;
+import static java.nio.file.StandardOpenOption.WRITE;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import java.io.IOException;
 import java.net.URLDecoder;
 import java.net.URLEncoder;
+import java.nio.MappedByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
@@ -15,13 +20,16 @@ public final class Leader implements AutoCloseable {
   private static final Path UPTIME = Path.of("/proc/uptime");
   // Lets the next child find the cluster after its members were replaced.
   private static volatile String members;
+  private static volatile boolean shuttingDown;
 
   private final Process child;
   // Writes in the background, because a paused child must not block the service.
   private final ExecutorService writer = Executors.newSingleThreadExecutor();
   private long token;
   private long stopAt = Long.MAX_VALUE;
+  private boolean finishing; // the work must end, but the lease is still renewed
   private boolean stopping;
+  private MappedByteBuffer record; // shows other processes that the work may still run
   private String error = "conclavectl failed to start";
   private String[] answer;
 
@@ -32,21 +40,40 @@ public final class Leader implements AutoCloseable {
     }
     String program = System.getenv().getOrDefault("CONCLAVECTL", "conclavectl");
     String pid = Long.toString(ProcessHandle.current().pid());
-    child = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name)
-        .redirectError(ProcessBuilder.Redirect.INHERIT).start();
+    var builder = new ProcessBuilder(program, "candidate", "--fast-failover=" + fastFailover, "--pid", pid, "--", name);
+    builder.environment().put("CONCLAVE_ELECTION_PROTOCOL", "2");
+    child = builder.redirectError(ProcessBuilder.Redirect.INHERIT).start();
     if (members != null) send(members);
     new Thread(this::read, "conclave").start();
   }
 
   /** Blocks until this process leads, and returns the fencing token. Returns 0 if you must start over. */
   public synchronized long campaign() throws IOException, InterruptedException {
-    while (token == 0 && !stopping) wait();
-    if (error != null) throw new IOException(error);
+    while (token == 0 && !shouldStop()) wait(250);
+    if (error != null && !shuttingDown) throw new IOException(error);
     return shouldStop() ? 0 : token;
   }
 
   /** Must be checked before each action, because the child may be paused. */
   public synchronized boolean shouldStop() throws IOException {
+    return expiring() || finishing || shuttingDown;
+  }
+
+  /** Asks all leaders of this JVM to finish when it shuts down. It then waits for the returned latch. */
+  public static CountDownLatch finishOnShutdown() {
+    var finished = new CountDownLatch(1);
+    Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+      shuttingDown = true;
+      try {
+        finished.await(30_000, MILLISECONDS);
+      } catch (InterruptedException interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }));
+    return finished;
+  }
+
+  private boolean expiring() throws IOException {
     stopping |= bootMillis() >= stopAt;
     return stopping;
   }
@@ -58,11 +85,11 @@ public final class Leader implements AutoCloseable {
 
   /** Writes the key only if this process leads. Returns "ok", or the protocol's code and the cause. */
   public synchronized String put(String key, String value) throws IOException, InterruptedException {
-    if (shouldStop()) return "lost: the term is over";
+    if (expiring()) return "lost: the term is over";
     answer = null;
     send("put 1 " + encode(key) + " " + encode(value));
     try {
-      while (answer == null && !shouldStop()) wait(50);
+      while (answer == null && !expiring()) wait(50);
     } finally {
       stopping |= answer == null; // the next request would take this one's answer
     }
@@ -104,6 +131,15 @@ public final class Leader implements AutoCloseable {
     notifyAll();
   }
 
+  private void mapRecord(String path) {
+    try (var file = FileChannel.open(Path.of(path), READ, WRITE)) {
+      record = file.map(FileChannel.MapMode.READ_WRITE, 0, 1);
+      send("mapped");
+    } catch (IOException failure) {
+      System.err.println("the TTL applies if the container dies: " + failure);
+    }
+  }
+
   private void read() {
     try (var lines = child.inputReader(UTF_8)) {
       for (String line; (line = lines.readLine()) != null; ) handle(line.split(" ", -1));
@@ -116,11 +152,13 @@ public final class Leader implements AutoCloseable {
 
   private synchronized void handle(String[] fields) throws IOException {
     if (fields[0].equals("members")) members = String.join(" ", fields);
-    if (shouldStop()) return;
+    if (expiring()) return;
     switch (fields[0]) {
-      case "ready" -> error = fields[1].equals("1") ? null : "unknown protocol version";
+      case "ready" -> error = fields[1].equals("2") ? null : "conclavectl must be 0.5.0 or later";
       case "error" -> error = decode(fields[1]);
-      case "ping" -> send("pong");
+      case "ping" -> send(shuttingDown ? "finishing" : "pong");
+      case "finish" -> finishing = true;
+      case "record" -> mapRecord(decode(fields[1]));
       case "ok", "failed" -> answer = fields;
       case "stop", "ended" -> stopping = true;
       case "leading" -> {
@@ -133,17 +171,24 @@ public final class Leader implements AutoCloseable {
     notifyAll();
   }
 
-  public static void main(String[] arguments) throws IOException, InterruptedException {
-    while (true) {
-      try (Leader lead = new Leader("scheduler", true)) {
-        long token = lead.campaign();
-        if (token != 0) System.out.println("leading with token " + token);
-        while (!lead.shouldStop()) {
-          String outcome = lead.put("jobs/owner", "java");
-          if (!outcome.equals("ok")) System.err.println(outcome);
-          lead.sleep(1000);
-        }
+  private static void leadOnce() throws IOException, InterruptedException {
+    try (Leader lead = new Leader("scheduler", true)) {
+      long token = lead.campaign();
+      if (token != 0) System.out.println("leading with token " + token);
+      while (!lead.shouldStop()) {
+        String outcome = lead.put("jobs/owner", "java");
+        if (!outcome.equals("ok")) System.err.println(outcome);
+        lead.sleep(1000);
       }
+    }
+  }
+
+  public static void main(String[] arguments) throws IOException, InterruptedException {
+    CountDownLatch finished = finishOnShutdown();
+    try {
+      while (!shuttingDown) leadOnce();
+    } finally {
+      finished.countDown();
     }
   }
 }

@@ -35,16 +35,23 @@ var members atomic.Value
 
 // Term is one leadership.
 type Term struct {
-	Token   int64 // the fencing token
-	ctx     context.Context
+	Token   int64           // the fencing token
+	work    context.Context // done when the work must finish
+	finish  context.CancelFunc
+	ctx     context.Context // done when the lease is no longer renewed
 	stop    context.CancelFunc
 	stopAt  atomic.Int64
 	input   io.Writer
 	answers chan []string
+	record  []byte // this mapping shows other processes that the work may still run
 }
 
 // ShouldStop must be checked before each action, because the child may be paused.
 func (t *Term) ShouldStop() bool {
+	return t.expiring() || t.work.Err() != nil
+}
+
+func (t *Term) expiring() bool {
 	if at := t.stopAt.Load(); at != 0 && bootMillis() >= at {
 		t.stop()
 	}
@@ -53,7 +60,7 @@ func (t *Term) ShouldStop() bool {
 
 // Put writes the key only if this process leads. Call it from one goroutine at a time.
 func (t *Term) Put(key, value string) error {
-	if t.ShouldStop() {
+	if t.expiring() {
 		return errors.New("lost: the term is over")
 	}
 	go fmt.Fprintln(t.input, "put 1", url.PathEscape(key), url.PathEscape(value))
@@ -65,6 +72,18 @@ func (t *Term) Put(key, value string) error {
 		return fmt.Errorf("%s: %s", answer[2], answer[3])
 	case <-t.ctx.Done():
 		return errors.New("unknown: the write may have been applied")
+	}
+}
+
+// mapRecord enables fast failover after the death of the whole container.
+func (t *Term) mapRecord(path string) {
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err == nil {
+		defer file.Close()
+		t.record, err = syscall.Mmap(int(file.Fd()), 0, 1, syscall.PROT_NONE, syscall.MAP_SHARED)
+	}
+	if err == nil {
+		go fmt.Fprintln(t.input, "mapped")
 	}
 }
 
@@ -82,14 +101,22 @@ func (t *Term) read(output io.Reader, elected chan<- struct{}) error {
 			fields[i], _ = url.PathUnescape(fields[i])
 		}
 		switch kind := fields[0]; {
-		case kind == "ready" && fields[1] == "1":
+		case kind == "ready" && fields[1] == "2":
 			failure = nil
-		case kind == "ready" || kind == "error":
+		case kind == "ready":
+			return errors.New("conclavectl must be 0.5.0 or later")
+		case kind == "error":
 			return errors.New(strings.Join(fields, " "))
 		case kind == "members":
 			members.Store(line)
-		case kind == "stop" || kind == "ended" || t.ShouldStop():
+		case kind == "stop" || kind == "ended" || t.expiring():
 			t.stop()
+		case kind == "finish":
+			t.finish()
+		case kind == "record":
+			t.mapRecord(fields[1])
+		case kind == "ping" && t.ShouldStop():
+			go fmt.Fprintln(t.input, "finishing")
 		case kind == "ping":
 			go fmt.Fprintln(t.input, "pong")
 		case kind == "ok" || kind == "failed":
@@ -113,6 +140,7 @@ func Lead(ctx context.Context, name string, fastFailover bool, work func(context
 		program = "conclavectl"
 	}
 	child := exec.Command(program, "candidate", "--fast-failover="+strconv.FormatBool(fastFailover), "--pid", strconv.Itoa(os.Getpid()), "--", name)
+	child.Env = append(os.Environ(), "CONCLAVE_ELECTION_PROTOCOL=2")
 	child.Stderr = os.Stderr
 	input, err := child.StdinPipe()
 	if err != nil {
@@ -129,15 +157,18 @@ func Lead(ctx context.Context, name string, fastFailover bool, work func(context
 		fmt.Fprint(input, line)
 	}
 	term := &Term{input: input, answers: make(chan []string, 1)}
-	term.ctx, term.stop = context.WithCancel(ctx)
+	term.work, term.finish = context.WithCancel(ctx)
+	renewed, expire := context.WithCancel(context.Background())
+	term.ctx, term.stop = renewed, func() { expire(); term.finish() }
+	defer func() { syscall.Munmap(term.record) }()
 	elected, ended := make(chan struct{}), make(chan error)
 	go func() { ended <- term.read(output, elected) }()
 	select {
 	case <-elected:
-	case <-term.ctx.Done():
+	case <-term.work.Done():
 	}
 	if !term.ShouldStop() {
-		work(term.ctx, term)
+		work(term.work, term)
 	}
 	term.stop()
 	defer time.AfterFunc(2*time.Second, func() { child.Process.Kill() }).Stop()

@@ -231,7 +231,8 @@ class Client {
   // Starts a watcher process that revokes this client's sessions as soon as this process has died.
   // Its leaderships, locks and group memberships then end without waiting for the TTL. Do not use
   // it if child processes continue the work. Blocks until the watcher runs, and needs no cluster.
-  // NotFound: conclavectl is missing. FailedPrecondition: it is too old or did not start.
+  // NotFound: conclavectl is missing. FailedPrecondition: it is too old or did not start, or
+  // CONCLAVE_FAILOVER_DIR is unusable. Unimplemented: the kernel lacks pidfd_open.
   // AlreadyExists: an earlier call has succeeded. After an error the client works as before.
   absl::Status EnableFastFailover(const FailoverOptions& options = {}) const;
 

@@ -8,6 +8,7 @@
 //   });
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -68,6 +69,8 @@ using LeadFunction = std::function<void(Hold& lead, std::stop_token stop)>;
 // A leader election under one name.
 class Election {
  public:
+  static constexpr std::chrono::seconds kDefaultGrace{30};
+
   // The constructors do no I/O and cannot fail. `options` may be omitted or a braced list.
   template <typename = void>
   Election(Client client, std::string name, HoldOptions options)
@@ -83,7 +86,11 @@ class Election {
   // Campaigns and calls `lead` on this thread, in a loop. When `lead` returns, Run resigns and
   // campaigns again from the end of the queue. It pauses for a second if `lead` returned without a
   // stop request. Blocks until `stop` is requested and returns OK, or returns Campaign's error.
+  // After `stop`, the leadership is renewed until `lead` returns, for kDefaultGrace at most.
   absl::Status Run(const LeadFunction& lead, std::stop_token stop = {}) const;
+  // Works as Run, with another grace period.
+  absl::Status RunWithGrace(const LeadFunction& lead, std::stop_token stop,
+                            std::chrono::milliseconds grace) const;
   // Returns the current leader, or nullopt if there is none.
   Future<std::optional<Candidate>> Leader() const;
   // Asks the current leader, in any process, to stop (Hold::RequestStop). Returns that candidate

@@ -11,5 +11,7 @@ All times are in seconds. See docs/guides/elections.md.
 from ._candidate import Candidate, lead
 from ._errors import Cancelled, Error, Lost, OutcomeUnknown, Rejected, RequestError, Timeout
 from ._lead import AsyncLead, Lead
+from ._program import Leader
 
-__all__ = ["AsyncLead", "Cancelled", "Candidate", "Error", "Lead", "Lost", "OutcomeUnknown", "Rejected", "RequestError", "Timeout", "lead"]
+__all__ = ["AsyncLead", "Cancelled", "Candidate", "Error", "Lead", "Leader", "Lost", "OutcomeUnknown",
+           "Rejected", "RequestError", "Timeout", "lead"]

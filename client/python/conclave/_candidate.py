@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
 import errno
-import logging
 import math
 import os
 import threading
@@ -11,7 +11,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from ._errors import Cancelled, Error, RequestError, Timeout
 from ._lead import AsyncLead, Lead
-from ._term import MemberLine, Term, milliseconds
+from ._program import Leader, find_program, read_leader, start_error
+from ._term import LOG, MemberLine, Term, milliseconds
 from ._waiting import Steps, Waiters, now, until
 
 RETRY_DELAY = 1.0
@@ -22,11 +23,11 @@ _member_lines: dict[tuple[str | None, ...], MemberLine] = {}
 
 
 def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float | None = None,
-         fast_failover: bool = False, failover_delay: float = 0,
+         fast_failover: bool = False, failover_delay: float = 0, grace: float = 30,
          endpoints: str | Sequence[str] | None = None, certs_dir: str | os.PathLike[str] | None = None,
          user: str | None = None, password: str | None = None, env: Mapping[str, str] | None = None,
          program: str | os.PathLike[str] | None = None) -> Candidate:
-    """Returns a candidate for the election `name`. Use it in `with` or `async with`, or call its `run`.
+    """Returns a candidate for the election `name`. Use it in `with` or `async with`, or call its `run` or `start`.
 
     Args:
         ttl: The time until another candidate leads if this host is lost.
@@ -34,22 +35,24 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
         timeout: The time limit of each campaign, including the time to connect.
         fast_failover: Hands the leadership over as soon as this process dies. Leave it off if its work can outlive it.
         failover_delay: The time between that death and the handover, at most half the TTL.
+        grace: The time for which the lease is still renewed after `cancel`.
         endpoints, certs_dir, user, password: Override conclavectl's variables and context. The password is on no command line.
         env: Further variables for conclavectl, such as ETCDCTL_COMMAND_TIMEOUT.
-        program: The path of conclavectl. The default is the variable CONCLAVECTL, or else a search of PATH.
+        program: The path of conclavectl. The default is the variable CONCLAVECTL, the copy in the platform wheel, or a search of PATH.
     """
     if timeout is not None and not timeout > 0:
         raise ValueError("timeout must be positive, because even an unopposed campaign takes time")
-    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password, "ETCDCTL_AUTH_JWT_TOKEN": "" if user else None}
+    variables = {"ETCDCTL_USER": user, "ETCDCTL_PASSWORD": password, "ETCDCTL_AUTH_JWT_TOKEN": "" if user else None,
+                 "CONCLAVE_GRACE_MS": str(milliseconds(grace, "grace"))}
     environment = {**os.environ, **(env or {}), **{key: text for key, text in variables.items() if text is not None}}
     flags = {
         "--ttl": f"{milliseconds(ttl, 'ttl')}ms",
         "--value": value,
         "--failover-delay": f"{milliseconds(failover_delay, 'failover_delay')}ms" if failover_delay else None,
         "--endpoints": endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints),
-        "--certs-dir": None if certs_dir is None else os.fspath(certs_dir),
+        "--certs-dir": None if certs_dir is None else os.fspath(certs_dir) and os.path.abspath(certs_dir),
     }
-    start = [os.fspath(program or os.environ.get("CONCLAVECTL") or "conclavectl"), "candidate"]
+    start = [find_program(program), "candidate"]
     start += [f"{flag}={text}" for flag, text in flags.items() if text is not None]
 
     cluster = (flags["--endpoints"], environment.get("ETCDCTL_ENDPOINTS"), environment.get("CONCLAVE_CONTEXT"))
@@ -59,7 +62,9 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
         failover = ["--fast-failover", f"--pid={os.getpid()}"] if fast_failover else []
         return Term([*start, *failover, "--", name], environment, waiters, members)
 
-    return Candidate(name, spawn, campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5))
+    connection = [start[0], *(flag for flag in start if flag.startswith(("--endpoints=", "--certs-dir=")))]
+    return Candidate(name, spawn, lambda: read_leader(connection, environment, name),
+                     campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5), grace=grace)
 
 
 class Candidate:
@@ -68,36 +73,76 @@ class Candidate:
     Leaving the block resigns, so all of the leader's work must have stopped by then. Enter it again for another term.
     """
 
-    def __init__(self, name: str, spawn: Callable[[Waiters], Term], campaign_timeout: float, resign_timeout: float) -> None:
+    def __init__(self, name: str, spawn: Callable[[Waiters], Term], look_up: Callable[[], Leader | None],
+                 campaign_timeout: float, resign_timeout: float, grace: float) -> None:
         self._name = name
         self._spawn = spawn
+        self._look_up = look_up
+        self._grace = grace
         self._campaign_timeout = campaign_timeout
         self._resign_timeout = resign_timeout
         self._waiters = Waiters()
         self._entered = threading.Lock()
         self._cancelled = False
         self._term: Term | None = None
+        self._background_pid = 0  # while the thread of `start` runs
+
+    @property
+    def is_leader(self) -> bool:
+        """True while this process leads and need not stop."""
+        term = self._term
+        return bool(term and term.token and not term.should_stop())
+
+    def leader(self) -> Leader | None:
+        """Returns the election's current leader, or None. Needs no campaign. Blocks while conclavectl runs, and raises Error."""
+        return self._look_up()
 
     def cancel(self) -> None:
-        """Cancels this and all later campaigns, and asks the leader to stop. Safe in any thread and in a signal handler."""
+        """Cancels this and all later campaigns, and asks the leader to finish. Safe in any thread and in a signal handler."""
         self._cancelled = True
         if term := self._term:
-            term.request_stop()
+            term.finish()
         self._waiters.notify()
 
     def run(self, work: Callable[[Lead], object]) -> None:
         """Calls `work` in each term, until `cancel`. A RequestError from `work` is logged, and ends only that term."""
-        while not self._cancelled:
+        owner = os.getpid()  # a green thread also runs in a forked process
+        while not self._cancelled and os.getpid() == owner:
             try:
                 with self as leadership:
                     if isinstance(work(leadership), Awaitable):
                         raise TypeError("cannot run a coroutine function; use `async with`")
             except Cancelled:
-                if not self._cancelled:
+                if not self._cancelled and os.getpid() == owner:
                     raise
-            except RequestError as error:
-                logging.getLogger("conclave").warning("resigned from %r: %s", self._name, error)
+            except RequestError:
                 self._waiters.run(self._pause(math.inf))
+
+    def start(self, work: Callable[[Lead], object] = Lead.wait) -> Candidate:
+        """Calls `run` in a background thread, which logs exceptions and retries. Returns this candidate. The process's exit calls `stop`."""
+        if self._background_pid:
+            raise RuntimeError(f"the candidate for {self._name!r} is already started; call conclave.lead for another")
+        self._background_pid = os.getpid()
+        atexit.register(self.stop)
+        threading.Thread(target=self._run_in_background, args=(work,), name=f"conclave {self._name}", daemon=True).start()
+        return self
+
+    def stop(self) -> None:
+        """Calls `cancel`, and waits until the thread of `start` has resigned, for the grace period at most."""
+        self.cancel()
+        self._waiters.run(until(lambda: self._background_pid != os.getpid(), now() + self._grace))
+
+    def _run_in_background(self, work: Callable[[Lead], object]) -> None:
+        try:
+            while not self._cancelled and os.getpid() == self._background_pid:
+                try:
+                    self.run(work)
+                except Exception:
+                    LOG.exception("the candidate for %r failed, and campaigns again", self._name)
+                    self._waiters.run(self._pause(math.inf))
+        finally:
+            self._background_pid = 0
+            self._waiters.notify()
 
     def __enter__(self) -> Lead:
         self._claim()
@@ -107,8 +152,8 @@ class Candidate:
             self.__exit__()
             raise
 
-    def __exit__(self, *_: object) -> None:
-        self._waiters.run(self._leave())
+    def __exit__(self, _kind: object = None, error: object = None, *_: object) -> None:
+        self._waiters.run(self._leave(error))
 
     async def __aenter__(self) -> AsyncLead:
         self._claim()
@@ -118,31 +163,32 @@ class Candidate:
             await self.__aexit__()
             raise
 
-    async def __aexit__(self, *_: object) -> None:
-        await self._waiters.run_async(self._leave())
+    async def __aexit__(self, _kind: object = None, error: object = None, *_: object) -> None:
+        await self._waiters.run_async(self._leave(error))
 
     def _claim(self) -> None:
         if not self._entered.acquire(blocking=False):
             raise RuntimeError(f"the candidate for {self._name!r} is already in use; call conclave.lead for another")
 
-    def _leave(self) -> Steps[None]:
+    def _leave(self, error: object) -> Steps[None]:
         term, self._term = self._term, None
         self._entered.release()
         if term:
             yield from term.resign(self._resign_timeout)
+            term.log_end(self._name, error)
 
     def _pause(self, limit: float) -> Steps[bool]:
         return until(lambda: self._cancelled, min(limit, now() + RETRY_DELAY))
 
     def _campaign(self) -> Steps[Term]:
-        limit = now() + self._campaign_timeout
-        while not self._cancelled and now() < limit:
+        limit, owner = now() + self._campaign_timeout, os.getpid()
+        while not self._cancelled and now() < limit and os.getpid() == owner:
             try:
                 term = self._term = self._spawn(self._waiters)
             except OSError as error:
                 if error.errno not in SHORTAGES:
-                    raise Error(f"cannot run {error.filename or 'conclavectl'}: {error.strerror}; check PATH or set CONCLAVECTL") from error
-                logging.getLogger("conclave").warning("cannot campaign for %r yet: %s", self._name, error)
+                    raise start_error(error) from error
+                LOG.warning("cannot campaign for %r yet: %s", self._name, error)
                 yield from self._pause(limit)
                 continue
             term.start()
@@ -155,6 +201,6 @@ class Candidate:
             # The loop repeats if the child was killed, or if this process was paused and missed its term.
             yield from term.resign(self._resign_timeout)
             yield from self._pause(limit)
-        if self._cancelled:
+        if self._cancelled or os.getpid() != owner:
             raise Cancelled(f"the campaign for {self._name!r} was cancelled")
         raise Timeout(f"not elected for {self._name!r} within {self._campaign_timeout:g} s")

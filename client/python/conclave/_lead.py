@@ -42,7 +42,7 @@ class _Leadership:
 
     @property
     def should_stop(self) -> bool:
-        """True once you must finish your work and leave the block. It stays true, and the deadline is no longer extended."""
+        """True once you must finish your work and leave the block. It stays true. Only a shutdown still extends the deadline."""
         return self._term.should_stop()
 
     @property
@@ -51,8 +51,8 @@ class _Leadership:
         return self._term.child_pid
 
     def request_stop(self) -> None:
-        """Sets `should_stop` for this term. Safe in a signal handler."""
-        self._term.request_stop()
+        """Sets `should_stop` for this term, and ends the renewals. Safe in a signal handler."""
+        self._term.request_stop("request_stop was called")
 
     def reset_watchdog(self, timeout: float) -> None:
         """Sets `should_stop` and lets the lease expire unless you call this again within the timeout. 0 turns the watchdog off."""

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import collections
 import contextlib
-import fcntl
 import itertools
+import logging
 import math
+import mmap
 import os
-import queue
 import signal
 import socket
-import subprocess
-import threading
+from _queue import SimpleQueue  # gevent replaces the one in `queue`
 from collections.abc import Mapping, Sequence
 from urllib.parse import unquote_to_bytes
 
+from . import _native
 from ._errors import Lost, OutcomeUnknown, Rejected
 from ._waiting import Steps, Waiters, now, until
 
+LOG = logging.getLogger("conclave")
 LINE_BYTES_MAX = 8 << 20
 REQUESTS_MAX = 4  # further callers wait, so that a pong never queues behind much data
 
@@ -39,21 +40,6 @@ def _text(field: bytes) -> str:
     return unquote_to_bytes(field).decode(errors="surrogateescape")
 
 
-def _above_standard_streams(end: socket.socket) -> socket.socket:
-    """Renumbers a socket. In place of a closed standard stream, it would send the service's output to the child."""
-    with end:
-        moved = socket.socket(fileno=fcntl.fcntl(end, fcntl.F_DUPFD_CLOEXEC, 3))
-    moved.setblocking(True)  # despite socket.setdefaulttimeout
-    return moved
-
-
-def _standard_error() -> int | None:
-    with contextlib.suppress(OSError):
-        if os.get_inheritable(2):
-            return None
-    return subprocess.DEVNULL
-
-
 class MemberLine:
     """Carries the `members` line from one child to the next."""
 
@@ -71,25 +57,22 @@ class Term:
         self._members = members
         self._owner = os.getpid()
         self._stop_at = self._deadline = math.inf
-        self._ready = self._stopping = self._ended = self._exited = False
+        self._version = b""
+        self._stop_cause = ""
+        self._finishing = self._resigned = self._warned_of_fork = self._ended = self._exited = False
         self._ids = itertools.count(1)
         self._answers: dict[bytes, list[bytes]] = {}
         self._watchdog: collections.deque[int] = collections.deque(maxlen=1)  # the latest timeout, until it is sent
-        self._outgoing: queue.SimpleQueue[bytes] = queue.SimpleQueue()
-        self._socket, theirs = map(_above_standard_streams, socket.socketpair())
-        with theirs:
-            try:
-                self._child = subprocess.Popen(command, env=environment, stdin=theirs.fileno(), stdout=theirs.fileno(),
-                                               stderr=_standard_error(), start_new_session=True)
-            except OSError:
-                self._socket.close()
-                raise
-        self.child_pid = self._child.pid
+        self._outgoing: SimpleQueue[bytes] = SimpleQueue()
+        self._writer_done: SimpleQueue[None] = SimpleQueue()
+        self._record: mmap.mmap | None = None  # shows other processes that the work may still run
+        self.child_pid, self._socket = _native.spawn(command, {**environment, "CONCLAVE_ELECTION_PROTOCOL": "2"})
 
     def start(self) -> None:
         """Begins to answer the child."""
         self._outgoing.put(self._members.latest)
-        threading.Thread(target=self._read, name="conclave-read", daemon=True).start()
+        _native.start_thread(self._write)
+        _native.start_thread(self._read)
 
     def deadline(self) -> float:
         """Returns the end of the leadership, or 0 if this process does not lead."""
@@ -99,17 +82,37 @@ class Term:
 
     def should_stop(self) -> bool:
         """Returns true once the campaign or the work must stop, and from then on."""
-        if self._ended or now() >= self._stop_at or os.getpid() != self._owner:
-            self._stopping = True
-        return self._stopping
+        return self._is_expiring() or self._finishing
 
-    def request_stop(self) -> None:
-        """Makes should_stop true."""
-        self._stopping = True
+    def request_stop(self, cause: str) -> None:
+        """Makes should_stop true, and ends the renewals."""
+        if not self._resigned:
+            self._stop_cause = self._stop_cause or cause
         self.waiters.notify()
+
+    def finish(self) -> None:
+        """Makes should_stop true. The renewals continue for the grace period."""
+        self._finishing = True
+        self.waiters.notify()
+
+    def log_end(self, name: str, error: object) -> None:
+        """Logs why the leadership ends. Call it after `resign`, because a log can block."""
+        if not self.token or os.getpid() != self._owner:
+            return
+        failure = self._stop_cause or (f"the work raised {error!r}" if isinstance(error, Exception) else "")
+        cause = failure or ("the service is shutting down" if self._finishing else "the work has ended")
+        LOG.log(logging.WARNING if failure else logging.INFO, "the term of %r with token %d ended: %s", name, self.token, cause)
+
+    def _is_expiring(self) -> bool:
+        if not self._stop_cause and not self._resigned and now() >= self._stop_at:
+            self._stop_cause = "the lease was not renewed in time"
+        return bool(self._stop_cause) or self._ended or os.getpid() != self._owner
 
     def reset_watchdog(self, timeout: float) -> None:
         """Queues a watchdog line. The writer sends only the latest, so a tight loop cannot flood the child."""
+        if os.getpid() != self._owner and not self._warned_of_fork:
+            self._warned_of_fork = True
+            LOG.warning("reset_watchdog has no effect in a forked process; call it in the process that leads")
         self._watchdog.append(milliseconds(timeout, "the watchdog's timeout"))
         if self._outgoing.empty():
             self._outgoing.put(b"")
@@ -147,14 +150,17 @@ class Term:
         """Ends the term and waits for the child to exit. Kills it after the timeout, and the TTL then applies."""
         if os.getpid() != self._owner:
             return
-        self._ended = True
+        self._is_expiring()  # records a missed renewal
+        self._ended = self._resigned = True
         self._outgoing.put(b"resign\n")
         self.waiters.notify()
         if not (yield from until(lambda: self._exited, now() + timeout)):
-            self._child.kill()
+            with contextlib.suppress(OSError):
+                os.kill(self.child_pid, signal.SIGKILL)
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
             yield from until(lambda: self._exited, now() + timeout)
+        self._record = None
 
     def _write(self) -> None:
         with contextlib.suppress(OSError):  # the socket is shut down
@@ -162,47 +168,58 @@ class Term:
                 self._socket.sendall(self._outgoing.get(), socket.MSG_NOSIGNAL)
                 if self._watchdog:
                     self._socket.sendall(b"watchdog %d\n" % self._watchdog.pop(), socket.MSG_NOSIGNAL)
+        self._writer_done.put(None)
 
     def _read(self) -> None:
-        writer = threading.Thread(target=self._write, name="conclave-write", daemon=True)
-        writer.start()
-        with contextlib.suppress(OSError), self._socket.makefile("rb") as lines:
-            for line in lines:
-                if line.endswith(b"\n"):  # otherwise the child died within the line
-                    if line.startswith(b"members "):
-                        self._members.latest = line
-                    self._handle(line.rstrip(b"\r\n").split(b" ") + [b""] * 4)
-                    self.waiters.notify()
-        self._socket.shutdown(socket.SHUT_RDWR)
+        with contextlib.suppress(OSError):
+            for line in _native.read_lines(self._socket):
+                if line.startswith(b"members "):
+                    self._members.latest = line + b"\n"
+                self._handle(line.rstrip(b"\r").split(b" ") + [b""] * 4)
+                self.waiters.notify()
+        with contextlib.suppress(OSError):  # the service may have closed the descriptor
+            self._socket.shutdown(socket.SHUT_RDWR)
         self._outgoing.put(b"\n")  # cannot be sent, which ends the writer
-        writer.join()
-        self._socket.close()
-        if self._child.wait() != -signal.SIGKILL and not self._ready:
+        self._writer_done.get()
+        with contextlib.suppress(OSError):
+            self._socket.close()
+        if not _native.reap(self.child_pid) and not self._version:
             self._fail("conclavectl failed to start; see standard error")
         self._exited = True
-        self.request_stop()
+        self.request_stop("conclavectl exited")
 
     def _fail(self, error: str) -> None:
         self.error = self.error or error
         self._ended = True
+        self.request_stop(error)
+
+    def _map_record(self, path: bytes) -> None:
+        with contextlib.suppress(OSError, ValueError), open(path, "r+b") as record:
+            self._record = mmap.mmap(record.fileno(), 1)
+            self._outgoing.put(b"mapped\n")
 
     def _handle(self, fields: list[bytes]) -> None:
         kind = fields[0]
         if kind == b"error":
             self._fail(_text(fields[1]) or "conclavectl failed")
-        elif not self._ready:
-            self._ready = True
-            if fields[:2] != [b"ready", b"1"]:
-                self._fail("conclavectl does not speak protocol version 1")
-        elif kind == b"ping" and not self.should_stop():
-            self._outgoing.put(b"pong\n")
-        elif kind == b"leading" and not self.should_stop() and all(map(bytes.isdigit, fields[1:4])):
+        elif not self._version:
+            self._version = fields[1]
+            if kind != b"ready" or self._version not in (b"1", b"2"):
+                self._fail("conclavectl does not speak protocol version 1 or 2")
+        elif kind == b"record":
+            self._map_record(unquote_to_bytes(fields[1]))
+        elif kind == b"ping" and not self._is_expiring():
+            self._outgoing.put(b"finishing\n" if self._finishing and self._version == b"2" else b"pong\n")
+        elif kind == b"leading" and not self._is_expiring() and all(map(bytes.isdigit, fields[1:4])):
             self._stop_at, self._deadline = int(fields[2]) / 1000, int(fields[3]) / 1000
             self.fence = _text(fields[4])
             self.token = int(fields[1])  # last, because other threads take it as the start of the leadership
         elif kind in (b"ok", b"failed"):
             self._answers.pop(fields[1], []).extend(fields)
+        elif kind == b"finish":
+            self._finishing = True
         elif kind == b"stop":
-            self._stopping = True
+            self.request_stop(_text(fields[1]) or "conclavectl requested a stop")
         elif kind == b"ended":
             self._ended = True
+            self.request_stop("its key was deleted, its lease expired or the cluster was restored")

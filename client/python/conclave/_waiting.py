@@ -1,8 +1,9 @@
 """Runs the same waiting logic in a thread or in asyncio. It takes no lock, so signal handlers and fork cannot deadlock it."""
 
 import contextlib
-import queue
 import time
+import types
+from _queue import Empty, SimpleQueue  # gevent replaces the one in `queue`
 from collections.abc import Callable, Generator
 from typing import TypeVar, cast
 
@@ -11,6 +12,7 @@ T = TypeVar("T")
 Steps = Generator[float, None, T]
 # Python's timers stop while the machine is suspended, so a wait rereads the boot clock this often.
 SLEEP_MAX = 0.25
+GREEN_SLEEP_MAX = 0.01
 
 
 def now() -> float:
@@ -44,7 +46,7 @@ class Waiters:
 
     def run(self, steps: Steps[T]) -> T:
         """Blocks until the operation returns."""
-        events: queue.SimpleQueue[None] = queue.SimpleQueue()  # reentrant, unlike threading.Event
+        events: SimpleQueue[None] = SimpleQueue()  # reentrant, unlike threading.Event
 
         def wake() -> None:
             events.put(None)
@@ -52,8 +54,12 @@ class Waiters:
         self._wakers.append(wake)
         try:
             while True:
-                with contextlib.suppress(queue.Empty):
-                    events.get(timeout=_sleep_time(next(steps)))
+                timeout = _sleep_time(next(steps))
+                if not isinstance(time.sleep, types.BuiltinFunctionType):  # blocking would stop all green threads
+                    time.sleep(min(timeout, GREEN_SLEEP_MAX))
+                    timeout = 0
+                with contextlib.suppress(Empty):
+                    events.get(timeout=timeout)
         except StopIteration as done:
             return cast(T, done.value)
         finally:

@@ -49,11 +49,11 @@ class ScriptedCases(Cases):
 
     def test_passes_options_and_keeps_the_password_off_the_command_line(self):
         self.environment |= {"ETCDCTL_PASSWORD": "old", "A": "old", "AB": "kept"}
-        service, child = self.scripted_leader(value="-v w", fast_failover=1, failover_delay=250, endpoints="e", certs_dir="d",
+        service, child = self.scripted_leader(value="-v w", fast_failover=1, failover_delay=250, endpoints="e", certs_dir="/d",
                                               user="u", password="secret", env="A=new")
         self.assertCountEqual(child.strings("cmdline")[3:], [
             "candidate", f"--ttl={FAR_MS}ms", "--value=-v w", "--fast-failover", f"--pid={service.process.pid}", "--failover-delay=250ms",
-            "--endpoints=e", "--certs-dir=d", "--", self.name])
+            "--endpoints=e", "--certs-dir=/d", "--", self.name])
         variables = [text for text in child.strings("environ") if text.startswith(("ETCDCTL_USER=", "ETCDCTL_PASSWORD=", "A=", "AB="))]
         self.assertCountEqual(variables, ["ETCDCTL_USER=u", "ETCDCTL_PASSWORD=secret", "A=new", "AB=kept"])
 
@@ -66,7 +66,7 @@ class ScriptedCases(Cases):
 
     def test_reports_permanent_errors(self):
         service = self.service()
-        for lines, text in (((), "failed to start"), (("ready 2",), "version 1"), (("ready 1", "error bad%20password"), "bad password")):
+        for lines, text in (((), "failed to start"), (("ready 3",), "version 1"), (("ready 1", "error bad%20password"), "bad password")):
             child = self.next_child()
             child.send(*lines)
             child.close()

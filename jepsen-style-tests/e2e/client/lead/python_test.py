@@ -37,7 +37,7 @@ class PythonTest(ElectionTest):
 
     def test_a_campaign_outlasts_a_shortage_of_descriptors(self):
         attempts = [OSError(errno.EMFILE, "too many open files"), socket.socketpair()]
-        with mock.patch("socket.socketpair", side_effect=attempts), self.assertLogs("conclave"), self.candidate() as lead:
+        with mock.patch("_socket.socketpair", side_effect=attempts), self.assertLogs("conclave"), self.candidate() as lead:
             self.assertTrue(lead.holds)
 
     def test_keyboard_interrupt_leaves_the_queue(self):
