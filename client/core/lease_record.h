@@ -1,5 +1,8 @@
 // Lease records: local files that let another process revoke the leases of a holder that has died
-// with its whole container. docs/internals/storage.md has the format. Any thread.
+// with its whole container. Any thread.
+//
+// A record is an array of watcher_link::Slot. Its name is
+// leases1.HASH_OF_ENDPOINTS.BOOT_ID-DEVICE-INODE.DELAY_MS.RANDOM.
 //
 // Each process that acts under the leases maps the file for writing. A mapping survives closed
 // descriptors and pauses, and ends only with the program. The kernel grants a read lease
@@ -32,7 +35,7 @@ std::string RecordPrefixOf(std::vector<std::string> endpoints);
 // A record that this process has mapped.
 struct LeaseRecord {
   std::string path;
-  ScopedFd file;  // an array of watcher_link::Slot
+  ScopedFd file;
   std::shared_ptr<void> mapping;
 };
 

@@ -180,7 +180,7 @@ absl::Status Elect(const conclave::Client& client) {
 absl::Status Failover(const conclave::Client& client) {
   using namespace std::chrono_literals;
   // [fast-failover]
-  if (absl::Status fast = client.EnableFastFailover(); !fast.ok()) return fast;
+  if (absl::Status fast = client.EnableFastFailover(); !fast.ok()) std::cerr << fast << "\n";
   // [end]
   std::stop_source stop_all;
   const auto work_on = [&] { return stop_all.request_stop() ? "first" : "later"; };

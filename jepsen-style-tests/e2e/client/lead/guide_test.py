@@ -102,11 +102,15 @@ class Quick(GuideTest):
         self.environment["CONCLAVECTL"] = str(wrapper)
 
     def test_python(self):
-        (service,) = blocks("python")
+        service, background = blocks("python")
         self.assertEqual(service, (EXAMPLES / "leader.py").read_text())
         self.check_one_term(sys.executable, ONE_TERM)
         self.check_one_term(sys.executable, ONE_TERM_WITH_ASYNCIO)
         self.check_service(b"python", sys.executable, "-c", service)
+        server = self.start(sys.executable, "-c", service.split("candidate =")[0] + background.replace("print", "") + "input()")
+        self.await_term(server, b"python")
+        server.send("")
+        self.assertEqual((server.process.wait(HANG_LIMIT_S), self.queue()), (0, []))
 
     def test_c(self):
         for path in (EXAMPLES / "leader.c", REPOSITORY / "client/c/conclave_lead.h"):
@@ -149,8 +153,7 @@ class Full(GuideTest):
             self.shell(f"{c} -std=c99 {flags} -c a.c; {cpp} -std=c++17 {flags} -Wold-style-cast -Wzero-as-null-pointer-constant b.cc a.o; ./a.out")
 
     def test_pip_installs_a_wheel_a_checkout_and_a_git_url(self):
-        for path in ("client/python", "packaging/helm"):
-            shutil.copytree(REPOSITORY / path, self.folder / path, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(REPOSITORY / "client/python", self.folder / "client/python", ignore=shutil.ignore_patterns("__pycache__"))
         self.shell("git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm test\n"
                    f"{sys.executable} -m venv venv; venv/bin/pip wheel ./client/python")
         version = re.search(r"\d+\.\d+\.\d+", self.ctl("version"))[0]
