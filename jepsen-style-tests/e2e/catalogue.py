@@ -244,6 +244,7 @@ for way, tools in {"prefix": "pkg-config", "subproject": "git", "debian": "pkg-c
     add(f"packaging_{way}", "e2e slow full load packaging", "packaging/run", CTL, f"cmake ninja {tools}", arguments=way)
 add("packaging_tarball", "e2e slow full packaging", "e2e.compat.tarball.bare_debian", f"{CTL} conclave-snapshot conclave-backup",
     "cmake git patchelf mmdebstrap /usr/sbin/dnsmasq ip openssl")
+add("packaging_wheel", "e2e slow full packaging", "e2e.compat.tarball.platform_wheel", CTL, "git patchelf mmdebstrap ip")
 add("packaging_raft", "e2e full packaging", "packaging/run", tools="cmake ninja pkg-config", arguments="raft")
 add_variant("raft_counter_long", "e2e full", "raft_counter", arguments="--rounds 20 --seed 2")
 add_variant("packaging_abseil", "e2e full packaging", "packaging_parsers", arguments="abseil")

@@ -26,7 +26,7 @@ To add this release to the compatibility tests:
 
 
 def parse_options() -> argparse.Namespace:
-    table = "".join(f"\n  {name:9}{artefact.summary}" for name, artefact in ARTEFACTS.items())
+    table = "".join(f"\n  {name:16}{artefact.summary}" for name, artefact in ARTEFACTS.items())
     parser = argparse.ArgumentParser(prog="scripts/release", description=__doc__, epilog=f"artefacts:{table}",
                                      formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
     parser.add_argument("artefacts", nargs="*", metavar="ARTEFACT", help="build only these (default: all)")

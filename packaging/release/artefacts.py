@@ -9,7 +9,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-from release import image
+from release import image, wheels
 from release.checkout import Checkout
 from release.commands import SOURCE, ReleaseError, run
 from release.tarball import build_tarball
@@ -68,7 +68,11 @@ def chart(_inputs: Inputs, output: pathlib.Path) -> None:
 
 
 def wheel(inputs: Inputs, output: pathlib.Path) -> None:
-    run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", output, "./client/python", SOURCE_DATE_EPOCH=str(inputs.checkout.time))
+    wheels.build_pure_wheel(inputs.checkout, output)
+
+
+def platform_wheel(inputs: Inputs, output: pathlib.Path) -> None:
+    wheels.build_platform_wheel(inputs.build, inputs.checkout, output)
 
 
 def data(inputs: Inputs, output: pathlib.Path) -> None:
@@ -98,5 +102,6 @@ ARTEFACTS = {
     "image": Artefact("the container image, for `docker load`; needs root", "cmake cpack dpkg buildah mmdebstrap", image_archive),
     "chart": Artefact("the Helm chart; needs helm on PATH, or micromamba to install it", "helm", chart),
     "wheel": Artefact("the Python package; downloads its build backend from PyPI", "", wheel),
+    "platform-wheel": Artefact("the same package with conclavectl and its libraries", "cmake dpkg patchelf", platform_wheel),
     "data": Artefact("data directories and a backup, for the compatibility tests of later releases", "cmake protoc", data),
 }

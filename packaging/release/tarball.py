@@ -23,7 +23,7 @@ def bundle_libraries(root: pathlib.Path) -> list[libraries.Library]:
     programs = sorted((root / "bin").iterdir())
     bundled = libraries.to_bundle(programs)
     folder = (root / LIBRARIES).resolve()
-    folder.mkdir()
+    folder.mkdir(parents=True)
     for library in bundled:
         shutil.copyfile(library.path, folder / library.name)
     # Unlike DT_RUNPATH, DT_RPATH also applies to indirect dependencies, so the libraries stay as Debian built them.
@@ -48,6 +48,12 @@ def write_notices(folder: pathlib.Path, bundled: list[libraries.Library]) -> Non
     (folder / "LIBRARIES").write_text("".join(lines), encoding="utf-8")
 
 
+def readme(checkout: Checkout) -> str:
+    """Returns the text of the tarball's README."""
+    return string.Template(README.read_text(encoding="utf-8")).substitute(
+        version=checkout.version, commit=checkout.commit, glibc=libraries.glibc_version(), system=platform.freedesktop_os_release()["PRETTY_NAME"])
+
+
 def build_tarball(build: pathlib.Path, checkout: Checkout, output: pathlib.Path) -> pathlib.Path:
     """Writes the tarball into the folder `output`, and returns it. The same programs and libraries give the same bytes.
     Raises ReleaseError or OSError."""
@@ -58,10 +64,7 @@ def build_tarball(build: pathlib.Path, checkout: Checkout, output: pathlib.Path)
             run("cmake", "--install", build, "--prefix", PREFIX, "--component", component, DESTDIR=staging)
         root = pathlib.Path(staging + PREFIX).rename(f"{staging}/{name}")
         write_notices(root / NOTICES, bundle_libraries(root))
-        readme = string.Template(README.read_text(encoding="utf-8")).substitute(
-            version=checkout.version, commit=checkout.commit, glibc=libraries.glibc_version(),
-            system=platform.freedesktop_os_release()["PRETTY_NAME"])
-        (root / "README.md").write_text(readme, encoding="utf-8")
+        (root / "README.md").write_text(readme(checkout), encoding="utf-8")
         # gzip, because a minimal system has no xz.
         run("tar", "--create", "--force-local", f"--file={tarball}", "--use-compress-program=gzip -9n", "--format=gnu", "--sort=name",
             "--owner=0", "--group=0", "--numeric-owner", "--mode=u+rw,go=rX,a-s", f"--mtime=@{checkout.time}", f"--directory={staging}", name)

@@ -1,1 +1,1 @@
-"""Tests the tarball of scripts/release in bare Debian systems."""
+"""Tests the tarball and the platform wheel of scripts/release in bare Debian systems."""

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 
 from cluster import HANG_LIMIT_S, Authority, wait_until
 from e2e import REPOSITORY
-from e2e.compat.tarball.system import HOME, System, create_system
+from e2e.compat.tarball.system import System, create_system
 from e2e.support.manual import blocks
 from e2e.support.s3_mock import Mock
 from e2e.support.sandbox import BRIDGE, GATEWAY, run, run_in_sandbox
@@ -32,11 +32,8 @@ HOSTS = [f"{name}.conclave.test" for name in ADDRESSES]
 ROOT = "0:0"
 
 
-def check_contents(tarball: pathlib.Path) -> None:
-    """Checks that each library has a notice, that the licences it cites are there, and that the READMEs show the manual's commands."""
-    with tarfile.open(tarball) as archive:
-        files = {entry.name.partition("/")[2]: archive.extractfile(entry).read() if entry.isfile() else b"" for entry in archive}
-    assert sorted(name.removeprefix("bin/") for name in files if name.startswith("bin/")) == list(PROGRAMS), list(files)
+def check_notices(files: dict[str, bytes]) -> None:
+    """Checks that each library has a notice, and that the licences it cites are there."""
     packages = dict(line.split()[:2] for line in files[f"{NOTICES}/LIBRARIES"].decode().splitlines()[1:])
     assert {name for name in files if name.startswith(f"{LIBRARIES}/")} == {f"{LIBRARIES}/{name}" for name in packages}, packages
     assert "libssl.so.3" in packages and "libc.so.6" not in packages, packages
@@ -44,6 +41,20 @@ def check_contents(tarball: pathlib.Path) -> None:
         for licence in re.findall(r"/usr/share/(common-licenses/[\w.-]*\w)", files[f"{NOTICES}/{package}.copyright"].decode()):
             assert f"{NOTICES}/{licence}" in files, f"{package} cites {licence}"
     assert b"Jason Miller" in files["share/doc/conclave/THIRD-PARTY-NOTICES"]
+
+
+def check_libraries(maps: str) -> None:
+    """Checks in the text of /proc/PID/maps that the process loads no library of the system but glibc's."""
+    outside = {pathlib.Path(path).name for path in re.findall(r" (/.*\.so[.\w]*)$", maps, re.MULTILINE) if f"/{LIBRARIES}/" not in path}
+    assert "libc.so.6" in outside and all(re.match(r"ld-linux|lib(c|m|resolv)\.so", name) for name in outside), outside
+
+
+def check_contents(tarball: pathlib.Path) -> None:
+    """Checks the programs and the notices, and that the READMEs show the manual's commands."""
+    with tarfile.open(tarball) as archive:
+        files = {entry.name.partition("/")[2]: archive.extractfile(entry).read() if entry.isfile() else b"" for entry in archive}
+    assert sorted(name.removeprefix("bin/") for name in files if name.startswith("bin/")) == list(PROGRAMS), list(files)
+    check_notices(files)
     commands = blocks("production.md", "Tarball")[1]
     assert commands in (REPOSITORY / "README.md").read_text(encoding="utf-8"), "README.md has other commands than the manual"
     assert commands.partition("\n")[2] in files["README.md"].decode(), "the tarball's README has other commands than the manual"
@@ -65,6 +76,11 @@ def programs_run_through_links(system: System) -> None:
     system.run("conclave-*/bin/conclave-bench --help; conclave-*/bin/conclave-wal --help")
 
 
+def crash_logs_function_names(system: System) -> None:
+    log = system.run("ulimit -c 0; conclave 2>&1 & conclavectl elect run job -- true; kill -SEGV $!; wait")
+    assert re.search(r"@ .* conclave::", log), log
+
+
 def install(system: System) -> None:
     """Follows the manual, except for the commands of systemd, which the system lacks."""
     copy = blocks("production.md", "Tarball")[2].splitlines()[0]
@@ -79,7 +95,7 @@ def commands_inherit_nothing(system: System) -> None:
 
     assert names(system.run("conclavectl elect run --fast-failover job -- env")) - names(system.run("env")) == {"CONCLAVE_FENCE"}
     mapped = system.run("conclavectl elect run job -- grep -F .so /proc/self/maps")
-    assert "libpcre2" in mapped and HOME not in mapped, mapped  # the tarball has a libpcre2 too
+    assert "libpcre2" in mapped and f"/{LIBRARIES}/" not in mapped, mapped  # the tarball has a libpcre2 too
 
 
 @contextlib.contextmanager
@@ -107,9 +123,7 @@ def cluster(system: System, data: str, first_flags: str = "") -> Iterator[None]:
             + (first_flags if name == "m1" else ""), ["nsenter", f"--net=/run/netns/{name}"])) for name in ADDRESSES]
         wait_until(lambda: system.succeeds("conclavectl status"), HANG_LIMIT_S, "a healthy cluster", every_s=0.5)
         assert set(re.findall(r"https://(\S+):2380", system.run("conclavectl member list"))) == set(HOSTS)
-        mapped = set(re.findall(r" (/.*\.so[.\w]*)$", pathlib.Path(f"/proc/{members[0].pid}/maps").read_text(), re.MULTILINE))
-        outside = {pathlib.Path(path).name for path in mapped if f"/{LIBRARIES}/" not in path}
-        assert "libc.so.6" in outside and all(re.match(r"ld-linux|lib(c|m|resolv)\.so", name) for name in outside), outside
+        check_libraries(pathlib.Path(f"/proc/{members[0].pid}/maps").read_text())
         yield
 
 
@@ -141,6 +155,7 @@ def uses_the_systems_cas_and_time_zones(system: System) -> None:
 def check_system(system: System) -> None:
     newcomer_elects_a_leader(system)
     programs_run_through_links(system)
+    crash_logs_function_names(system)
     (system.root / "etc/resolv.conf").write_text(f"nameserver {GATEWAY}\n")
     assert not (system.root / "etc/hosts").exists()
     system.run("conclavectl cert init --dir certs")
