@@ -23,13 +23,10 @@ namespace {
 const void* load_address = nullptr;
 
 // Abseil's own unwinder needs frame pointers, which libc and LevelDB do not have.
-int Unwind(void** frames, int* sizes, int depth_max, int skip, const void* context, int* dropped) {
+int Unwind(void** frames, int* sizes, int depth_max, int skip, const void*, int* dropped) {
   std::array<void*, 64> all{};
   const int first = skip + 1;  // also skips this function
   const int depth = std::clamp(backtrace(all.data(), all.size()) - first, 0, depth_max);
-  // After a call through an invalid pointer, backtrace finds only the signal handler.
-  if (depth < 4)
-    return absl::DefaultStackUnwinder(frames, sizes, depth_max, first, context, dropped);
   std::copy_n(&all[first], depth, frames);
   if (sizes != nullptr) std::fill_n(sizes, depth, 0);
   if (dropped != nullptr) *dropped = 0;

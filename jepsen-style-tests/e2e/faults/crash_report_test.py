@@ -1,9 +1,11 @@
 """A member that crashes reports the signal and a stack trace, and still dies of that signal."""
 
 import json
+import os
 import pathlib
 import resource
 import signal
+import subprocess
 import tempfile
 import unittest
 
@@ -29,3 +31,15 @@ class CrashReportTest(unittest.TestCase):
         with Cluster(Binary.of(SERVER)) as cluster:
             self.assertEqual(cluster.members[0].terminate(), 0)
             self.assertNotIn("received at", cluster.members[0].log())
+
+
+class ContainerTest(unittest.TestCase):
+    def test_the_first_process_of_a_pid_namespace_exits_too(self):
+        wrapper = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "conclave")
+        wrapper.write_text(f'#!/bin/sh\nexec unshare --map-root-user --pid --kill-child "{SERVER}" "$@"\n')
+        wrapper.chmod(0o755)
+        with Cluster(Binary.of(str(wrapper))) as cluster:
+            member, = cluster.members
+            os.kill(int(subprocess.check_output(["pgrep", "-P", str(member.pid)])), signal.SIGSEGV)
+            self.assertEqual(member.wait_exited(), 128 + signal.SIGABRT)
+            self.assertIn("SIGSEGV received", member.log())
