@@ -84,9 +84,8 @@ typedef struct cvl_term {
   void* record;  // this mapping shows other processes that the work may still run
   bool finishing, stopping, ended, exited, watchdog_due;
   int64_t version, token, stop_at, deadline, watchdog_ms;
-  char *fence, *answer;  // the answer is the line for the running request
+  char error[400], *fence, *answer;  // the answer is the line for the running request
   cvl_buffer in, out;
-  char error[400];
 } cvl_term;
 
 typedef struct conclave_lead {
@@ -208,7 +207,8 @@ static inline void cvl_send(conclave_lead* lead, const char* line) {
 static inline void cvl_handle(conclave_lead* lead, char* line) {
   cvl_term* term = &lead->term;
   const bool answers = strncmp(line, "ok ", 3) == 0 || strncmp(line, "failed ", 7) == 0;
-  if (answers && !term->answer && !(term->answer = strdup(line))) cvl_abort(term, "out of memory");
+  if (answers && !term->answer) term->answer = strdup(line);
+  if (answers && !term->answer) cvl_abort(term, "out of memory");
   const bool is_list = strncmp(line, "members ", 8) == 0 && strlen(line) <= 8190;
   if (is_list) snprintf(lead->members, sizeof lead->members, "%.8190s\n", line);
   const char* kind = cvl_text(&line);
@@ -229,7 +229,8 @@ static inline void cvl_handle(conclave_lead* lead, char* line) {
     term->deadline = cvl_number(&line);
     if (term->fence) return;  // other threads read the token and the fence without the mutex
     term->token = token;
-    if (!(term->fence = strdup(cvl_text(&line)))) cvl_abort(term, "out of memory");
+    term->fence = strdup(cvl_text(&line));
+    if (!term->fence) cvl_abort(term, "out of memory");
   }
   if (strcmp(kind, "finish") == 0) term->finishing = true;
   if (strcmp(kind, "stop") == 0) term->stopping = true;
@@ -278,9 +279,8 @@ static inline void* cvl_serve(void* argument) {
   }
   pthread_mutex_unlock(&lead->mutex);
   int status = 0;
-  waitpid(term->pid, &status, 0);
+  const bool killed = waitpid(term->pid, &status, 0) > 0 && WTERMSIG(status) == SIGKILL;
   pthread_mutex_lock(&lead->mutex);
-  const bool killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
   if (!term->version && !killed) cvl_abort(term, "conclavectl failed to start; see standard error");
   term->exited = true;
   cvl_notify_and_unlock(lead);

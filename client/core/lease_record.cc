@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -88,6 +89,9 @@ absl::StatusOr<LeaseRecord> CreateLeaseRecord(const std::string& prefix,
   const absl::StatusOr<std::string> folder = RecordFolder();
   if (!folder.ok()) return folder.status();
   const std::string failure = "cannot create a lease record in " + *folder;
+  if (rlimit size{}; getrlimit(RLIMIT_FSIZE, &size) == 0 && size.rlim_cur == 0) {
+    return absl::ErrnoToStatus(EFBIG, failure);  // a write would raise SIGXFSZ
+  }
   std::string draft = *folder + "/XXXXXX";
   LeaseRecord record;
   record.file.Reset(mkostemp(draft.data(), O_CLOEXEC));

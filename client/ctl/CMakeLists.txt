@@ -1,5 +1,5 @@
 conclave_library(conclave_ctl_guard
-  SOURCES guard/descendants.cc guard/guarded_command.cc guard/guardian.cc guard/signals.cc guard/terminal.cc
+  SOURCES guard/descendants.cc guard/guarded_command.cc guard/guardian.cc guard/signal_witness.cc guard/signals.cc guard/terminal.cc
   DEPS conclave_base absl::status absl::statusor)
 # For jepsen-style-tests/e2e/client/ctl/guard_test.py.
 conclave_program(conclave-guard-player SOURCES guard/guard_player_main.cc DEPS conclave_ctl_guard)

@@ -159,7 +159,7 @@ class ServiceTerm {
     }
     if ((death.revents & POLLIN) != 0) return HandleDeath();
     if (stop.revents != 0) Stop(CauseOfStopRequest());
-    if (signal.revents != 0 && signals_.Take()) HandleSignal();
+    if (const std::optional<int> number = signals_.Take()) HandleSignal(*number);
     if (response.revents != 0) requests_.Finish();
     if (elected.revents != 0) {
       absl::StatusOr<Hold> hold = campaign_->Take();
@@ -183,8 +183,9 @@ class ServiceTerm {
     return expired ? "the watchdog expired" : "a step-down was requested";
   }
 
-  // A service manager sends SIGTERM to this process too when it shuts the service down.
-  void HandleSignal() {
+  // A service manager sends the service's signals to this process too, also those for a reload.
+  void HandleSignal(int signal) {
+    if (settings_.protocol >= 2 && signal != SIGTERM && signal != SIGINT) return;
     if (!granted() || settings_.protocol < 2) return Stop("conclavectl received a signal");
     if (!finishing_since_) finishing_since_ = BootMs();
     channel_.Send({"finish"});
@@ -283,12 +284,13 @@ class CandidateCommand : public Command {
     closefrom(STDERR_FILENO + 1);
     setsid();
     std::signal(SIGPIPE, SIG_IGN);
-    const Signals signals;
     LineChannel channel;
     ServiceSettings settings;
     if (const char* const highest = std::getenv("CONCLAVE_ELECTION_PROTOCOL")) {
       settings.protocol = std::clamp(std::atoi(highest), 1, 2);
     }
+    const Signals signals(settings.protocol < 2 ? Signals::Set::kInterrupts
+                                                : Signals::Set::kForwarded);
     channel.Send({"ready", std::to_string(settings.protocol)});
     try {
       ReadGrace(settings.grace);

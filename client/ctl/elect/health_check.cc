@@ -59,12 +59,12 @@ HealthCheck::~HealthCheck() {
   if (running_ > 0 && waitpid(running_, nullptr, WNOHANG) == 0) kill(-running_, SIGKILL);
 }
 
-void HealthCheck::Poll(pid_t guardian) {
-  if (flags_.commands.empty()) return;
-  if (running_ > 0) Collect();
+void HealthCheck::Poll(pid_t guardian, bool paused) {
+  if (running_ > 0 && !paused) Collect();
   for (pid_t child = 0; (child = ExitedChild()) > 0 && child != guardian && child != running_;) {
     waitpid(child, nullptr, 0);
   }
+  if (paused || flags_.commands.empty()) return;
   if (running_ < 0 && !failed() && Clock::now() - last_start_ >= *flags_.interval) Start();
 }
 

@@ -39,8 +39,9 @@ class HealthCheck {
   HealthCheck& operator=(const HealthCheck&) = delete;
 
   // Starts and collects checks when they are due. Call it several times a second. Reaps all
-  // children but the guardian, because this process inherits the orphans of each check.
-  void Poll(pid_t guardian);
+  // children but the guardian, because this process inherits the orphans of each check, and as
+  // PID 1 those of its container. It does nothing else while `paused` is true.
+  void Poll(pid_t guardian, bool paused);
   // Returns true once the check has failed too often in a row. No further check runs then.
   bool failed() const { return failures_ >= flags_.retries; }
   // Returns how many checks have passed.

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <memory>
 #include <optional>
 #include <string>
@@ -85,12 +86,14 @@ class RunCommand : public Command {
     CommandToGuard command{.arguments = words.after, .environment = {}, .rules = process_rules_};
     if (lease_.fast_failover()) command.watcher = StartWatcher(tool, lease_);
     const std::jthread sweeper = SweepRecords(tool.client(), Sweep::kPredecessors);
+    std::signal(SIGCHLD, SIG_IGN);  // reaps a container's orphans during the wait
     HoldWaiter waiter(tool, signals, words.before[0], wait_);
     // Only ExitWithoutRelease leaves this function while the command may still run.
     const absl::Cleanup record_end = [&tool] { RecordEndOfWork(tool.client()); };
     const std::optional<Hold> hold = Acquire(tool, signals, waiter, ttl, command.environment);
     // With a third of the TTL or less, the guardian would terminate the command at once.
     const bool starts = hold && waiter.WaitForTime(*hold, ttl / 2);
+    std::signal(SIGCHLD, SIG_DFL);
     if (!starts) CancelReservation(tool);
     if (waiter.signal()) return kSignalStatusBase + *waiter.signal();
     if (!hold) return static_cast<int>(conflict_status_);

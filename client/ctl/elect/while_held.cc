@@ -41,7 +41,7 @@ class Renewals {
     siginfo_t stopped{};
     waitid(P_PID, guardian, &stopped, WSTOPPED | WNOHANG);
     if (stopped.si_pid != 0) kill(guardian, SIGCONT);
-    if (!terminated_at_ && !InGrace(paused_at_)) health_.Poll(guardian);
+    health_.Poll(guardian, /*paused=*/terminated_at_ || InGrace(paused_at_));
     if (health_.failed() || (terminated_at_ && !InGrace(terminated_at_))) {
       stop_cause_ = health_.failed() ? "the health check failed" : "--grace ended after SIGTERM";
       hold_.RequestStop();
@@ -88,13 +88,16 @@ int RunWhileHeld(Tool& tool, const Signals& signals, const Hold& hold, const Hol
   }
   if (end->cut_short) {
     Warn(std::string("terminated processes that were still running after the command had exited") +
-         (command.rules.is_service ? "; the command must stay in the foreground" : ""));
+         (command.rules.is_service && end->status < kSignalStatusBase
+              ? "; the command must stay in the foreground"
+              : ""));
   }
   if (end->status != 0) std::this_thread::sleep_for(rules.crash_delay);
   const std::string& key = hold.fence().key;
   if (end->lost && !asked) {
     throw Failure(kInterrupted, "lost " + key + ", so the command was terminated",
-                  "The cluster could not be reached in time, or the key was deleted. Run the "
+                  "The cluster could not be reached in time, a process was paused, or the key was "
+                  "deleted. Run the "
                   "command again to rejoin the queue.");
   }
   if (const absl::Status released = hold.Release().Wait(); !released.ok()) {

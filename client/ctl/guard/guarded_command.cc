@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <deque>
 #include <optional>
 #include <string_view>
 
@@ -18,6 +19,7 @@
 #include "client/core/watcher_link.h"
 #include "client/ctl/guard/descendants.h"
 #include "client/ctl/guard/link.h"
+#include "client/ctl/guard/signal_witness.h"
 #include "client/ctl/guard/terminal.h"
 
 extern char** environ;
@@ -58,11 +60,12 @@ class Supervisor {
     link_.Reset(ends[0]);
     // If the guardian is killed, this process adopts the command's processes and kills them.
     prctl(PR_SET_CHILD_SUBREAPER, 1);
+    if (command.rules.is_service) witness_.emplace();
     unrelated_ = Descendants([](const Process&) { return false; });
     Send(GuardianSetup{.signals = signals_.inherited(),
                        .linger_ns = nanoseconds(command.linger).count(),
                        .watcher = command.watcher,
-                       .manager = getppid(),
+
                        .rules = command.rules});
     if (command.watcher >= 0 &&
         send(command.watcher, &watcher_link::kWorkStarted, 1, MSG_NOSIGNAL) != 1 &&
@@ -82,16 +85,14 @@ class Supervisor {
     bool stop_sent = false;
     while (true) {
       pollfd events[] = {{link_.get(), POLLIN, 0}, {signals_.fd(), POLLIN, 0}};
-      poll(events, std::size(events), static_cast<int>(kLookEvery.count()));
+      poll(events, std::size(events),
+           static_cast<int>(kLookEvery.count()) / (held_back_.empty() ? 1 : 10));
       LookAtHold();
       if (!stop_sent && command.should_stop(guardian_)) {
         Send(ToGuardian{.kind = ToGuardian::kStop});
         stop_sent = true;
       }
-      while (const std::optional<int> signal = signals_.Take()) {
-        Send(ToGuardian{.kind = ToGuardian::kSignal, .signal = *signal});
-        command.on_signal(*signal);
-      }
+      ForwardSignals(command);
       FromGuardian message;
       const ssize_t size = recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
       if (size < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -129,6 +130,21 @@ class Supervisor {
     // Signals for the command's group reach the guardian too, and must not terminate it.
     launcher.BlockAllSignals();
     return launcher.Start("/proc/self/exe", std::move(arguments), guardian_);
+  }
+
+  void ForwardSignals(const CommandToGuard& command) {
+    while (const std::optional<int> signal = signals_.Take())
+      held_back_.emplace_back(*signal, BootTime());
+    const nanoseconds now = BootTime();
+    if (witness_) witness_->Poll();
+    for (; !held_back_.empty(); held_back_.pop_front()) {
+      const auto [signal, time] = held_back_.front();
+      const bool delivered = witness_ && witness_->Take(signal, time);
+      if (witness_ && !delivered && now < time + SignalWitness::kWindow) return;
+      Send(ToGuardian{.kind = delivered ? ToGuardian::kDelivered : ToGuardian::kSignal,
+                      .signal = signal});
+      command.on_signal(signal);
+    }
   }
 
   void LookAtHold() {
@@ -182,6 +198,8 @@ class Supervisor {
   ScopedFd link_;
   pid_t guardian_ = -1;
   std::vector<Process> unrelated_;  // inherited through exec, such as the log filter of a script
+  std::optional<SignalWitness> witness_;
+  std::deque<std::pair<int, nanoseconds>> held_back_;  // signals, and when they arrived
   nanoseconds told_until_{0};
   std::optional<nanoseconds> lost_at_;
 };

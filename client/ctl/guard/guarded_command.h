@@ -15,7 +15,8 @@ namespace conclave::ctl {
 
 // How the guardian treats the command's processes.
 struct ProcessRules {
-  // Daemons end with the command, and a signal from a service manager is not repeated.
+  // Daemons end with the command, a pause counts against the TTL, and a signal that a service
+  // manager has sent to every process is not repeated.
   bool is_service = false;
   bool signal_main_only = false;
 };

@@ -14,7 +14,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,8 +32,6 @@ using std::chrono::nanoseconds;
 constexpr nanoseconds kLeftoversEndWithin = std::chrono::seconds(5);
 // A leftover process that becomes a daemon causes no event, so leftovers are polled.
 constexpr int kPollLeftoversMs = 50;
-// A service manager that signals every process reaches the tool and this process within this time.
-constexpr nanoseconds kSameSignalWithin = std::chrono::milliseconds(100);
 
 constexpr int kCannotRun = 126;  // as shells have it
 constexpr int kNotFound = 127;
@@ -77,7 +74,7 @@ class Guardian {
   int Run() {
     sigset_t taken;
     sigemptyset(&taken);
-    for (const int signal : {SIGCHLD, SIGINT, SIGQUIT, SIGHUP, SIGTERM}) sigaddset(&taken, signal);
+    for (const int signal : {SIGCHLD, SIGINT, SIGQUIT, SIGHUP}) sigaddset(&taken, signal);
     const int signals = signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC);
     const int timer = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
     // Orphans become children of this process, so every process of the command stays a descendant.
@@ -97,11 +94,9 @@ class Guardian {
       timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, nullptr);
       pollfd events[] = {
           {timer, POLLIN, 0}, {signals, POLLIN, 0}, {tool_gone_ ? -1 : link_, POLLIN, 0}};
-      poll(events, std::size(events),
-           command_status_ || !held_back_.empty() ? kPollLeftoversMs : -1);
+      poll(events, std::size(events), command_status_ ? kPollLeftoversMs : -1);
       if (events[2].revents != 0) Receive();
-      TakeSignals(signals);
-      ForwardHeldBack();
+      TakeSignal(signals);
       Reap();
       if (command_status_ && Remaining().empty()) break;
       AskToEndIfDue();
@@ -116,8 +111,9 @@ class Guardian {
   }
 
  private:
-  nanoseconds AskAt() const { return until_ - MarginsOf(ttl_).ask; }
-  nanoseconds KillAt() const { return std::min(until_ - MarginsOf(ttl_).kill, end_by_); }
+  nanoseconds Deadline() const { return paused_until_.value_or(until_); }
+  nanoseconds AskAt() const { return Deadline() - MarginsOf(ttl_).ask; }
+  nanoseconds KillAt() const { return std::min(Deadline() - MarginsOf(ttl_).kill, end_by_); }
   bool HoldIsEnding() const { return tool_gone_ || lost_ || stop_ || BootTime() >= AskAt(); }
 
   bool SparesDaemons() const {
@@ -153,11 +149,10 @@ class Guardian {
         stop_ = !command_status_;
         break;
       case ToGuardian::kSignal:
-        if (setup_.rules.is_service && (AsksToExit(message.signal) || message.signal == SIGHUP)) {
-          held_back_.emplace(message.signal, BootTime());
-        } else {
-          Forward(message.signal);
-        }
+        Forward(message.signal);
+        break;
+      case ToGuardian::kDelivered:
+        RecordSignal(message.signal);
         break;
       case ToGuardian::kContinue:
         if (terminal_.InForeground(tool_group_)) terminal_.PutInForeground(own_group_);
@@ -170,26 +165,16 @@ class Guardian {
     const bool to_group = IsForGroup(signal) && !setup_.rules.signal_main_only;
     if (to_group) kill(0, signal);
     Deliver(signal, /*group_has_it=*/to_group);
-    terminated_ = terminated_ || signal == SIGTERM;
   }
 
-  // Forwards the signals that only the tool has received.
-  void ForwardHeldBack() {
-    std::erase_if(held_back_, [this](const auto& held) {
-      const auto [signal, time] = held;
-      if (sent_to_all_[signal] > time - kSameSignalWithin) {
-        interrupted_ = interrupted_ || AsksToExit(signal);
-        return true;
-      }
-      if (BootTime() < time + kSameSignalWithin) return false;
-      Forward(signal);
-      return true;
-    });
+  void RecordSignal(int signal) {
+    interrupted_ = interrupted_ || AsksToExit(signal);
+    terminated_ = terminated_ || signal == SIGTERM;
   }
 
   // Sends the signal to the command, unless it has received it as a member of this group.
   void Deliver(int signal, bool group_has_it) {
-    if (AsksToExit(signal)) interrupted_ = true;
+    RecordSignal(signal);
     if (signal == SIGTERM && group_has_it)
       setup_.linger_ns = 0;       // log filters have received it too
     if (command_status_) return;  // its pid may have been reused
@@ -197,15 +182,10 @@ class Guardian {
   }
 
   // Passes the terminal's signals on to a command that has left the group, as `timeout` does.
-  void TakeSignals(int signals) {
-    for (signalfd_siginfo info{}; read(signals, &info, sizeof info) == sizeof info;) {
-      const auto signal = static_cast<int>(info.ssi_signo);
-      if (info.ssi_code == SI_KERNEL) {
-        Deliver(signal, /*group_has_it=*/true);
-      } else if (setup_.rules.signal_main_only ||
-                 static_cast<pid_t>(info.ssi_pid) == setup_.manager) {
-        sent_to_all_[signal] = BootTime();
-      }
+  void TakeSignal(int signals) {
+    signalfd_siginfo info{};
+    if (read(signals, &info, sizeof info) == sizeof info && info.ssi_code == SI_KERNEL) {
+      Deliver(static_cast<int>(info.ssi_signo), /*group_has_it=*/true);
     }
   }
 
@@ -247,10 +227,13 @@ class Guardian {
     constexpr int kBatch = 64;
     for (int i = 0; i < kBatch; ++i) {
       int state = 0;
-      const pid_t child = waitpid(-1, &state, WNOHANG | WUNTRACED);
+      const pid_t child = waitpid(-1, &state, WNOHANG | WUNTRACED | WCONTINUED);
       if (child <= 0) return;
       if (child != pid_ || command_status_) continue;
+      if (!asked_to_end_) paused_until_.reset();
+      if (WIFCONTINUED(state)) continue;
       if (WIFSTOPPED(state)) {
+        if (setup_.rules.is_service) paused_until_ = Deadline();
         CommandStopped(WSTOPSIG(state));
       } else {
         exited_ = WIFEXITED(state);
@@ -289,7 +272,9 @@ class Guardian {
       end_.lost = true;
     }
     // The lease still lasts, so the command may stop its workers in its own way.
-    asked_main_only_ = setup_.rules.signal_main_only && !command_status_ && !lost_;
+    const bool shutting_down = setup_.rules.is_service && terminated_;
+    asked_main_only_ =
+        (setup_.rules.signal_main_only || shutting_down) && !command_status_ && !lost_;
     if (asked_main_only_) {
       if (!terminated_) kill(pid_, SIGTERM);
       kill(pid_, SIGCONT);
@@ -339,6 +324,7 @@ class Guardian {
   pid_t pid_ = -1;
   std::optional<int> command_status_;
   nanoseconds until_{0};
+  std::optional<nanoseconds> paused_until_;  // later renewals do not count for a paused service
   nanoseconds ttl_{0};
   nanoseconds end_by_ = nanoseconds::max();  // also if the hold lasts longer
   nanoseconds linger_until_ = nanoseconds::max();
@@ -347,11 +333,9 @@ class Guardian {
   bool stop_ = false;
   bool asked_to_end_ = false;
   bool asked_main_only_ = false;
-  bool terminated_ = false;                 // SIGTERM was forwarded
-  std::map<int, nanoseconds> held_back_;    // when the tool reported each signal
-  std::map<int, nanoseconds> sent_to_all_;  // when this process last received it directly
-  bool exited_ = false;                     // the command was not terminated by a signal
-  bool interrupted_ = false;                // the user has asked the command to exit
+  bool terminated_ = false;   // the command has received SIGTERM
+  bool exited_ = false;       // the command was not terminated by a signal
+  bool interrupted_ = false;  // the user has asked the command to exit
   CommandEnd end_;
 };
 

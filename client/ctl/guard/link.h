@@ -17,17 +17,17 @@ struct GuardianSetup {
   InheritedSignals signals;
   std::int64_t linger_ns = 0;  // see CommandToGuard::linger
   std::int32_t watcher = -1;   // see CommandToGuard::watcher
-  pid_t manager = 0;           // the tool's parent
   ProcessRules rules = {};
 };
 
 struct ToGuardian {
   enum Kind : std::int32_t {
-    kHeld,      // the hold lasts until `until`
-    kLost,      // it is gone, and somebody else may have it
-    kSignal,    // the tool got `signal`: it is for the command
-    kContinue,  // the shell lets a stopped job go on
-    kStop,      // the command must end, but the hold still lasts until `until`
+    kHeld,       // the hold lasts until `until`
+    kLost,       // it is gone, and somebody else may have it
+    kSignal,     // the tool got `signal`: it is for the command
+    kDelivered,  // the command has received `signal` directly
+    kContinue,   // the shell lets a stopped job go on
+    kStop,       // the command must end, but the hold still lasts until `until`
   };
   Kind kind = kHeld;
   std::int32_t signal = 0;

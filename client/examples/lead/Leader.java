@@ -61,11 +61,12 @@ public final class Leader implements AutoCloseable {
 
   /** Asks all leaders of this JVM to finish when it shuts down. It then waits for the returned latch. */
   public static CountDownLatch finishOnShutdown() {
+    long graceMillis = Long.parseLong(System.getenv().getOrDefault("CONCLAVE_GRACE_MS", "30000"));
     var finished = new CountDownLatch(1);
     Runtime.getRuntime().addShutdownHook(new Thread(() -> {
       shuttingDown = true;
       try {
-        finished.await(30_000, MILLISECONDS);
+        finished.await(graceMillis, MILLISECONDS);
       } catch (InterruptedException interrupted) {
         Thread.currentThread().interrupt();
       }

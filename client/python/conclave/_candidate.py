@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import errno
+import importlib
 import math
 import os
 import threading
@@ -67,6 +69,16 @@ def lead(name: str, *, ttl: float = 10, value: str | None = None, timeout: float
                      campaign_timeout=timeout or math.inf, resign_timeout=max(1.0, ttl / 5), grace=grace)
 
 
+def _call_at_exit(function: Callable[[], None]) -> None:
+    """Calls the function before Python shuts its executors down, which the leader's work may need. `atexit` runs after that."""
+    for executor in ("thread", "process"):  # their hooks must be registered first, so that they run last
+        with contextlib.suppress(ImportError):
+            importlib.import_module(f"concurrent.futures.{executor}")
+    if register := getattr(threading, "_register_atexit", None):
+        register(function)
+    atexit.register(function)  # for servers that embed Python
+
+
 class Candidate:
     """The result of `lead`. Entering it blocks until this process leads, also through outages, or raises Timeout, Cancelled or Error.
 
@@ -79,6 +91,7 @@ class Candidate:
         self._spawn = spawn
         self._look_up = look_up
         self._grace = grace
+        self._stop_by = math.inf
         self._campaign_timeout = campaign_timeout
         self._resign_timeout = resign_timeout
         self._waiters = Waiters()
@@ -118,19 +131,26 @@ class Candidate:
             except RequestError:
                 self._waiters.run(self._pause(math.inf))
 
-    def start(self, work: Callable[[Lead], object] = Lead.wait) -> Candidate:
-        """Calls `run` in a background thread, which logs exceptions and retries. Returns this candidate. The process's exit calls `stop`."""
+    def start(self, work: Callable[[Lead], object] | None = None) -> Candidate:
+        """Calls `run` in a background thread, which logs exceptions and retries. Returns this candidate.
+
+        The end of the main thread calls `stop`. Without `work`, the process keeps each leadership for as long as it can.
+        """
         if self._background_pid:
             raise RuntimeError(f"the candidate for {self._name!r} is already started; call conclave.lead for another")
         self._background_pid = os.getpid()
-        atexit.register(self.stop)
-        threading.Thread(target=self._run_in_background, args=(work,), name=f"conclave {self._name}", daemon=True).start()
+        _call_at_exit(self.stop)
+        threading.Thread(target=self._run_in_background, args=(work or self._hold,), name=f"conclave {self._name}", daemon=True).start()
         return self
 
     def stop(self) -> None:
         """Calls `cancel`, and waits until the thread of `start` has resigned, for the grace period at most."""
         self.cancel()
-        self._waiters.run(until(lambda: self._background_pid != os.getpid(), now() + self._grace))
+        self._stop_by = min(self._stop_by, now() + self._grace)
+        self._waiters.run(until(lambda: self._background_pid != os.getpid(), self._stop_by))
+
+    def _hold(self, _: Lead) -> None:
+        self._waiters.run(until(lambda: self._cancelled or not self._term or self._term.is_expiring(), math.inf))
 
     def _run_in_background(self, work: Callable[[Lead], object]) -> None:
         try:
@@ -194,6 +214,8 @@ class Candidate:
             term.start()
             while not (term.token or term.should_stop() or self._cancelled) and now() < limit:
                 yield limit
+            if term.version == b"1":
+                LOG.warning("conclavectl is older than 0.5.0, so %r has no grace period and no fast failover in containers", self._name)
             if term.token and not term.should_stop() and not self._cancelled:
                 return term
             if term.error and not self._cancelled:

@@ -57,7 +57,7 @@ class Term:
         self._members = members
         self._owner = os.getpid()
         self._stop_at = self._deadline = math.inf
-        self._version = b""
+        self.version = b""
         self._stop_cause = ""
         self._finishing = self._resigned = self._warned_of_fork = self._ended = self._exited = False
         self._ids = itertools.count(1)
@@ -82,7 +82,7 @@ class Term:
 
     def should_stop(self) -> bool:
         """Returns true once the campaign or the work must stop, and from then on."""
-        return self._is_expiring() or self._finishing
+        return self.is_expiring() or self._finishing
 
     def request_stop(self, cause: str) -> None:
         """Makes should_stop true, and ends the renewals."""
@@ -103,7 +103,8 @@ class Term:
         cause = failure or ("the service is shutting down" if self._finishing else "the work has ended")
         LOG.log(logging.WARNING if failure else logging.INFO, "the term of %r with token %d ended: %s", name, self.token, cause)
 
-    def _is_expiring(self) -> bool:
+    def is_expiring(self) -> bool:
+        """Returns true once the lease is no longer renewed."""
         if not self._stop_cause and not self._resigned and now() >= self._stop_at:
             self._stop_cause = "the lease was not renewed in time"
         return bool(self._stop_cause) or self._ended or os.getpid() != self._owner
@@ -150,7 +151,7 @@ class Term:
         """Ends the term and waits for the child to exit. Kills it after the timeout, and the TTL then applies."""
         if os.getpid() != self._owner:
             return
-        self._is_expiring()  # records a missed renewal
+        self.is_expiring()  # records a missed renewal
         self._ended = self._resigned = True
         self._outgoing.put(b"resign\n")
         self.waiters.notify()
@@ -183,7 +184,7 @@ class Term:
         self._writer_done.get()
         with contextlib.suppress(OSError):
             self._socket.close()
-        if not _native.reap(self.child_pid) and not self._version:
+        if not _native.reap(self.child_pid) and not self.version:
             self._fail("conclavectl failed to start; see standard error")
         self._exited = True
         self.request_stop("conclavectl exited")
@@ -202,15 +203,15 @@ class Term:
         kind = fields[0]
         if kind == b"error":
             self._fail(_text(fields[1]) or "conclavectl failed")
-        elif not self._version:
-            self._version = fields[1]
-            if kind != b"ready" or self._version not in (b"1", b"2"):
+        elif not self.version:
+            self.version = fields[1]
+            if kind != b"ready" or self.version not in (b"1", b"2"):
                 self._fail("conclavectl does not speak protocol version 1 or 2")
         elif kind == b"record":
             self._map_record(unquote_to_bytes(fields[1]))
-        elif kind == b"ping" and not self._is_expiring():
-            self._outgoing.put(b"finishing\n" if self._finishing and self._version == b"2" else b"pong\n")
-        elif kind == b"leading" and not self._is_expiring() and all(map(bytes.isdigit, fields[1:4])):
+        elif kind == b"ping" and not self.is_expiring():
+            self._outgoing.put(b"finishing\n" if self._finishing and self.version == b"2" else b"pong\n")
+        elif kind == b"leading" and not self.is_expiring() and all(map(bytes.isdigit, fields[1:4])):
             self._stop_at, self._deadline = int(fields[2]) / 1000, int(fields[3]) / 1000
             self.fence = _text(fields[4])
             self.token = int(fields[1])  # last, because other threads take it as the start of the leadership
