@@ -144,6 +144,13 @@ for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
 add_variant("lead_protocol_full", "e2e full load", "lead_protocol", arguments="")
 add_variant("lead_bindings_full", "e2e full load", "lead_bindings", tools="gcc g++ openssl", arguments="")
 add_variant("lead_guide_full", "e2e full", "lead_guide", tools="gcc g++ clang-16 git go javac", arguments="", skips=True)
+add("lead_rule", "e2e", "e2e.client.lead.rule_test", f"{CTL} conclave-candidate", "cc", arguments="-k Quick")
+add("lead_records", "e2e", "e2e.client.lead.records_test", f"{CTL} conclave-candidate", "cc", arguments="-k Quick")
+add("lead_supervision", "e2e", "e2e.client.lead.supervision_test", CTL, arguments="-k Quick")
+add_variant("lead_rule_full", "e2e slow full load", "lead_rule", tools="cc go javac unshare", arguments="", skips=True)
+add_variant("lead_records_full", "e2e full", "lead_records", tools="cc unshare", arguments="")
+add_variant("lead_supervision_full", "e2e full load", "lead_supervision", arguments="")
+add("lead_servers", "e2e slow full load", "e2e.client.lead.servers_test", CTL, "javac", skips=True)
 add("backup_files", "e2e", "e2e.api.backup.files", CTL, "protoc")
 add("backup_continuous", "e2e", "e2e.api.backup.continuous_test", f"{CTL} conclave-backup conclave-snapshot", ETCD)
 add("backup_revisions", "e2e", "e2e.api.backup.random_revisions", f"{CTL} conclave-backup", "protoc")
@@ -297,6 +304,8 @@ add_variant("forming_load_timing", "e2e timing", "forming_load")
 add_variant("large_delete_timing", "e2e timing", "large_delete", arguments="--keys 1000000")
 add_variant("ranges_timing", "e2e timing", "ranges", arguments="")
 add("failover_timing", "e2e timing", "benchmarks.failover", f"{CTL} conclave-candidate", "cc", arguments="--server {bin}/conclave --ttl-trials 0")
+add("container_failover_timing", "e2e slow timing", "benchmarks.container_failover", f"{CTL} conclave-candidate", "cc unshare",
+    arguments="--server {bin}/conclave")
 add("disk_remedy", "e2e timing", "e2e.faults.disk.remedy_test", CTL, "protoc")
 add("disk", "e2e timing", "e2e.faults.disk.scenario", "conclave conclave-crash-load", "protoc",
     arguments="--seed 1 --load {bin}/conclave-crash-load")
@@ -324,6 +333,7 @@ WITH_IO_THREADS = """
     ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
+    lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers
 
     hostile_lanes differential_lanes differential_random_fresh backup_revisions_100 backup_s3 backup_volume chaos_verdicts_full reset_root_users console
     client_jetcd client_etcd3 forming_replacing forming_recovery forming_adopting forming_changed_settings forming_identity ofrep_provider

@@ -15,11 +15,11 @@ ENOSYS = 38
 LOAD, SKIP_IF_AT_LEAST, RETURN = 0x20, 0x35, 0x06
 
 
-def forbid_newer_calls() -> None:
+def forbid_newer_calls(first: int = FIRST_NEWER_CALL) -> None:
     """For this process and all that it starts."""
     program = [
         (LOAD, 0, 0, 0),  # the call's number
-        (SKIP_IF_AT_LEAST, 0, 1, FIRST_NEWER_CALL),
+        (SKIP_IF_AT_LEAST, 0, 1, first),
         (RETURN, 0, 0, RET_ERRNO | ENOSYS),
         (RETURN, 0, 0, RET_ALLOW),
     ]
@@ -29,5 +29,5 @@ def forbid_newer_calls() -> None:
     for option, *arguments in ((PR_SET_NO_NEW_PRIVS, 1, 0), (PR_SET_SECCOMP, SECCOMP_MODE_FILTER, header)):
         if libc.prctl(option, *arguments, 0, 0) != 0:
             sys.exit(f"old_kernel: prctl: {os.strerror(ctypes.get_errno())}")
-    if libc.syscall(FIRST_NEWER_CALL, -1, 0, 0, 0, 0, 0) != -1 or ctypes.get_errno() != ENOSYS:
+    if libc.syscall(first, -1, 0, 0, 0, 0, 0) != -1 or ctypes.get_errno() != ENOSYS:
         sys.exit("old_kernel: newer system calls still work")

@@ -2,9 +2,11 @@
 
 import fcntl
 import os
+import pathlib
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 from urllib.parse import unquote_to_bytes
 
@@ -52,10 +54,12 @@ class Child(Program):
 
 
 class ProtocolTest(ElectionTest):
+    version = 1
+
     def child(self, *flags, ttl=LONG_TTL_S, wrapper=(), **options):
         command = [*wrapper, CTL, "candidate", *([f"--ttl={ttl}s"] if ttl else []), *flags, "--", self.name]
         child = self.closing(Child(command, self.environment, **options))
-        self.assertEqual(child.read(), "ready 1")
+        self.assertEqual(child.read(), f"ready {self.version}")
         return child
 
     def leader(self, *flags, **options):
@@ -193,6 +197,59 @@ class Quick(ProtocolTest):
             fcntl.flock(lock, fcntl.LOCK_EX)
             self.leader(pass_fds=[lock.fileno()])
         self.assertTrue(is_unlocked(lock.name))
+
+
+class QuickVersion2(ProtocolTest):
+    version = 2
+
+    def setUp(self):
+        super().setUp()
+        records = self.enterContext(tempfile.TemporaryDirectory(prefix="a b", dir="/dev/shm"))
+        self.environment |= {"CONCLAVE_ELECTION_PROTOCOL": "2", "CONCLAVE_GRACE_MS": f"{LONG_TTL_S}000", "CONCLAVE_FAILOVER_DIR": records}
+
+    def expect_stop(self, child, cause):
+        self.assertEqual(unquote_to_bytes(*child.expect("stop")), cause)
+        self.assertEqual(len(self.queue()), 1)
+        child.send("resign")
+        child.expect_end()
+
+    def test_a_later_service_gets_version_2(self):
+        self.environment["CONCLAVE_ELECTION_PROTOCOL"] = "3"
+        self.child()
+
+    def test_sigterm_ends_a_campaign_and_lets_a_leader_finish(self):
+        leader, standby = self.leader(), self.child()
+        standby.process.terminate()
+        standby.expect_end()
+        leader.process.terminate()
+        leader.expect("finish")
+        leader.request("put 1 k v")
+        leader.send("finishing", "watchdog 1")
+        self.expect_stop(leader, b"the watchdog expired")
+
+    def test_finishing_and_sigterm_each_begin_the_grace_period(self):
+        self.environment["CONCLAVE_GRACE_MS"] = "200"
+        for begin in (lambda child: child.send("finishing"), lambda child: (child.process.terminate(), child.expect("finish"))):
+            child, began = self.leader(), boot_ms()
+            begin(child)
+            self.expect_stop(child, b"the grace period ended")
+            self.assertGreaterEqual(boot_ms() - began, 200)
+
+    def test_rejects_an_invalid_grace_period(self):
+        for text in ("-1", "30s"):
+            self.environment["CONCLAVE_GRACE_MS"] = text
+            self.assertIn("CONCLAVE_GRACE_MS", *self.child().expect("error"))
+
+    def test_the_record_has_the_lease_only_between_mapped_and_resign(self):
+        child = self.child("--fast-failover", f"--pid={os.getpid()}")
+        record = pathlib.Path(unquote_to_bytes(*child.expect("record")).decode())
+        child.expect("leading")
+        self.assertFalse(any(record.read_bytes()))
+        child.request("mapped\nget 1 k")
+        self.assertTrue(any(record.read_bytes()))
+        child.send("resign")
+        child.expect_end()
+        self.assertEqual(list(record.parent.iterdir()), [])
 
 
 class Slow(ProtocolTest):

@@ -1,21 +1,37 @@
-"""Tests the parts of the Python package that the C header lacks: exceptions, `run` and asyncio."""
+"""Tests the parts of the Python package that the C header lacks: exceptions, `run`, `start`, logs and asyncio."""
 
 import asyncio
+import contextlib
 import errno
 import os
 import signal
 import socket
+import subprocess
 import sys
 import threading
 from unittest import mock
 
 from cluster import HANG_LIMIT_S
 from e2e import REPOSITORY
-from e2e.client.lead.harness import ElectionTest, exists
+from e2e.client.lead.harness import ElectionTest, Program, eventually, exists
 from e2e.support.ctl import LONG_TTL_S
+from e2e.support.settings import CTL
 
 sys.path.insert(0, f"{REPOSITORY}/client/python")
 import conclave  # noqa: E402
+
+FORKS = f"""
+import conclave, os, sys
+candidate = conclave.lead(sys.argv[1], ttl={LONG_TTL_S}, grace={LONG_TTL_S})
+terms = []
+candidate.start(lambda lead: (terms.append(lead), print("leads"), lead.wait(), print("finished")))
+input()
+if os.fork() == 0:
+    terms[0].reset_watchdog(0.001)
+    sys.exit(print(candidate.is_leader))
+os.wait()
+print(terms[0].put("k", "v") and candidate.is_leader)
+"""
 
 
 class PythonTest(ElectionTest):
@@ -84,6 +100,56 @@ class PythonTest(ElectionTest):
                 self.assertTrue(task.cancelled())
                 self.await_queue(left)
         asyncio.run(asyncio.wait_for(main(), HANG_LIMIT_S))
+
+    def test_logs_why_each_term_ended(self):
+        step_down = [CTL, "elect", "--step-down", self.name]
+        events = {
+            "INFO.*the work has ended": None,
+            "INFO.*the service is shutting down": lambda: candidate.cancel(),
+            "WARNING.*the work raised KeyError": lambda: {}["absent"],
+            "WARNING.*the watchdog expired": lambda: lead.reset_watchdog(0.001),
+            "WARNING.*its key was deleted": lambda: self.call("kv/deleterange", key=lead.fence.split("@")[0]),
+            "WARNING.*a step-down was requested": lambda: self.closing(Program(step_down, self.environment)),
+            "WARNING.*conclavectl exited": lambda: os.kill(lead.child_pid, signal.SIGKILL),  # last, because its key stays
+        }
+        for cause, event in events.items():
+            with self.subTest(cause):
+                candidate = self.candidate()
+                with self.assertLogs("conclave") as logs, contextlib.suppress(KeyError), candidate as lead:
+                    if event:
+                        event()
+                        lead.wait(HANG_LIMIT_S)
+                self.assertRegex("|".join(logs.output), f"^{cause}[^|]*$")
+
+    def test_start_campaigns_in_the_background_until_stop(self):
+        first, second = (self.candidate(value=value, grace=HANG_LIMIT_S) for value in ("é 1", "2"))
+        self.assertEqual((first.is_leader, first.leader()), (False, None))
+        tokens = []
+
+        def work(lead):
+            tokens.append(lead.token)
+            assert len(tokens) > 1, "the first term fails"
+            lead.wait()
+            lead.put(self.name, "finished")
+        with self.assertLogs("conclave", "ERROR"), mock.patch("conclave._candidate.RETRY_DELAY", 0):
+            self.addCleanup(first.start(work).stop)
+            eventually(lambda: len(tokens) == 2)
+        self.assertRaisesRegex(RuntimeError, "already started", first.start)
+        self.addCleanup(second.start().stop)
+        self.await_queue(2)
+        self.assertEqual((first.is_leader, second.is_leader, second.leader()), (True, False, ("é 1", tokens[1])))
+        first.stop()
+        self.assertEqual((first.is_leader, self.values(self.name), self.queue()), (False, [b"finished"], [b"2"]))
+        eventually(lambda: second.is_leader)
+
+    def test_a_failed_lookup_does_not_mean_that_there_is_no_leader(self):
+        self.assertRaisesRegex(conclave.Error, "cannot read the leader", self.candidate(env={"ETCDCTL_COMMAND_TIMEOUT": "soon"}).leader)
+
+    def test_only_the_process_that_called_start_leads_and_resigns_at_its_exit(self):
+        service = self.closing(Program([sys.executable, "-Suc", FORKS, self.name], self.environment, stderr=subprocess.STDOUT))
+        self.assertEqual(service.read(), "leads")
+        self.assertIn("no effect in a forked process", service.ask(""))
+        self.assertEqual((list(iter(service.read, "")), self.queue()), (["False", "True", "finished"], []))
 
     def test_rejects_invalid_options(self):
         for options in ({"ttl": -1}, {"ttl": float("nan")}, {"timeout": 0}, {"failover_delay": float("inf")}):

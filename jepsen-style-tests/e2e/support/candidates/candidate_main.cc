@@ -1,5 +1,6 @@
 // The C++ candidate. __init__.py describes its arguments and output.
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <cstdlib>
 #include <ctime>
@@ -53,9 +54,51 @@ absl::Status Run(const std::string& name, std::chrono::milliseconds ttl, bool fa
   });
 }
 
+void ObeyCommands(conclave::Hold& lead, const std::stop_token& stop) {
+  Report("leads");
+  for (std::string line; std::getline(std::cin, line) && line != "return";) {
+    while (line == "wait" && !stop.stop_requested()) std::this_thread::sleep_for(kWorkEvery);
+    if (line == "hang") lead.ResetWatchdog(std::chrono::milliseconds(1));
+    Report(line != "put" || lead.Put("owner", "C++").Wait().ok() ? "ok" : "failed");
+  }
+}
+
+std::chrono::milliseconds DurationIn(const char* variable) {
+  const char* const text = std::getenv(variable);
+  return std::chrono::milliseconds(text == nullptr ? 0 : std::atoi(text));
+}
+
+// Runs the service that e2e/client/lead/scripted/__init__.py describes.
+absl::Status RunScripted(const std::string& name) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  std::stop_source shutdown;
+  std::thread([signals, shutdown]() mutable {
+    int number = 0;
+    sigwait(&signals, &number);
+    shutdown.request_stop();
+  }).detach();
+  const absl::StatusOr<conclave::ClientOptions> options = conclave::OptionsFromEnvironment();
+  if (!options.ok()) return options.status();
+  const conclave::Client client(*options);
+  if (std::getenv("FAST") != nullptr) {
+    const absl::Status fast = client.EnableFastFailover({.delay = DurationIn("DELAY_MS")});
+    if (!fast.ok()) std::cerr << fast << "\n";
+  }
+  const conclave::Election election(client, name, {.value = "C++", .ttl = DurationIn("TTL_MS")});
+  return election.RunWithGrace(ObeyCommands, shutdown.get_token(), DurationIn("CONCLAVE_GRACE_MS"));
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (argc == 3 && std::string_view(argv[1]) == "--scripted") {
+    const absl::Status status = RunScripted(argv[2]);
+    if (!status.ok()) std::cerr << status << "\n";
+    return status.ok() ? 0 : 1;
+  }
   if (argc != 4 && argc != 5) {
     std::cerr << "usage: conclave-candidate ELECTION TTL_SECONDS fast|ttl [WORK_KEY]\n";
     return 2;

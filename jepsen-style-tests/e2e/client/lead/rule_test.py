@@ -1,0 +1,173 @@
+"""Runs the table "How long a leader leads" of docs/guides/elections.md against every binding. Tier 2 runs the class Quick."""
+
+import select
+import signal
+import time
+
+from e2e.client.lead.scripted import BINDINGS, HEALTH_CHECK, LIBRARIES, RUN, SHORT_TTL_S, ServiceTest, for_each
+from e2e.support.process_tree import CONTAINER, freeze, signal_all
+
+
+class RuleTest(ServiceTest):
+    variants = BINDINGS
+
+    def check_handover_follows_the_work(self, leader):
+        self.tell(leader, "wait")
+        standby = self.service()
+        self.await_queue(2)
+        self.assert_leads(leader)
+        leader.send("return")
+        self.assertEqual(standby.read(), "leads")
+
+
+class LongLease:
+    """The lease outlasts the test, so only a release or a revocation removes a key."""
+
+    @for_each()
+    def test_the_end_of_the_work_releases_the_lease(self):
+        leader = self.leader()
+        leader.send("return")
+        self.await_release(leader)
+
+    @for_each()
+    def test_a_shutdown_hands_over_when_the_work_has_ended(self):
+        leader = self.leader(fast=True)
+        signal_all(leader.tree(), signal.SIGTERM)
+        self.check_handover_follows_the_work(leader)
+        self.assertEqual(leader.status(), 128 + signal.SIGTERM if self.variant == "Java" else 0)
+
+    @for_each()
+    def test_a_step_down_hands_over_when_the_work_has_ended(self):
+        leader = self.leader()
+        self.step_down()
+        self.check_handover_follows_the_work(leader)
+
+    @for_each()
+    def test_a_crash_with_fast_failover_hands_over_after_the_delay(self):
+        leader = self.leader(fast=True, delay=1)
+        victim = leader.guarded()[1] if self.variant == RUN else leader.process.pid
+        with self.released_after(leader, 1):
+            signal_all([victim], signal.SIGKILL)
+
+
+class Quick(LongLease, RuleTest):
+    variants = ("C++", "Python", "C", RUN)
+
+
+class GoAndJava(LongLease, RuleTest):
+    variants = ("Go", "Java")
+
+
+class Slow(RuleTest):
+    def check_expiry(self, event, renewed_for=0, **options):
+        """Checks that the event ends the renewals of a leader whose work continues, and does not release its lease."""
+        leader, began = self.leader(ttl=SHORT_TTL_S, **options), time.monotonic()
+        with self.released_after(leader, renewed_for + SHORT_TTL_S / 3):
+            event(leader)
+        self.assertLess(time.monotonic() - began, renewed_for + 3 * SHORT_TTL_S)  # well below the default grace period
+        return leader
+
+    def check_renewals_after_sigterm(self, receivers):
+        leader = self.leader(ttl=SHORT_TTL_S, fast=True)
+        signal_all(leader.tree()[receivers], signal.SIGTERM)
+        self.tell(leader, "wait")
+        time.sleep(2 * SHORT_TTL_S)
+        self.assert_leads(leader)
+        self.tell(leader, "put")
+
+    @for_each()
+    def test_a_shutdown_keeps_renewing(self):
+        self.check_renewals_after_sigterm(slice(1))
+
+    @for_each()
+    def test_a_shutdown_keeps_renewing_if_sigterm_reaches_the_helper_too(self):
+        self.check_renewals_after_sigterm(slice(None))
+
+    @for_each()
+    def test_the_end_of_the_grace_period_ends_the_renewals(self):
+        leader = self.check_expiry(lambda leader: leader.process.terminate(), renewed_for=SHORT_TTL_S, grace=SHORT_TTL_S)
+        if self.variant == RUN:
+            self.assertEqual((leader.status(), leader.read()), (5, ""))
+
+    @for_each()
+    def test_the_watchdog_hands_over_when_the_work_has_ended(self):
+        leader = self.leader(flags=HEALTH_CHECK)
+        self.tell(leader, "hang")
+        self.check_handover_follows_the_work(leader)
+
+    @for_each()
+    def test_the_watchdog_ends_the_renewals(self):
+        self.check_expiry(lambda leader: self.tell(leader, "hang", "wait"), flags=HEALTH_CHECK)
+
+    @for_each(*LIBRARIES)  # SIGTERM ends the health checks of `elect run`
+    def test_the_watchdog_ends_the_renewals_during_a_shutdown(self):
+        self.check_expiry(lambda leader: (leader.process.terminate(), self.tell(leader, "wait", "hang")))
+
+    @for_each()
+    def test_a_step_down_ends_the_renewals(self):
+        self.check_expiry(lambda _: self.step_down())
+
+    @for_each()
+    def test_a_crash_without_fast_failover_waits_for_the_ttl(self):
+        self.sidecar()
+        self.check_expiry(lambda leader: leader.process.kill())
+
+    @for_each()
+    def test_a_pause_waits_for_the_ttl(self):
+        self.sidecar()
+        self.check_expiry(lambda leader: freeze([leader.process.pid]), fast=True)
+
+    @for_each()
+    def test_a_leader_that_is_cut_off_must_stop_within_the_ttl(self):
+        self.use_own_cluster()
+        leader = self.leader(ttl=SHORT_TTL_S)
+        freeze([self.member.pid])
+        leader.socket.settimeout(SHORT_TTL_S)
+        self.tell(leader, "wait")
+
+    @for_each()
+    def test_no_candidate_waits_behind_an_old_key_after_an_outage(self):
+        ttl = 20  # the restarted member gives the old leases this time again
+        self.use_own_cluster()
+        del self.environment["ETCDCTL_COMMAND_TIMEOUT"]
+        leader, standby = self.leader(ttl=ttl), self.service(ttl=ttl)
+        self.await_queue(2)
+        self.member.kill()
+        self.tell(leader, "wait")
+        leader.send("return")
+        time.sleep(ttl * 2 / 3)
+        if self.variant == RUN:
+            self.assertEqual(leader.status(), 5)
+            leader = self.service(ttl=ttl)
+        self.member.start()
+        self.member.wait_healthy()
+        ready = select.select([leader.socket, standby.socket], [], [], ttl / 2)[0]
+        self.assertEqual([service.read() for service in (leader, standby) if service.socket in ready], ["leads"])
+
+
+class Containers(RuleTest):
+    @for_each()
+    def test_a_sidecar_revokes_after_the_death_and_the_delay_but_not_during_a_pause(self):
+        self.sidecar(CONTAINER)
+        leader = self.container(delay=1)
+        freeze(leader.tree()[1:])
+        time.sleep(1)
+        self.assert_sidecar_spares(leader)
+        with self.released_after(leader, 1):
+            leader.kill_container()
+
+    @for_each()
+    def test_the_restarted_container_leads(self):
+        leader = self.container()
+        leader.kill_container()
+        self.assert_leads(leader)
+        self.assertEqual(self.service(fast=True, wrapper=CONTAINER).read(), "leads")
+
+    @for_each(*LIBRARIES)
+    def test_a_dead_helper_is_no_proof(self):
+        self.sidecar(CONTAINER)
+        leader = self.container()
+        signal_all(leader.tree()[2:], signal.SIGKILL)
+        self.assert_sidecar_spares(leader)
+        leader.kill_container()
+        self.await_release(leader)

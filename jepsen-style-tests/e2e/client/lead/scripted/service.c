@@ -1,0 +1,42 @@
+// The service that __init__.py describes. It also obeys `close`, which closes its descriptors.
+#include "client/c/conclave_lead.h"
+
+static conclave_lead* lead;
+
+static void shut_down(int number) {
+  (void)number;
+  conclave_lead_cancel(lead);
+}
+
+static int number_in(const char* variable) {
+  const char* text = getenv(variable);
+  return text == NULL ? 0 : atoi(text);
+}
+
+static bool obey(const char* line) {
+  if (strcmp(line, "wait\n") == 0) conclave_lead_wait(lead, CONCLAVE_FOREVER);
+  if (strcmp(line, "hang\n") == 0) conclave_lead_reset_watchdog(lead, 1);
+  if (strcmp(line, "close\n") == 0) closefrom(3);
+  return strcmp(line, "put\n") != 0 || conclave_lead_put(lead, "owner", "C", 1) == CONCLAVE_OK;
+}
+
+int main(int argc, char** argv) {
+  const conclave_lead_options options = {.ttl_ms = number_in("TTL_MS"),
+                                         .fast_failover = number_in("FAST") != 0,
+                                         .failover_delay_ms = number_in("DELAY_MS")};
+  lead = conclave_lead_new(argv[argc - 1], &options);
+  if (lead == NULL) return 1;
+  const struct sigaction action = {.sa_handler = shut_down, .sa_flags = SA_RESTART};
+  sigaction(SIGTERM, &action, NULL);
+  setvbuf(stdout, NULL, _IOLBF, 0);
+  conclave_status status;
+  while ((status = conclave_lead_campaign(lead, CONCLAVE_FOREVER)) == CONCLAVE_OK) {
+    puts("leads");
+    for (char line[16]; fgets(line, sizeof line, stdin) && strcmp(line, "return\n") != 0;) {
+      puts(obey(line) ? "ok" : "failed");
+    }
+    conclave_lead_resign(lead);
+    if (feof(stdin)) return 1;
+  }
+  return status == CONCLAVE_CANCELLED ? 0 : 1;
+}
