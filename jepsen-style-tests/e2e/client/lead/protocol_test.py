@@ -235,6 +235,12 @@ class QuickVersion2(ProtocolTest):
             self.expect_stop(child, b"the grace period ended")
             self.assertGreaterEqual(boot_ms() - began, 200)
 
+    def test_ignores_the_signals_of_a_reload(self):
+        child = self.leader()
+        for number in (signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1):
+            child.process.send_signal(number)
+            child.request("put 1 k v")
+
     def test_rejects_an_invalid_grace_period(self):
         for text in ("-1", "30s"):
             self.environment["CONCLAVE_GRACE_MS"] = text

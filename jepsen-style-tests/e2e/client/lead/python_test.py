@@ -21,10 +21,10 @@ sys.path.insert(0, f"{REPOSITORY}/client/python")
 import conclave  # noqa: E402
 
 FORKS = f"""
-import conclave, os, sys
+import concurrent.futures, conclave, os, sys
 candidate = conclave.lead(sys.argv[1], ttl={LONG_TTL_S}, grace={LONG_TTL_S})
-terms = []
-candidate.start(lambda lead: (terms.append(lead), print("leads"), lead.wait(), print("finished")))
+terms, pool = [], concurrent.futures.ThreadPoolExecutor()
+candidate.start(lambda lead: (terms.append(lead), print("leads"), lead.wait(), pool.submit(print, "finished").result()))
 input()
 if os.fork() == 0:
     terms[0].reset_watchdog(0.001)

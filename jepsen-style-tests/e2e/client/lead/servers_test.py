@@ -9,7 +9,6 @@ import signal
 import socket
 import subprocess
 import time
-import unittest
 
 from cluster import HANG_LIMIT_S
 from e2e.client.lead.harness import HERE, Lines, eventually
@@ -162,10 +161,4 @@ class Servers(ServiceTest):
 
     @for_each(*WORKER_CLASSES, "JVM")
     def test_with_a_candidate_in_each_process(self):
-        self.check_life(wrapped=False)
-
-    @unittest.expectedFailure  # a limit that the guide states: uvicorn skips atexit, so a reload cuts the job off
-    @for_each(WORKER_CLASSES[-1])
-    def test_uvicorn_without_a_lifespan_handler(self):
-        self.environment["UVICORN_WITHOUT_STOP"] = "1"
         self.check_life(wrapped=False)

@@ -6,7 +6,7 @@ import signal
 import sys
 import time
 
-from e2e.client.lead.harness import exists
+from e2e.client.lead.harness import eventually, exists
 from e2e.client.lead.scripted import HEALTH_CHECK, RUN, SHORT_TTL_S, ServiceTest, for_each
 from e2e.support.ctl import LONG_TTL_S
 from e2e.support.process_tree import signal_all
@@ -70,11 +70,23 @@ class Quick(SupervisionTest):
         self.call("kv/deleterange", key=f"{self.name}/", range_end=f"{self.name}0")
         self.assertEqual((service.status(), list(map(exists, processes))), (5, [False, False]))
 
+    def test_a_signal_for_both_supervisors_reaches_the_command(self):
+        service = self.elect_run(WITH_WORKER, MAIN_ONLY)
+        signal_all([service.guarded()[0]], signal.SIGHUP)
+        self.check_signal(service, signal.SIGHUP, "SIGHUP")
+
     def test_a_stopped_guardian_does_not_keep_the_lease(self):
         leader = self.leader(RUN)
         signal_all([leader.guarded()[0]], signal.SIGSTOP)
         leader.send("return")
         self.assertEqual((leader.status(), self.queue()), (0, []))
+
+    def test_inherited_children_are_reaped(self):
+        tool = self.spawn("sh", "-c", 'sleep 100 & echo $!; exec "$@"', "sh", CTL, "elect", "run", f"--ttl={LONG_TTL_S}", self.name, "--", "cat")
+        child = int(tool.read())
+        self.assertEqual(tool.ask("leads"), "leads")
+        os.kill(child, signal.SIGKILL)
+        eventually(lambda: not exists(child))
 
     def test_a_daemon_is_terminated_before_the_release(self):
         service = self.elect_run("import subprocess as s; print('leads'); print(s.Popen(['cat'], start_new_session=True).pid)")
@@ -101,6 +113,16 @@ class Slow(SupervisionTest):
             self.tell(leader, "wait", "hang", "wait")
             leader.send("return")
         self.await_log("because the health check failed")
+
+    def test_a_paused_command_loses_its_term_but_survives_a_short_pause(self):
+        leader = self.leader(RUN, ttl=SHORT_TTL_S)
+        command = leader.guarded()[1]
+        for number, seconds in ((signal.SIGSTOP, 0.2), (signal.SIGCONT, 2 * SHORT_TTL_S)):
+            os.kill(command, number)
+            time.sleep(seconds)
+        self.assert_leads(leader)
+        os.kill(command, signal.SIGSTOP)
+        self.assertEqual((leader.status(), exists(command), self.queue()), (5, False, []))
 
     def test_sigterm_ends_the_health_checks(self):
         leader = self.leader(RUN, ttl=SHORT_TTL_S, flags=HEALTH_CHECK)

@@ -24,6 +24,7 @@ with conclave.lead("scheduler", fast_failover=True) as lead:
     lead.put("owner", "wheel")
     helper = pathlib.Path(f"/proc/{lead.child_pid}")
     assert f"PPid:\\t{os.getpid()}\\n" in (helper / "status").read_text()
+    assert "/leases1." in pathlib.Path("/proc/self/maps").read_text(), "the helper sent no lease record"
     print((helper / "maps").read_text())
 """
 

@@ -42,7 +42,7 @@ async def asgi(scope, receive, send):
         await asyncio.to_thread(job)
         await send({"type": "http.response.start", "status": 200})
         await send({"type": "http.response.body"})
-    elif not FENCE and "UVICORN_WITHOUT_STOP" not in os.environ:
+    elif not FENCE:
         # uvicorn exits by a signal, which skips atexit.
         await receive()
         await send({"type": "lifespan.startup.complete"})
