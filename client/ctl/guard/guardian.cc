@@ -175,8 +175,8 @@ class Guardian {
   // Sends the signal to the command, unless it has received it as a member of this group.
   void Deliver(int signal, bool group_has_it) {
     RecordSignal(signal);
-    if (signal == SIGTERM && group_has_it)
-      setup_.linger_ns = 0;       // log filters have received it too
+    // Log filters have received it too.
+    if (signal == SIGTERM && group_has_it) setup_.linger_ns = 0;
     if (command_status_) return;  // its pid may have been reused
     if (!group_has_it || getpgid(pid_) != own_group_) kill(pid_, signal);
   }
