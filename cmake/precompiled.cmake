@@ -58,7 +58,8 @@ function(conclave_precompiled_header_for target variable)
     string(APPEND name _with_client_protos)
     list(APPEND headers <client/proto/rpc.pb.h>)
     list(APPEND deps conclave_client_protos)
-    if(kind STREQUAL library)  # conclavectl and the other tools
+    # For conclavectl and the other tools. GCC would reject the header, because CLI11 tests NOMINMAX, which only some targets define.
+    if(kind STREQUAL library AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
       list(APPEND headers <CLI/CLI.hpp>)
       list(APPEND deps CLI11::CLI11)
     endif()
