@@ -85,6 +85,7 @@ add("bench_judge_test", "unit", "benchmarks.judge_test")
 add("bench_suite_test", "unit", "benchmarks.suite_test", tools="protoc")
 for topic in ("schedule", "nemesis", "judging", "properties", "aim", "reach", "run", "trial", "report", "overload", "history"):
     add(f"chaos_{topic}_test", "unit", f"chaos.{topic}_test")
+add("chaos_minority_test", "unit", "chaos.minority.verdict_test")
 add("schema_compared", "unit", "e2e.client.schema.compare_test", "conclave-schema-judge")
 add("e2e_runner_test", "unit", "e2e.runner_test")
 add("build_scripts_test", "unit", "cmake/scripts_test", tools="cmake ccache clang++-19 git ninja")
@@ -201,6 +202,7 @@ add_scenario("crash_compaction", "", "compaction --kills 15", "conclave-crash-lo
 add_scenario("membership", "slow", "membership --no-timing", "", "etcdctl")
 add_scenario("catchup", "", "catchup --no-timing", "conclave-crash-load conclave-bench")
 add_scenario("lifetime_short", "", "lifetime --seed 1 --steps replace,rotate,restore", LIFETIME, "cc")
+add_scenario("chaos_minority_full_disk", "", "minority --faults full-disk --hold 15s", "conclavectl")
 add("raft_counter", "e2e", "e2e.faults.raft_counter", "examples/counter")
 add("packaging_service", "e2e", "packaging/run", tools="deb-systemd-helper", arguments="service")
 add("packaging_parsers", "e2e packaging", "packaging/dependencies", tools="cmake ninja pkg-config", arguments="parsers")
@@ -225,6 +227,7 @@ for seed in range(1, 7):
     upgrade = " --upgrade-from latest" if seed == 6 else ""
     add_scenario(f"lifetime_{seed}", "full slow", f"lifetime --seed {seed}{upgrade}", LIFETIME, "cc git cmake ninja")
 add_scenario("lifetime_long", "full slow", "lifetime --seed 7 --time 40m", LIFETIME, "cc")
+add_scenario("chaos_minority", "full slow", "minority", "conclavectl")
 add("bit_rot", "e2e full", "e2e.faults.bit_rot_test", f"{CTL} conclave-snapshot", "protoc")
 add("returned_keys", "e2e", "e2e.faults.returned_keys_test", f"{CTL} conclave-snapshot", "protoc")
 add("large_delete", "e2e full load", "e2e.api.large_delete", CTL, "protoc")
@@ -342,7 +345,7 @@ WITH_IO_THREADS = """
     zookeeper_import zookeeper_import_3_9 zookeeper_upgrade zookeeper_kazoo zookeeper_tooz zookeeper_kafka zookeeper_clickhouse zookeeper_patroni
     zookeeper_silent_client
     zookeeper_shells restore_fencing_full chaos_security_static forming_stale_files large_delete bit_rot chaos_election chaos_election_wrong_watcher
-    lifetime_1 lifetime_2 lifetime_3 lifetime_4 lifetime_5 lifetime_6 lifetime_long
+    lifetime_1 lifetime_2 lifetime_3 lifetime_4 lifetime_5 lifetime_6 lifetime_long chaos_minority chaos_minority_full_disk
 """
 for test in WITH_IO_THREADS.split():
     TESTS[test] = dataclasses.replace(TESTS[test], io_threads=True)

@@ -55,6 +55,7 @@ class Credentials:
 
 _credentials: dict[str, Credentials] = {}  # by address
 _tokens: dict[str, str] = {}  # by address, because a token may be known to one member only
+_idle: dict[str, list[http.client.HTTPConnection]] = {}  # by address
 
 
 @contextlib.contextmanager
@@ -92,13 +93,36 @@ def prefix_range(prefix: str) -> dict[str, str]:
 
 
 @contextlib.contextmanager
-def _connected(address: str, timeout_s: float) -> Iterator[http.client.HTTPConnection]:
+def reusing_connections(addresses: Sequence[str]) -> Iterator[None]:
+    """Keeps the connections of unary calls to these addresses open until the block ends, which saves a TLS handshake for each call."""
+    _idle.update({address: [] for address in addresses})
+    try:
+        yield
+    finally:
+        for address in addresses:
+            for connection in _idle.pop(address):
+                connection.close()
+
+
+@contextlib.contextmanager
+def _connected(address: str, timeout_s: float, idle: list[http.client.HTTPConnection] | None = None) -> Iterator[http.client.HTTPConnection]:
+    """Takes a connection from `idle` if it has one, and puts the connection there unless the block fails."""
     credentials = credentials_for(address)
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=timeout_s)) as connection:
-        connection.connect()
-        if credentials.tls:
-            connection.sock = credentials.context.wrap_socket(connection.sock, server_hostname=credentials.server_name or connection.host)
+    try:
+        connection, is_new = (idle or []).pop(), False
+    except IndexError:
+        connection, is_new = http.client.HTTPConnection(address, timeout=timeout_s), True
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(connection.close)
+        if is_new:
+            connection.connect()
+            if credentials.tls:
+                connection.sock = credentials.context.wrap_socket(connection.sock, server_hostname=credentials.server_name or connection.host)
+        connection.sock.settimeout(timeout_s)
         yield connection
+        if idle is not None and connection.sock is not None:  # the server may have closed it
+            cleanup.pop_all()
+            idle.append(connection)
 
 
 def _authorization(address: str, timeout_s: float) -> dict[str, str]:
@@ -123,7 +147,7 @@ def _drops_token(address: str, error: str) -> bool:
 
 def _post(address: str, method: str, timeout_s: float, fields: dict[str, Any], headers: dict[str, str]) -> dict[str, Any]:
     try:
-        with _connected(address, timeout_s) as connection:
+        with _connected(address, timeout_s, _idle.get(address)) as connection:
             connection.request("POST", f"/v3/{method}", json.dumps(fields), headers)
             response = connection.getresponse()
             said = response.read()
