@@ -142,7 +142,7 @@ Instant SnapshotSource::ReserveRate() {
 
 void SnapshotSource::ReadSoon(raft::NodeId member, Session& session) {
   session.reading = true;
-  const bool hurries = HeldBackBytes(session) > options_.held_back_bytes_max / 2;
+  const bool hurries = HeldBackBytes(session) > HeldBackBytesMax(session) / 2;
   const Instant now = lane_->Now();
   const auto is_fetching_voter = [&](const auto& other) {
     return other.second.view != nullptr && now - other.second.used < kFetchingFor &&
@@ -199,6 +199,13 @@ SnapshotSource::Session* SnapshotSource::Find(raft::NodeId member, uint64_t id) 
   return found == sessions_.end() || found->second.id != id ? nullptr : &found->second;
 }
 
+uint64_t SnapshotSource::HeldBackBytesMax(const Session& session) const {
+  if (lane_->Now() - session.begun < Seconds(10)) return options_.held_back_bytes_max;
+  const uint64_t useful =
+      std::max<uint64_t>(4 * session.total_bytes, options_.held_back_bytes_floor);
+  return std::min<uint64_t>(useful, options_.held_back_bytes_max);
+}
+
 void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
   applied_bytes_ += bytes;
   const uint64_t marked = marks_.empty() ? 0 : marks_.back().bytes;
@@ -206,7 +213,7 @@ void SnapshotSource::OnApplied(raft::LogIndex last, size_t bytes) {
     marks_.push_back({last, applied_bytes_});
   }
   for (auto it = sessions_.begin(); it != sessions_.end();) {
-    const bool holds_back_too_much = HeldBackBytes(it->second) > options_.held_back_bytes_max;
+    const bool holds_back_too_much = HeldBackBytes(it->second) > HeldBackBytesMax(it->second);
     if (holds_back_too_much) SIM_REACHED("snapshot.source.held_back_too_much");
     it = holds_back_too_much
              ? End(it, "the transfer keeps too much of the log from being compacted")

@@ -35,6 +35,9 @@ struct SnapshotSourceOptions {
   // Log that a session holds back, which is in memory: what was applied after the entry that its
   // member has got to. Beyond it the session is given up.
   size_t held_back_bytes_max = 512 << 20;
+  // After 10 s, the limit falls to four times the snapshot's size, but not below this. A new
+  // snapshot is then much cheaper than the log.
+  size_t held_back_bytes_floor = SIZE_MAX;
 };
 
 struct SnapshotSourceStats {
@@ -116,6 +119,7 @@ class SnapshotSource {
   uint64_t HeldBackBytes(const Session& session) const {
     return applied_bytes_ - session.bytes_held_from;
   }
+  uint64_t HeldBackBytesMax(const Session& session) const;
   // When a chunk more may leave.
   Instant ReserveRate();
   void ReadSoon(raft::NodeId member, Session& session);

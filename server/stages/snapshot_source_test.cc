@@ -451,5 +451,21 @@ TEST_F(SlowSourceTest, HurriesWhenItHoldsBackMuch) {
   EXPECT_TRUE(AskNow({.member = kMember, .session = session}).ok());
 }
 
+class SnapshotFloorTest : public SnapshotSourceTest {
+ protected:
+  SnapshotFloorTest() : SnapshotSourceTest({.chunk_bytes = 300, .held_back_bytes_floor = 1}) {}
+};
+
+TEST_F(SnapshotFloorTest, AnOldSessionRetainsOnlyAFewTimesItsSnapshot) {
+  const uint64_t session = Begin();
+  Advance(Seconds(10));
+  source_->OnApplied(LogIndex(kEntries + 1), 4 * store_->SizeBytes());
+  EXPECT_TRUE(Lives(session));
+  const uint64_t young = Begin(NodeId(3));
+  source_->OnApplied(LogIndex(kEntries + 2), 5 * store_->SizeBytes());
+  EXPECT_FALSE(Lives(session));
+  EXPECT_TRUE(Lives(young, NodeId(3)));
+}
+
 }  // namespace
 }  // namespace conclave::server

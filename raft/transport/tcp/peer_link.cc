@@ -74,11 +74,11 @@ void PeerLink::DialAtAll() {
   PauseAndRedial(Duration(0));
 }
 
-void PeerLink::Reintroduce() {
+void PeerLink::Reconnect(Duration pause) {
   if (!open_) return;
   open_ = false;
   DropStream();
-  PauseAndRedial(Duration(0));
+  PauseAndRedial(pause);
   ReportDown(/*was_open=*/true);
 }
 

@@ -245,7 +245,7 @@ void PeerNetwork::SetOwnUrls(std::vector<std::string> urls) {
   if (urls == options_.own_urls) return;
   options_.own_urls = std::move(urls);
   for (auto& [id, peer] : peers_) {
-    if (peer.session == nullptr && peer.link != nullptr) peer.link->Reintroduce();
+    if (peer.session == nullptr && peer.link != nullptr) peer.link->Reconnect();
   }
 }
 
@@ -493,6 +493,24 @@ void PeerNetwork::Tick() {
   for (auto& [id, peer] : peers_) peer.link->Tick();
   // A session that is found silent leaves the map.
   for (auto next = sessions_.begin(); next != sessions_.end();) (next++)->second->Tick();
+  WithdrawIfCongested();
+}
+
+// A leader with too little bandwidth delays every request without limit, but its queued messages
+// keep arriving, so no election begins. If all links are congested, the cause is probably here. If
+// it is the load instead, the next leader is no better, so this does not repeat soon.
+void PeerNetwork::WithdrawIfCongested() {
+  int congested = 0;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.link->open() && !peer.link->congested()) return;
+    if (peer.link->open()) ++congested;
+  }
+  if (congested < 2 || loop_->Now() < next_withdrawal_) return;
+  next_withdrawal_ = loop_->Now() + 60 * options_.election_timeout;
+  options_.log(
+      "messages to all members take over an election timeout: disconnecting so that they can elect "
+      "another leader; check this member's network");
+  for (auto& [id, peer] : peers_) peer.link->Reconnect(3 * options_.election_timeout);
 }
 
 // ---- Numbers. ----

@@ -146,6 +146,7 @@ class PeerNetwork : public raft::Transport,
   void LogRefusal(const std::string& line);
   void ArmTick();
   void Tick();
+  void WithdrawIfCongested();
 
   EventLoop* const loop_;
   PeerNetworkOptions options_;
@@ -166,6 +167,7 @@ class PeerNetwork : public raft::Transport,
   std::set<raft::NodeId> calls_lost_;   // likewise
   TimerId tick_timer_ = 0;
   Instant ticked_;
+  Instant next_withdrawal_;
   PeerNetworkCounters counters_;
   std::set<std::string> refusals_logged_;  // not repeated until refusal_log_again_
   Instant refusal_log_again_;

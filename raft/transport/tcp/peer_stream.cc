@@ -77,12 +77,14 @@ void PeerStream::Tick(Pings pings) {
     Fail(absl::UnavailableError("no data received for an election timeout"));
     return;
   }
+  congested_ticks_ = unanswered_pings_ >= kSilentTicksMax ? congested_ticks_ + 1 : 0;
   if (std::exchange(sent_since_tick_, false) && pings == Pings::kIfMute) return;
   Ping();
   sent_since_tick_ = false;
 }
 
 void PeerStream::Ping() {
+  ++unanswered_pings_;
   last_ping_ns_ = ping_sent_ns_ = Nanoseconds(context_->loop->Now());
   AppendPing(ping_sent_ns_, BeginFrame(FrameKind::kPing));
   EndFrame();
@@ -177,6 +179,7 @@ void PeerStream::SendPong(std::string_view ping) {
 absl::Status PeerStream::HandlePong(std::string_view payload) {
   absl::StatusOr<uint64_t> sent_ns = DecodePing(payload);
   if (!sent_ns.ok()) return sent_ns.status();
+  --unanswered_pings_;
   // A time that was never sent proves nothing.
   if (*sent_ns <= last_ping_ns_) answered_ns_ = std::max(answered_ns_, *sent_ns);
   // Only the last ping is measured: its time is known here and need not be believed.

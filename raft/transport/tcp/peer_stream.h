@@ -79,6 +79,9 @@ class PeerStream : private ConnectionHandler {
   // It has been silent for longer than half of the time after which it is given up.
   bool quiet() const { return !heard_since_tick_ && silent_ticks_ > kSilentTicksMax / 2; }
 
+  // Returns true if pings have been taking over an election timeout, for one more such timeout.
+  bool congested() const { return congested_ticks_ > kSilentTicksMax; }
+
   // See Connection::Poll. The owner may destroy the stream during the call.
   void Poll();
 
@@ -119,6 +122,8 @@ class PeerStream : private ConnectionHandler {
   bool heard_since_tick_ = true;
   bool sent_since_tick_ = false;
   int silent_ticks_ = 0;
+  int congested_ticks_ = 0;
+  int64_t unanswered_pings_ = 0;
   uint64_t ping_sent_ns_ = 0;  // of the last ping; 0 once it came back
   uint64_t last_ping_ns_ = 0;  // the same, also then
   uint64_t answered_ns_ = 0;
