@@ -177,7 +177,9 @@ constexpr Story kStories[] = {
      "snapshots: held log"},
     // ---- Disk trouble. ----
     {kHungDiskEndured, "a member whose disk hangs goes on for ever", "disk: a hung disk endured"},
-    {kFullDiskUntold, "a member whose disk is full raises no alarm", "space: no alarm"},
+    {kFullDiskUntold, "a majority of full disks raises no alarm", "space: no alarm"},
+    {kMinorityRaisesNoSpace, "one voter's full disk stops the writes of a healthy majority",
+     "space: minority alarm"},
     {kPutWithoutSpace, "puts are taken while a member is out of space", "space: put taken"},
     {kDeleteNeedsSpace, "deletes are refused while a member is out of space",
      "space: delete refused"},

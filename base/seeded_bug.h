@@ -108,6 +108,7 @@
   /* Disk trouble. */                   \
   BUG(kHungDiskEndured, 83)             \
   BUG(kFullDiskUntold, 84)              \
+  BUG(kMinorityRaisesNoSpace, 248)      \
   BUG(kPutWithoutSpace, 85)             \
   BUG(kDeleteNeedsSpace, 86)            \
   /* Membership, snapshots, loss. */    \

@@ -127,6 +127,8 @@ WriteBatch MvccStore::RunLarge(LargeCommand& large) {
   large.kept_bytes = keys_->kept_bytes;
   large.totals = std::move(keys_->totals);
   large.counts = keys_->counts;
+  large.lease_changes =
+      lessor_.SizesIf([](const LeaseSize& size) { return size.keys != 0 || size.key_bytes != 0; });
   large.changed = ChangedKeys(keys_->drain.batch());
   large.events = keys_->drain.TakeEvents();
   return std::move(keys_->drain.batch());
@@ -149,6 +151,7 @@ std::optional<ApplyResult> MvccStore::FinishLarge(uint64_t index, bool want_resp
     lessor_.Forget(*large->revoked_lease);
   }
   if (!SEEDED_BUG(kLargeDeleteKeepsLeaseKey)) lessor_.ForgetKnownKeys();
+  lessor_.AddSizes(large->lease_changes);
   keys_->counts += large->counts;
   if (large->revision != keys_->revision) {
     keys_->revision = large->revision;

@@ -39,6 +39,7 @@ struct LargeCommand {
   uint64_t kept_bytes = 0;
   KeyTotals totals;
   OperationCounts counts;
+  LeaseSizes lease_changes;
   KeyRange changed;
   std::vector<SharedRevisionEvents> events;  // only for StoreOptions::recorder
 };

@@ -136,6 +136,7 @@ Server::~Server() {
   metrics_only_.reset();
   telemetry_.reset();  // the member and the peers outlive it, and their callbacks check for null
   if (removal_timer_ != 0) loop_->CancelTimer(removal_timer_);
+  if (shedding_timer_ != 0) loop_->CancelTimer(shedding_timer_);
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config,
@@ -150,6 +151,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerConfig& config
   if (absl::Status status = server->StartClients(); !status.ok()) return status;
   LogConsoleAddress(config);
   server->node_->Start();
+  server->ShedClientsWithoutLeader();
   return server;
 }
 
@@ -350,6 +352,41 @@ void Server::OnRoleChange(const raft::RoleChange& change) {
       {{"role", raft::ToString(change.role)},
        {"term", change.term.value()},
        {"leader", HexId(change.leader.value())}});
+  ShedClientsWithoutLeader();
+}
+
+void Server::ForEachClientServer(const std::function<void(Http2Server&)>& action) {
+  action(*clients_);
+  action(*http_only_);
+  if (io_lanes_ != nullptr) io_lanes_->PostToAll(action);
+}
+
+// A client behind a load balancer reaches another member only on a new connection. It is asked
+// before LeaderGuard ends its streams, and again because it may come back here. The interval grows,
+// because no member is better when the quorum is lost.
+void Server::ShedClientsWithoutLeader() {
+  if (node_->role().leader != raft::kNoNode) {
+    if (shedding_timer_ != 0) loop_->CancelTimer(std::exchange(shedding_timer_, 0));
+    return;
+  }
+  if (shedding_timer_ != 0) return;
+  const Duration interval = std::max(2 * node_->options().core.election_timeout,
+                                     member_->context().leader_guard->leaderless_for() / 10);
+  shedding_timer_ = loop_->RunAt(loop_->Now() + interval, [this] {
+    shedding_timer_ = 0;
+    ForEachClientServer(&Http2Server::AskToReconnect);
+    ShedClientsWithoutLeader();
+  });
+}
+
+void Server::OnStallChanged() {
+  const bool stalled = node_->stalled();
+  Log(stalled ? LogLevel::kError : LogLevel::kInfo,
+      stalled
+          ? "this member has fallen behind, because its disk is full: it serves no clients until "
+            "space is freed"
+          : "this member serves clients again");
+  ForEachClientServer([stalled](Http2Server& server) { server.RejectGrpc(stalled); });
 }
 
 bool Server::IsCatchingUp() const {
@@ -487,7 +524,12 @@ void Server::OnSpaceNews(SpaceNews news) {
                    "the disk is nearly full: this read replica is not ready until space is freed");
       }
       return Log(LogLevel::kWarn,
-                 "the disk is nearly full: writes that add data are rejected until space is freed");
+                 "the disk is nearly full: free space before this member falls behind");
+    case SpaceNews::kNoMajorityHasSpace:
+      return Log(
+          LogLevel::kWarn,
+          "no majority of the voters has disk space: writes that add data are rejected until "
+          "space is freed");
     case SpaceNews::kDiskHasRoom:
       return Log(LogLevel::kInfo, "the disk has space again");
     case SpaceNews::kQuotaReached:

@@ -12,6 +12,7 @@
 #include "server/auth/simple_tokens.h"
 #include "server/auth/token_options.h"
 #include "server/config/check_tls.h"
+#include "server/config/join_flags.h"
 #include "server/config/validate.h"
 #include "server/limits/limits_file.h"
 #include "server/logging/log.h"
@@ -63,14 +64,18 @@ NodeOptions NodeOptionsOf(const ServerConfig& config, const DataDir& data_dir, u
   options.managed = identity.managed;
   options.core = CoreConfigOf(config, identity.member_id);
   options.name = config.name;
+  options.zone = config.zone;
   options.client_urls = ToStrings(config.advertise_client_urls);
   options.log_watchdog.directory = data_dir.wal();
   options.space.directories = {data_dir.wal(), data_dir.db()};
   options.space.quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0));
-  options.space.delete_memory_bytes = UsableMemory(ReadMemoryLimit()) / 2;
+  const uint64_t memory = UsableMemory(ReadMemoryLimit());
+  options.space.delete_memory_bytes = memory / 2;
+  SnapshotSourceOptions& source = options.snapshot_source;
+  source.held_back_bytes_max = std::min<uint64_t>(source.held_back_bytes_max, memory / 4);
+  source.held_back_bytes_floor = 16 << 20;
+  source.bytes_per_second = static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
   options.log_keeper.entries_max = static_cast<uint64_t>(config.snapshot_count);
-  options.snapshot_source.bytes_per_second =
-      static_cast<uint64_t>(config.snapshot_send_bytes_per_second);
   options.apply.slow_after = config.warning_apply_duration;
   if (config.compaction_sleep_interval > Duration::zero()) {
     options.apply.compaction_pause = config.compaction_sleep_interval;
@@ -99,6 +104,7 @@ AutopilotOptions AutopilotOptionsOf(const ServerConfig& config) {
   return {.enabled = !config.join.empty(),
           .cluster_size = static_cast<uint32_t>(config.cluster_size),
           .token = config.initial_cluster_token,
+          .join_urls = ToStrings(JoinUrlsOf(config).value_or(std::vector<Url>())),
           .peer_urls = ToStrings(config.initial_advertise_peer_urls),
           .peer_urls_explicit = config.IsGiven("advertise-host"),
           .enable_auth = !config.certs_dir.empty(),

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/version.h"
+#include "server/api/leases/lease_limit.h"
 #include "server/config/validate.h"
 #include "server/logging/log.h"
 #include "server/logging/log_session.h"
@@ -49,6 +50,31 @@ void ReadRoster(const conclavepb::RosterResponse& roster, raft::NodeId self,
     if (node.spare()) ++reading.spares;
     if (node.blocked()) ++reading.blocked_nodes;
   }
+}
+
+void ReadWriteFailures(Node& node, ServerReading& reading) {
+  reading.forming = node.members().IsForming();
+  reading.nospace_alarm = IsOutOfSpace(node.store());
+  reading.corrupt_alarm = node.store().IsCorrupt();
+  reading.disk_free_bytes = node.space().free_bytes();
+  reading.disk_short = node.space().low();
+  reading.disk_stalled = node.stalled();
+  reading.large_leases = LeaseLimit::LargeLeases(node).size();
+}
+
+void ReadSnapshots(const NodeStats& stats, ServerReading& reading) {
+  const SnapshotSourceStats& sent = stats.snapshots_sent;
+  reading.snapshots_sending = sent.sessions;
+  reading.snapshots_sent = sent.sent;
+  reading.snapshots_send_failed = sent.failed;
+  reading.snapshot_bytes_sent = sent.bytes;
+  const SnapshotFetcherStats& fetched = stats.snapshots_fetched;
+  reading.snapshot_receiving = fetched.under_way;
+  reading.snapshots_installed = fetched.installed;
+  reading.snapshots_receive_failed = fetched.failed;
+  reading.snapshot_bytes_received = fetched.bytes;
+  reading.snapshot_progress_bytes = fetched.bytes_now;
+  reading.snapshot_expected_bytes = fetched.bytes_total;
 }
 
 void ReadBudget(const ReplyBudget& budget, ServerReading& reading) {
@@ -142,18 +168,7 @@ ServerReading Telemetry::Read() const {
   reading.read_indexes_slow = stats.slow_read_indexes;
   reading.wal_bytes = wal.bytes;
   reading.wal_segments = wal.segments;
-  const SnapshotSourceStats& sent = stats.snapshots_sent;
-  reading.snapshots_sending = sent.sessions;
-  reading.snapshots_sent = sent.sent;
-  reading.snapshots_send_failed = sent.failed;
-  reading.snapshot_bytes_sent = sent.bytes;
-  const SnapshotFetcherStats& fetched = stats.snapshots_fetched;
-  reading.snapshot_receiving = fetched.under_way;
-  reading.snapshots_installed = fetched.installed;
-  reading.snapshots_receive_failed = fetched.failed;
-  reading.snapshot_bytes_received = fetched.bytes;
-  reading.snapshot_progress_bytes = fetched.bytes_now;
-  reading.snapshot_expected_bytes = fetched.bytes_total;
+  ReadSnapshots(stats, reading);
   reading.quota_bytes = quota_bytes_;
   reading.store_bytes = store.SizeBytes();
   reading.kept_bytes = store.KeptBytes();
@@ -178,6 +193,7 @@ ServerReading Telemetry::Read() const {
   reading.request_connections_waiting = requests.waiting;
   reading.request_evictions = requests.evictions;
   reading.log_lines_dropped = DroppedLogLines();
+  ReadWriteFailures(*node_, reading);
   ReadPeers(*peers_, reading);
   ReadRoster(autopilot_->Describe(), node_->id(), reading);
   return reading;

@@ -42,6 +42,12 @@ void AddTlsMetricsOf(const ExpiryMonitor& monitor, MetricRegistry& registry) {
   AddTlsMetrics(
       registry, [&monitor] { return monitor.Times(); },
       [&monitor](const std::string& use) { return !monitor.ReloadError(use).empty(); });
+  if (monitor.Times().empty()) return;
+  AddClientExpiryMetric(registry, [&monitor]() -> std::optional<int64_t> {
+    const auto first = monitor.clients().ExpiringBefore(INT64_MAX, 1, std::time(nullptr));
+    if (first.empty()) return std::nullopt;
+    return first.front().expiry;
+  });
 }
 
 }  // namespace conclave::server

@@ -139,6 +139,7 @@ add_variant("restore_fencing_full", "e2e full", "restore_fencing", arguments="")
 add("forming_load", "e2e load", "e2e.forming.under_load", f"{CTL} conclave-chaos-clients")
 for topic in ("first_start", "resize"):
     add(f"forming_{topic}", "e2e", f"e2e.forming.{topic}_test", CTL)
+add("containment", "e2e load", "e2e.faults.containment_test", f"{CTL} conclave-links libconclave_faults.so", "protoc")
 add("election_guide", "e2e", "e2e.client.election_guide_test", f"{CTL} examples/election_snippets")
 for topic, tools in {"protocol": "", "bindings": "gcc", "guide": "cc"}.items():
     add(f"lead_{topic}", "e2e", f"e2e.client.lead.{topic}_test", CTL, tools, arguments="-k Quick")
@@ -334,7 +335,7 @@ WITH_IO_THREADS = """
     forming_load forming_first_start forming_resize config_guides election_guide backup_files backup_continuous backup_save auth metrics
     gateway serving ranges differential_random_users zookeeper_copies zookeeper_access zookeeper_store zookeeper_tools cluster_faults replicas
     chaos chaos_service chaos_saved_run crash_read_back released_managed backup_revisions zookeeper_leader_kills zookeeper_listener
-    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources
+    ctl_failover ctl_namespace ctl_reconnect ctl_undelete config_mistakes config_render_sources containment
 
     lead_python lead_protocol lead_bindings lead_protocol_full lead_guide_full released_bindings released_bindings_old
     lead_rule lead_records lead_supervision lead_rule_full lead_records_full lead_servers

@@ -8,6 +8,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "kvstore/engine/corrupt_entry.h"
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/timer_lease.h"
 
@@ -175,6 +176,7 @@ void Lessor::Attach(int64_t id, std::string_view key, WriteBatch& batch) {
   CHECK(Exists(id));
   Lease& lease = leases_.at(id);
   lease.keys_changed_in = batch_number_;
+  lease.size += LeaseSize::Of(key);
   lease.keys_known &= lease.only_key.empty() && !key.empty() && key.size() <= kKnownKeyBytesMax;
   lease.only_key = lease.keys_known ? key : "";
   batch.Put(AttachmentKey(id, key), {});
@@ -185,6 +187,7 @@ void Lessor::Detach(int64_t id, std::string_view key, WriteBatch& batch) {
   const auto found = leases_.find(id);
   if (found == leases_.end()) return;
   found->second.keys_changed_in = batch_number_;
+  found->second.size += LeaseSize::Of(key, -1);
   if (found->second.only_key == key) found->second.only_key.clear();
 }
 
@@ -212,6 +215,45 @@ void Lessor::Checkpoint(const LeaseCheckpoints& checkpoints, WriteBatch& batch) 
   }
   // Entries that are applied while this member is promoted are of its own term, so its own.
   if (shorter) under_way_.clear();
+}
+
+// ---- Sizes. ----
+
+LeaseSize LeaseSize::Of(std::string_view key, int64_t sign) {
+  return {sign, sign * (std::ssize(key) + std::ranges::count(key, '\0'))};
+}
+
+void Lessor::CountKeys() {
+  if (leases_.empty()) return;
+  // A corrupt block only makes a size too small, and must not prevent the start.
+  const CorruptionGuard guard(CorruptionGuard::Covers::kAllWithoutPeers);
+  const std::string begin(1, kAttachmentPrefix);
+  const std::unique_ptr<Iterator> it = engine_->NewIterator();
+  it->SetBounds(begin, std::string(1, kAttachmentPrefix + 1));
+  for (it->Seek(begin); it->Valid() && it->key().starts_with(begin); it->Next()) {
+    const std::string_view row = it->key().substr(1);
+    if (row.size() < kNumberBytes) continue;
+    const auto found = leases_.find(static_cast<int64_t>(ReadNumber(row) ^ kSignBit));
+    if (found != leases_.end()) found->second.size += LeaseSize::Of(row.substr(kNumberBytes));
+  }
+}
+
+void Lessor::AddSizes(const LeaseSizes& changes) {
+  for (const auto& [id, change] : changes) leases_.at(id).size += change;
+}
+
+LeaseSize Lessor::SizeOf(int64_t id) const {
+  const auto found = leases_.find(id);
+  return found == leases_.end() ? LeaseSize() : found->second.size;
+}
+
+LeaseSizes Lessor::SizesIf(absl::FunctionRef<bool(const LeaseSize&)> wanted) const {
+  LeaseSizes sizes;
+  for (const auto& [id, lease] : leases_) {
+    if (wanted(lease.size)) sizes.emplace_back(id, lease.size);
+  }
+  std::ranges::sort(sizes, {}, &LeaseSizes::value_type::first);
+  return sizes;
 }
 
 // ---- Reads. ----

@@ -76,6 +76,21 @@ struct CheckpointPace {
   Duration last_tenure = Duration::max();
 };
 
+// The keys that are attached to a lease.
+struct LeaseSize {
+  int64_t keys = 0;
+  int64_t key_bytes = 0;  // a zero byte counts twice, because the history's rows escape it
+
+  // Returns the change from attaching `key`, or with a `sign` of -1 from detaching it.
+  static LeaseSize Of(std::string_view key, int64_t sign = 1);
+  LeaseSize& operator+=(const LeaseSize& other) {
+    keys += other.keys;
+    key_bytes += other.key_bytes;
+    return *this;
+  }
+};
+using LeaseSizes = std::vector<std::pair<int64_t, LeaseSize>>;
+
 class Lessor {
  public:
   // Loads the leases that the engine holds.
@@ -107,6 +122,17 @@ class Lessor {
   void OnWritten() { ++batch_number_; }
   // Notes that keys may have been attached or detached without this object.
   void ForgetKnownKeys();
+
+  // ---- Sizes. They are not replicated, and must not affect Apply. ----
+
+  // Reads the sizes from the engine, once after loading. Without it they count only the changes.
+  void CountKeys();
+  // Adds the changes that another lessor has counted.
+  void AddSizes(const LeaseSizes& changes);
+  // Returns an empty size if there is no such lease.
+  LeaseSize SizeOf(int64_t id) const;
+  // Returns the leases whose size is `wanted`, sorted by ID.
+  LeaseSizes SizesIf(absl::FunctionRef<bool(const LeaseSize&)> wanted) const;
 
   // ---- Reads. ----
 
@@ -183,7 +209,8 @@ class Lessor {
     int64_t checkpoint_seconds = 0;  // what a Promote gives it; 0: the TTL
     uint64_t granted_at = 0;         // log index
     uint64_t keys_changed_in = 0;    // a value of batch_number_
-    Instant expiry = kNever;         // kNever while not promoted or not yet started
+    LeaseSize size;
+    Instant expiry = kNever;  // kNever while not promoted or not yet started
     // Its expiry without what this Promote has added, which the next one adds again: else a lease
     // would gain with every change of leaders. Checkpoints tell how long it is until then.
     Instant end = kNever;

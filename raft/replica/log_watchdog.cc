@@ -31,7 +31,10 @@ void LogWatchdog::WriteStarted() {
   LookLater();
 }
 
-void LogWatchdog::WriteDone() { ++done_; }
+void LogWatchdog::WriteDone() {
+  ++done_;
+  awaits_space_ = false;
+}
 
 void LogWatchdog::LookLater() {
   timer_ = lane_->RunAt(lane_->Now() + options_.stall_max / kLooksMax, [this] {
@@ -42,6 +45,7 @@ void LogWatchdog::LookLater() {
 
 void LogWatchdog::Look() {
   if (!writing()) return;  // nothing to look after until the next write
+  awaits_space_ = done_ == done_at_last_look_ && disk_full_;
   const bool in_vain = done_ == done_at_last_look_ && !disk_full_;
   done_at_last_look_ = done_;
   looks_in_vain_ = in_vain ? looks_in_vain_ + 1 : 0;

@@ -34,6 +34,8 @@ class LogWatchdog {
   // The log's own disk is full, as far as the log knows: what it writes may wait for room, which is
   // no hang. What else is short of space, on whichever disk, is no reason to endure one.
   void SetDiskFull(bool full) { disk_full_ = full; }
+  // Returns true if the disk is full, and no write has completed between the last two checks.
+  bool awaits_space() const { return awaits_space_; }
 
  private:
   void LookLater();
@@ -42,6 +44,7 @@ class LogWatchdog {
   const LogWatchdogOptions options_;
   Executor* const lane_;
   bool disk_full_ = false;
+  bool awaits_space_ = false;
   uint64_t started_ = 0;
   uint64_t done_ = 0;
   uint64_t done_at_last_look_ = 0;

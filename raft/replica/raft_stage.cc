@@ -91,6 +91,12 @@ void RaftStage::Drain() {
 
 void RaftStage::Step(Instant now, Event event) {
   if (auto* received = std::get_if<raft::Received>(&event)) {
+    // The responses would pile up behind the write for as long as the disk is full.
+    const auto& body = received->message.body;
+    if (watchdog_->awaits_space() && (std::holds_alternative<raft::AppendRequest>(body) ||
+                                      std::holds_alternative<raft::VoteRequest>(body))) {
+      return;
+    }
     if (!flow_->Admit(received->message)) return;
   } else if (const auto* unreachable = std::get_if<raft::PeerUnreachable>(&event)) {
     flow_->OnUnreachable(unreachable->peer);

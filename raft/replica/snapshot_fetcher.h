@@ -76,6 +76,10 @@ class SnapshotFetcher {
   void Install(Opened opened);
 
   const SnapshotFetcherStats& stats() const { return stats_; }
+  // Returns true while a leader offers a snapshot that did not fit on the disk.
+  bool lacks_space() const {
+    return without_space_ && lane_->Now() < wanted_at_ + options_.rest_without_space;
+  }
 
  private:
   enum class Stage : uint8_t { kIdle, kFetching, kFetched, kInstalling };

@@ -30,6 +30,7 @@ enum class PeerMethod : uint8_t {
   kJoin = 9,             // peerpb.JoinRequest and JoinResponse; a joining member may call it too
   kVitals = 10,          // nothing, and conclavepb.MemberVitals
   kValues = 11,          // peerpb.ValuesRequest and Response
+  kDiskReport = 12,      // peerpb.DiskReport, in both directions
 };
 
 class PeerCalls {

@@ -45,6 +45,8 @@ class SegmentSupply {
 
   // Ready, being made or kept.
   size_t files() const { return free_files_.size() + (file_ != nullptr || preparing_); }
+  // Returns true if the log's owner is notified of a full disk, so that writes may wait for space.
+  bool reports_space() const { return options_.reserve_bytes > 0 && space_observer_ != nullptr; }
 
  private:
   struct Made {

@@ -220,7 +220,7 @@ void SegmentedWal::FinishRecord(RecordWriter& writer, RecordType type, Write& wr
 }
 
 void SegmentedWal::IssueNext() {
-  if (in_flight_.has_value() || queue_.empty()) return;
+  if (in_flight_.has_value() || queue_.empty() || awaits_space_) return;
   if (queue_.front().sequence != segments_.back().sequence && !UsePreparedSegment()) return;
   in_flight_ = std::move(queue_.front());
   queue_.pop_front();
@@ -283,6 +283,13 @@ void SegmentedWal::OnSynced(absl::Status status) {
 void SegmentedWal::OnPrepared(const absl::Status& status) {
   prepare_failed_ = !status.ok();
   const bool awaited = !in_flight_.has_value() && !queue_.empty();
+  if (awaited && absl::IsResourceExhausted(status) && supply_.reports_space()) {
+    awaits_space_ = true;
+    return supply_.MakeRoom([this] {
+      awaits_space_ = false;
+      IssueNext();
+    });
+  }
   // A disk that is full now may have room again when the file is needed: it is tried once more
   // then. One that fails a write or a sync is not asked again.
   if (prepare_failed_ && (awaited || !absl::IsResourceExhausted(status))) {

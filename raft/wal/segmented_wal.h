@@ -91,6 +91,7 @@ class SegmentedWal : public Wal {
   std::unique_ptr<File> file_;
   SegmentSupply supply_;
   bool prepare_failed_ = false;
+  bool awaits_space_ = false;  // for the next segment
 
   WalStats stats_;
   absl::AnyInvocable<void(Duration, uint64_t entries)> sync_observer_;

@@ -118,10 +118,23 @@ TEST_F(WalReserveTest, ReleasedSegmentsServeWithoutRoom) {
   ExpectRecovered();
 }
 
-TEST_F(WalReserveTest, WhenThatIsUsedUpTheProcessEnds) {
+TEST_F(WalReserveTest, WritesWaitForSpaceWhenTheReserveIsUsedUp) {
+  FillDisk(/*files=*/0);
+  for (int i = 0; i < 8; ++i) WriteHalf();
+  world_.lane->Advance(Seconds(20));
+  EXPECT_EQ(world_.durable, 4u);
+  MakeRoom();
+  world_.lane->Advance(Seconds(10));
+  EXPECT_EQ(world_.durable, 8u);
+  EXPECT_THAT(told_, ElementsAre(true, false));
+  ExpectRecovered();
+}
+
+TEST_F(WalReserveTest, WithoutAnObserverTheProcessExitsInstead) {
   FillDisk(/*files=*/0);
   for (int i = 0; i < 4; ++i) WriteHalf();
   ASSERT_THAT(told_, ElementsAre(true));
+  world_.wal->SetSpaceObserver(nullptr);
   EXPECT_EXIT(WriteHalf(), ::testing::ExitedWithCode(1), "next WAL segment: .*no space");
 }
 

@@ -3,7 +3,7 @@ conclave_library(conclave_api_requests
   SOURCES
     common/admission.cc common/audited_call.cc common/authentication.cc common/inner_call.cc common/leader_guard.cc common/paced_answer.cc
     common/paced_range.cc common/range_reply.cc common/reply_admission.cc common/service.cc kv/kv_service.cc kv/txn_reply.cc
-    kv/watch_service.cc leases/lease_keeper.cc leases/lease_service.cc
+    kv/watch_service.cc leases/lease_keeper.cc leases/lease_limit.cc leases/lease_service.cc
   DEPS conclave_audit conclave_auth conclave_limits conclave_peer_protos conclave_reply_budget conclave_rpc conclave_stages)
 
 conclave_library(conclave_api
@@ -36,7 +36,7 @@ conclave_test(conclave_api_test
     maintenance/member_statuses_test.cc maintenance/probes_test.cc kv/watch_service_test.cc auth/auth_service_test.cc
     configuration/configuration_backend_test.cc maintenance/downgrade_test.cc locks/election_service_test.cc locks/lock_service_test.cc
     maintenance/snapshot_service_test.cc configuration/flag_cache_test.cc common/stream_admission_test.cc
-  APART leases/lease_service_test.cc common/audited_call_test.cc kv/txn_reply_test.cc
+  APART leases/lease_limit_test.cc leases/lease_service_test.cc common/audited_call_test.cc kv/txn_reply_test.cc
   APART common/range_reply_test.cc
   APART common/request_identity_test.cc configuration/rollout_service_test.cc
   DEPS conclave_api_testing ONE_THREAD)

@@ -54,6 +54,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       node_(std::move(node)),
       leader_guard_(node_->lane(), options.node.core.election_timeout),
       leases_(node_.get(), peers),
+      lease_limit_(node_.get()),
       members_(options.membership, node_.get(), peers),
       member_statuses_(&options_, node_.get(), peers),
       peer_features_(node_.get(), peers),
@@ -66,6 +67,7 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
       context_{.node = node_.get(),
                .leader_guard = &leader_guard_,
                .lease_keeper = &leases_,
+               .lease_limit = &lease_limit_,
                .member_keeper = &members_,
                .autopilot = &autopilot_,
                .member_statuses = &member_statuses_,
@@ -109,5 +111,9 @@ Member::Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* pee
 }
 
 Member::~Member() = default;
+
+void Member::OnStallChanged() {
+  if (node_->stalled()) zookeeper_->CloseAll();
+}
 
 }  // namespace conclave::server

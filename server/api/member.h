@@ -12,6 +12,7 @@
 #include "server/api/common/service.h"
 #include "server/api/configuration/flag_service.h"
 #include "server/api/leases/lease_keeper.h"
+#include "server/api/leases/lease_limit.h"
 #include "server/api/locks/queues.h"
 #include "server/api/maintenance/diagnosis_service.h"
 #include "server/api/maintenance/member_statuses.h"
@@ -66,11 +67,13 @@ class Member : private NodeObserver {
  private:
   Member(MemberOptions options, std::unique_ptr<Node> node, PeerCalls* peers);
   void OnRoleChange(const raft::RoleChange& change) override { leader_guard_.OnRoleChange(change); }
+  void OnStallChanged() override;
 
   const ApiOptions options_;
   const std::unique_ptr<Node> node_;
   LeaderGuard leader_guard_;
   LeaseKeeper leases_;
+  LeaseLimit lease_limit_;
   MemberKeeper members_;
   MemberStatuses member_statuses_;
   PeerFeatures peer_features_;

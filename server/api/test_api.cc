@@ -13,7 +13,8 @@ namespace conclave::server {
 namespace {
 
 bool IsNodeMethod(PeerMethod method) {
-  return method == PeerMethod::kSnapshotChunk || method == PeerMethod::kCompareChain;
+  return method == PeerMethod::kSnapshotChunk || method == PeerMethod::kCompareChain ||
+         method == PeerMethod::kDiskReport;
 }
 
 }  // namespace

@@ -71,6 +71,7 @@ struct ServerConfig {
   std::string bootstrap_member;  // empty: the first of `join`
   std::string bootstrap_from;
   bool join_insecure = false;
+  std::string zone;
   Duration replace_after = Seconds(600);  // 0: never
   bool replica = false;
   int64_t max_replicas = 8;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "fmt/format.h"
@@ -62,6 +63,12 @@ constexpr Flag kJoinFlags[] = {
              "removed. 0: never.",
      .differs = kNotInEtcd,
      .min = 0},
+    {.name = "zone",
+     .group = FlagGroup::kClustering,
+     .target = &ServerConfig::zone,
+     .help = "Failure domain of this node, such as a rack. The cluster prefers voters in different "
+             "zones.",
+     .differs = kNotInEtcd},
     {.name = "replica",
      .group = FlagGroup::kClustering,
      .target = &ServerConfig::replica,
@@ -170,6 +177,9 @@ absl::Status CheckWithJoin(const ServerConfig& config) {
         "force-new-cluster",
         "expected --recover instead, because with --join the other members would give up "
         "their data and join this one");
+  }
+  if (config.zone.size() > 63 || !std::ranges::all_of(config.zone, absl::ascii_isgraph)) {
+    return BadFlag("zone", "expected at most 63 ASCII characters without spaces");
   }
   if (config.replica) return absl::OkStatus();
   if (config.cluster_size == 0) {

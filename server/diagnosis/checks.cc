@@ -156,6 +156,7 @@ conclavepb::DiagnosisResponse Diagnose(const ClusterFacts& facts) {
   AttachAlarms(facts, response);
   health::WriteChecks({CorruptionCheck(facts)}, response);
   health::WriteChecks(ResourceChecks(facts), response);
+  health::WriteChecks(ContainmentChecks(facts, response.roster()), response);
   health::WriteChecks(SecurityChecks(facts), response);
   health::WriteChecks({ZooKeeperCheck(facts), RolloutCheck(facts)}, response);
   // Only the client can read the archive, and it then replaces this check.

@@ -26,6 +26,9 @@ std::vector<std::string> MembersWithoutVitals(const ClusterFacts& facts);
 
 // Returns the checks of the network, disks, data, compaction, versions and clocks.
 std::vector<Check> ResourceChecks(const ClusterFacts& facts);
+// Returns the checks of zones, spares and large leases.
+std::vector<Check> ContainmentChecks(const ClusterFacts& facts,
+                                     const conclavepb::RosterResponse& roster);
 // Returns the checks of certificates, trust and authentication.
 std::vector<Check> SecurityChecks(const ClusterFacts& facts);
 // Returns the check "zookeeper", which finds listeners that serve no client.

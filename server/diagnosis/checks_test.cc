@@ -342,5 +342,39 @@ TEST(DiagnosisTest, TrustComparesHashesAndIsUnknownForAnEarlierRelease) {
   EXPECT_EQ(CheckOf(facts, "trust").result(), Reported::UNKNOWN);
 }
 
+TEST(DiagnosisTest, AZoneIsReportedIfItsLossWouldCostTheQuorum) {
+  const auto found = [](const std::string& zones) {
+    ClusterFacts facts = Healthy(zones.size());
+    for (size_t i = 0; i < zones.size(); ++i) facts.members[i].vitals->set_zone(zones.substr(i, 1));
+    return Found(facts);
+  };
+  for (const char* zones : {"a", "abc", "aabbc"}) EXPECT_THAT(found(zones), IsEmpty()) << zones;
+  for (const char* zones : {"aab", "aabc", "abaca"})
+    EXPECT_THAT(found(zones), ElementsAre("zones"));
+}
+
+TEST(DiagnosisTest, ASpareWithASmallerQuotaIsReported) {
+  ClusterFacts facts = Healthy(3);
+  conclavepb::WaitingNode& spare = AddWaiting(facts.members[0], "s");
+  spare.set_spare(true);
+  spare.set_quota_bytes(1000);
+  EXPECT_THAT(Found(facts), IsEmpty());
+  spare.set_quota_bytes(999);
+  EXPECT_THAT(Found(facts), ElementsAre("spares"));
+}
+
+TEST(DiagnosisTest, ALargeLeaseIsReportedOnceForTheMemberWithTheLeastMemory) {
+  ClusterFacts facts = Healthy(3);
+  for (MemberFacts& member : facts.members) {
+    auto& lease = *member.vitals->add_large_leases();
+    lease.set_id(0xab);
+    lease.set_percent(member.id == 2 ? 200 : 90);
+  }
+  ASSERT_THAT(Found(facts), ElementsAre("leases"));
+  EXPECT_EQ(CheckOf(facts, "leases").result(), Reported::CRITICAL);
+  EXPECT_THAT(CheckOf(facts, "leases").findings(0).text(),
+              testing::ContainsRegex("0ab .*200%.* m2"));
+}
+
 }  // namespace
 }  // namespace conclave::server::diagnosis

@@ -57,7 +57,13 @@ Check CheckDisks(const ClusterFacts& facts) {
                  fmt::format("{} takes {} ms to sync its WAL.", member.name, sync_ms),
                  "Stop other writers on its disk, or move --wal-dir to a faster one.");
     }
-    if (member.vitals->low_disk_space()) {
+    if (member.vitals->disk_stalled()) {
+      AddFinding(
+          check, member.is_replica ? health::kFault : health::kDanger, member.name,
+          fmt::format("The disk of {} is full, so it stores no writes and serves no clients.",
+                      member.name),
+          "Free space on the disk, or enlarge it. The member then catches up by itself.");
+    } else if (member.vitals->low_disk_space()) {
       AddFinding(
           check, member.is_replica ? health::kFault : health::kDanger, member.name,
           fmt::format("The disk of {} is {}full.", member.name, member.is_replica ? "nearly " : ""),

@@ -26,6 +26,7 @@ class Http1Session : public ProtocolHandler {
   void OnDrained() override;
   bool OnInputEnd() override;
   void Drain() override;
+  void AskToReconnect() override { draining_ = true; }
 
  private:
   // Serves what has come completely, until a handler keeps us waiting.

@@ -19,6 +19,8 @@ class ProtocolHandler {
   virtual bool OnInputEnd() { return false; }
   // The server stops: finish what is open, take nothing new, then close the connection.
   virtual void Drain() = 0;
+  // Asks the client to send later requests on a new connection. No request fails because of it.
+  virtual void AskToReconnect() {}
 };
 
 }  // namespace conclave::server

@@ -85,6 +85,15 @@ void Http2Server::Shutdown(Instant deadline, Task done) {
   if (connections_.empty()) FinishShutdown();
 }
 
+void Http2Server::AskToReconnect() {
+  for (const auto& [key, connection] : connections_) connection->AskToReconnect();
+}
+
+void Http2Server::RejectGrpc(bool rejects) {
+  rejects_grpc_ = rejects;
+  if (rejects) CloseAll();
+}
+
 void Http2Server::Remove(ServerConnection* connection) {
   // Out of the table first: closing it runs handlers, which may look at the server.
   const auto node = connections_.extract(connection);

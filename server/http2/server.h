@@ -51,6 +51,11 @@ class Http2Server {
   // once.
   void Shutdown(Instant deadline, Task done);
 
+  // Asks all clients to reconnect (GOAWAY; `Connection: close`). Open calls continue.
+  void AskToReconnect();
+  // With true, closes all connections, and from then on those of new gRPC clients.
+  void RejectGrpc(bool rejects);
+
   size_t connection_count() const { return connections_.size(); }
 
  private:
@@ -69,6 +74,7 @@ class Http2Server {
   std::vector<std::unique_ptr<SecureAccepts>> handshakes_;  // one for each listener with TLS
   std::vector<std::unique_ptr<Listener>> listeners_;
   absl::flat_hash_map<ServerConnection*, std::unique_ptr<ServerConnection>> connections_;
+  bool rejects_grpc_ = false;
   bool shutting_down_ = false;
   TimerId shutdown_timer_ = 0;
   Task shutdown_done_;

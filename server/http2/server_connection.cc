@@ -55,6 +55,10 @@ void ServerConnection::Drain() {
   Close();
 }
 
+void ServerConnection::AskToReconnect() {
+  if (protocol_ != nullptr) protocol_->AskToReconnect();
+}
+
 void ServerConnection::OnBytes(std::string_view bytes) {
   if (protocol_ != nullptr) return protocol_->OnBytes(bytes);
   first_bytes_.append(bytes);
@@ -65,6 +69,7 @@ void ServerConnection::OnBytes(std::string_view bytes) {
     case Protocol::kHttp2:
       if (!server_->ServesHttp2()) return Close();
       // A client that also offered HTTP/1.1 may be a health probe, which must not wait.
+      if (server_->rejects_grpc_ && !offered_http1_) return Close();
       if (context_->may_serve != nullptr && !*context_->may_serve && !offered_http1_) {
         return StartLater();
       }

@@ -22,6 +22,7 @@ class ServerConnection : private ConnectionHandler {
 
   // The server stops.
   void Drain();
+  void AskToReconnect();
 
  private:
   void OnBytes(std::string_view bytes) override;

@@ -40,6 +40,7 @@ class Session : public ProtocolHandler, private TurnEndListener {
   // GOAWAY in two steps (RFC 9113 section 6.8): a notice, so that calls already on their way are
   // still served, then the real one. Closes the connection when the last call is over.
   void Drain() override;
+  void AskToReconnect() override { Drain(); }
 
   // What follows is for the calls.
   const ServerContext& context() const { return *context_; }

@@ -56,6 +56,10 @@ void IoLane::Serve(ClientSocket socket) {
   loop_.Post([this, socket = std::move(socket)]() mutable { server_->Serve(std::move(socket)); });
 }
 
+void IoLane::Post(std::function<void(Http2Server&)> action) {
+  loop_.Post([this, action = std::move(action)] { action(*server_); });
+}
+
 void IoLane::Shutdown(Instant deadline, Task done) {
   loop_.Post([this, deadline, done = std::move(done)]() mutable {
     server_->Shutdown(deadline, [home = home_, done = std::move(done)]() mutable {
@@ -74,6 +78,10 @@ IoLanes::IoLanes(size_t count, const Clock* clock, const ServerContext& context)
 void IoLanes::Serve(ClientSocket socket) {
   lanes_[next_]->Serve(std::move(socket));
   next_ = (next_ + 1) % lanes_.size();
+}
+
+void IoLanes::PostToAll(const std::function<void(Http2Server&)>& action) {
+  for (const std::unique_ptr<IoLane>& lane : lanes_) lane->Post(action);
 }
 
 void IoLanes::Shutdown(Instant deadline, Task done) {

@@ -26,6 +26,8 @@ class IoLane {
   IoLane& operator=(const IoLane&) = delete;
 
   void Serve(ClientSocket socket);
+  // Runs `action` on this thread's server.
+  void Post(std::function<void(Http2Server&)> action);
   // As Http2Server::Shutdown; `done` runs on the home lane.
   void Shutdown(Instant deadline, Task done);
 
@@ -46,6 +48,8 @@ class IoLanes {
 
   // Connections go to the lanes in turn.
   void Serve(ClientSocket socket);
+  // Runs `action` on the server of each thread.
+  void PostToAll(const std::function<void(Http2Server&)>& action);
   void Shutdown(Instant deadline, Task done);
 
  private:

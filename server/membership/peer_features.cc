@@ -80,12 +80,13 @@ void WhenAllSupport(Node& node, PeerCalls& peers, PeerFeature feature, PeerFeatu
 }  // namespace
 
 PeerFeatures::PeerFeatures(Node* node, PeerCalls* peers) : node_(node), peers_(peers) {
-  peers_->SetHandler(PeerMethod::kFeatures, [](std::string_view, PeerCalls::Answer answer) {
+  peers_->SetHandler(PeerMethod::kFeatures, [node](std::string_view, PeerCalls::Answer answer) {
     peerpb::FeaturesResponse features;
     features.set_users(true);
     features.set_auth_upgrade(true);
     features.set_roster(true);
     features.set_tree(true);
+    features.set_zone(node->options().zone);
     answer(features.SerializeAsString());
   });
   ScheduleAuthUpgrade();

@@ -48,6 +48,7 @@ ServerMetrics::ServerMetrics(MetricRegistry& registry, const Constants& constant
   health_failures_ = registry_.AddCounter("etcd_server_health_failures", "Failed health checks.");
   AddRaftSeries();
   AddClusterSeries();
+  AddWriteFailureSeries();
   AddSnapshotSeries();
   AddStoreSeries();
   AddOperationSeries();
@@ -139,6 +140,26 @@ void ServerMetrics::AddClusterSeries() {
   AddGaugeOf("conclave_cluster_blocked_nodes",
              "Nodes that cannot join until an operator acts. Use the leader's value.",
              &R::blocked_nodes);
+}
+
+void ServerMetrics::AddWriteFailureSeries() {
+  using R = ServerReading;
+  AddGaugeOf("conclave_cluster_forming", "1 until the cluster has had all its voters.",
+             &R::forming);
+  AddGaugeOf("conclave_alarm_nospace", "1 while a NOSPACE alarm rejects puts and lease grants.",
+             &R::nospace_alarm);
+  AddGaugeOf("conclave_alarm_corrupt", "1 while a CORRUPT alarm rejects all writes.",
+             &R::corrupt_alarm);
+  AddGaugeOf("conclave_disk_free_bytes",
+             "Free space on the disk of the store or of the WAL, whichever is less.",
+             &R::disk_free_bytes);
+  AddGaugeOf("conclave_disk_short", "1 while this member is short of disk space.", &R::disk_short);
+  AddGaugeOf(
+      "conclave_disk_stalled",
+      "1 while this member stores no writes and serves no clients, because its disk is full.",
+      &R::disk_stalled);
+  AddGaugeOf("conclave_large_leases",
+             "Leases with at least 80% of the keys that fit the memory limit.", &R::large_leases);
 }
 
 void ServerMetrics::AddSnapshotSeries() {

@@ -45,6 +45,14 @@ struct ServerReading {
   uint64_t voters_connected = 0;
   uint64_t spares = 0;
   uint64_t blocked_nodes = 0;
+  // States in which writes fail, now or soon.
+  bool forming = false;
+  bool nospace_alarm = false;
+  bool corrupt_alarm = false;
+  uint64_t disk_free_bytes = 0;
+  bool disk_short = false;
+  bool disk_stalled = false;
+  uint64_t large_leases = 0;
   // Divergence (docs/internals/integrity.md).
   bool fenced = false;
   uint64_t divergences_found = 0;
@@ -150,6 +158,7 @@ class ServerMetrics {
   void AddGaugeOf(const char* name, const char* help, T ServerReading::*field);
   void AddRaftSeries();
   void AddClusterSeries();
+  void AddWriteFailureSeries();
   void AddSnapshotSeries();
   void AddStoreSeries();
   void AddOperationSeries();

@@ -1,5 +1,6 @@
 #include "server/metrics/tls_metrics.h"
 
+#include <limits>
 #include <utility>
 
 namespace conclave::server {
@@ -29,6 +30,16 @@ void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string,
         }
         failed->Set(any_failed ? 1 : 0);
       });
+}
+
+void AddClientExpiryMetric(MetricRegistry& registry, std::function<std::optional<int64_t>()> read) {
+  Gauge* const gauge = registry.AddGauge(
+      "conclave_tls_client_expiry_timestamp_seconds",
+      "Unix time at which the first client certificate in use expires, or +Inf if none is in use.");
+  registry.BeforeRender([gauge, read = std::move(read)] {
+    const std::optional<int64_t> expiry = read();
+    gauge->Set(expiry ? static_cast<double>(*expiry) : std::numeric_limits<double>::infinity());
+  });
 }
 
 }  // namespace conclave::server

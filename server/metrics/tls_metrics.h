@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "server/metrics/registry.h"
@@ -15,5 +16,8 @@ namespace conclave::server {
 // `reload_failed` returns true if the files of a use cannot be reloaded.
 void AddTlsMetrics(MetricRegistry& registry, std::function<std::map<std::string, int64_t>()> read,
                    std::function<bool(const std::string& use)> reload_failed);
+
+// Calls `read` at each scrape. It returns the earliest expiry of a client certificate in use.
+void AddClientExpiryMetric(MetricRegistry& registry, std::function<std::optional<int64_t>()> read);
 
 }  // namespace conclave::server

@@ -63,6 +63,7 @@ std::vector<MetricFamily> AllMetricFamilies() {
         return std::map<std::string, int64_t>{{"server", 0}};
       },
       [](const std::string&) { return false; });
+  AddClientExpiryMetric(registry, [] { return std::nullopt; });
   zookeeper::AddMetrics(registry, [] { return zookeeper::Reading(); });
   registry.Render();
   return registry.Families();

@@ -3,7 +3,7 @@ conclave_library(conclave_stages
     apply_stage.cc auto_compactor.cc burst.cc chain_ring.cc chain_round.cc chain_wire.cc command_proposer.cc disk_reads.cc
     fenced_transport.cc integrity_stage.cc lease_stage.cc long_reads.cc member_list.cc member_storage.cc node.cc read_lanes.cc
     recovery.cc space_watch.cc state_rebuild.cc store_machine.cc unapplied_members.cc unapplied_revokes.cc
-  APART delete_size.cc pressure_compactor.cc store_space.cc
+  APART delete_size.cc disk_quorum.cc pressure_compactor.cc store_space.cc
   APART etcd_errors.cc key_scrubber.cc peer_values.cc repair_stage.cc
   DEPS conclave_kvstore conclave_peer_protos conclave_raft_replica fmt::fmt)
 

@@ -18,6 +18,9 @@ namespace {
 // during the flush. The test large_delete checks these figures against the member's peak memory.
 constexpr uint64_t kMemoryPerKey = 300;
 constexpr uint64_t kMemoryPerKeyByte = 11;
+// A revoke also deletes the row that attaches each key.
+constexpr int64_t kMemoryPerLeasedKey = 500;
+constexpr int64_t kMemoryPerLeasedKeyByte = 14;
 constexpr uint64_t kSamplesPerStore = 256;
 constexpr uint64_t kMiB = 1 << 20;
 
@@ -68,6 +71,11 @@ DeleteSize EstimateDelete(const kv::Store& store, const etcdserverpb::TxnRequest
     most.memory_bytes = std::max(most.memory_bytes, sum.memory_bytes);
   }
   return most;
+}
+
+uint64_t RevokeMemory(const kv::LeaseSize& size) {
+  return static_cast<uint64_t>(std::max<int64_t>(
+      kMemoryPerLeasedKey * size.keys + kMemoryPerLeasedKeyByte * size.key_bytes, 0));
 }
 
 uint64_t DeleteMemoryMax(const kv::Store& store) {

@@ -19,6 +19,9 @@ struct DeleteSize {
 DeleteSize EstimateDelete(const kv::Store& store, const etcdserverpb::DeleteRangeRequest& request);
 DeleteSize EstimateDelete(const kv::Store& store, const etcdserverpb::TxnRequest& request);
 
+// Returns the memory that the revoke of a lease with these keys takes on every member.
+uint64_t RevokeMemory(const kv::LeaseSize& size);
+
 // Returns an upper bound of the memory that any delete in this store takes. Reads no key.
 uint64_t DeleteMemoryMax(const kv::Store& store);
 

@@ -34,6 +34,8 @@ void FencedTransport::Send(std::vector<raft::Message> messages) {
       if (campaign) SIM_REACHED("integrity.campaign_suppressed");
       return campaign && !SEEDED_BUG(kFencedCampaigns);
     });
+  }
+  if (withholds_priority_ || fenced_()) {
     for (raft::Message& message : messages) {
       if (auto* response = std::get_if<raft::HeartbeatResponse>(&message.body)) {
         response->priority = 0;

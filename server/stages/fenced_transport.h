@@ -18,6 +18,9 @@ class FencedTransport : public raft::Transport {
   // `transport` must outlive this. `fenced` is asked for every batch.
   FencedTransport(raft::Transport* transport, absl::AnyInvocable<bool() const> fenced);
 
+  // Makes a member that may still campaign claim no priority, so that no leader hands over to it.
+  void WithholdPriority(bool withholds) { withholds_priority_ = withholds; }
+
   void SetReceiver(Receiver receiver) override;
   void Send(std::vector<raft::Message> messages) override;
   void Refuse(raft::NodeId peer, std::string_view why) override { transport_->Refuse(peer, why); }
@@ -25,6 +28,7 @@ class FencedTransport : public raft::Transport {
  private:
   raft::Transport* const transport_;
   const absl::AnyInvocable<bool() const> fenced_;
+  bool withholds_priority_ = false;
 };
 
 }  // namespace conclave::server

@@ -113,7 +113,10 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
       space_(options.space, options.core.id, lane_,
              options.space.directories.empty() ? nullptr : storage->file_system, &store(),
              &proposer_,
-             [this](SpaceNews news) { observers_.Notify(&NodeObserver::OnSpaceNews, news); }),
+             [this](SpaceNews news) {
+               transport_.WithholdPriority(space_.low());
+               observers_.Notify(&NodeObserver::OnSpaceNews, news);
+             }),
       integrity_(IntegrityOptionsOf(options, storage->recovered.state_lost), lane_, peers, &store(),
                  &core(), &proposer_,
                  {.changed = [this] { OnIntegrityChanged(); },
@@ -133,13 +136,7 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
                     [this](std::string_view request, PeerCalls::Answer answer) {
                       integrity_.Answer(request, std::move(answer));
                     });
-  pressure_ = std::make_unique<PressureCompactor>(PressureCompactor::Parts{
-      .mode = options.auto_compaction.under_pressure,
-      .executor = lane_,
-      .store = &store(),
-      .space = &space_.store_space(),
-      .proposer = &proposer_,
-      .may_decide = [this] { return may_serve() && !fenced() && !members_.IsReplica(); }});
+  CreateSpaceStages();
   repair_ = std::make_shared<RepairStage>(RepairStage::Parts{
       .member = id(),
       .scrub_pause = options_.scrub_pause,
@@ -154,9 +151,34 @@ Node::Node(const NodeOptions& options, const Executors& executors, Clock* clock,
       .transfer_leadership = [this](raft::NodeId to) { replica_.Transfer(to); },
       .log =
           [this](std::string_view line) { observers_.Notify(&NodeObserver::OnCorruption, line); }});
+  store().lessor().CountKeys();
   members_.Refresh();
   TakeFence();
 }
+
+void Node::CreateSpaceStages() {
+  disks_ = std::make_unique<DiskQuorum>(DiskQuorum::Parts{
+      .member = id(),
+      .election_timeout = options_.core.election_timeout,
+      .executor = lane_,
+      .peers = peers_,
+      .replica = &replica_,
+      .role = &role_,
+      .may_lead = [this](raft::NodeId peer) { return !store().IsDivergenceAlarmOn(peer.value()); },
+      .stall_changed = [this] { observers_.Notify(&NodeObserver::OnStallChanged); }});
+  pressure_ = std::make_unique<PressureCompactor>(PressureCompactor::Parts{
+      .mode = options_.auto_compaction.under_pressure,
+      .executor = lane_,
+      .store = &store(),
+      .space = &space_.store_space(),
+      .disks = disks_.get(),
+      .proposer = &proposer_,
+      .may_decide = [this] {
+        return may_serve() && !fenced() && !stalled() && !members_.IsReplica();
+      }});
+}
+
+bool Node::stalled() const { return disks_->stalled(); }
 
 Node::~Node() {
   storage_->wal->SetSpaceObserver(nullptr);
@@ -166,13 +188,14 @@ Node::~Node() {
 void Node::Start() {
   if (storage_->recovered.state_lost) rebuild_.StartWithoutState(core().applied());
   compactor_.Start();
+  space_.Start(
+      &storage_->engine, &long_reads_, disks_.get(),
+      [this] { return replica_.log_keeper().unflushed_bytes(); },
+      [this] { replica_.log_keeper().FlushSoon(); });
   storage_->wal->SetSpaceObserver([this](bool low) {
     replica_.log_watchdog().SetDiskFull(low);
     space_.SetLogShort(low);
   });
-  space_.Start(
-      &storage_->engine, &long_reads_, [this] { return replica_.log_keeper().unflushed_bytes(); },
-      [this] { replica_.log_keeper().FlushSoon(); });
   pressure_->Start();
   catch_up_.Start();
   if (fenced()) catch_up_.End();
@@ -320,6 +343,7 @@ void Node::OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Eng
   }
   CHECK(store().applied_index() == start.index.value());
   storage_->recovered.state_lost = false;
+  store().lessor().CountKeys();
   // Only the reads in progress and earlier background tasks still hold the old engine.
   long_reads_.RunAfterReads([old = std::move(old), home = storage_->engine_home.get()]() mutable {
     CHECK(old.use_count() == 1);

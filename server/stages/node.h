@@ -49,6 +49,7 @@ struct NodeOptions {
   bool managed = false;  // --join created this member, so its cluster has a roster or will get one
   raft::CoreConfig core = {};  // core.id is this member
   std::string name = {};
+  std::string zone = {};
   std::vector<std::string> client_urls = {};  // as published in the member list
   // Decides election timeouts and where ids begin. It must differ between the runs of a member.
   uint64_t seed = 0;
@@ -99,6 +100,8 @@ class Node : private ReplicaOwner {
   // Clients may be served: it has caught up with what was committed when it started, or what it
   // lacks is judged otherwise (catch_up.h).
   bool may_serve() const { return catch_up_.is_over(); }
+  // Returns true if a full disk keeps this member behind a majority that works (disk_quorum.h).
+  bool stalled() const;
   // Runs `fenced` once when the member is fenced, unless what it was given with has gone.
   void WhenFenced(std::weak_ptr<void> with, absl::AnyInvocable<void()> fenced) {
     fence_waiters_.Add(std::move(with), std::move(fenced));
@@ -140,6 +143,7 @@ class Node : private ReplicaOwner {
   void OnApply(std::vector<raft::Entry> entries);
   void OnApplied(const raft::Entry& last, size_t bytes);
   void OnSnapshotOpened(const raft::LogStart& start, std::unique_ptr<kv::Engine> engine);
+  void CreateSpaceStages();
   void OnIntegrityChanged();
   void TakeFence();
   // Starts or cancels the replacement of a corrupt store by the leader's state.
@@ -170,6 +174,7 @@ class Node : private ReplicaOwner {
   StateRebuild rebuild_;
   CatchUp catch_up_;
   LongReads long_reads_;
+  std::unique_ptr<DiskQuorum> disks_;
   std::unique_ptr<PressureCompactor> pressure_;
   std::shared_ptr<RepairStage> repair_;
   Waiters fence_waiters_;

@@ -95,6 +95,7 @@ void PressureCompactor::CheckDisk(bool has_new_history) {
   // History that is already compacted may free enough.
   if (!awaited_reclaim_) awaited_reclaim_ = parts_.store->compact_revision();
   if (!parts_.space->Reclaim(*awaited_reclaim_)) return;
+  if (!parts_.disks->IsNeeded()) return;
   awaited_reclaim_.reset();
   disk_trigger_.OnDecided(headroom);
   // An empty store would free its files and its reserve, which is about as large at most.

@@ -14,6 +14,7 @@
 #include "kvstore/store.h"
 #include "server/stages/auto_compactor.h"
 #include "server/stages/command_proposer.h"
+#include "server/stages/disk_quorum.h"
 #include "server/stages/store_space.h"
 
 namespace conclave::server {
@@ -26,6 +27,7 @@ class PressureCompactor {
     Executor* executor;
     kv::Store* store;
     StoreSpace* space;
+    const DiskQuorum* disks;
     CommandProposer* proposer;
     absl::AnyInvocable<bool()> may_decide;  // false for a read replica or an unreliable state
   };

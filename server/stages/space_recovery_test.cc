@@ -33,7 +33,7 @@ class SpaceRecoveryTest : public testing::Test {
   Node& node() { return cluster_->node(member_); }
   kv::Store& store() { return node().store(); }
   void SetFreeBytes(uint64_t bytes) {
-    cluster_->disk(member_).SetFreeBytes(bytes);
+    for (const size_t i : short_members_) cluster_->disk(i).SetFreeBytes(bytes);
     cluster_->Run(Seconds(8));
   }
   void Restart(bool clean) {
@@ -107,6 +107,7 @@ class SpaceRecoveryTest : public testing::Test {
   NodeOptions options_;
   std::optional<TestCluster> cluster_;
   size_t member_ = 0;
+  std::vector<size_t> short_members_ = {0, 1, 2};  // for SetFreeBytes
 };
 
 TEST_F(SpaceRecoveryTest, LoggedBytesCountAcrossRestarts) {
@@ -247,8 +248,23 @@ TEST_F(SpaceRecoveryTest, ARejectedLargePutSucceedsWhenItIsRetried) {
   EXPECT_TRUE(Put("large", 40'000));
 }
 
-TEST_F(SpaceRecoveryTest, AFollowersDiskCausesACompactionOnlyIfThatHelps) {
+TEST_F(SpaceRecoveryTest, TheDiskOfAMinorityCausesNoCompactionAndRejectsNoDelete) {
   Start(UnderPressure::kAlways, 0);
+  Overwrite(100);
+  for (const uint64_t free : {kFreeMin + 100'000, kFreeMin - 1, uint64_t{0}}) {
+    cluster_->disk(member_).SetFreeBytes(free);
+    cluster_->Run(Seconds(8));
+    EXPECT_EQ(store().compact_revision(), -1) << free;
+  }
+  PutKeys("k", 1000, 500, 0);
+  cluster_->Run(Seconds(8));
+  EXPECT_TRUE(node().space().CheckDelete(DeleteOf("k")).ok());
+}
+
+TEST_F(SpaceRecoveryTest, ANeededFollowersDiskCausesACompactionOnlyIfThatHelps) {
+  Start(UnderPressure::kAlways, 0);
+  cluster_->Crash(3 - cluster_->leader() - member_);
+  short_members_ = {member_};
   Overwrite(100);
   SetFreeBytes(0);
   SetFreeBytes(kFreeMin + (32 << 20));

@@ -6,6 +6,7 @@
 #include "base/probe.h"
 #include "base/seeded_bug.h"
 #include "server/stages/delete_size.h"
+#include "server/stages/disk_quorum.h"
 #include "server/stages/store_space.h"
 
 namespace conclave::server {
@@ -43,7 +44,9 @@ SpaceWatch::~SpaceWatch() {
 }
 
 void SpaceWatch::Start(const std::shared_ptr<kv::Engine>* engine, LongReads* reads,
-                       absl::AnyInvocable<uint64_t()> unflushed_bytes, Task flush) {
+                       DiskQuorum* quorum, absl::AnyInvocable<uint64_t()> unflushed_bytes,
+                       Task flush) {
+  quorum_ = quorum;
   unflushed_bytes_ = [engine, of_log = std::move(unflushed_bytes)]() mutable {
     return std::max(of_log(), (*engine)->BufferedBytes());
   };
@@ -96,23 +99,34 @@ void SpaceWatch::Look() {
 
 void SpaceWatch::OnLooked(const std::vector<uint64_t>& free_bytes, uint64_t unflushed) {
   const uint64_t needed = options_.free_bytes_min + unflushed;
-  disk_short_ = std::ranges::min(free_bytes) < needed;
+  free_bytes_ = std::ranges::min(free_bytes);
+  disk_short_ = free_bytes_ < needed;
   store_space_->OnDiskChecked(free_bytes.back(), needed);
   Judge();
   LookLater();
 }
 
 void SpaceWatch::Judge() {
-  const bool low = disk_short_ || log_short_ || store_space_->disk_headroom() < 0;
+  const int64_t headroom = store_space_->disk_headroom();
+  DiskLevel level =
+      headroom < store_space_->LowDiskHeadroom() ? DiskLevel::kTight : DiskLevel::kAmple;
+  if (disk_short_ || log_short_ || headroom < 0) level = DiskLevel::kShort;
+  quorum_->Update(level, [this] { OnLevelConfirmed(); });
+  const bool low = quorum_->IsShort();
   if (low != std::exchange(low_, low)) {
     observer_(low ? SpaceNews::kDiskShort : SpaceNews::kDiskHasRoom);
   }
-  if (low) {
-    last_low_ = lane_->Now();
-    return RaiseAlarm();
-  }
+  if (low && !quorum_->IsDispensable()) last_low_ = lane_->Now();
+  if (quorum_->stalled()) return;  // its list of alarms is out of date
   LiftOwnAlarm();
-  LiftAlarmsOfRemoved();
+  LiftAlarmsOfOthers();
+}
+
+void SpaceWatch::OnLevelConfirmed() {
+  if (!quorum_->IsShort() || !quorum_->IsNeeded()) return;
+  last_low_ = lane_->Now();
+  if (!proposing_ && !AlarmIsOn()) observer_(SpaceNews::kNoMajorityHasSpace);
+  RaiseAlarm();
 }
 
 bool SpaceWatch::HasRoomFor(uint64_t bytes) {
@@ -131,7 +145,8 @@ absl::Status SpaceWatch::CheckDeletesOf(const Request& request) const {
   const uint64_t memory = options_.delete_memory_bytes;
   if (store_space_->HasReserve() && DeleteMemoryMax(*store_) <= memory) return absl::OkStatus();
   const DeleteSize size = EstimateDelete(*store_, request);
-  const absl::Status on_disk = store_space_->CheckDeletedKeys(size.keys);
+  const absl::Status on_disk =
+      quorum_->IsDispensable() ? absl::OkStatus() : store_space_->CheckDeletedKeys(size.keys);
   return on_disk.ok() ? CheckDeleteMemory(size, memory) : on_disk;
 }
 
@@ -159,11 +174,14 @@ void SpaceWatch::LiftOwnAlarm() {
   ProposeAlarm(AlarmRequest::DEACTIVATE, member_.value());
 }
 
-void SpaceWatch::LiftAlarmsOfRemoved() {
+void SpaceWatch::LiftAlarmsOfOthers() {
   for (const AlarmMember& alarm : store_->Alarms()) {
     const uint64_t member = alarm.memberid();
-    if (!store_->IsRemoved(member) || !store_->IsQuotaAlarmOn(member)) continue;
-    SIM_REACHED("stages.space.alarm_of_removed_lifted");
+    if (!store_->IsQuotaAlarmOn(member)) continue;
+    const bool is_obsolete = store_->IsRemoved(member) ||
+                             (!IsNearlyFull() && quorum_->ContinuesWithout(raft::NodeId(member)));
+    if (!is_obsolete) continue;
+    SIM_REACHED("stages.space.alarm_of_other_lifted");
     ProposeAlarm(AlarmRequest::DEACTIVATE, member);
   }
 }

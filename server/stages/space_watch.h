@@ -1,10 +1,8 @@
-// Notices when a disk of this member runs short of space, or its store would come to keep more than
-// the quota, and raises the NOSPACE alarm for it through the log, so that the whole cluster refuses
-// to grow while there is still room for what gives space back: deletes, compactions, and the
-// engine's own rewriting of its tables. Lifted while space is still short, the alarm comes back
-// (etcd-v3-behaviour.md section 10.3). It is lifted here once there is room again: on the disks for
-// some seconds, and some below the quota. Any member lifts that of one that has been removed. On
-// the raft lane; asking the disk is background work.
+// Raises the NOSPACE alarm when this member's store reaches its quota, or its disk is short and
+// no majority has space (disk_quorum.h). The cluster then stops growing while there is still space
+// for deletes, compactions and merges. An alarm that is disarmed too early returns
+// (etcd-v3-behaviour.md section 10.3). A member clears its own alarm when the cause is gone, and
+// others do that for a member that cannot. On the main event loop.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +20,7 @@
 
 namespace conclave::server {
 
+class DiskQuorum;
 class LongReads;
 class StoreSpace;
 
@@ -41,8 +40,9 @@ struct SpaceWatchOptions {
 enum class SpaceNews {
   kDiskShort,
   kDiskHasRoom,
-  kQuotaReached,  // the alarm is about to be raised
-  kQuotaHasRoom,  // and about to be lifted, also if a full disk caused it
+  kNoMajorityHasSpace,  // the alarm is about to be raised
+  kQuotaReached,        // likewise
+  kQuotaHasRoom,        // and about to be lifted, also if a full disk caused it
 };
 
 class SpaceWatch {
@@ -59,7 +59,7 @@ class SpaceWatch {
 
   // `unflushed_bytes` returns how much the engine has yet to write. `flush` starts a flush that
   // also truncates the log.
-  void Start(const std::shared_ptr<kv::Engine>* engine, LongReads* reads,
+  void Start(const std::shared_ptr<kv::Engine>* engine, LongReads* reads, DiskQuorum* quorum,
              absl::AnyInvocable<uint64_t()> unflushed_bytes, Task flush);
   // Looks at the disks early if writes are fast enough to fill them between two looks.
   void OnApplied(size_t bytes);
@@ -67,6 +67,8 @@ class SpaceWatch {
   void SetLogShort(bool is_short);
 
   bool low() const { return low_; }
+  // Returns the least free space of the disks at the last check.
+  uint64_t free_bytes() const { return free_bytes_; }
   // Returns the store's use of its quota and its disk.
   StoreSpace& store_space() { return *store_space_; }
 
@@ -85,11 +87,12 @@ class SpaceWatch {
   void Look();
   void OnLooked(const std::vector<uint64_t>& free_bytes, uint64_t unflushed);
   void Judge();
+  void OnLevelConfirmed();
   bool AlarmIsOn() const;
   bool IsNearlyFull() const;
   void RaiseAlarm();
   void LiftOwnAlarm();
-  void LiftAlarmsOfRemoved();
+  void LiftAlarmsOfOthers();
   void ProposeAlarm(etcdserverpb::AlarmRequest::AlarmAction action, uint64_t member);
 
   const SpaceWatchOptions options_;
@@ -99,13 +102,15 @@ class SpaceWatch {
   kv::Store* const store_;
   CommandProposer* const proposer_;
   Observer observer_;
+  DiskQuorum* quorum_ = nullptr;
+  uint64_t free_bytes_ = 0;
   absl::AnyInvocable<uint64_t()> unflushed_bytes_;
   std::unique_ptr<StoreSpace> store_space_;
   uint64_t applied_bytes_ = 0;  // since the last look began
   bool disk_short_ = false;
   bool log_short_ = false;
   bool low_ = false;
-  Instant last_low_ = {};  // when low_ was last found true
+  Instant last_low_ = {};  // when the disk was last a reason for the alarm
   bool proposing_ = false;
   TimerId timer_ = 0;  // 0 during a look
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

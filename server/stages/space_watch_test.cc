@@ -65,14 +65,72 @@ TEST_F(SpaceWatchTest, WithSpaceThereIsNoAlarm) {
   EXPECT_TRUE(Put(follower_).ok());
 }
 
-TEST_F(SpaceWatchTest, AMemberShortOfSpaceRaisesTheAlarmForAll) {
+TEST_F(SpaceWatchTest, AShortFollowerRaisesNoAlarmEvenAfterARestartOrAPartition) {
+  cluster_.disk(follower_).SetFreeBytes(0);
+  const uint64_t applied = cluster_.store(follower_).applied_index();
+  cluster_.Run(Seconds(5));
+  cluster_.Isolate(follower_);
+  cluster_.Run(Seconds(20));
+  EXPECT_FALSE(cluster_.node(follower_).stalled()) << "it must still serve serializable reads";
+  cluster_.Heal();
+  cluster_.Run(Seconds(5));
+  EXPECT_EQ(cluster_.store(follower_).applied_index(), applied);
+  cluster_.Crash(follower_);
+  cluster_.Restart(follower_);
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(Put(cluster_.leader()).ok()) << i;
+  EXPECT_TRUE(Put(follower_).ok());
+}
+
+TEST_F(SpaceWatchTest, TheAlarmLastsWhileAMajorityIsShort) {
+  const size_t leader = cluster_.leader();
+  const size_t healthy = 3 - leader - follower_;
+  cluster_.disk(follower_).SetFreeBytes(0);
+  cluster_.Run(Seconds(3));
+  cluster_.disk(leader).SetFreeBytes(0);
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(cluster_.leader(), healthy);
+  EXPECT_EQ(Put(healthy), kv::ErrNoSpace());
+  cluster_.disk(leader).SetFreeBytes(64 * kMiB);
+  cluster_.Run(Seconds(10));
+  EXPECT_TRUE(Put(healthy).ok());
+}
+
+TEST_F(SpaceWatchTest, UnderALeaderOfAnEarlierReleaseOneShortVoterRaisesTheAlarm) {
+  cluster_.member(cluster_.leader()).peers->SetHandler(PeerMethod::kDiskReport, nullptr);
+  cluster_.disk(follower_).SetFreeBytes(0);
+  cluster_.Run(Seconds(2));
+  EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));
+}
+
+// The third voter is down, so the majority needs the follower.
+class NeededFollowerTest : public SpaceWatchTest {
+ protected:
+  NeededFollowerTest() {
+    cluster_.Crash(down_);
+    cluster_.Run(Seconds(2));
+  }
+
+  const size_t down_ = 3 - cluster_.leader() - follower_;
+};
+
+TEST_F(NeededFollowerTest, AMemberShortOfSpaceRaisesTheAlarmForAll) {
   cluster_.disk(follower_).SetFreeBytes((64 * kMiB) - 1);
   cluster_.Run(Seconds(2));
-  for (size_t member = 0; member < 3; ++member) EXPECT_EQ(AlarmsAt(member), AlarmOf(follower_));
+  EXPECT_EQ(AlarmsAt(cluster_.leader()), AlarmOf(follower_));
   EXPECT_EQ(Put(cluster_.leader()), kv::ErrNoSpace());
 }
 
-TEST_F(SpaceWatchTest, FastWritesRaiseTheAlarmAtOnceAndCountBeforeTheyAreFlushed) {
+TEST_F(NeededFollowerTest, AHealthyMajorityClearsTheAlarmOfAMemberThatIsDown) {
+  cluster_.disk(follower_).SetFreeBytes(0);
+  cluster_.Run(Seconds(2));
+  ASSERT_EQ(AlarmsAt(cluster_.leader()), AlarmOf(follower_));
+  cluster_.Crash(follower_);
+  cluster_.Restart(down_);
+  cluster_.Run(Seconds(10));
+  EXPECT_TRUE(Put(down_).ok());
+}
+
+TEST_F(NeededFollowerTest, FastWritesRaiseTheAlarmAtOnceAndCountBeforeTheyAreFlushed) {
   cluster_.disk(follower_).SetFreeBytes(66 * kMiB);
   cluster_.Run(Seconds(2));
   EXPECT_EQ(AlarmsAt(follower_), "");
@@ -84,7 +142,7 @@ TEST_F(SpaceWatchTest, FastWritesRaiseTheAlarmAtOnceAndCountBeforeTheyAreFlushed
   EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));
 }
 
-TEST_F(SpaceWatchTest, TheLogTellsOfItsReserve) {
+TEST_F(NeededFollowerTest, TheLogTellsOfItsReserve) {
   SpaceWatch& watch = cluster_.node(follower_).space();
   watch.SetLogShort(true);
   cluster_.Run(Milliseconds(300));
@@ -94,7 +152,7 @@ TEST_F(SpaceWatchTest, TheLogTellsOfItsReserve) {
   EXPECT_FALSE(watch.low());
 }
 
-TEST_F(SpaceWatchTest, TheAlarmEndsOnceThereHasBeenSpaceForSomeSeconds) {
+TEST_F(NeededFollowerTest, TheAlarmEndsOnceThereHasBeenSpaceForSomeSeconds) {
   cluster_.disk(follower_).SetFreeBytes(0);
   cluster_.Run(Seconds(2));
   cluster_.disk(follower_).SetFreeBytes(64 * kMiB);
@@ -119,24 +177,7 @@ TEST_F(SpaceWatchTest, OneThatWasRaisedByHandStaysUntilItIsLifted) {
   EXPECT_EQ(AlarmsAt(follower_), "");
 }
 
-TEST_F(SpaceWatchTest, ThatOfAMemberWhichIsRemovedEnds) {
-  cluster_.disk(follower_).SetFreeBytes(0);
-  cluster_.Run(Seconds(2));
-  cluster_.Crash(follower_);
-  cluster_.Run(Seconds(10));
-  EXPECT_EQ(AlarmsAt(cluster_.leader()), AlarmOf(follower_)) << "it may come back";
-  etcdserverpb::MemberRemoveRequest removal;
-  removal.set_id(follower_ + 1);
-  cluster_.node(cluster_.leader())
-      .members()
-      .Change(kv::CommandKind::kMemberRemove, removal.SerializeAsString(),
-              {{raft::MemberChangeKind::kRemove, raft::NodeId(follower_ + 1)}},
-              [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()); });
-  cluster_.Run(Seconds(3));
-  EXPECT_EQ(AlarmsAt(cluster_.leader()), "");
-}
-
-TEST_F(SpaceWatchTest, LiftedTooEarlyItComesBack) {
+TEST_F(NeededFollowerTest, LiftedTooEarlyItComesBack) {
   cluster_.disk(follower_).SetFreeBytes(0);
   cluster_.Run(Seconds(2));
   Alarm(etcdserverpb::AlarmRequest::DEACTIVATE, follower_);
@@ -144,11 +185,11 @@ TEST_F(SpaceWatchTest, LiftedTooEarlyItComesBack) {
   EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));
 }
 
-TEST_F(SpaceWatchTest, IsRaisedAsSoonAsThereIsAQuorum) {
+TEST_F(NeededFollowerTest, IsRaisedAsSoonAsThereIsAQuorum) {
   cluster_.Isolate(follower_);
   cluster_.disk(follower_).SetFreeBytes(0);
   cluster_.Run(Seconds(20));
-  EXPECT_EQ(AlarmsAt(cluster_.leader()), "");
+  EXPECT_EQ(AlarmsAt(follower_), "");
   cluster_.Heal();
   cluster_.Run(Seconds(10));
   EXPECT_EQ(AlarmsAt(cluster_.leader()), AlarmOf(follower_));
@@ -248,6 +289,22 @@ TEST_F(QuotaTest, AnAlarmOfAnotherKindStays) {
   EXPECT_FALSE(watch().HasRoomFor(1000));
   Compact();
   EXPECT_EQ(AlarmsAt(follower_), AlarmOf(follower_));
+}
+
+TEST_F(QuotaTest, ThatOfAMemberWhichIsRemovedEnds) {
+  ReachQuota();
+  cluster_.Crash(follower_);
+  cluster_.Run(Seconds(10));
+  EXPECT_EQ(AlarmsAt(cluster_.leader()), AlarmOf(follower_)) << "it may come back";
+  etcdserverpb::MemberRemoveRequest removal;
+  removal.set_id(follower_ + 1);
+  cluster_.node(cluster_.leader())
+      .members()
+      .Change(kv::CommandKind::kMemberRemove, removal.SerializeAsString(),
+              {{raft::MemberChangeKind::kRemove, raft::NodeId(follower_ + 1)}},
+              [](const kv::ApplyResult& result) { EXPECT_TRUE(result.status.ok()); });
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(AlarmsAt(cluster_.leader()), "");
 }
 
 }  // namespace

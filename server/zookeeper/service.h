@@ -38,6 +38,8 @@ class Service : private ConnectionOwner, private tree::Listener {
   const DispatchTable& methods() const { return methods_; }
 
   absl::Status CheckServing() const override;
+  // Closes all connections, so that the clients move their sessions to other members.
+  void CloseAll();
   void OnRejected(const CallPeer& peer, const absl::Status& why) override;
   Reading Read() const;
   const Context& context() const { return context_; }
@@ -46,7 +48,6 @@ class Service : private ConnectionOwner, private tree::Listener {
 
  private:
   void Accept(const CallRef& call);
-  void CloseAll();
   void CloseAllWhenQuarantined();
   void SendNotifications();
 

@@ -76,6 +76,79 @@ groups:
           summary: "{{ $labels.instance }} is neither a member nor a usable spare"
           description: "Its log and /readyz give the reason, such as outdated TLS files (docs/operations/membership.md)."
 
+  # Only the leader is sure to know the current alarms.
+  - name: conclave-writes
+    rules:
+      - alert: ConclaveNoSpace
+        expr: max by (job, namespace, cluster) (conclave_alarm_nospace and on (job, instance) etcd_server_is_leader == 1) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} rejects puts and lease grants with NOSPACE"
+          description: "Delete keys and compact, or free disk space. conclavectl doctor names the cause (docs/operations/troubleshooting.md)."
+      - alert: ConclaveCorrupt
+        expr: max by (job, namespace, cluster) (conclave_alarm_corrupt and on (job, instance) etcd_server_is_leader == 1) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} rejects all writes with CORRUPT"
+          description: "Run conclavectl doctor (docs/operations/troubleshooting.md#corruption)."
+      - alert: ConclaveNotFormed
+        expr: max by (job, namespace, cluster) (conclave_cluster_forming and on (job, instance) etcd_server_is_leader == 1) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} serves no clients, because it has not had all its voters yet"
+          description: "Start the other nodes. Their /readyz says why they wait."
+      - alert: ConclaveWritesFail
+        expr: >-
+          sum by (job, namespace, cluster, instance) (rate(grpc_server_handled_total{grpc_method=~"Put|Txn|DeleteRange|LeaseGrant",
+            grpc_code=~"Unavailable|DeadlineExceeded|Canceled|ResourceExhausted|Unknown|DataLoss"}[2m]))
+          / sum by (job, namespace, cluster, instance) (rate(grpc_server_handled_total{grpc_method=~"Put|Txn|DeleteRange|LeaseGrant"}[2m])) > 0.1
+          and on (job, instance) conclave_version
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the writes at {{ $labels.instance }} fail"
+          description: "They time out, or exceed a rate limit or the quota, or the member is overloaded. Run conclavectl doctor."
+      - alert: ConclaveWritesStuck
+        expr: >-
+          sum by (job, namespace, cluster) (etcd_server_proposals_pending + increase(etcd_server_proposals_failed_total[2m])) > 0
+          and on (job, namespace, cluster) (changes(etcd_server_proposals_applied_total[2m]) == 0
+            and on (job, instance) etcd_server_is_leader == 1 and on (job, instance) conclave_version)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.cluster $labels.job }} has a leader, but completes no write"
+          description: "No majority of the voters can write to its disks. Run conclavectl doctor."
+      - alert: ConclaveDiskShort
+        expr: conclave_disk_short == 1 unless conclave_disk_stalled == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is short of disk space"
+          description: "Free space before it falls behind. Puts fail when no majority has space (docs/operations/troubleshooting.md#full-disk)."
+      - alert: ConclaveDiskFull
+        expr: conclave_disk_stalled == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} stores no writes and serves no clients, because its disk is full"
+          description: "Another failure may cost the quorum. Free space, and the member returns by itself."
+      - alert: ConclaveLeaseTooLarge
+        expr: max by (job, namespace, cluster) (conclave_large_leases) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A lease in {{ or $labels.cluster $labels.job }} has too many keys for the memory limit, or nearly so"
+          description: "Puts of further keys on it fail. conclavectl doctor names the lease."
+      - alert: ConclaveStoreCorrupt
+        expr: conclave_store_corruptions > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair its corrupt data"
+          description: "Requests that need this data fail. Run conclavectl doctor (docs/operations/troubleshooting.md#corruption)."
   # Only members with --listen-zookeeper-urls have these series. ConclaveNoQuorum covers a cluster without a leader.
   - name: conclave-zookeeper
     rules:
@@ -184,6 +257,13 @@ groups:
           summary: "The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "New connections fail after that. Renew it (docs/operations/security.md#certificate-expiry)."
 
+      - alert: ConclaveClientCertificateExpiring
+        expr: min by (job, namespace, cluster) (conclave_tls_client_expiry_timestamp_seconds) - time() < 21 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A client certificate in use at {{ or $labels.cluster $labels.job }} expires in {{ $value | humanizeDuration }}"
+          description: "That client cannot connect afterwards. conclavectl doctor names it (docs/operations/security.md#certificate-expiry)."
       - alert: ConclaveCertificateReloadFailed
         expr: conclave_tls_reload_failed == 1
         for: 2m

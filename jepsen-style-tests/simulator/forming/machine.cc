@@ -329,6 +329,7 @@ void Machine::StartMember() {
       .enabled = true,
       .cluster_size = static_cast<uint32_t>(config_.cluster_size),
       .token = config_.initial_cluster_token,
+      .join_urls = server::ToStrings(server::JoinUrlsOf(config_).value()),
       .peer_urls = server::ToStrings(config_.initial_advertise_peer_urls),
       .enable_auth = world_->options().auth,
       .replace_after = config_.replace_after,

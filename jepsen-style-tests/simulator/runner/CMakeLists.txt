@@ -22,6 +22,6 @@ conclave_add_test(sim_canary LABELS sim load COMMAND ${simulate} --mutants --see
   --mutant event-lost-on-sync --mutant compares-answered-locally --mutant repair-not-verified --mutant scrub-skips-values
   --mutant large-delete-keeps-cache --mutant returned-key-ignored
   --mutant reset-keeps-conflict --mutant damaged-records-skipped --mutant second-change-early
-  --mutant replica-skips-read-index --mutant replica-raises-no-space)
+  --mutant replica-skips-read-index --mutant replica-raises-no-space --mutant minority-raises-no-space)
 conclave_add_test(sim_fresh LABELS sim load full COMMAND ${simulate} --fresh --seeds 300)
 conclave_add_test(sim_mutants LABELS sim load full slow COMMAND ${simulate} --mutants --kills 1)

@@ -505,10 +505,6 @@ void Nemesis::HealMember(size_t position) {
 std::set<size_t> Nemesis::HealCore() {
   ++healed_;
   install_crash_until_ = {};
-  // One full disk keeps the whole cluster from growing: whose it is does not matter.
-  for (size_t position = 0; position < world_->size(); ++position) {
-    world_->member(position).disk().SetFull(false);
-  }
   const std::set<size_t> core = world_->DrawCore(random_);
 
   world_->HealLinks();
@@ -516,9 +512,8 @@ std::set<size_t> Nemesis::HealCore() {
   passable.slow_permille = 0;  // beyond an election timeout nobody could lead
   world_->network().set_options(passable);
   KeepHealed(core);
-  // Half the time the others run, are heard, and hear nothing: they must not disturb. But who was
-  // out of space and gets no more entries does not notice that it has space, and goes on to say so.
-  const bool one_way = random_.OneIn(2) && !options_.disk_full;
+  // Half the time the others run, are heard, and hear nothing: they must not disturb.
+  const bool one_way = random_.OneIn(2);
   for (size_t from = 0; from < world_->size(); ++from) {
     for (size_t to = 0; to < world_->size(); ++to) {
       if (core.contains(from) == core.contains(to)) continue;

@@ -316,7 +316,9 @@ class Run {
 
   // In a healthy cluster one member's disk fills up, and has space again.
   bool FullDisk() {
-    if (!swarm_.nemesis.disk_full || world_.Voters().size() < 3) return true;
+    if (!swarm_.nemesis.disk_full) return true;
+    if (!RunUntil([&] { return world_.MembersSettled(); }, kSettleMax)) return Sound();
+    if (!AllVotersServe()) return true;
     lifter_.reset();  // an alarm that is lifted too early would let puts through for a moment
     SpaceDrill drill(&world_, &nemesis_, &history_, random_.Stream("space"));
     if (!RunUntil([&] { return drill.done(); }, kDrillMax)) {

@@ -19,6 +19,7 @@ constexpr const char* kKey = "space";
 constexpr const char* kFillPrefix = "space/";
 constexpr size_t kFillBytes = 128 << 10;
 constexpr Duration kPause = Milliseconds(500);
+constexpr int kPutsWithoutMinority = 10;
 constexpr Duration kAlarmWithin = Seconds(30);
 
 // Any member, each time: one that is cut off knows of no alarm, or lifts none.
@@ -73,53 +74,74 @@ SpaceDrill::~SpaceDrill() { nemesis_->EndFull(); }
 
 Co<void> SpaceDrill::Work() {
   world_->Note("the disk of {} fills up", world_->member(position_).name());
-  nemesis_->KeepFull(position_);
+  co_await WriteWithoutMinority();
+  if (failed_) co_return;
+  SetFreeBytesOfOthers(32 << 20);
   co_await AwaitAlarm();
   if (failed_) co_return;
   co_await TryWithoutSpace();
   if (failed_) co_return;
 
   stage_ = "a put once there is space again";
-  nemesis_->EndFull();
+  SetFreeBytesOfOthers(uint64_t{1} << 40);
   for (;;) {
+    GoToOther();
     const auto put = co_await session_.Put(kKey, session_.UniqueValue());
     if (put.ok()) co_return;
     co_await session_.Sleep(kPause);
   }
 }
 
+void SpaceDrill::SetFreeBytesOfOthers(uint64_t bytes) {
+  for (size_t i = 0; i < world_->size(); ++i) {
+    if (i != position_) world_->member(i).disk().SetFreeBytes(bytes);
+  }
+}
+
+void SpaceDrill::GoToOther() {
+  for (const size_t voter : world_->Voters()) {
+    if (voter != position_) return session_.GoTo(voter);
+  }
+}
+
+// An alarm of the earlier faults may still be on, so only a lasting one is a failure.
+Co<void> SpaceDrill::WriteWithoutMinority() {
+  stage_ = "puts while one disk is full";
+  nemesis_->KeepFull(position_);
+  Instant deadline = world_->scheduler().Now() + kAlarmWithin;
+  for (int puts = 0; puts < kPutsWithoutMinority && !failed_;) {
+    co_await session_.Sleep(kPause);
+    GoToOther();
+    const auto put = co_await session_.Put(kKey, session_.UniqueValue());
+    if (put.ok()) ++puts;
+    if (put.status != kv::ErrNoSpace()) deadline = world_->scheduler().Now() + kAlarmWithin;
+    failed_ = world_->scheduler().Now() > deadline;
+  }
+  if (failed_) world_->Report("space: minority alarm: one full disk stops all puts");
+}
+
 Co<void> SpaceDrill::AwaitAlarm() {
   stage_ = "the alarm";
+  co_await session_.Sleep(Seconds(5));  // an earlier alarm may be about to clear
   const Instant deadline = world_->scheduler().Now() + kAlarmWithin;
   while (!AlarmIsKnown()) {
     co_await session_.Sleep(kPause);
     if (world_->scheduler().Now() < deadline) continue;
-    world_->Report(fmt::format("space: no alarm: of {}, whose disk is full",
-                               world_->member(position_).name()));
+    world_->Report("space: no alarm: although all disks are short");
     failed_ = true;
     co_return;
   }
 }
 
 bool SpaceDrill::AlarmIsKnown() const {
-  const uint64_t full = world_->member(position_).id().value();
-  for (const size_t i : world_->Members()) {
+  return std::ranges::all_of(world_->Members(), [this](size_t i) {
     Member& member = world_->member(i);
-    if (i == position_ || !member.running()) continue;
-    const std::vector<AlarmMember> alarms = member.store().Alarms();
-    const bool knows = std::any_of(alarms.begin(), alarms.end(), [full](const AlarmMember& alarm) {
-      return alarm.memberid() == full && alarm.alarm() == etcdserverpb::NOSPACE;
-    });
-    if (!knows) return false;
-  }
-  return true;
+    return i == position_ || !member.running() || server::IsOutOfSpace(member.store());
+  });
 }
 
 Co<void> SpaceDrill::TryWithoutSpace() {
-  const std::vector<size_t> serving = world_->Voters();
-  const auto other = std::find_if(serving.begin(), serving.end(),
-                                  [this](size_t position) { return position != position_; });
-  session_.GoTo(other != serving.end() ? *other : position_);
+  GoToOther();
   stage_ = "the refusal of a put";
   for (;;) {
     const auto put = co_await session_.Put(kKey, session_.UniqueValue());

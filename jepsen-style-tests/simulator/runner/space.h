@@ -29,9 +29,9 @@ class AlarmLifter {
   Co<void> work_;
 };
 
-// One member's disk fills up: it must raise the alarm; then puts are refused, while reads and
-// deletes go on. Once it has space again puts succeed, though nobody has lifted the alarm. What
-// goes wrong is reported to the world as "space: ...".
+// One voter's disk fills up, and puts must continue. Then the others run short too: the alarm must
+// reject puts, but no reads or deletes. When those others have space again, it must clear itself.
+// Failures are reported to the world as "space: ...".
 class SpaceDrill {
  public:
   SpaceDrill(World* world, Nemesis* nemesis, History* history, Random random);
@@ -45,9 +45,12 @@ class SpaceDrill {
 
  private:
   Co<void> Work();
+  Co<void> WriteWithoutMinority();
+  void SetFreeBytesOfOthers(uint64_t bytes);
+  void GoToOther();
   Co<void> AwaitAlarm();
   Co<void> TryWithoutSpace();
-  // Whether every running member but the one in trouble knows of its alarm.
+  // Whether every running member but the one in trouble knows of an alarm.
   bool AlarmIsKnown() const;
 
   World* const world_;

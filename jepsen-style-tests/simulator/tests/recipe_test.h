@@ -19,7 +19,9 @@ namespace conclave::sim {
 
 class RecipeTest : public testing::Test {
  protected:
-  explicit RecipeTest(uint64_t seed = 1) : test_(seed) { EXPECT_TRUE(test_.RunUntilServing()); }
+  explicit RecipeTest(uint64_t seed = 1, const WorldOptions& options = {}) : test_(seed, options) {
+    EXPECT_TRUE(test_.RunUntilServing());
+  }
 
   // A process of its own for each name.
   ClientProcess& process(const std::string& name) {

@@ -25,6 +25,11 @@ absl::Status ErrForming(Node& node) {
       node.core().configuration().voters.size(), std::max(node.store().roster().size, 1u)));
 }
 
+absl::Status ErrStalled() {
+  return absl::UnavailableError(
+      "conclave: this member has fallen behind, because its disk is full; use another member");
+}
+
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy) {
   if (absl::Status status = context.authentication->CheckCertificate(*call); !status.ok()) {
     call->Finish(status);
@@ -33,6 +38,10 @@ bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& p
   const bool diagnostic = policy.learner && policy.fenced;
   if (!diagnostic && context.node->members().IsForming() && !context.node->fenced()) {
     call->Finish(ErrForming(*context.node));
+    return false;
+  }
+  if (!diagnostic && context.node->stalled()) {
+    call->Finish(ErrStalled());
     return false;
   }
   const MemberList& members = context.node->members();

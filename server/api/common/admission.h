@@ -204,6 +204,9 @@ inline Policy PolicyOf(const conclavepb::FeaturesRequest&) {
 // Returns the error for a call to a cluster that has not had all its voters yet.
 absl::Status ErrForming(Node& node);
 
+// Returns the error of a member for which Node::stalled is true.
+absl::Status ErrStalled();
+
 // Returns false, after ending the call with the reason, if this member does not serve such a call.
 bool CheckServed(const ApiContext& context, const CallRef& call, const Policy& policy);
 // Likewise, but checks only whether this member is quarantined.

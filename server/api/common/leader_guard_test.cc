@@ -134,9 +134,9 @@ TEST_F(HasLeaderTest, WithALeaderNothingIsRefused) {
   EXPECT_TRUE(Start("/etcdserverpb.Lease/LeaseLeases", "true")->status()->ok());
 }
 
-TEST_F(HasLeaderTest, OpenStreamsOfThoseWhoAskedEndLater) {
+TEST_F(HasLeaderTest, OnlyOpenStreamsThatNeedALeaderEndLater) {
   const auto watch = Start("/etcdserverpb.Watch/Watch", "true");
-  const auto keep_alive = Start("/etcdserverpb.Lease/LeaseKeepAlive", "true");
+  const auto keep_alive = Start("/etcdserverpb.Lease/LeaseKeepAlive", "false");
   const auto patient = Start("/etcdserverpb.Watch/Watch", "false");
   LoseLeader();
   api_.Run(Milliseconds(2900));

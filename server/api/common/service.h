@@ -31,6 +31,7 @@ class Authentication;
 class Autopilot;
 class LeaderGuard;
 class LeaseKeeper;
+class LeaseLimit;
 class MemberStatuses;
 class PeerFeatures;
 class Queues;
@@ -62,6 +63,7 @@ struct ApiContext {
   Node* node = nullptr;
   LeaderGuard* leader_guard = nullptr;
   LeaseKeeper* lease_keeper = nullptr;
+  LeaseLimit* lease_limit = nullptr;
   MemberKeeper* member_keeper = nullptr;
   Autopilot* autopilot = nullptr;
   MemberStatuses* member_statuses = nullptr;

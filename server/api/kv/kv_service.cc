@@ -15,6 +15,7 @@
 #include "server/api/common/reply_admission.h"
 #include "server/api/common/service.h"
 #include "server/api/kv/txn_reply.h"
+#include "server/api/leases/lease_limit.h"
 
 namespace conclave::server {
 
@@ -180,6 +181,10 @@ void RangeStream(const ApiContext& context, const CallRef& call, RangeRequest& r
 
 void Put(const ApiContext& context, const CallRef& call, PutRequest& request,
          std::string_view bytes) {
+  if (request.lease() != 0) {
+    const absl::Status fits = context.lease_limit->Admit(call, kv::KeysOf(request));
+    if (!fits.ok()) return call->Finish(fits);
+  }
   if (request.prev_kv()) {
     return ProposeWithinBudget(context, call, {kv::CommandKind::kPut, bytes, bytes},
                                kv::KeysOf(request));
@@ -229,6 +234,9 @@ void Txn(const ApiContext& context, const CallRef& call, TxnRequest& request,
       changed || SEEDED_BUG(kCompareAtPropose) ? request.SerializeAsString() : "";
   const std::string_view logged = written.empty() ? bytes : written;
   const kv::RequestKeys keys = kv::KeysOf(request);
+  if (absl::Status fits = context.lease_limit->Admit(call, keys); !fits.ok()) {
+    return call->Finish(fits);
+  }
   if (MayReadMuch(keys)) {
     return WriteAfterReading<TxnResponse>(context, call, request, kv::CommandKind::kTxn, logged,
                                           bytes);

@@ -6,6 +6,7 @@
 
 #include "kvstore/errors.h"
 #include "kvstore/validate.h"
+#include "server/api/common/leader_guard.h"
 #include "server/api/common/service.h"
 #include "server/api/leases/lease_keeper.h"
 
@@ -223,6 +224,7 @@ void AddLeaseService(DispatchTable& table, const ApiContext& context) {
          std::string_view) { TimeToLive(c, call, request, *c.lease_keeper); });
   AddStream<LeaseKeepAliveRequest>(
       table, kKeepAlivePath, context, [](const ApiContext& c, const CallRef& call) {
+        c.leader_guard->Watch(call);  // it needs a leader, even if the client does not ask for one
         call->SetHandler(
             std::make_unique<SharedKeepAlive>(std::make_shared<KeepAliveCall>(c, call)));
       });

@@ -13,6 +13,7 @@
 #include "kvstore/tree/layout.h"
 #include "server/api/common/service.h"
 #include "server/api/configuration/staged_rollouts.h"
+#include "server/api/leases/lease_limit.h"
 #include "server/api/maintenance/member_statuses.h"
 #include "server/diagnosis/checks.h"
 #include "server/membership/leader/autopilot.h"
@@ -211,6 +212,14 @@ conclavepb::MemberVitals DiagnosisService::OwnVitals() const {
   conclavepb::MemberVitals vitals;
   vitals.set_wall_milliseconds(node_->clock().WallMilliseconds());
   vitals.set_low_disk_space(node_->space().low());
+  vitals.set_zone(node_->options().zone);
+  vitals.set_disk_stalled(node_->stalled());
+  for (const LeaseLimit::LargeLease& lease : LeaseLimit::LargeLeases(*node_)) {
+    conclavepb::MemberVitals::LargeLease& reported = *vitals.add_large_leases();
+    reported.set_id(lease.id);
+    reported.set_keys(lease.keys);
+    reported.set_percent(lease.percent);
+  }
   vitals.set_kept_bytes(static_cast<int64_t>(node_->store().KeptBytes()));
   const AutoCompactorOptions& compaction = node_->options().auto_compaction;
   vitals.set_auto_compaction(compaction.period > Duration::zero() || compaction.revisions > 0);

@@ -75,6 +75,7 @@ void Health(const ApiContext& context, const HttpRequest& request, const HttpRes
   if (context.node->members().IsReplica() && context.node->space().low()) {
     return RespondHealth(respond, "DISK IS NEARLY FULL");
   }
+  if (context.node->stalled()) return RespondHealth(respond, "DISK IS FULL");
   context.node->Read([respond](const absl::Status& status) {
     RespondHealth(respond, status.ok() ? "" : "RANGE ERROR:" + std::string(MessageOf(status)));
   });

@@ -50,6 +50,7 @@ void CheckDataCorruption(const ApiContext& context, const CheckDone& done) {
 
 void CheckLinearizableRead(const ApiContext& context, const CheckDone& done) {
   if (context.node->role().leader == raft::kNoNode) return done(kv::ErrNoLeader());
+  if (context.node->stalled()) return done(ErrStalled());
   context.node->Read(done);
 }
 
@@ -69,8 +70,9 @@ void CheckMembership(const ApiContext& context, const CheckDone& done) {
   done(counts ? absl::OkStatus() : absl::UnavailableError("this member does not vote yet"));
 }
 
-// A voter with a full disk stays ready, because clients must reach it to delete keys.
+// A voter with a full disk stays ready until it stalls, so that clients can delete keys.
 void CheckDiskSpace(const ApiContext& context, const CheckDone& done) {
+  if (context.node->stalled()) return done(ErrStalled());
   done(context.node->members().IsReplica() && context.node->space().low()
            ? absl::ResourceExhaustedError("the disk of this read replica is nearly full")
            : absl::OkStatus());

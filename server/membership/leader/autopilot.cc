@@ -1,6 +1,7 @@
 #include "server/membership/leader/autopilot.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,8 @@ constexpr size_t kCandidatesMax = 64;
 constexpr Duration kForwardTimeout = Seconds(1);
 constexpr Duration kAdviceInterval = Seconds(30);
 constexpr Duration kDialBackInterval = Seconds(1);
+constexpr Duration kZoneQueryInterval = Seconds(2);
+constexpr Duration kApplicationPeriod = Seconds(3);
 constexpr Duration kUrlRetryInterval = Seconds(5);
 
 bool IsWellFormed(const peerpb::JoinRequest& request) {
@@ -74,7 +77,8 @@ Autopilot::Autopilot(AutopilotOptions options, Node* node, MemberKeeper* members
       node_(node),
       members_(members),
       features_(features),
-      peers_(peers) {
+      peers_(peers),
+      zones_{{node->id().value(), node->options().zone}} {
   peers_->SetHandler(PeerMethod::kJoin, [this](std::string_view bytes, PeerCalls::Answer answer) {
     OnJoin(bytes, std::move(answer));
   });
@@ -105,6 +109,7 @@ conclavepb::RosterResponse Autopilot::Describe() const {
     waiting.set_reason(candidate.reason);
     waiting.set_spare(candidate.spare);
     waiting.set_blocked(candidate.blocked);
+    waiting.set_quota_bytes(candidate.request.quota_bytes());
   }
   return response;
 }
@@ -171,6 +176,7 @@ void Autopilot::RespondAsLeader(Candidate& candidate, peerpb::JoinResponse& resp
     const Admission admission = Admit(View(), candidate.request);
     response.set_reason(admission.reason);
     response.set_spare(admission.kind == Admission::Kind::kSpare);
+    response.set_blocked(admission.kind == Admission::Kind::kBlocked);
   }
 }
 
@@ -287,6 +293,7 @@ void Autopilot::Tick() {
                                    : SharesPeerUrl(*member, request);
   });
   MeasureOutages();
+  AskForZones();
   LogAdvice();
   UpdateOwnUrls(members);
   if (!busy_ && !node_->fenced() && members_->IsIdle()) TakeNextStep();
@@ -309,6 +316,24 @@ void Autopilot::MeasureOutages() {
           "the right --advertise-host",
           HexId(id), fmt::join(member.peerurls(), ",")));
     }
+  }
+}
+
+// Zones are not replicated, because a restart can change the flag.
+void Autopilot::AskForZones() {
+  const auto has_zone = [](const auto& entry) { return !entry.second.request.zone().empty(); };
+  if (node_->lane()->Now() < next_zone_query_ || std::ranges::none_of(candidates_, has_zone))
+    return;
+  next_zone_query_ = node_->lane()->Now() + kZoneQueryInterval;
+  std::erase_if(zones_, [this](const auto& zone) { return node_->store().IsRemoved(zone.first); });
+  for (const raft::NodeId voter : node_->core().configuration().voters) {
+    if (voter == node_->id()) continue;
+    peers_->CallPeer(voter, PeerMethod::kFeatures, {}, kZoneQueryInterval,
+                     [this, alive = alive_, voter](const absl::StatusOr<std::string>& bytes) {
+                       peerpb::FeaturesResponse response;
+                       if (!*alive || !bytes.ok() || !response.ParseFromString(*bytes)) return;
+                       zones_[voter.value()] = response.zone();
+                     });
   }
 }
 
@@ -373,7 +398,11 @@ void Autopilot::UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members) 
 ClusterView Autopilot::View() const {
   ClusterView view{.roster = node_->store().roster(),
                    .replace_after = options_.replace_after,
-                   .replicas_max = options_.replicas_max};
+                   .replicas_max = options_.replicas_max,
+                   .join_urls = options_.join_urls,
+                   .kept_bytes = node_->store().KeptBytes(),
+                   .quota_bytes = node_->options().space.quota_bytes,
+                   .disk_bytes = node_->engine().SizeBytes() + node_->engine().MergeBytes()};
   for (etcdserverpb::Member& member : node_->store().Members()) {
     const raft::NodeId id(member.id());
     const auto outage = unreachable_for_.find(member.id());
@@ -382,7 +411,8 @@ ClusterView Autopilot::View() const {
          .votes = node_->core().configuration().IsVoter(id),
          .connected = id == node_->id() || peers_->ConnectedSince(id).has_value(),
          .unreachable_for = outage == unreachable_for_.end() ? Duration::zero() : outage->second,
-         .removable = members_->MayRemove(id).ok()});
+         .removable = members_->MayRemove(id).ok(),
+         .zone = zones_.contains(id.value()) ? zones_.at(id.value()) : ""});
   }
   return view;
 }
@@ -454,6 +484,20 @@ bool Autopilot::SetUpAuth() {
   return true;
 }
 
+bool Autopilot::AwaitsApplications(const ClusterView& view,
+                                   const std::vector<Candidate*>& applied) {
+  if (view.roster.formed || applied.empty()) return false;
+  applications_close_ = std::min(applications_close_, node_->lane()->Now() + kApplicationPeriod);
+  std::set<std::string> missing(options_.join_urls.begin(), options_.join_urls.end());
+  for (const MemberView& known : view.members) {
+    for (const std::string& url : known.member.peerurls()) missing.erase(url);
+  }
+  for (const Candidate* candidate : applied) {
+    for (const std::string& url : candidate->request.peer_urls()) missing.erase(url);
+  }
+  return !missing.empty() && node_->lane()->Now() < applications_close_;
+}
+
 // A vacancy is filled before the next one is made, and goes to the node that it was made for.
 bool Autopilot::AdmitCandidate(const ClusterView& view) {
   std::vector<Candidate*> fresh;
@@ -461,7 +505,10 @@ bool Autopilot::AdmitCandidate(const ClusterView& view) {
     if (!candidate.dial_result || !candidate.dial_result->ok()) continue;
     if (node_->lane()->Now() - candidate.heard <= kCandidateFreshFor) fresh.push_back(&candidate);
   }
-  std::ranges::stable_partition(fresh, &Candidate::owns_vacancy);
+  if (AwaitsApplications(view, fresh)) return false;
+  std::ranges::stable_sort(fresh, {}, [&view](const Candidate* candidate) {
+    return std::pair(!candidate->owns_vacancy, SeatOrder(view, candidate->request));
+  });
   for (const Admission::Kind kind : {Admission::Kind::kAdd, Admission::Kind::kRemoveFirst}) {
     for (Candidate* candidate : fresh) {
       const peerpb::JoinRequest& request = candidate->request;
@@ -471,6 +518,7 @@ bool Autopilot::AdmitCandidate(const ClusterView& view) {
           fmt::format("node {} at {}: {}", request.name(), request.peer_urls(0), admission.reason));
       if (kind == Admission::Kind::kAdd) {
         SIM_REACHED("autopilot.node_added");
+        zones_[request.id()] = request.zone();
         members_->Add(request);
       } else {
         SIM_REACHED("autopilot.member_replaced");

@@ -26,6 +26,7 @@ struct AutopilotOptions {
   bool enabled = false;       // --join. Otherwise this member admits no node
   uint32_t cluster_size = 0;  // for a cluster that has no roster yet
   std::string token = {};
+  std::vector<std::string> join_urls = {};
   // This member's peer URLs, with which it corrects the member list once. Unless they are
   // explicitly configured, a list that includes one of them is left alone.
   std::vector<std::string> peer_urls = {};
@@ -88,6 +89,7 @@ class Autopilot {
 
   void Tick();
   void MeasureOutages();
+  void AskForZones();
   void LogAdvice();
   void UpdateOwnUrls(const std::vector<etcdserverpb::Member>& members);
   ClusterView View() const;
@@ -95,6 +97,8 @@ class Autopilot {
   void CreateRoster();
   // Takes one step towards enabled authentication. Returns false if none is left.
   bool SetUpAuth();
+  // Returns true, for a limited time, while a node of --join has yet to apply to a forming cluster.
+  bool AwaitsApplications(const ClusterView& view, const std::vector<Candidate*>& applied);
   // Adds a waiting node, or removes the member that one replaces. Returns false if it did neither.
   bool AdmitCandidate(const ClusterView& view);
   void Propose(kv::CommandKind kind, const google::protobuf::Message& command);
@@ -107,6 +111,9 @@ class Autopilot {
   std::map<std::string, Candidate> candidates_;   // by first peer URL
   std::map<uint64_t, Duration> unreachable_for_;  // by member, while this one leads
   bool busy_ = false;                             // a command is being replicated
+  std::map<uint64_t, std::string> zones_;         // by member
+  Instant next_zone_query_;
+  Instant applications_close_ = kNever;
   bool own_urls_checked_ = false;
   uint32_t logged_size_ = 0;
   Instant next_advice_;

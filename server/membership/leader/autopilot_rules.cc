@@ -88,6 +88,31 @@ Admission AdmitReplica(const ClusterView& cluster) {
   return {Kind::kAdd, "being added as a read replica"};
 }
 
+bool HasSmallerQuota(const ClusterView& cluster, const peerpb::JoinRequest& node) {
+  return node.quota_bytes() != 0 &&
+         (cluster.quota_bytes == 0 || node.quota_bytes() < cluster.quota_bytes);
+}
+
+// Returns why the node cannot hold the store as a voter, or an empty string. The texts have round
+// figures, because the node logs each new one.
+std::string MissingCapacity(const ClusterView& cluster, const peerpb::JoinRequest& node) {
+  // Compaction under pressure would start at once, and NOSPACE soon after.
+  if (HasSmallerQuota(cluster, node) && cluster.kept_bytes > node.quota_bytes() / 5 * 4) {
+    return fmt::format(
+        "the store would fill over 80% of this node's quota of {} bytes; give it "
+        "the --quota-backend-bytes of the voters",
+        node.quota_bytes());
+  }
+  // One step is the free space below which a member is short, and one is for its WAL.
+  constexpr uint64_t kStepMiB = 64;
+  const uint64_t needed_mib = ((cluster.disk_bytes >> 20) / kStepMiB + 2) * kStepMiB;
+  if (node.free_bytes() == 0 || node.free_bytes() >> 20 >= needed_mib) return "";
+  return fmt::format(
+      "the store needs {} MiB of free space on this node's disk; free space, or "
+      "enlarge the disk",
+      needed_mib);
+}
+
 }  // namespace
 
 bool SharesPeerUrl(const etcdserverpb::Member& member, const peerpb::JoinRequest& node) {
@@ -103,6 +128,9 @@ Admission Admit(const ClusterView& cluster, const peerpb::JoinRequest& node) {
   if (cluster.roster.size == 0) {
     return {Kind::kWait,
             "the cluster admits nodes once all its members are up and run a release with --join"};
+  }
+  if (std::string missing = MissingCapacity(cluster, node); !missing.empty() && !node.replica()) {
+    return {Kind::kBlocked, std::move(missing)};
   }
   const MemberView* namesake = nullptr;
   for (const MemberView& view : cluster.members) {
@@ -132,6 +160,18 @@ Admission Admit(const ClusterView& cluster, const peerpb::JoinRequest& node) {
   if (vacancy) return {Kind::kWait, "a voter is added once the other voters are connected"};
   return {Kind::kSpare, fmt::format("this node is a spare, because the cluster has its {} voters",
                                     cluster.roster.size)};
+}
+
+std::tuple<int64_t, bool, int64_t> SeatOrder(const ClusterView& cluster,
+                                             const peerpb::JoinRequest& node) {
+  // A node without a zone may be in that of any voter.
+  const auto shares_zone = [&](const MemberView& view) {
+    return !view.member.islearner() && !IsDead(cluster, view) &&
+           (node.zone().empty() || view.zone == node.zone());
+  };
+  return {
+      std::ranges::count_if(cluster.members, shares_zone), HasSmallerQuota(cluster, node),
+      std::ranges::find_first_of(cluster.join_urls, node.peer_urls()) - cluster.join_urls.begin()};
 }
 
 std::optional<uint64_t> DeadReplica(const ClusterView& cluster) {

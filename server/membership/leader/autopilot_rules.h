@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/time.h"
@@ -24,6 +25,7 @@ struct MemberView {
   bool connected = false;
   Duration unreachable_for = {};  // as this leader has observed it
   bool removable = false;         // its removal would not endanger the quorum
+  std::string zone = {};
 };
 
 struct ClusterView {
@@ -31,11 +33,16 @@ struct ClusterView {
   std::vector<MemberView> members = {};
   Duration replace_after = {};  // 0: never
   size_t replicas_max = 0;
+  std::vector<std::string> join_urls = {};
+  // These describe the leader's store.
+  uint64_t kept_bytes = 0;
+  uint64_t quota_bytes = 0;  // 0: none
+  uint64_t disk_bytes = 0;   // for its files and their merges
 };
 
 // The leader's answer to a node that asks to join.
 struct Admission {
-  enum class Kind : uint8_t { kAdd, kRemoveFirst, kWait, kSpare };
+  enum class Kind : uint8_t { kAdd, kRemoveFirst, kWait, kSpare, kBlocked };
   Kind kind = Kind::kWait;
   std::string reason = {};  // for the node's log and /readyz
   uint64_t member = 0;      // the member to remove, for kRemoveFirst
@@ -46,6 +53,11 @@ bool SharesPeerUrl(const etcdserverpb::Member& member, const peerpb::JoinRequest
 
 // Returns the next step for `node`, which is not in the member list.
 Admission Admit(const ClusterView& cluster, const peerpb::JoinRequest& node);
+
+// Returns a key by which the nodes get seats, the lowest first: the voters in the node's zone,
+// a quota below the leader's, and the node's position in --join.
+std::tuple<int64_t, bool, int64_t> SeatOrder(const ClusterView& cluster,
+                                             const peerpb::JoinRequest& node);
 
 // Returns a read replica that has been unreachable for too long.
 std::optional<uint64_t> DeadReplica(const ClusterView& cluster);

@@ -132,5 +132,39 @@ TEST_F(AutopilotRulesTest, OnlyAReplicaIsRemovedWithoutAReplacement) {
   EXPECT_EQ(DeadReplica(cluster_), std::optional<uint64_t>(4));
 }
 
+TEST_F(AutopilotRulesTest, ASpareThatCannotHoldTheStoreReplacesNoVoter) {
+  Disconnect(3, Seconds(60));
+  cluster_.quota_bytes = 1000;
+  cluster_.kept_bytes = 990;
+  cluster_.disk_bytes = 640 << 20;
+  peerpb::JoinRequest node = NodeAt(4);
+  EXPECT_EQ(KindFor(node), Kind::kRemoveFirst) << "an earlier release reports nothing";
+  node.set_quota_bytes(1000);
+  node.set_free_bytes(768 << 20);
+  EXPECT_EQ(KindFor(node), Kind::kRemoveFirst) << "it is no worse than the voters";
+  node.set_quota_bytes(900);
+  EXPECT_EQ(KindFor(node), Kind::kBlocked);
+  cluster_.kept_bytes = 720;
+  EXPECT_EQ(KindFor(node), Kind::kRemoveFirst);
+  node.set_free_bytes(767 << 20);
+  EXPECT_EQ(KindFor(node), Kind::kBlocked);
+}
+
+TEST_F(AutopilotRulesTest, SeatsGoByZoneThenByQuotaThenByTheOrderOfJoin) {
+  cluster_.join_urls = {UrlOf(5), UrlOf(4)};
+  peerpb::JoinRequest first = NodeAt(5);
+  peerpb::JoinRequest second = NodeAt(4);
+  EXPECT_LT(SeatOrder(cluster_, first), SeatOrder(cluster_, second));
+  EXPECT_LT(SeatOrder(cluster_, second), SeatOrder(cluster_, NodeAt(0)));
+  first.set_quota_bytes(1);
+  EXPECT_LT(SeatOrder(cluster_, second), SeatOrder(cluster_, first));
+  for (MemberView& view : cluster_.members) view.zone = view.member.name();
+  first.set_zone("n3");
+  second.set_zone("n1");
+  EXPECT_LT(SeatOrder(cluster_, second), SeatOrder(cluster_, first));
+  Disconnect(3, Seconds(60));
+  EXPECT_LT(SeatOrder(cluster_, first), SeatOrder(cluster_, second));
+}
+
 }  // namespace
 }  // namespace conclave::server

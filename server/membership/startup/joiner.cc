@@ -111,6 +111,9 @@ void Joiner::StartRound() {
   for (const std::string& url : options_.peer_urls) request.add_peer_urls(url);
   request.set_token(options_.token);
   request.set_replica(options_.replica);
+  request.set_zone(options_.zone);
+  request.set_quota_bytes(options_.quota_bytes);
+  request.set_free_bytes(options_.free_bytes());
 
   std::set<std::string> urls = std::exchange(reported_urls_, {});
   urls.insert(seen_urls_.begin(), seen_urls_.end());

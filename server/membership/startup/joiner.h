@@ -36,6 +36,10 @@ struct JoinerOptions {
   Duration pause = Milliseconds(300);  // between rounds
   // No cluster is created sooner, so that the members of an existing one have time to dial in.
   Duration listen_first = {};
+  // These are for the fields of peerpb::JoinRequest.
+  std::string zone = {};
+  uint64_t quota_bytes = 0;
+  std::function<uint64_t()> free_bytes = [] { return 0; };
 };
 
 struct JoinerEvents {

@@ -12,6 +12,7 @@
 #include "raft/transport/tcp/peer_network.h"
 #include "server/bootstrap/data_dir.h"
 #include "server/config/join_flags.h"
+#include "server/config/validate.h"
 #include "server/http2/listen_urls.h"
 #include "server/http2/server.h"
 #include "server/logging/log.h"
@@ -71,7 +72,13 @@ JoinerOptions JoinerOptionsOf(const ServerConfig& config, FileSystem& fs, uint64
           .was_member = DataDir::HasRemovedCopy(fs, config),
           .has_backup = !config.bootstrap_from.empty(),
           .seed = seed,
-          .listen_first = kListenFirst};
+          .listen_first = kListenFirst,
+          .zone = config.zone,
+          .quota_bytes = static_cast<uint64_t>(std::max<int64_t>(QuotaBytesOf(config), 0)),
+          .free_bytes = [&fs, directory = config.data_dir] {
+            const absl::StatusOr<uint64_t> free = fs.FreeBytes(directory);
+            return free.ok() ? std::max<uint64_t>(*free, 1) : 0;
+          }};
 }
 
 class WaitingPorts {

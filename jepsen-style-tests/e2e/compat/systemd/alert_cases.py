@@ -30,6 +30,19 @@ CASES: dict[str, tuple[Series, str]] = {
     "a static cluster has lost a voter": (leader("a", size=0, connected=2), "VotersMissing"),
     "a voter was removed and not replaced": (leader("a", voters=2, connected=2), "VotersMissing"),
     "a node is blocked": (leader("a", blocked=1), "NodeBlocked"),
+    "no majority has space": (leader("a") | target("leader-a", conclave_alarm_nospace=UP, conclave_disk_short=UP), "NoSpace DiskShort"),
+    "a stalled member has an old alarm": (
+        leader("a") | target("m1", conclave_alarm_nospace=UP, conclave_disk_short=UP, conclave_disk_stalled=UP), "DiskFull"),
+    "data is corrupt": (leader("a") | target("leader-a", conclave_alarm_corrupt=UP, conclave_store_corruptions=UP), "Corrupt StoreCorrupt"),
+    "the cluster does not form": (leader("a") | target("leader-a", conclave_cluster_forming=UP), "NotFormed"),
+    "a lease is too large": (leader("a") | target("m1", conclave_large_leases=UP), "LeaseTooLarge"),
+    "a client certificate expires": (leader("a") | target("m1", conclave_tls_client_expiry_timestamp_seconds="86400x20"), "ClientCertificateExpiring"),
+    "the leader commits nothing": (
+        leader("a") | target("leader-a", etcd_server_proposals_pending=DOWN, etcd_server_proposals_failed_total="0+9x20",
+                             etcd_server_proposals_applied_total=UP), "WritesStuck"),
+    "puts are rejected": (
+        leader("a") | {'grpc_server_handled_total{job="pods",cluster="a",instance="leader-a",grpc_method="Put",grpc_code="Unknown"}': "0+9x20"},
+        "WritesFail"),
     "a spare is ready": (leader("a") | target("s1", up=UP, conclave_waiting_as_spare=UP), ""),
     "a spare is locked out": (leader("a") | target("s1", up=UP, conclave_waiting_as_spare=FAILS), "NodeWaiting"),
     "a member is cut off": (leader("a") | LEADERLESS, "MemberWithoutLeader"),

@@ -3,8 +3,8 @@
 frozen  The leader's disk freezes, --rounds times: writes must be acknowledged again within 3 s. Thawed, the old leader
         answers no stale read, and a lease that is kept alive all along never ends.
 hung    A follower's disk stays frozen: the member ends itself and says why; started again it catches up.
-full    A member's disk fills up, a follower's and then the leader's: it raises NOSPACE; puts and grants are refused,
-        while reads, deletes and compactions go on. With space again the alarm ends, and puts succeed.
+full    A member's disk fills up, a follower's and then the leader's, and puts continue. With a second full disk, NOSPACE rejects puts
+        and grants, but no reads, deletes or compactions. With space again the alarm ends, and puts succeed.
 values  Large values fill the disks. After deletes and a compaction the space comes back, and the alarm ends by itself.
 power   All disks lose power at once, --rounds times, while values of mixed sizes are overwritten and compacted.
 
@@ -180,11 +180,17 @@ class DiskTest(CrashTest):
                 connection.call("KV.Put", key=each.name.encode(), value=b"to be deleted")
         began = now_us()
         self._cluster.volume(member).fill()
+        wait_until(lambda: member.metric("conclave_disk_short") and self._cluster.leader() is not member, HANG_LIMIT_S, "a leader with space")
+        self._await_writes(now_us(), 500)
+        assert not self._alarms(member), "one full disk has raised an alarm"
+        second = self._cluster.volume(self._cluster.leader())
+        second.fill()
         for each in self._cluster.members:
             wait_until(lambda: self._alarms(each), HANG_LIMIT_S, f"{each.name} knows that {member.name} is out of space")
         for each in self._cluster.members:
             self._expect_no_growth(each)
         self._cluster.volume(member).empty()
+        second.empty()
         self._happened.append(("full-disk", f"disk of {member.name} full", began, now_us()))
         wait_until(lambda: not self._alarms(member), HANG_LIMIT_S, "the alarm ends by itself")
         self._await_writes(now_us(), 500)
@@ -299,7 +305,8 @@ def power(trial: Trial, cluster: VolumeCluster, test: DiskTest) -> None:
 
 TOPICS = {"frozen": frozen, "hung": hung, "full": full, "values": full_of_values, "power": power}
 # At its full rate, the load of small values would take much of the space that the large ones are to fill.
-LOAD_FLAGS = {"values": ("500",)}
+# It would also stall the first full member before the second disk is full.
+LOAD_FLAGS = {"values": ("500",), "full": ("500",)}
 
 
 def options(parser: Any) -> None:

@@ -100,7 +100,8 @@ def _run(case: Case, target: Target, measured: Measured) -> None:
         _hold(variant.kind, hit, case.hold_s, healthy, measured)
         measured.gaps = probes.gaps(measured.from_s, measured.to_s)
         measured.logged_mib = probes.logged_bytes(measured.from_s) / MIB
-        must_run = healthy if variant.kind.ends_member or case.fault == "kill" else target.members
+        waits_for_space = variant.kind.fills_disk and sick[0].binary.kind == "conclave"
+        must_run = healthy if (variant.kind.ends_member and not waits_for_space) or case.fault == "kill" else target.members
         measured.errors += [last_words(member) for member in must_run if not member.is_running()]
         measured.text += ", and it exited" if variant.kind.fills_disk and not sick[0].is_running() else ""
         target.faults.heal()  # unlike the nemesis, this clears no alarm

@@ -1,0 +1,88 @@
+"""A member with a full disk or without a leader sends its clients to the others, and voters are spread over zones.
+
+    python3 -m e2e containment
+"""
+
+import queue
+import unittest
+
+import grpc
+from cluster import HANG_LIMIT_S
+
+from e2e.support import http2, rpc
+from e2e.support.joining import Nodes
+
+
+class ContainmentTest(unittest.TestCase):
+    def connect(self, node):
+        return self.enterContext(rpc.Connection(node.client_address))
+
+    def open_stream(self, node, method, **fields):
+        """Returns the responses of a stream that stays open, after the first one."""
+        requests = queue.Queue()
+        self.addCleanup(requests.put, None)
+        requests.put(rpc.request_of(method, **fields))
+        responses = self.connect(node).stream(method, iter(requests.get, None), 3 * HANG_LIMIT_S)
+        next(responses)
+        return responses
+
+    def assert_ends(self, responses):
+        with self.assertRaises(grpc.RpcError) as ended:
+            next(responses)
+        self.assertEqual(ended.exception.code(), grpc.StatusCode.UNAVAILABLE)
+
+    def test_a_full_leader_hands_over_stalls_and_returns(self):
+        nodes = self.enterContext(Nodes(3, links=True))
+        nodes.form()
+        full = nodes.leader()
+        watch = self.open_stream(full, "Watch.Watch", create_request={"key": b"idle"})
+        nodes.faults.full_disk(full)
+        full.wait(lambda: nodes.leader() is not full, "another leader")
+        full.wait_ready()
+        self.assertEqual(full.metric("conclave_disk_short"), 1)
+
+        leader = nodes.leader()
+        writer = self.connect(leader)
+        for _ in range(60):
+            writer.call_until_served("KV.Put", key=b"k", value=bytes(1 << 20))
+        full.wait_waiting("[-]disk_space failed")
+        self.assert_ends(watch)
+        self.assertEqual((full.metric("conclave_disk_stalled"), leader.metric("conclave_alarm_nospace")), (1, 0))
+        self.assertIn("serves no clients", nodes.ctl("doctor", via=[leader], status=8))
+        nodes.ctl("put", "k", "last", via=[full, leader])
+
+        self.assertTrue(full.is_running())
+        nodes.faults.heal()
+        full.wait_ready()
+        self.assertEqual(nodes.ctl("get", "k", via=[full]), "k\nlast\n")
+
+    def test_a_member_without_a_leader_ends_only_what_needs_one(self):
+        nodes = self.enterContext(Nodes(3))
+        alone, *others = nodes.form()
+        client = self.connect(alone)
+        renewals = self.open_stream(alone, "Lease.LeaseKeepAlive", ID=client.call_until_served("Lease.LeaseGrant", TTL=600).ID)
+        watch = self.open_stream(alone, "Watch.Watch", create_request={"key": b"k"})
+        for node in others:
+            node.kill()
+        for _ in range(2):  # a client that comes back is asked again
+            with http2.RawConnection(alone.client_address) as raw:
+                raw.open_http2()
+                self.assertIn(http2.GOAWAY, (frame[0] for frame in raw.read_frames(HANG_LIMIT_S)))
+            self.assertEqual(client.call_until_served("KV.Range", key=b"k", serializable=True).count, 0)
+        self.assert_ends(renewals)
+        self.assertEqual(client.call_until_served("Maintenance.Status").leader, 0)
+        nodes.start(others)
+        nodes.ctl("put", "k", "v")
+        self.assertEqual(next(watch).events[0].kv.value, b"v")
+
+    def test_forming_and_healing_spread_the_voters_over_zones(self):
+        nodes = self.enterContext(Nodes(5, size=5, flags=["--replace-after=5s"]))
+        for node, zone in zip(nodes, "aabcc", strict=True):
+            node.set_flag("--cluster-size", 3)
+            node.set_flag("--zone", zone)
+            node.start()
+        for dead, third in ((None, 3), (3, 4), (4, 1)):
+            if dead:
+                nodes[dead].kill()
+            nodes.wait_voters([nodes[0], nodes[2], nodes[third]])
+        self.assertIn("Zone a has 2 of the 3 voters", nodes.ctl("doctor", via=[nodes[0]], status=7))
