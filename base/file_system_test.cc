@@ -5,8 +5,12 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -382,6 +386,28 @@ TEST(PosixFileSystemTest, WithoutSyncNothingIsSynced) {
   };
   EXPECT_FALSE(sync_both_ways(true));
   EXPECT_TRUE(sync_both_ways(false));
+}
+
+// Makes each later access(2) of this thread fail with EIO. Returns false without seccomp.
+bool FailAccess() {
+#ifdef SYS_access
+  constexpr unsigned kAccess = SYS_access;
+#else
+  constexpr unsigned kAccess = SYS_faccessat;
+#endif
+  sock_filter code[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+                        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, kAccess, 0, 1),
+                        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EIO),
+                        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+  const sock_fprog program{std::size(code), code};
+  return ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+         ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
+}
+
+TEST(PosixFileSystemDeathTest, AnIoErrorDoesNotMeanThatAFileIsAbsent) {
+  if (::prctl(PR_GET_SECCOMP) < 0) GTEST_SKIP() << "no seccomp";
+  const auto exists = [] { return FailAccess() && PosixFileSystem().Exists("/"); };
+  EXPECT_EXIT(exists(), ::testing::ExitedWithCode(1), "cannot tell whether the file exists");
 }
 
 TEST(FileSystemPathTest, DirectoryOf) {

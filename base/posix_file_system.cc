@@ -14,6 +14,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/check.h"
 #include "base/posix_scoped_fd.h"
 #include "base/text.h"
 
@@ -306,7 +307,17 @@ absl::Status PosixFileSystem::RemoveTree(const std::string& directory) {
   return error ? ErrnoStatus(error.value(), "remove", directory) : absl::OkStatus();
 }
 
-bool PosixFileSystem::Exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+bool PosixFileSystem::Exists(const std::string& path) {
+  if (::access(path.c_str(), F_OK) == 0) return true;
+  // Neither result is safe after an I/O error. LevelDB, for example, removes all tables if CURRENT
+  // is absent, and a marker file that is present can make a start remove the data directory.
+  const absl::Status status = ReadErrnoStatus(errno, "access", path);
+  if (absl::IsDataLoss(status)) {
+    Fatal(fmt::format("{}: cannot tell whether the file exists; check the disk, then restart",
+                      MessageOf(status)));
+  }
+  return false;
+}
 
 absl::StatusOr<uint64_t> PosixFileSystem::FreeBytes(const std::string& directory) {
   struct statvfs disk;
