@@ -10,6 +10,8 @@
 #include "kvstore/backup/backup_image.h"
 #include "kvstore/backup/salvage_store.h"
 #include "kvstore/engine/cached_only.h"
+#include "kvstore/engine/corruption_guard.h"
+#include "kvstore/engine/leveldb_env.h"
 #include "kvstore/engine/leveldb_home.h"
 #include "kvstore/engine/memory_engine.h"
 #include "kvstore/engine/scrubber.h"
@@ -189,6 +191,123 @@ TEST_F(CorruptionTest, EveryFlippedBitOfABlockIsCorrectedButNoOtherChangeOfAByte
   }
 }
 
+// The disk returns EIO for a page, and rejects a write to a part of it.
+class UnreadablePageTest : public CorruptionTest {
+ protected:
+  // Adds a file whose values share their pages.
+  UnreadablePageTest() {
+    for (TestStore* store : {&store_, &other_}) {
+      for (int key = 0; key < kKeys; ++key)
+        EXPECT_TRUE(store->Put(OddKey(key), OddValue(key)).ok());
+      store->Restart();
+    }
+    scrubber().SetSource(peer_);
+    path_ = FilesEndingIn(store_.fs(), ".values").back();
+  }
+
+  static std::string OddKey(int key) { return fmt::format("odd{:04}", key); }
+  static std::string OddValue(int key) { return fmt::format("[{:>1500}]", key); }
+
+  // Makes all reads of files with this suffix fail, until the fault is reset.
+  void FailReads(const std::string& suffix) {
+    store_.disk().SetFault([suffix](MemoryFileSystem::Operation operation,
+                                    const std::string& path) {
+      const bool fails = operation == MemoryFileSystem::Operation::kRead && path.ends_with(suffix);
+      return fails ? absl::DataLossError(path + ": input/output error") : absl::OkStatus();
+    });
+  }
+  void ExpectRepairedByRecheck() {
+    scrubber().Recheck();
+    EXPECT_GT(scrubber().report().repaired, 0u);
+    store_.engine().Flush();
+    EXPECT_FALSE(store_.fs().Exists(path_));
+    ExpectIntactOnDisk();
+    EXPECT_EQ(store_->HashKv(0)->hash, other_->HashKv(0)->hash);
+  }
+
+  std::string path_;
+};
+
+TEST_F(UnreadablePageTest, AReadGetsThePeersValueAndTheFileIsReplaced) {
+  store_.disk().MakeUnreadable(path_, 0);
+  EXPECT_EQ(store_.Read(OddKey(1)), other_.Read(OddKey(1)));
+  ExpectRepairedByRecheck();
+}
+
+TEST_F(UnreadablePageTest, TheScrubberRepairsMoreValuesThanItCanListAndAnIndexBlock) {
+  for (uint64_t page = 10; page < 30; ++page) store_.disk().MakeUnreadable(path_, page * 4096);
+  store_.disk().MakeUnreadable(path_, kKeys * OddValue(0).size());
+  Scrub();
+  ExpectRepairedByRecheck();
+}
+
+TEST_F(UnreadablePageTest, TheFileIsKeptUntilAPeerHasEveryValue) {
+  store_.disk().MakeUnreadable(path_, 0);
+  store_.Read(OddKey(1));
+  Corrupt(other_, OddValue(2), "rot");
+  scrubber().Recheck();
+  store_.engine().Flush();
+  EXPECT_EQ(FilesEndingIn(store_.fs(), ".values").back(), path_);
+  Corrupt(other_, "rot" + OddValue(2).substr(23), "   ", 0);
+  ExpectRepairedByRecheck();
+}
+
+TEST_F(UnreadablePageTest, ACopyDropsNoValueWhoseRowIsUnreadable) {
+  store_.disk().MakeUnreadable(path_, 0);
+  store_.Read(OddKey(1));
+  for (const std::string& table : FilesEndingIn(store_.fs(), ".ldb")) {
+    const size_t at = store_.disk().Contents(table).find(OddKey(180));
+    if (at != std::string::npos) store_.disk().Damage(table, at, "rot");
+  }
+  scrubber().Recheck();
+  store_.engine().Flush();
+  EXPECT_EQ(FilesEndingIn(store_.fs(), ".values").back(), path_);
+  EXPECT_THAT(scrubber().report().unrepaired.rbegin()->first.table, HasSubstr(".ldb"));
+}
+
+TEST_F(UnreadablePageTest, ATemporaryErrorFailsAListAndLeavesNoTrace) {
+  peer_->lies = true;
+  etcdserverpb::RangeRequest request;
+  request.set_key("a");
+  request.set_range_end("z");
+  request.set_limit(1);
+  request.set_revision(store_->revision() - kKeys - 100);
+  const auto count = [&](TestStore& store) {
+    CorruptionGuard guard;
+    etcdserverpb::RangeResponse response;
+    (*store->PrepareRange(request))(&response);
+    return guard.status().ok() ? response.count() : -1;
+  };
+  for (const char* suffix : {".ldb", ".values"}) {
+    request.set_count_only(suffix == std::string_view(".ldb"));
+    FailReads(suffix);
+    EXPECT_EQ(count(store_), -1);
+    scrubber().Recheck();
+    EXPECT_FALSE(scrubber().report().unrepaired.empty());
+    store_.disk().SetFault(nullptr);
+    EXPECT_EQ(count(store_), count(other_));
+    scrubber().Recheck();
+  }
+  ExpectIntactOnDisk();
+}
+
+TEST_F(UnreadablePageTest, AReadReportsATableWhoseFooterOrSizeIsUnreadable) {
+  LevelDbEnv env(&store_.fs());
+  const std::string table = FilesEndingIn(store_.fs(), ".ldb").at(0);
+  leveldb::RandomAccessFile* opened = nullptr;
+  ASSERT_TRUE(env.NewRandomAccessFile(table, &opened).ok());
+  const std::unique_ptr<leveldb::RandomAccessFile> file(opened);
+  std::string footer(kTableFooterBytes, '\0');
+  leveldb::Slice result;
+  const uint64_t offset = store_.disk().Contents(table).size() - footer.size();
+  FailReads(".ldb");
+  EXPECT_TRUE(file->Read(offset, footer.size(), &result, footer.data()).IsCorruption());
+  EXPECT_TRUE(env.repair().report().unrepaired.contains({.table = table}));
+  env.repair().Remove({.table = table});
+  EXPECT_TRUE(env.NewRandomAccessFile(table, &opened).IsCorruption());
+  EXPECT_TRUE(env.repair().report().unrepaired.contains({.table = table}));
+}
+
 TEST(DamagedEngineTest, ItOutlivesRestartsUntilItsReplacementIsComplete) {
   MemoryFileSystem disk;
   LockedFileSystem fs(&disk);
@@ -234,6 +353,12 @@ TEST_F(SalvageTest, OnlyTheCorruptValueIsLost) {
   store_.disk().Damage(path, kKeys * kLargeValueBytes + 100, std::string(100, 'x'));  // its index
   EXPECT_THAT(WrongKeys(), ElementsAre(LargeKey(150)));
   EXPECT_THAT(reported_, IsEmpty());
+}
+
+TEST_F(SalvageTest, AnUnreadablePageLosesOnlyItsValue) {
+  store_.disk().MakeUnreadable(FilesEndingIn(store_.fs(), ".values").at(0), 150 * kLargeValueBytes);
+  store_.disk().MakeUnreadable(FilesEndingIn(store_.fs(), ".ldb").back(), 30'000);
+  EXPECT_THAT(WrongKeys(), ElementsAre(LargeKey(150)));
 }
 
 TEST_F(SalvageTest, ATruncatedValueFileLosesOnlyItsEnd) {

@@ -13,42 +13,35 @@ namespace conclave::kv {
 
 class CorruptionGuard {
  public:
-  enum class Covers : uint8_t {
-    kValues,  // for readers that rely on a row's existence, or cache what they have counted
-    kAll,
-    kAllWithoutPeers,  // and no peer is asked for a copy
-  };
+  enum class Peers : uint8_t { kAsked, kNotAsked };  // for a copy of the corrupt data
 
   // Hides the thread's previous guard until it is destroyed.
-  explicit CorruptionGuard(Covers covers = Covers::kAll)
-      : covers_(covers), outer_(std::exchange(current_, this)) {}
+  explicit CorruptionGuard(Peers peers = Peers::kAsked)
+      : peers_(peers), outer_(std::exchange(current_, this)) {}
   ~CorruptionGuard() { current_ = outer_; }
   CorruptionGuard(const CorruptionGuard&) = delete;
   CorruptionGuard& operator=(const CorruptionGuard&) = delete;
 
   // Returns the first error.
   const absl::Status& status() const { return status_; }
+  // Returns true if this thread's guard has an error. Results must then not be cached.
+  static bool HasFailed() { return current_ != nullptr && !current_->status_.ok(); }
 
   // ---- For engines. ----
 
-  // Return true if this thread's guard has recorded the error, so that the read may continue.
-  static bool AbsorbValue(const absl::Status& error) {
+  // Returns true if this thread's guard has recorded the error, so that the read may continue.
+  static bool Absorb(const absl::Status& error) {
     if (current_ != nullptr) current_->status_.Update(error);
     return current_ != nullptr;
-  }
-  static bool AbsorbTable(const absl::Status& error) {
-    return current_ != nullptr && current_->covers_ != Covers::kValues && AbsorbValue(error);
   }
   // Returns true if this thread has a guard.
   static bool IsActive() { return current_ != nullptr; }
   // Returns true if a read on this thread may wait for peers.
-  static bool MayAskPeers() {
-    return current_ == nullptr || current_->covers_ != Covers::kAllWithoutPeers;
-  }
+  static bool MayAskPeers() { return current_ == nullptr || current_->peers_ == Peers::kAsked; }
 
  private:
   static inline constinit thread_local CorruptionGuard* current_ = nullptr;
-  const Covers covers_;
+  const Peers peers_;
   CorruptionGuard* const outer_;
   absl::Status status_;
 };

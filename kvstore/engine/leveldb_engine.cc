@@ -255,8 +255,6 @@ absl::Status LevelDbEngine::OpenValueFiles(const std::string& directory) {
   env_.Drain();
   if (status.ok() || status.IsNotFound()) status = ToLevelDb(value_files_.Open(directory, list));
   if (!status.ok()) return OpeningError(directory, status);
-  scrubber_.emplace(
-      Scrubber::Parts{this, db_.get(), &value_files_, &layout_, &env_.repair(), directory});
   separated_.emplace(&layout_, &buffer_, &value_files_, database());
   const auto replaced = [this] {
     TouchBuffer();
@@ -269,6 +267,8 @@ absl::Status LevelDbEngine::OpenValueFiles(const std::string& directory) {
                                            .file_bytes = kLargeValueDiscount * buffer_bytes_max_,
                                            .replaced = replaced},
                      /*own_thread=*/!drained_);
+  scrubber_.emplace(Scrubber::Parts{this, db_.get(), &value_files_, &layout_, &env_.repair(),
+                                    &*collector_, directory});
   return absl::OkStatus();
 }
 

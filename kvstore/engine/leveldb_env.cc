@@ -44,6 +44,16 @@ void OrDie(const absl::Status& status) {
 bool IsLog(const std::string& path) { return path.ends_with(".log"); }
 bool IsManifest(const std::string& path) { return path.find("/MANIFEST-") != std::string::npos; }
 
+// Lists a corrupt table, because its reader may only fail, and the store must still be replaced.
+// LevelDB also tries the name ".sst" for a table that does not open.
+leveldb::Status TableStatus(ReadRepair& repair, const std::string& path,
+                            const absl::Status& status) {
+  if (absl::IsDataLoss(status) && path.ends_with(".ldb")) {
+    repair.Add({.table = path}, {.text = std::string(MessageOf(status))});
+  }
+  return ToLevelDb(status);
+}
+
 class SequentialDiskFile : public leveldb::SequentialFile {
  public:
   // Ends at `end`, or where the file does.
@@ -94,11 +104,11 @@ class RandomAccessDiskFile : public leveldb::RandomAccessFile {
     *result = leveldb::Slice(scratch, read.value_or(0));
     // The footer has no checksum, and LevelDB allocates any size that it names.
     if (read.ok() && IsFooter(offset, size) && !ParseFooter({scratch, *read}, file_bytes_)) {
-      return leveldb::Status::Corruption(path_, "has no valid footer");
+      return TableStatus(*repair_, path_, absl::DataLossError(path_ + ": has no valid footer"));
     }
     const bool corrupt =
         read.ok() ? !IsIntactBlock({scratch, *read}) : absl::IsDataLoss(read.status());
-    if (!corrupt || IsFooter(offset, size)) return ToLevelDb(read.status());
+    if (!corrupt || IsFooter(offset, size)) return TableStatus(*repair_, path_, read.status());
     *result = leveldb::Slice(scratch, size);
     return ToLevelDb(repair_->RereadBlock(*file_, path_, offset, {scratch, size}));
   }
@@ -263,10 +273,9 @@ leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
   }
   absl::StatusOr<std::unique_ptr<File>> opened = fs_->Open(path, OpenMode::kMustExist);
   // LevelDB would take NotFound for the answer about the key.
-  if (absl::IsNotFound(opened.status())) return leveldb::Status::Corruption(path, "is gone");
-  if (!opened.ok()) return ToLevelDb(opened.status());
-  const absl::StatusOr<uint64_t> size = (*opened)->Size();
-  if (!size.ok()) return ToLevelDb(size.status());
+  if (absl::IsNotFound(opened.status())) opened = absl::DataLossError(path + ": is gone");
+  const absl::StatusOr<uint64_t> size = opened.ok() ? (*opened)->Size() : opened.status();
+  if (!size.ok()) return TableStatus(repair_, path, size.status());
   *file = new RandomAccessDiskFile(path, *std::move(opened), *size, &read_ahead_, &repair_);
   return leveldb::Status::OK();
 }

@@ -36,7 +36,8 @@ void Database::OrDie(const leveldb::Status& status, std::string_view what) const
   if (status.ok()) return;
   std::string_view advice = "fix the system error, then restart this member";
   if (status.IsCorruption()) {
-    if (CorruptionGuard::AbsorbTable(absl::DataLossError(status.ToString()))) return;
+    const absl::Status error = absl::DataLossError(status.ToString());
+    if (!env->repair().OnlyRestartRepairs() && CorruptionGuard::Absorb(error)) return;
     const bool discard = env->repair().MayDiscardStore();
     if (discard && *damaged) (*damaged)();
     advice = discard ? "restart this member to rebuild its store"

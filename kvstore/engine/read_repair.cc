@@ -69,7 +69,9 @@ absl::Status ReadRepair::RereadValue(const std::string& path, const ValueFileInf
   };
   const std::shared_ptr<RepairSource> peers = source();
   const bool fetched = peers != nullptr && peers->Fetch({&id, 1}, accept);
-  if (fetched && file.Overwrite(id, {out, pointer.size}).ok()) {
+  // A bad sector may reject the write, or accept it and stay unreadable.
+  if (fetched && file.Overwrite(id, {out, pointer.size}).ok() &&
+      file.Read(id, pointer, std::string(pointer.size, '\0').data()).ok()) {
     SIM_REACHED("kv.repair.value");
     Remove(part);
     CountRepair(std::string(MessageOf(status)));
@@ -157,14 +159,24 @@ void ReadRepair::Remove(const CorruptPart& part) {
   report_.unrepaired.erase(part);
 }
 
+void ReadRepair::OnRewritten(ValueId first, ValueId last) {
+  for (const auto& [part, corruption] : report().unrepaired) {
+    if (!part.table.empty() || part.value < first || last < part.value) continue;
+    SIM_REACHED("kv.repair.value_file");
+    Remove(part);
+    CountRepair(corruption.text);
+  }
+}
+
 RepairReport ReadRepair::report() const {
   const std::lock_guard lock(mutex_);
   return report_;
 }
 
-bool ReadRepair::HasLostValue(ValueId first, ValueId last) const {
+bool ReadRepair::MayHaveLostValue(ValueId first, ValueId last) const {
   return std::ranges::any_of(report().unrepaired, [&](const auto& entry) {
-    return !entry.second.readable && first <= entry.first.value && entry.first.value <= last;
+    const auto& [table, value] = entry.first;
+    return !entry.second.readable && (!table.empty() || (first <= value && value <= last));
   });
 }
 

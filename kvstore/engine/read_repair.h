@@ -82,13 +82,15 @@ class ReadRepair {
   void Add(const CorruptPart& part, const Corruption& corruption);
   // Removes a part that is intact or no longer exists from the list.
   void Remove(const CorruptPart& part);
+  // Counts the listed values from `first` to `last` as repaired, because their file was replaced.
+  void OnRewritten(ValueId first, ValueId last);
   RepairReport report() const;
-  // Returns true if a value from `first` to `last` is listed as unreadable.
-  bool HasLostValue(ValueId first, ValueId last) const;
+  // Returns true if a value from `first` to `last`, or any table, is listed as unreadable.
+  bool MayHaveLostValue(ValueId first, ValueId last) const;
 
   // Returns false if the next run must keep the corrupt store, because nothing could replace it.
   bool MayDiscardStore() const;
-  // See RepairSource. Reading a corrupt value then ends the process even under a CorruptionGuard.
+  // See RepairSource. Reading corrupt data then ends the process even under a CorruptionGuard.
   bool OnlyRestartRepairs() const;
 
   FileSystem& fs() const { return *fs_; }

@@ -10,6 +10,7 @@
 #include "base/seeded_bug.h"
 #include "base/text.h"
 #include "kvstore/engine/corruption_guard.h"
+#include "kvstore/engine/value_collector.h"
 #include "leveldb/db.h"
 
 namespace conclave::kv {
@@ -154,7 +155,11 @@ bool Scrubber::RecheckValue(ValueId id) const {
   std::string value(pointer->size, '\0');
   const std::string path = parts_.files->PathOf(file->info.number);
   parts_.repair->RereadValue(path, file->info, id, *pointer, value.data()).IgnoreError();
-  return !report().unrepaired.contains({.value = id});
+  if (!report().unrepaired.contains({.value = id})) return true;
+  // A new file avoids a bad sector. If the old one does not open, each of its values would need a
+  // call to a peer, and a snapshot is cheaper.
+  return UncachedValueFile(parts_.repair->fs(), path, file->info).is_open() &&
+         parts_.collector->Rewrite(file->info.number).ok();
 }
 
 bool Scrubber::RecheckTable(const std::string& path, uint64_t offset) const {
@@ -170,7 +175,7 @@ bool Scrubber::RecheckTable(const std::string& path, uint64_t offset) const {
 }
 
 std::string Scrubber::ReadCopy(ValueId id) const {
-  CorruptionGuard guard(CorruptionGuard::Covers::kAllWithoutPeers);
+  CorruptionGuard guard(CorruptionGuard::Peers::kNotAsked);
   const std::string key = parts_.layout->owner_key(id);
   std::optional<std::string> row = parts_.engine->Get(key);
   if (!guard.status().ok()) row = FindInCorruptBlocks(key);

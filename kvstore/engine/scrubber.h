@@ -1,6 +1,7 @@
 // Reads all live values and table blocks of an engine in small steps, so that corruption is found
-// and repaired (read_repair.h) while the other members still have intact copies. It never ends the
-// process. Step and Recheck block, and run on one thread at a time.
+// and repaired (read_repair.h) while the other members still have intact copies. It ends the
+// process only if RepairSource::OnlyRestartRepairs. Step and Recheck block, and run on one thread
+// at a time.
 #pragma once
 
 #include <cstdint>
@@ -21,6 +22,8 @@ class DB;
 
 namespace conclave::kv {
 
+class ValueCollector;
+
 class Scrubber {
  public:
   // The pointers must outlive the scrubber.
@@ -30,6 +33,7 @@ class Scrubber {
     const ValueFiles* files;
     const ValueLayout* layout;
     ReadRepair* repair;
+    ValueCollector* collector;
     std::string directory;
   };
 
@@ -38,7 +42,8 @@ class Scrubber {
   // Checks about `bytes` more, and returns true if that completes a pass over all files. The first
   // pass is short: it checks only that each file exists, is complete and has a valid index.
   bool Step(uint64_t bytes);
-  // Retries the listed corruption in turn, until one repair fails.
+  // Retries the listed corruption in turn, until one repair fails. Copies a value file that
+  // cannot be repaired in place.
   void Recheck();
 
   // ---- Any thread. ----

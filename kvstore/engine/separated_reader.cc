@@ -154,7 +154,7 @@ absl::Status SeparatedReader::Follow(const Sources& sources, std::string_view ke
   absl::Status status =
       database_.env->repair().ReadValue(*files_, *sources.files, value->id, *parsed, out);
   if (absl::IsDataLoss(status) && !database_.env->repair().OnlyRestartRepairs() &&
-      CorruptionGuard::AbsorbValue(status)) {
+      CorruptionGuard::Absorb(status)) {
     std::fill_n(out, parsed->size, '\0');
     return absl::OkStatus();
   }
@@ -182,8 +182,8 @@ bool SeparatedReader::FollowInView(const Sources& sources, std::string_view key,
   if (!value) return Succeeded(status);
   std::fill(row.data() + value->offset, row.data() + row.size(), '\0');
   const absl::Status lost = absl::DataLossError(status.message());
-  const bool tolerated = CorruptionGuard::AbsorbValue(lost) ||
-                         !View(this).GetValueOrPointer(layout_->owner_key(value->id));
+  const bool tolerated =
+      CorruptionGuard::Absorb(lost) || !View(this).GetValueOrPointer(layout_->owner_key(value->id));
   return Succeeded(tolerated ? absl::OkStatus() : lost);
 }
 

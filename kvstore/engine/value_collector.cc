@@ -7,6 +7,7 @@
 
 #include "base/probe.h"
 #include "base/seeded_bug.h"
+#include "kvstore/engine/corruption_guard.h"
 
 namespace conclave::kv {
 namespace {
@@ -82,6 +83,11 @@ uint64_t DeadBytesOf(const ValueFileList& list) {
   uint64_t bytes = 0;
   for (const std::shared_ptr<ValueFile>& file : list) bytes += file->dead_bytes;
   return bytes;
+}
+
+// As on a full disk, the collector retries later. By then the data may be repaired or deleted.
+absl::Status Postpone() {
+  return absl::ResourceExhaustedError("a file of the store is corrupt; run conclavectl doctor");
 }
 
 }  // namespace
@@ -191,7 +197,10 @@ absl::Status ValueCollector::Collect(const ValueFileList& old, std::unique_lock<
   ValueFileWriter writer = files.NewWriter([](const auto& operation) { return operation(); });
   // The iterator is gone before the files are replaced: only then is it known to have skipped no
   // corrupt block.
-  if (absl::Status status = CopyLiveValues(old, tables.NewIterator(), writer); !status.ok()) {
+  CorruptionGuard guard;
+  absl::Status status = CopyLiveValues(old, tables.NewIterator(), writer);
+  if (!guard.status().ok()) status = Postpone();
+  if (!status.ok()) {
     files.Discard(writer.info());
     return status;
   }
@@ -204,6 +213,7 @@ absl::Status ValueCollector::Collect(const ValueFileList& old, std::unique_lock<
     merged = ValueFile{.info = writer.info(), .dead_bytes = dead};
   }
   files.Replace(old, merged);
+  parts_.database.env->repair().OnRewritten(old.front()->info.first, old.back()->info.last);
   return absl::OkStatus();
 }
 
@@ -220,11 +230,7 @@ absl::Status ValueCollector::CopyLiveValues(const ValueFileList& old,
                                             ValueFileWriter& writer) const {
   const ValueLayout& layout = *parts_.layout;
   ReadRepair& repair = parts_.database.env->repair();
-  // As on a full disk, the collector retries later. By then the value may be repaired or deleted.
-  const auto postpone = [] {
-    return absl::ResourceExhaustedError("a value file is corrupt; run conclavectl doctor");
-  };
-  if (repair.HasLostValue(old.front()->info.first, old.back()->info.last)) return postpone();
+  if (repair.MayHaveLostValue(old.front()->info.first, old.back()->info.last)) return Postpone();
   std::string value;
   rows->Seek(layout.owner_key(old.front()->info.first));
   if (SEEDED_BUG(kLiveValueNotCopied) && rows->Valid()) rows->Next();
@@ -236,7 +242,7 @@ absl::Status ValueCollector::CopyLiveValues(const ValueFileList& old,
     if (!pointer) continue;
     value.resize(pointer->size);
     absl::Status status = repair.ReadValue(*parts_.files, old, *id, *pointer, value.data());
-    if (absl::IsDataLoss(status)) return postpone();
+    if (absl::IsDataLoss(status)) return Postpone();
     if (absl::IsNotFound(status)) continue;  // a deleted row has returned (decision 0039)
     if (status.ok()) status = writer.Add(*id, value);
     if (!status.ok()) return status;

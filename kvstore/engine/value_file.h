@@ -117,6 +117,7 @@ class UncachedValueFile {
   UncachedValueFile(FileSystem& fs, const std::string& path, const ValueFileInfo& info)
       : fs_(fs), reader_(ValueFileReader::Open(fs, path, info, cache_.get(), &ahead_)) {}
 
+  bool is_open() const { return reader_.ok(); }
   absl::Status Read(ValueId id, const ValuePointer& pointer, char* out) const {
     return reader_.ok() ? (*reader_)->Read(id, pointer, out) : reader_.status();
   }

@@ -106,7 +106,7 @@ class PastScan {
     if (put_.key == key && !put_.is_delete) return true;
     const absl::Status corrupt = CorruptEntry(
         "history of key", key, fmt::format("a put at revision {}.{}", change.main, change.sub));
-    if (!CorruptionGuard::AbsorbTable(corrupt)) Fatal(MessageOf(corrupt));
+    if (!CorruptionGuard::Absorb(corrupt)) Fatal(MessageOf(corrupt));
     return false;
   }
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/probe.h"
 #include "kvstore/engine/cached_only.h"
+#include "kvstore/engine/corruption_guard.h"
 #include "kvstore/errors.h"
 #include "kvstore/kv_encoding.h"
 #include "kvstore/mvcc/range_piece.h"
@@ -154,7 +155,8 @@ int64_t RangeRead::CountPast(int64_t now) const {
     // A scan of the keys takes at least `live` steps, so it is tried once the next round would too.
     if (!count && live < 4 * steps) count = source_.past->Count(span_, revision, live + steps);
   }
-  if (cache != nullptr && !CachedOnly::HasMissed()) cache->Add(span_, revision, *count);
+  const bool saw_all_rows = !CachedOnly::HasMissed() && !CorruptionGuard::HasFailed();
+  if (cache != nullptr && saw_all_rows) cache->Add(span_, revision, *count);
   return *count;
 }
 

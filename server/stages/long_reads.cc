@@ -15,10 +15,9 @@ constexpr size_t kLongReadsMax = 64;
 constexpr size_t kDiskReadsMax = 10'000;
 
 // Makes `read` set `corrupt` instead of ending the process.
-Task Guarded(Task read, kv::CorruptionGuard::Covers covers,
-             std::shared_ptr<std::atomic<bool>> corrupt) {
-  return [read = std::move(read), covers, corrupt = std::move(corrupt)]() mutable {
-    kv::CorruptionGuard guard(covers);
+Task Guarded(Task read, std::shared_ptr<std::atomic<bool>> corrupt) {
+  return [read = std::move(read), corrupt = std::move(corrupt)]() mutable {
+    kv::CorruptionGuard guard;
     read();
     if (!guard.status().ok()) *corrupt = true;
   };
@@ -40,7 +39,7 @@ void LongReads::Run(Task work, Done done) {
   if (running_ >= kLongReadsMax) return done(kv::ErrTooManyRequests());
   ++running_;
   const auto corrupt = std::make_shared<std::atomic<bool>>();
-  work = Guarded(std::move(work), kv::CorruptionGuard::Covers::kValues, corrupt);
+  work = Guarded(std::move(work), corrupt);
   reads_.Run(std::move(work), [this, corrupt, done = std::move(done)]() mutable {
     --running_;
     done(ResultOfRead(*corrupt));
@@ -51,7 +50,7 @@ void LongReads::ReadFromDisk(std::vector<kv::ColdRead> reads, Done done) {
   if (disk_reads_->under_way() >= kDiskReadsMax) return done(kv::ErrTooManyRequests());
   const auto corrupt = std::make_shared<std::atomic<bool>>();
   for (kv::ColdRead& read : reads) {
-    read = Guarded(std::move(read), kv::CorruptionGuard::Covers::kAll, corrupt);
+    read = Guarded(std::move(read), corrupt);
   }
   disk_reads_->Run(std::move(reads),
                    [corrupt, done = std::move(done)]() mutable { done(ResultOfRead(*corrupt)); });

@@ -178,6 +178,18 @@ class BitRotTest(ListenerTest):
             member.wait_healthy()
             self.assertEqual(pairs_of(member), LARGE | SMALL)
 
+    def test_a_lost_table_sector_fails_lists_until_the_store_is_replaced(self) -> None:
+        self.fill(3)
+        for member, method, fields in zip(self.members, ("KV.Range", "KV.Txn", "KV.Range"),
+                                          (ALL, {"success": [{"request_range": ALL}]}, ALL | {"sort_target": "MOD"}), strict=True):
+            corrupt(member, SMALL[b"small/130"], bytes(512))
+            with self.assertRaises(grpc.RpcError) as failure:
+                call(member, method, **fields)
+            self.assertEqual(failure.exception.code(), grpc.StatusCode.DATA_LOSS)
+            self.await_repairs(member, 1)
+            member.wait_healthy()
+            self.assertEqual(pairs_of(member), LARGE | SMALL)
+
     def test_a_value_without_a_copy_fails_only_its_readers(self):
         self.fill(3)
         for member in self.members:

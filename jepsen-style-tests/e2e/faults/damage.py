@@ -1,7 +1,7 @@
 """Flips bytes in the tables of a member that runs, under load: it must end, and come back with its state made anew.
 
-Of three members one loses its tables in each of --rounds rounds, the leader and a follower in turn. Whoever of them
-reads a damaged block ends by itself, and says why. Started again it must fetch the state of another member, answer a
+Of three members one loses its tables in each of --rounds rounds, the leader and a follower in turn. A member whose
+write needs a damaged block exits, and says why. Started again it must fetch the state of another member, answer a
 linearizable read and apply what the others have applied. So must one that has seen all others move to other addresses
 since it began. At the end each acknowledged write is read back through each
 member and the stores must be equal by HashKV. Then, with --alone, the same of a member by itself: its log is whole, so
@@ -63,6 +63,16 @@ def read_everything(member: Member) -> None:
         pass
 
 
+def compare_everything(member: Member) -> None:
+    """Sends a write that reads all keys. Unlike a list, a committed write cannot fail on one member, which exits instead."""
+    try:
+        with rpc.Connection(member.client_address) as connection:
+            connection.call("KV.Txn", compare=[{"key": b"\0", "range_end": b"\0", "target": "VERSION", "result": "GREATER", "version": 0}],
+                            success=[{"request_delete_range": {"key": b"no such key"}}])
+    except grpc.RpcError:
+        pass
+
+
 def expect_said(member: Member, words: str) -> None:
     assert said(member, words), f"{member.name} does not say {words!r}:\n{member.log_tail()}"
 
@@ -74,7 +84,7 @@ def damage(member: Member) -> None:
     def ended() -> bool:
         for path in tables(member):
             spoil(path)
-        read_everything(member)
+        compare_everything(member)
         return not member.is_running()
     wait_until(ended, HANG_LIMIT_S, f"the end of {member.name}")
     member.kill()

@@ -71,6 +71,31 @@ Co<void> AwaitRepairs(World& world, Session& session, std::vector<RottenValue> l
   }
 }
 
+// Makes the page between two new values unreadable, so that neither can be overwritten.
+Co<void> RotPage(World& world, Session& session, Member& member) {
+  constexpr size_t kValueBytes = 5000;
+  RottenValue rotten{&member, "", ""};
+  for (int i = 0; i < 2; ++i) {
+    rotten.key = fmt::format("rot/page{}", i);
+    rotten.value = "unreadable " + session.UniqueValue();
+    rotten.value.resize(kValueBytes, '.');
+    const auto put = co_await session.Put(rotten.key, rotten.value);
+    if (!put.ok()) co_return;
+    while (!member.running() || member.store().revision() < put.response.header().revision()) {
+      co_await session.Sleep(kRotPause);
+    }
+  }
+  world.Note("a page becomes unreadable on {}", member.name());
+  rotten.passes = ScrubPasses(member);
+  member.node().engine().Flush();
+  for (const std::string& path : FilesWith(member, rotten.value)) {
+    member.disk().MakeUnreadable(path, member.disk().Contents(path).find(rotten.value));
+  }
+  co_await ReadRotten(world, session, rotten);
+  const std::vector<RottenValue> awaited(1, rotten);
+  co_await AwaitRepairs(world, session, awaited);
+}
+
 Co<void> RotIndex(World& world, Session& session, const RottenValue& rotten) {
   Member& member = *rotten.member;
   const std::string path = FilesWith(member, rotten.value).back();
@@ -152,6 +177,7 @@ Co<void> RotValues(World& world, Session& session, bool may_quarantine, Random r
     if (random.OneIn(2)) co_await ReadRotten(world, session, rotten);
   }
   co_await AwaitRepairs(world, session, all);
+  co_await RotPage(world, session, *all[random.Stream("page").Below(all.size())].member);
   if (may_quarantine) co_await RotIndex(world, session, all[random.Below(all.size())]);
   for (const RottenValue& rotten : all) co_await ReadRotten(world, session, rotten);
   if (may_quarantine) co_await ReturnKey(world, session, all, random.Stream("returned"));

@@ -86,7 +86,7 @@ void PacedRange::ReadInView(Read read, Done done) {
   context().node->long_reads().ReadChunk(
       *held_,
       [result, read = std::move(read)](const kv::RangeView& view) {
-        kv::CorruptionGuard guard(kv::CorruptionGuard::Covers::kValues);
+        kv::CorruptionGuard guard;
         result->emplace(read(view));
         if (!guard.status().ok()) *result = kv::ErrCorrupt();
       },
